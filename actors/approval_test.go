@@ -10,7 +10,7 @@ import (
 	"hawser/proto/codec"
 )
 
-// slowApp holds each connect request until the test responds to it.
+// slowApp is a Decider that holds each connect request until the test responds to it.
 type slowApp struct {
 	noDecider
 	pending []func(ports.Identity, error)
@@ -62,7 +62,8 @@ func TestOtherInvalidationsKeepAnApproval(t *testing.T) {
 	c.wantsOne(`"connected"`)
 }
 
-// A hook may keep one session for each user by calling disconnect in every request.
+// TestHookMayDisconnectItsOwnUser verifies that a hook can limit each user to one session
+// by disconnecting the user during every connect request.
 func TestHookMayDisconnectItsOwnUser(t *testing.T) {
 	w, app, c := connectToSlowApp(t, "")
 	for range 2 {

@@ -10,11 +10,12 @@ import (
 	"hawser/proto/codec"
 )
 
-// fakeApp decides about clients of the address 192.0.2.1 only: their token, or the
-// header Cookie, is their name. It publishes what it decided about in capitals.
+// fakeApp is a Decider that accepts only clients at 192.0.2.1. It takes the user name from
+// the token or the Cookie header. It appends the user and the session to the data of each
+// publication.
 type fakeApp struct {
 	refuses  string
-	channels []string // that it subscribes clients to as they connect
+	channels []string // channels to which clients are subscribed when they connect
 }
 
 func (a fakeApp) Connect(l ports.LoginRequest, done func(ports.Identity, error)) {
@@ -38,8 +39,9 @@ func (a fakeApp) Decide(q ports.DecisionRequest, done func([]byte, error)) {
 	done(fmt.Appendf(nil, "%s by %s in %s", q.Data, q.User, q.Session), nil)
 }
 
-// TestDecider: where the configuration says so, the application lets clients in, knows
-// them by their token or by a header of the handshake, and decides about commands.
+// TestDecider verifies that the backend authorizes connections and commands if the
+// configuration requires it. The backend can identify a client by its token or by a
+// handshake header.
 func TestDecider(t *testing.T) {
 	w := newWorld(t, func(c *Config) {
 		c.ConnectByApp = true
@@ -80,16 +82,16 @@ func TestDecider(t *testing.T) {
 	}
 
 	w.dial("eve")
-	w.dial("bad") // the application is not asked
+	w.dial("bad") // an invalid token never reaches the backend
 	w.settle()
 	if n := w.recorder.closedBy(cause.BadToken); n != 2 {
 		t.Errorf("%d connections were refused, want 2", n)
 	}
 }
 
-// TestLoginChannels: the channels that the application names as it lets a client in are those
-// of that connection. The next one has what it names then, and the client may ask for these by
-// itself, whatever their rule says.
+// TestLoginChannels verifies that the channels listed by the connect hook apply only to the
+// approved connection. The next connection gets the channels that the hook lists for it.
+// The client may subscribe to those channels itself, regardless of their rules.
 func TestLoginChannels(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.ConnectByApp, c.Rules = true, []Rule{{Pattern: ">"}} })
 	w.system.decider, w.system.grants = fakeApp{channels: []string{"news", "vip"}}, fakeGrants{}
@@ -120,14 +122,16 @@ func TestLoginChannels(t *testing.T) {
 	again("while the application is down", fakeOutage{}, `{"id":3,"subscribed":{"channel":"vip"}}`)
 }
 
-// fakeOutage lets clients in without the application.
+// fakeOutage simulates a hook outage, during which clients are accepted without the
+// backend's approval.
 type fakeOutage struct{ noDecider }
 
 func (fakeOutage) Connect(_ ports.LoginRequest, done func(ports.Identity, error)) {
 	done(ports.Identity{User: "ann of the app"}, nil)
 }
 
-// TestUndecided: without an application nothing is decided, and a client may try again.
+// TestUndecided verifies that a command that needs the backend's authorization fails with a
+// temporary error if no hook is configured.
 func TestUndecided(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.Rules = []Rule{{Pattern: ">", Subscribe: ByApp}} })
 	c := w.dial("ann")

@@ -18,7 +18,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// sink is a Transport that takes everything and keeps nothing.
+// sink is a Transport that discards all frames.
 type sink struct{ conn *Conn }
 
 var _ ports.Transport = (*sink)(nil)
@@ -29,7 +29,7 @@ func (s *sink) Flush() { _, _ = s.conn.out.Drain(everything{}) }
 // Finish implements Transport.
 func (s *sink) Finish() { s.Flush() }
 
-// nullRecorder counts nothing.
+// nullRecorder is a Recorder that does nothing.
 type nullRecorder struct{}
 
 func (nullRecorder) Opened()                                             {}
@@ -42,7 +42,7 @@ func (nullRecorder) Dropped(ports.DropReason, int)                       {}
 func (nullRecorder) Recovered(ports.Recovery)                            {}
 func (nullRecorder) HotEvicted(int)                                      {}
 
-// bench is a System with sinks for clients.
+// bench is a System whose clients discard all frames.
 type bench struct {
 	b      *testing.B
 	clock  *manualClock
@@ -68,7 +68,7 @@ func newBench(b *testing.B, shards int) *bench {
 	return s
 }
 
-// dial connects n clients to a channel each, which channel names.
+// dial connects n clients and subscribes client i to channel(i).
 func (s *bench) dial(n int, channel func(i int) string) {
 	for i := range n {
 		k := new(sink)
@@ -80,7 +80,7 @@ func (s *bench) dial(n int, channel func(i int) string) {
 	s.settle()
 }
 
-// settle waits until the shards are idle and have flushed.
+// settle waits until the shards are idle and have flushed all outboxes.
 func (s *bench) settle() {
 	for _, sh := range s.system.shards {
 		passed := make(chan struct{})
@@ -100,12 +100,14 @@ func (s *bench) close() {
 	}
 }
 
-// BenchmarkIdleConnection reports the heap of this package per connection
-// with a user, a session and one subscription: actor, hub and directory
-// included, transport and socket not. The run keeps b.N connections, at least
-// 100,000: go test -run xxx -bench Idle -benchtime 100000x.
+// BenchmarkIdleConnection reports this package's heap usage per connection. Each connection
+// has a user, a session and one subscription. The result includes the actor, the subscriber
+// lists and the directory, but not the transport or the socket. The benchmark keeps b.N
+// connections open, with a minimum of 100,000. Run it with:
+//
+//	go test -run xxx -bench Idle -benchtime 100000x
 func BenchmarkIdleConnection(b *testing.B) {
-	const fanOut = 100 // subscribers of a channel
+	const fanOut = 100 // subscribers per channel
 	n := max(b.N, 100_000)
 	s := newBench(b, 2)
 	before := heap()
@@ -114,20 +116,20 @@ func BenchmarkIdleConnection(b *testing.B) {
 	b.StopTimer()
 	b.ReportMetric(float64(heap()-before)/float64(n), "B/conn")
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(n), "ns/conn")
-	b.ReportMetric(0, "ns/op") // of no meaning here
+	b.ReportMetric(0, "ns/op") // time is not meaningful in this benchmark
 }
 
 func heap() uint64 {
 	runtime.GC()
-	runtime.GC() // the second one empties the pools' victims
+	runtime.GC() // the second collection empties the victim caches of sync.Pool
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return m.HeapAlloc
 }
 
-// BenchmarkFanOut is the cost of one delivery to one of 1,000 subscribers:
-// encode once, shard, outbox, and a writer that does nothing. burst is how
-// many publications come back to back.
+// BenchmarkFanOut measures the cost per subscriber of delivering a publication to 1,000
+// subscribers. It includes encoding, the shard and the outbox, but uses a writer that does
+// nothing. burst is the number of back-to-back publications.
 func BenchmarkFanOut(b *testing.B) {
 	const subscribers = 1000
 	for _, burst := range []int{1, 16, 64} {
@@ -154,8 +156,8 @@ func BenchmarkFanOut(b *testing.B) {
 	}
 }
 
-// BenchmarkRecover is one client that comes back to a channel and gets the last
-// hundred publications from the hot buffer.
+// BenchmarkRecover measures a client that resubscribes to a channel and recovers the last
+// 100 publications from the hot buffer.
 func BenchmarkRecover(b *testing.B) {
 	s := newBench(b, 2)
 	broker := s.system.broker.(*fakeBroker)
@@ -176,7 +178,7 @@ func BenchmarkRecover(b *testing.B) {
 	}
 }
 
-// BenchmarkSweep is the cost of one look at one connection.
+// BenchmarkSweep measures the cost of checking one connection for timeouts.
 func BenchmarkSweep(b *testing.B) {
 	const n = 100_000
 	s := newBench(b, 1)
@@ -191,7 +193,8 @@ func BenchmarkSweep(b *testing.B) {
 	b.ReportMetric(0, "ns/op")
 }
 
-// BenchmarkCommand is one client publication through actor and session.
+// BenchmarkCommand measures the cost of passing one ping command through the actor and the
+// session.
 func BenchmarkCommand(b *testing.B) {
 	s := newBench(b, 1)
 	s.dial(1, func(int) string { return "news" })
@@ -204,7 +207,7 @@ func BenchmarkCommand(b *testing.B) {
 	}
 }
 
-// everything is a Writer that takes all it is offered.
+// everything is a Writer that accepts and discards all data.
 type everything struct{}
 
 func (everything) WriteBatch(bufs [][]byte) (n int, err error) {

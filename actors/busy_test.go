@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// TestBusiest: the loudest channel comes first, with its pace; one without subscribers is none.
+// TestBusiest verifies that the channel with the highest publication rate is listed first,
+// along with its rate. Channels without subscribers are omitted.
 func TestBusiest(t *testing.T) {
 	w := newWorld(t, nil)
 	w.dial("ann").subscribe("quiet", "loud")

@@ -8,8 +8,9 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// TestBytesWhereTheRuleSaysSo: JSON clients get each publication of such a
-// channel as bytes: live, from memory, on pages and from the broker.
+// TestBytesWhereTheRuleSaysSo verifies that JSON clients receive base64 data on a channel
+// whose rule sets Bytes. It checks live delivery, history pages, and recovery from both
+// memory and the broker.
 func TestBytesWhereTheRuleSaysSo(t *testing.T) {
 	w := newWorld(t, func(c *Config) {
 		c.Rules = []Rule{{Pattern: "sensor.*", Subscribe: Allow, Bytes: true}, {Pattern: ">", Subscribe: Allow}}
@@ -42,7 +43,7 @@ func TestBytesWhereTheRuleSaysSo(t *testing.T) {
 		w.settle()
 		check("from the broker", 1, late.take())
 	}
-	// A reload counts for what comes then.
+	// New rules apply to later publications.
 	rules := slices.Clone(*w.system.config.rules.Load())
 	rules[0].Bytes = false
 	if err := w.system.SetRules(rules); err != nil {

@@ -13,7 +13,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// fakeGrants writes grants that one can read.
+// fakeGrants issues human-readable grants.
 type fakeGrants struct{}
 
 func (fakeGrants) Grant(g ports.GrantScope) string {
@@ -44,9 +44,9 @@ func (w *world) change(c Change) (sessions int, refused []ChangeFailure) {
 	return sessions, refused
 }
 
-// TestChange: an application subscribes a user to channels that its token does not grant.
-// What is published then reaches the sessions, and the next connection of a session keeps
-// it by its grant.
+// TestChange verifies that the backend can subscribe a user to channels that the user's
+// token does not permit. The user's sessions then receive new publications. A session's
+// next connection can restore the subscription with its grant.
 func TestChange(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.Rules = []Rule{{Pattern: "room.*", Subscribe: ByToken}} })
 	w.system.grants = fakeGrants{}
@@ -97,14 +97,14 @@ func TestChange(t *testing.T) {
 	}
 }
 
-// TestChange_Published: what an application publishes as soon as it has subscribed a user
-// arrives, on channels with history too.
+// TestChange_Published verifies that a user receives a publication that the backend sends
+// immediately after subscribing the user, even on a channel with history.
 func TestChange_Published(t *testing.T) {
 	w := newWorld(t, nil)
 	ann := w.dial("ann")
 	w.settle()
 	ann.take()
-	for i := range 100 { // a subscription that begins late is seldom late
+	for i := range 100 { // repeat, because the race is rare
 		channel := fmt.Sprint("room.", i)
 		w.stream(channel)
 		if sessions, refused := w.system.Change(t.Context(), Change{Tenant: "acme", User: "ann", Subscribe: []string{channel}}); sessions != 1 {
@@ -120,7 +120,8 @@ func TestChange_Published(t *testing.T) {
 	}
 }
 
-// TestChangeInTime: a broker that does not answer holds nothing up for good.
+// TestChangeInTime verifies that Change does not block forever if the broker never
+// responds.
 func TestChangeInTime(t *testing.T) {
 	w := newWorld(t, nil)
 	w.broker.hold = true
@@ -143,8 +144,8 @@ func TestChangeInTime(t *testing.T) {
 	<-done
 }
 
-// TestBlock: the connections of a blocked user are closed, and later ones refused, until
-// the block ends or is lifted.
+// TestBlock verifies that blocking a user closes the user's connections. New connections
+// are rejected until the block expires or is lifted.
 func TestBlock(t *testing.T) {
 	w := newWorld(t, nil)
 	w.dial("ann")

@@ -17,7 +17,7 @@ const (
 	toldOver    = `{"degraded":{}}`
 )
 
-// hear waits until the last frame of each client is this one.
+// hear waits until the given frame is the last one that each client has received.
 func (w *world) hear(last string, clients ...*client) {
 	w.t.Helper()
 	testkit.Eventually(w.t, "all are told "+last, func() bool {
@@ -31,8 +31,10 @@ func (w *world) hear(last string, clients ...*client) {
 	})
 }
 
-// TestDegradedIsTold: each client hears of each change once and in order, also
-// in slices, and who connects meanwhile hears it behind connected.
+// TestDegradedIsTold verifies that each client is notified of each change in the degraded
+// state exactly once and in order, even if the shard serves its clients in several slices.
+// A client that connects while the node is degraded is notified after the connected
+// message.
 func TestDegradedIsTold(t *testing.T) {
 	w := newWorld(t, nil).sliced(2)
 	var all []*client
@@ -41,10 +43,10 @@ func TestDegradedIsTold(t *testing.T) {
 		all = append(all, c)
 		c.take()
 	}
-	silent := w.attach(codec.JSON) // has not said connect
+	silent := w.attach(codec.JSON) // has not sent connect
 	w.system.SetDegraded(false, "")
 	w.system.SetDegraded(true, "nats")
-	w.system.SetDegraded(true, "nats") // no news
+	w.system.SetDegraded(true, "nats") // no change
 	w.hear(toldNATS, all...)
 	for _, c := range all {
 		c.wants(toldNATS)
@@ -75,8 +77,9 @@ func TestDegradedIsTold(t *testing.T) {
 	}
 }
 
-// TestDegradedIsTheLastWord: whoever comes and goes while the node flaps, in
-// the end each client was last told how it is, and never the same twice.
+// TestDegradedIsTheLastWord connects and disconnects clients while the node alternates
+// between degraded and healthy. It verifies that each client's last notice matches the
+// final state and that no client receives the same notice twice in a row.
 func TestDegradedIsTheLastWord(t *testing.T) {
 	seed := rand.Uint64()
 	r := rand.New(rand.NewPCG(seed, 0))
@@ -113,7 +116,8 @@ func TestDegradedIsTheLastWord(t *testing.T) {
 	}
 }
 
-// TestDegradedDoesNotClose: a client whose outbox is full is told, and stays.
+// TestDegradedDoesNotClose verifies that a client with a full outbox receives the degraded
+// notice and stays connected.
 func TestDegradedDoesNotClose(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.OutboxBytes, c.Shards = 4<<10, 1 })
 	c := w.dial("ann").subscribe("news")
@@ -133,7 +137,8 @@ func TestDegradedDoesNotClose(t *testing.T) {
 	}
 }
 
-// TestHotResumeWhileDegraded: what memory has is served without the broker.
+// TestHotResumeWhileDegraded verifies that a degraded node still serves recoveries from
+// memory, without the broker.
 func TestHotResumeWhileDegraded(t *testing.T) {
 	w := newWorld(t, nil)
 	w.stream("news")
@@ -157,8 +162,8 @@ func TestHotResumeWhileDegraded(t *testing.T) {
 	back.conn.SocketClosed(cause.ClientGone)
 }
 
-// TestHistoryFromBroker: what memory does not prove is asked for, and a page
-// that is longer than an outbox may be still arrives.
+// TestHistoryFromBroker verifies that a history request goes to the broker if the hot
+// buffer cannot serve it. The page is delivered even if it exceeds the outbox limit.
 func TestHistoryFromBroker(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.OutboxBytes, c.RecoveryBytes = 4<<10, 64<<10 })
 	f := w.stream("news")
@@ -182,8 +187,8 @@ func TestHistoryFromBroker(t *testing.T) {
 	}
 }
 
-// TestHistoryBesideABacklog: a page that does not fit is refused; nobody is
-// closed for asking.
+// TestHistoryBesideABacklog verifies that a history request fails if the page does not fit
+// in the outbox. The connection stays open.
 func TestHistoryBesideABacklog(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.OutboxBytes, c.RecoveryBytes = 4<<10, 4<<10 })
 	f := w.stream("news")

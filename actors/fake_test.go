@@ -25,10 +25,10 @@ import (
 	"hawser/tests/testkit"
 )
 
-// manualClock stands still until it is told to move.
+// manualClock is a Clock that advances only when the test advances it.
 type manualClock struct {
 	nanos atomic.Int64
-	asked atomic.Int64 // calls of Now
+	asked atomic.Int64 // number of calls to Now
 }
 
 func newManualClock() *manualClock {
@@ -44,7 +44,7 @@ func (c *manualClock) Now() time.Time {
 
 func (c *manualClock) advance(d time.Duration) { c.nanos.Add(int64(d)) }
 
-// statusError is a StatusError.
+// statusError implements StatusError.
 type statusError struct {
 	code      uint32
 	message   string
@@ -59,16 +59,16 @@ var (
 	errFake503 = statusError{503, "no NATS", true}
 )
 
-// fakeBroker keeps the interest of a node and what was published. It checks
-// its own contract: Unsubscribe once for each Subscribe that became ready.
+// fakeBroker records a node's subscriptions and publications. It checks that Unsubscribe is
+// called exactly once for each successful Subscribe.
 type fakeBroker struct {
 	mu           sync.Mutex
-	hold         bool // answers wait for answerAll
+	hold         bool // if true, responses are held until answerAll
 	fail         error
-	interest     map[channelKey]int // ready and not given back
+	interest     map[channelKey]int // subscriptions that are ready and not yet released
 	pending      []func(err error)
-	subscribed   int // calls
-	ready        int // calls that became ready
+	subscribed   int // number of Subscribe calls
+	ready        int // number of Subscribe calls that succeeded
 	unsubscribed int
 	violations   []string
 	published    []string
@@ -77,25 +77,25 @@ type fakeBroker struct {
 	onPublish    func()
 
 	streams   map[string]*fakeStream // channels with history
-	fetches   []func()               // wait for answerFetches
+	fetches   []func()               // held until answerFetches
 	holdFetch bool
 	fetchErr  error
-	fetched   int // calls
+	fetched   int // number of Fetch calls
 	slowAcks  []func(error)
-	paged     []*clientv1.GetHistory // that reached the broker
+	paged     []*clientv1.GetHistory // history queries that reached the broker
 }
 
-// fakeStream is the stream of a channel with history. Its seqs have holes, as
-// those of a stream that many channels share.
+// fakeStream simulates the JetStream stream of a channel with history. Its sequence numbers
+// have gaps, like those of a stream that many channels share.
 type fakeStream struct {
 	mu      sync.Mutex
 	epoch   string
-	pubs    []*clientv1.Publication // of this epoch, trimmed ones too
-	trimmed int                     // so many of pubs are gone
-	seq     uint64                  // the node is here
+	pubs    []*clientv1.Publication // all publications of this epoch, including trimmed ones
+	trimmed int                     // number of leading pubs that have been trimmed
+	seq     uint64                  // the node's position
 }
 
-// publish stores a publication; the caller delivers it.
+// publish stores a publication. The caller must deliver it.
 func (f *fakeStream) publish(channel string, skip uint64) *clientv1.Publication {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -111,8 +111,8 @@ func (f *fakeStream) position() *clientv1.Position {
 	return &clientv1.Position{Incarnation: f.epoch, Seq: f.seq}
 }
 
-// after is what the broker would fetch: everything behind since, if since can
-// be proven.
+// after simulates Broker.Fetch. It returns the publications after the given position and
+// reports whether the result is known to be complete.
 func (f *fakeStream) after(since *clientv1.Position) ([]*clientv1.Publication, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -126,7 +126,7 @@ func (f *fakeStream) after(since *clientv1.Position) ([]*clientv1.Publication, b
 	return f.pubs[i:], f.trimmed == 0
 }
 
-// page is what the broker would answer to q.
+// page returns the broker's response to q.
 func (f *fakeStream) page(q *clientv1.GetHistory) *clientv1.History {
 	h := &clientv1.History{Channel: q.Channel, Position: f.position()}
 	f.mu.Lock()
@@ -165,7 +165,8 @@ var _ ports.Broker = (*fakeBroker)(nil)
 
 func newFakeBroker() *fakeBroker { return &fakeBroker{interest: make(map[channelKey]int)} }
 
-// TestFakeBroker: what the tests here run on keeps the contract of a real one.
+// TestFakeBroker verifies that fakeBroker passes the same conformance suite as the real
+// broker.
 func TestFakeBroker(t *testing.T) {
 	brokertest.Run(t, func(t *testing.T) brokertest.Subject {
 		b, stream := newFakeBroker(), &fakeStream{epoch: "a1"}
@@ -205,7 +206,7 @@ func (b *fakeBroker) Subscribe(tenant, channel string, ready func(*clientv1.Posi
 	}
 }
 
-// answerAll answers every Subscribe that waits.
+// answerAll completes every pending Subscribe call.
 func (b *fakeBroker) answerAll(err error) {
 	b.mu.Lock()
 	pending := b.pending
@@ -251,7 +252,7 @@ func (b *fakeBroker) Fetch(_, channel string, since *clientv1.Position, done fun
 	}
 }
 
-// answerFetches answers every Fetch that waits, with what the stream has now.
+// answerFetches completes every pending Fetch call with the current contents of the stream.
 func (b *fakeBroker) answerFetches() {
 	b.mu.Lock()
 	fetches := b.fetches
@@ -320,7 +321,7 @@ func (b *fakeBroker) counts() (subscribed, ready, unsubscribed int) {
 	return b.subscribed, b.ready, b.unsubscribed
 }
 
-// check fails the test when interest is left or was given back too often.
+// check fails the test if a subscription was never released or was released too often.
 func (b *fakeBroker) check(t testing.TB) {
 	t.Helper()
 	b.mu.Lock()
@@ -333,8 +334,9 @@ func (b *fakeBroker) check(t testing.TB) {
 	}
 }
 
-// fakeAuth takes tokens such as "ann", "ann expires=60s", "" for anonymous;
-// "bad" fails, and "later" waits for answer.
+// fakeAuth accepts tokens such as "ann" and "ann expires=60s". An empty token is anonymous.
+// The token "bad" is rejected, and the token "later" stays pending until the test calls
+// answer.
 type fakeAuth struct {
 	clock  ports.Clock
 	mu     sync.Mutex
@@ -368,7 +370,7 @@ func (a *fakeAuth) Verify(_, token string, done func(ports.Identity, error)) {
 	done(id, nil)
 }
 
-// answer answers the oldest Verify that waits.
+// answer completes the oldest pending Verify call.
 func (a *fakeAuth) answer(id ports.Identity, err error) {
 	a.mu.Lock()
 	done := a.waits[0]
@@ -377,8 +379,8 @@ func (a *fakeAuth) answer(id ports.Identity, err error) {
 	done(id, err)
 }
 
-// fakeResumer writes tokens that one can read. stale makes all of them so, and ask
-// has the node that wrote one asked.
+// fakeResumer issues human-readable resume tokens. Its stale and ask fields set Stale and
+// CheckIssuer in every token that it opens.
 type fakeResumer struct {
 	stale, ask atomic.Bool
 	onIssue    func()
@@ -403,12 +405,12 @@ func (r *fakeResumer) Open(token string) (s ports.ResumeState, err error) {
 	return s, nil
 }
 
-// textEncoder writes frames that one can read: JSON for both protocols, with
-// a P ahead for protobuf, a T for typed frames, a Z for compression, and words for control
-// frames.
+// textEncoder produces human-readable frames. It encodes every message as JSON, with the
+// prefix P for protobuf, T for typed frames and Z for compression. Control frames are
+// written as words.
 type textEncoder struct {
 	fail         *atomic.Bool
-	publications *atomic.Int64 // encoded; nil: not counted
+	publications *atomic.Int64 // number of publications encoded; may be nil
 }
 
 func (e textEncoder) Message(wire ports.Wire, m *clientv1.ServerMessage) *outbox.Frame {
@@ -442,10 +444,10 @@ func (textEncoder) Close(c cause.Code) *outbox.Frame {
 	return outbox.NewFrame([]byte("close " + c.String()))
 }
 
-// fakeRecorder counts.
+// fakeRecorder is a Recorder that keeps counters for tests to inspect.
 type fakeRecorder struct {
 	opened, delivered, commands, commandErrors, evicted atomic.Int64
-	states                                              [len(session.States)]atomic.Int64 // connections in each
+	states                                              [len(session.States)]atomic.Int64 // number of connections in each state
 
 	mu        sync.Mutex
 	closed    map[cause.Code]int
@@ -518,7 +520,7 @@ func (r *fakeRecorder) drops(reason ports.DropReason) int {
 	return r.dropped[reason]
 }
 
-// world is a System with fakes around it.
+// world is a System with fake dependencies.
 type world struct {
 	t        testing.TB
 	clock    *manualClock
@@ -526,13 +528,13 @@ type world struct {
 	auth     *fakeAuth
 	resumer  *fakeResumer
 	recorder *fakeRecorder
-	broken   atomic.Bool  // the encoder panics
-	encoded  atomic.Int64 // publications
+	broken   atomic.Bool  // if true, the encoder panics
+	encoded  atomic.Int64 // number of publications encoded
 	system   *System
 }
 
-// newWorld starts a System of two shards that allows all channels. Its Close,
-// and that nothing is left by then, is part of the test.
+// newWorld starts a System that has two shards and allows all channels. When the test ends,
+// the System is closed and checked for leftover state.
 func newWorld(t testing.TB, change func(*Config)) *world {
 	t.Helper()
 	w := &world{t: t, clock: newManualClock(), broker: newFakeBroker(), resumer: new(fakeResumer), recorder: newFakeRecorder()}
@@ -556,7 +558,7 @@ func newWorld(t testing.TB, change func(*Config)) *world {
 	return w
 }
 
-// close ends what is connected, closes the system and looks for leftovers.
+// close closes all connections and the System, and then checks for leftover state.
 func (w *world) close() {
 	w.t.Helper()
 	for _, c := range w.system.Snapshot() {
@@ -582,11 +584,11 @@ func (w *world) close() {
 	w.broker.check(w.t)
 }
 
-// settle returns when the shards have done all that waits for them now and all that
-// follows from it, and have flushed.
+// settle waits until the shards have processed their queued messages and any follow-up
+// messages, and have flushed all outboxes.
 func (w *world) settle() {
 	w.t.Helper()
-	const hops = 4 // each round does what was sent before it: the longest way over shards
+	const hops = 4 // the longest chain of shard messages; each iteration processes one step
 	for range hops {
 		for _, sh := range w.system.shards {
 			passed := make(chan struct{})
@@ -600,13 +602,13 @@ func (w *world) settle() {
 	}
 }
 
-// signal is a Transport that tells of its first Flush.
+// signal is a Transport that closes the channel on its first Flush.
 type signal chan struct{}
 
 func (s signal) Flush()  { close(s) }
 func (s signal) Finish() {}
 
-// tick lets time pass as a node would.
+// tick advances the clock by d and calls Tick at the same interval as a real node.
 func (w *world) tick(d time.Duration) {
 	w.t.Helper()
 	every := w.system.config.TickInterval()
@@ -617,19 +619,19 @@ func (w *world) tick(d time.Duration) {
 	}
 }
 
-// client is the far end of a connection: the Transport that reads everything
-// at once, unless it is told to stall.
+// client simulates the remote end of a connection. It is a Transport that reads all frames
+// immediately, unless the test stalls it.
 type client struct {
 	w    *world
 	conn *Conn
 
 	mu       sync.Mutex
 	frames   []string
-	stalled  bool   // takes no byte
+	stalled  bool   // the socket accepts no data
 	broken   bool   // Flush panics
 	finished bool   // Finish was called
-	stays    bool   // does not close its socket when the server wants to
-	onFlush  func() // runs where the flush does, after it
+	stays    bool   // keep the socket open after the server's close frame
+	onFlush  func() // called after each flush, on the same goroutine
 }
 
 var (
@@ -637,7 +639,7 @@ var (
 	_ outbox.Writer   = (*client)(nil)
 )
 
-// attach opens a connection that has said nothing yet.
+// attach opens a connection without sending any command.
 func (w *world) attach(p codec.Protocol) *client { return w.attachWire(ports.Wire{Protocol: p}) }
 
 func (w *world) attachWire(wire ports.Wire) *client {
@@ -653,7 +655,7 @@ func (w *world) dial(token string) *client {
 	return c
 }
 
-// resume opens a connection that wants its session back.
+// resume opens a connection and sends connect with a resume token.
 func (w *world) resume(token, resumeToken string) *client {
 	c := w.attach(codec.JSON)
 	c.say(connectMessage(1, token, resumeToken))
@@ -708,7 +710,7 @@ func (c *client) set(field *bool, value bool) {
 	*field = value
 }
 
-// take returns the frames since the last take.
+// take returns and clears the frames received so far.
 func (c *client) take() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -717,7 +719,7 @@ func (c *client) take() []string {
 	return frames
 }
 
-// got returns all frames since the last take, in one string.
+// got returns the frames received since the last call to take, joined into one string.
 func (c *client) got() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -726,7 +728,7 @@ func (c *client) got() string {
 
 func (c *client) say(messages ...*clientv1.ClientMessage) { c.conn.Receive(messages, 100) }
 
-// subscribe asks for channels and waits for the answers.
+// subscribe subscribes to the given channels and waits for the replies.
 func (c *client) subscribe(channels ...string) *client {
 	c.w.t.Helper()
 	for i, channel := range channels {
@@ -736,7 +738,7 @@ func (c *client) subscribe(channels ...string) *client {
 	return c
 }
 
-// connected parses the answer to connect.
+// connected returns the parsed reply to the connect command.
 func (c *client) connected() *clientv1.Connected {
 	c.w.t.Helper()
 	for _, f := range c.take() {
@@ -752,7 +754,7 @@ func (c *client) connected() *clientv1.Connected {
 	return nil
 }
 
-// wants fails the test unless the frames since the last take are these.
+// wants fails the test unless the frames received since the last call to take equal want.
 func (c *client) wants(want ...string) {
 	c.w.t.Helper()
 	if got := c.take(); !slices.Equal(got, want) {

@@ -12,7 +12,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// sliced makes the shards take n connections in one go.
+// sliced sets the shards' slice size to n connections.
 func (w *world) sliced(n int) *world {
 	for _, sh := range w.system.shards {
 		sh.slice = n
@@ -20,7 +20,7 @@ func (w *world) sliced(n int) *world {
 	return w
 }
 
-// idle waits until no fan-out is under way and all is flushed.
+// idle waits until no fan-out is in progress and all outboxes are flushed.
 func (w *world) idle() {
 	w.t.Helper()
 	testkit.Eventually(w.t, "the shards are idle", func() bool {
@@ -30,9 +30,9 @@ func (w *world) idle() {
 	w.settle()
 }
 
-// TestHugeFanOutLetsOthersIn blocks the shard, lets work for a large channel
-// and small things behind it pile up, and looks at the order of the writes:
-// the small things come after one slice, not after all of them.
+// TestHugeFanOutLetsOthersIn verifies that a large fan-out does not delay other work. It
+// blocks the shard and queues publications for a large channel, followed by small tasks.
+// The small tasks must be served after the first slice rather than after the whole fan-out.
 func TestHugeFanOutLetsOthersIn(t *testing.T) {
 	const slice, listeners, publications = 8, 200, 3
 	w := newWorld(t, func(c *Config) { c.Shards = 1 }).sliced(slice)
@@ -84,8 +84,8 @@ func TestHugeFanOutLetsOthersIn(t *testing.T) {
 	}
 }
 
-// TestSlicesCoalesce: what waits for a large channel is one write for each
-// listener.
+// TestSlicesCoalesce verifies that the queued publications of a large channel reach each
+// subscriber in a single write.
 func TestSlicesCoalesce(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.Shards = 1 }).sliced(4)
 	var all []*client
@@ -115,11 +115,11 @@ func TestSlicesCoalesce(t *testing.T) {
 	}
 }
 
-// TestSlicesAgainstModel lets connections join, leave and go at random between
-// the slices of fan-outs. The shard is stopped while a batch of work piles up,
-// so the mailbox's order is known: each gets exactly what came between its
-// join and its leave. Further steps come from the shard's own flushes, and so
-// between two slices.
+// TestSlicesAgainstModel makes connections join, leave and disconnect at random during
+// sliced fan-outs. It verifies that each connection receives exactly the publications
+// between its join and its leave. The shard is blocked while work is queued, so the order
+// of its mailbox is known. Additional steps are triggered by the shard's flushes and
+// therefore run between slices.
 func TestSlicesAgainstModel(t *testing.T) {
 	r := testkit.Random(t)
 	for round := range 12 {
@@ -142,14 +142,14 @@ type slicesModel struct {
 	r         *rand.Rand
 	listeners []*listener
 	seq       int
-	between   int // steps to do between slices
+	between   int // number of steps left to run between slices
 }
 
-// listener is a client and what it should get.
+// listener is a client together with the publications that it should receive.
 type listener struct {
 	*client
 	in   map[string]bool
-	want map[string][]string // by channel
+	want map[string][]string // keyed by channel
 }
 
 func (m *slicesModel) dial() *listener {
@@ -158,8 +158,8 @@ func (m *slicesModel) dial() *listener {
 	return l
 }
 
-// phase lets work pile up and waits until it is done, twice: the second time
-// for the steps that came in between.
+// phase queues random steps while the shard is blocked, and then waits until they are
+// processed. It waits a second time for the steps that ran between slices.
 func (m *slicesModel) phase() {
 	block := m.w.block(0)
 	for range 30 {
@@ -174,8 +174,8 @@ func (m *slicesModel) phase() {
 	m.w.idle()
 }
 
-// flushed runs on the shard while between is above zero, else not at all. It
-// must not come out of a step again.
+// flushed runs one random step on the shard's goroutine if m.between is positive. It clears
+// m.between during the step to prevent recursion.
 func (m *slicesModel) flushed() {
 	if left := m.between; left > 0 {
 		m.between = 0
@@ -226,8 +226,8 @@ func (m *slicesModel) check() {
 	}
 }
 
-// TestCloseFinishesSlices: a fan-out that is under way when the shard stops is
-// done to the end.
+// TestCloseFinishesSlices verifies that a shard completes any fan-out in progress before it
+// stops.
 func TestCloseFinishesSlices(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.Shards = 1 }).sliced(4)
 	var all []*client
@@ -255,12 +255,12 @@ func TestCloseFinishesSlices(t *testing.T) {
 	}
 	for _, c := range all {
 		c.conn.SocketClosed(cause.ClientGone)
-		c.conn.shard.detach(c.conn) // the actor that would is gone
+		c.conn.shard.detach(c.conn) // the actor that normally does this has stopped
 	}
 }
 
-// TestSlicesSurviveDefect: a panic within a slice costs the clients their
-// connection, not the channel its fan-out.
+// TestSlicesSurviveDefect verifies that a panic during a slice closes the clients'
+// connections but does not stall the channel's fan-out.
 func TestSlicesSurviveDefect(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.Shards = 1 }).sliced(2)
 	var all []*client
@@ -269,7 +269,7 @@ func TestSlicesSurviveDefect(t *testing.T) {
 	}
 	w.idle()
 	all[4].set(&all[4].stays, true)
-	all[4].conn.Kick(cause.Kicked, 0) // so that its publication is dropped
+	all[4].conn.Kick(cause.Kicked, 0) // causes its publication to be dropped
 	panics := 1
 	w.recorder.onDrop = func() {
 		if panics--; panics == 0 {

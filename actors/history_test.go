@@ -17,7 +17,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// stream gives a channel history, before anyone subscribes.
+// stream enables history for a channel. Call it before any client subscribes.
 func (w *world) stream(channel string) *fakeStream {
 	f := &fakeStream{epoch: "a1"}
 	w.broker.mu.Lock()
@@ -39,8 +39,9 @@ func (w *world) publish(channel string, n int) {
 
 func at(seq uint64) *clientv1.Position { return &clientv1.Position{Incarnation: "a1", Seq: seq} }
 
-// heard writes what came in short: s for subscribed, its flags and position,
-// then seqs, and error codes.
+// heard summarizes frames as a string. A subscribed message is written as "s" followed by
+// its id, position and flags. A publication is written as its seq, and an error as "e"
+// followed by its id and code.
 func heard(t testing.TB, frames []string) string {
 	t.Helper()
 	var b strings.Builder
@@ -72,12 +73,12 @@ func (c *client) hears(want string) {
 	}
 }
 
-// TestRecoverFromMemory: who comes back gets what it missed from the hot
-// buffer, whatever shard it is on, and nobody is asked.
+// TestRecoverFromMemory verifies that a resubscribing client on any shard recovers its
+// missed publications from the hot buffer, without a request to the broker.
 func TestRecoverFromMemory(t *testing.T) {
 	w := newWorld(t, nil)
 	w.stream("news")
-	w.publish("news", 3) // before anyone listens
+	w.publish("news", 3) // before any client subscribes
 	stays := w.dial("ann").subscribe("news")
 	stays.take()
 	w.publish("news", 4)
@@ -91,20 +92,20 @@ func TestRecoverFromMemory(t *testing.T) {
 		{at(7), "s2(a1/7 true) 8"},
 		{&clientv1.Position{Incarnation: "b2", Seq: 3}, "s2(a1/7 false) 8"},
 	} {
-		back, other := w.dial("bob"), w.dial("cid") // on both shards
+		back, other := w.dial("bob"), w.dial("cid") // one on each shard
 		for _, k := range []*client{back, other} {
 			k.take()
 			k.say(subscribeSince(2, "news", c.since))
 		}
 		w.settle()
-		// One more, that comes live, and only here.
+		// Deliver one more live publication, without storing it in the stream.
 		w.system.Deliver("acme", "news", 8, []byte("8"))
 		w.settle()
 		back.hears(c.want)
 		other.hears(c.want)
 		back.conn.SocketClosed(cause.ClientGone)
 		other.conn.SocketClosed(cause.ClientGone)
-		// Back to 7, for the next case.
+		// Reset the position to 7 for the next case.
 		w.system.Lost("acme", "news", at(3))
 		for seq := uint64(4); seq <= 7; seq++ {
 			w.system.Deliver("acme", "news", seq, []byte("1"))
@@ -120,12 +121,12 @@ func TestRecoverFromMemory(t *testing.T) {
 	}
 }
 
-// TestRecoverFromBroker: what the hot buffer does not have is fetched, and
-// what is published meanwhile follows without a gap.
+// TestRecoverFromBroker verifies that publications that are not in the hot buffer are
+// fetched from the broker. Publications that arrive during the fetch follow without a gap.
 func TestRecoverFromBroker(t *testing.T) {
 	for name, c := range map[string]struct {
 		since   *clientv1.Position
-		prepare func(w *world, f *fakeStream) // while the answer is under way
+		prepare func(w *world, f *fakeStream) // runs while the fetch is pending
 		err     error
 		want    string
 	}{
@@ -159,7 +160,7 @@ func TestRecoverFromBroker(t *testing.T) {
 			back.take()
 			back.say(subscribeSince(2, "news", c.since))
 			w.settle()
-			back.hears("") // waits
+			back.hears("") // the fetch is still pending
 			c.prepare(w, f)
 			w.broker.holdFetch = false
 			w.broker.answerFetches()
@@ -174,14 +175,15 @@ func TestRecoverFromBroker(t *testing.T) {
 				t.Errorf("the one who stayed got %q", got)
 			}
 			if c.err != nil {
-				back.subscribe("news").hears("s100(a1/6 false)") // it may try again
+				back.subscribe("news").hears("s100(a1/6 false)") // the client may retry
 			}
 		})
 	}
 }
 
-// TestEmptyChannelIsRecovered: a channel without publications stands where its
-// stream does, which goes on for other channels' sake.
+// TestEmptyChannelIsRecovered verifies that recovery succeeds on a channel without
+// publications. The position of such a channel is that of its stream, which other channels
+// keep advancing.
 func TestEmptyChannelIsRecovered(t *testing.T) {
 	w := newWorld(t, nil)
 	f := w.stream("quiet")
@@ -199,15 +201,16 @@ func TestEmptyChannelIsRecovered(t *testing.T) {
 	}
 }
 
-// TestWhoIsAheadOfTheNodeStaysThere: a client that has seen more than this node
-// is never sent back, also when what followed does not fit.
+// TestWhoIsAheadOfTheNodeStaysThere verifies that a client that is ahead of this node is
+// never moved back to an earlier position, even if the later publications do not fit in its
+// outbox.
 func TestWhoIsAheadOfTheNodeStaysThere(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.OutboxBytes, c.RecoveryBytes = 4096, 4096 })
 	f := w.stream("news")
 	w.publish("news", 5)
 	w.dial("ann").subscribe("news")
 	for range 400 {
-		f.publish("news", 0) // the node does not get them yet
+		f.publish("news", 0) // not delivered to the node yet
 	}
 	back := w.dial("bob")
 	back.take()
@@ -221,15 +224,16 @@ func TestWhoIsAheadOfTheNodeStaysThere(t *testing.T) {
 	back.hears("8 9")
 }
 
-// TestLossBehindAClientIsNotReported: the node's loss ends where a client is that has
-// read further elsewhere. Only the others have a gap.
+// TestLossBehindAClientIsNotReported verifies that no gap is reported to a client that
+// already received the lost publications from another node. The other clients are notified
+// of the gap.
 func TestLossBehindAClientIsNotReported(t *testing.T) {
 	w := newWorld(t, nil)
 	f := w.stream("news")
 	w.publish("news", 5)
 	behind := w.dial("ann")
 	behind.subscribe("news")
-	f.publish("news", 0) // the node does not get 6 and 7
+	f.publish("news", 0) // the node misses 6 and 7
 	f.publish("news", 0)
 	ahead := w.dial("bob")
 	ahead.take()
@@ -244,7 +248,8 @@ func TestLossBehindAClientIsNotReported(t *testing.T) {
 	behind.hears("s0(a1/7 false) 8")
 }
 
-// TestFetchIsRepeated: the hot buffer moves on while the broker answers.
+// TestFetchIsRepeated verifies that a recovery fetches again if the hot buffer advances
+// past the fetched range while the broker is responding.
 func TestFetchIsRepeated(t *testing.T) {
 	for moves, want := range map[int]string{2: "s2(a1/2 true)", 3: "s2(a1/17 false)"} {
 		t.Run(fmt.Sprint(moves), func(t *testing.T) {
@@ -258,7 +263,8 @@ func TestFetchIsRepeated(t *testing.T) {
 			back.say(subscribeSince(2, "news", at(2)))
 			for range moves {
 				w.settle()
-				// The answer is of now; when it arrives the buffer is further.
+				// Compute the response now, but advance the hot buffer before the shard
+				// handles it.
 				w.broker.mu.Lock()
 				fetches := w.broker.fetches
 				w.broker.fetches = nil
@@ -281,8 +287,8 @@ func TestFetchIsRepeated(t *testing.T) {
 	}
 }
 
-// TestLostIsToldInOrder: each listener hears of a loss between the right
-// publications, also in the middle of slices.
+// TestLostIsToldInOrder verifies that each subscriber is notified of lost publications at
+// the correct point in the sequence, even during a sliced fan-out.
 func TestLostIsToldInOrder(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.Shards = 1 }).sliced(2)
 	w.stream("news")
@@ -310,11 +316,11 @@ func TestLostIsToldInOrder(t *testing.T) {
 	if got := heard(t, late.take()); got != "s2(a1/4 true) 5 6" {
 		t.Errorf("the late one got %q", got)
 	}
-	w.system.Lost("acme", "other", at(1)) // nobody listens
+	w.system.Lost("acme", "other", at(1)) // this channel has no subscribers
 }
 
-// TestUnsubscribeWhileRecovering: the answer of the broker comes too late, for
-// one who unsubscribed and for one who is gone.
+// TestUnsubscribeWhileRecovering verifies that a late broker response is ignored if the
+// client has unsubscribed or disconnected.
 func TestUnsubscribeWhileRecovering(t *testing.T) {
 	w := newWorld(t, nil)
 	w.stream("news")
@@ -340,7 +346,8 @@ func TestUnsubscribeWhileRecovering(t *testing.T) {
 	}
 }
 
-// TestPublishIsAnsweredWhenStored: published means that the stream has it.
+// TestPublishIsAnsweredWhenStored verifies that the published reply is sent only after the
+// stream has stored the publication.
 func TestPublishIsAnsweredWhenStored(t *testing.T) {
 	w := newWorld(t, nil)
 	w.stream("news")
@@ -353,9 +360,9 @@ func TestPublishIsAnsweredWhenStored(t *testing.T) {
 	c.wants(`{"id":2,"published":{}}`, `{"id":3,"error":{"code":503,"message":"no NATS","temporary":true}}`)
 }
 
-// TestRecoveryFitsOrIsRefused: a recovery may pass the outbox limit by
-// RecoveryBytes; what would pass that is not begun. What stands over the limit
-// does not make the client slow.
+// TestRecoveryFitsOrIsRefused verifies that a recovery may exceed the outbox limit by up to
+// RecoveryBytes. A larger recovery is not started. The extra bytes do not make the client a
+// slow consumer.
 func TestRecoveryFitsOrIsRefused(t *testing.T) {
 	const outbox, surplus, size = 4096, 8192, 1000
 	for missed, want := range map[int]bool{3: true, 7: true, 8: false, 40: false} {
@@ -391,11 +398,11 @@ func TestRecoveryFitsOrIsRefused(t *testing.T) {
 	}
 }
 
-// TestHistoryAgainstModel: clients come, go, and come back where they were,
-// between the slices of fan-outs, while buffers are evicted, the stream is
-// trimmed and begun anew, deliveries are lost and the broker answers late. Each
-// client plays an SDK: from where it stands, it gets exactly the next
-// publication, or is told that it cannot.
+// TestHistoryAgainstModel makes clients subscribe, leave and resume at random during sliced
+// fan-outs. Meanwhile, buffers are evicted, the stream is trimmed and recreated, deliveries
+// are lost, and the broker responds late. Each client tracks its position like an SDK. The
+// test verifies that a client always receives either the next publication or a notice of
+// the gap.
 func TestHistoryAgainstModel(t *testing.T) {
 	testkit.SkipIfShort(t)
 	r := testkit.Random(t)
@@ -415,17 +422,17 @@ type historyModel struct {
 	r       *rand.Rand
 	streams map[string]*fakeStream
 	readers []*reader
-	births  int // epochs so far
-	between int // steps to do between slices
+	births  int // number of epochs so far
+	between int // number of steps left to run between slices
 }
 
-// reader is a client that remembers where it stands, by channel.
+// reader is a client that tracks its position in each channel.
 type reader struct {
 	*client
 	stands map[string]*clientv1.Position
-	in     map[string]bool               // what it wants
-	live   map[string]bool               // what it was told
-	asked  map[uint32]*clientv1.Position // since, by command
+	in     map[string]bool               // subscriptions that the client has requested
+	live   map[string]bool               // subscriptions that the server has confirmed
+	asked  map[uint32]*clientv1.Position // requested position, by command id
 	id     uint32
 }
 
@@ -446,15 +453,16 @@ func newHistoryModel(t *testing.T, r *rand.Rand) *historyModel {
 	return m
 }
 
-// dial connects a reader that stands where one stood before.
+// dial connects a reader that starts at the given positions.
 func (m *historyModel) dial(stands map[string]*clientv1.Position) *reader {
 	k := &reader{client: m.w.dial("ann"), stands: stands, in: map[string]bool{}, live: map[string]bool{}, asked: map[uint32]*clientv1.Position{}}
 	k.onFlush = m.flushed
 	return k
 }
 
-// phase lets work pile up, lets it loose with more steps in between, waits
-// until all is done, and looks at what everyone got.
+// phase queues random steps while the shard is blocked. It then unblocks the shard, runs
+// more steps between slices, waits until the shard is idle, and checks what each client
+// received.
 func (m *historyModel) phase() {
 	block := m.w.block(0)
 	for range 40 {
@@ -475,8 +483,8 @@ func (m *historyModel) phase() {
 	}
 }
 
-// flushed runs on the shard while between is above zero, else not at all. It
-// must not come out of a step again.
+// flushed runs one random step on the shard's goroutine if m.between is positive. It clears
+// m.between during the step to prevent recursion.
 func (m *historyModel) flushed() {
 	if left := m.between; left > 0 {
 		m.between = 0
@@ -515,7 +523,7 @@ func (m *historyModel) step() {
 		f.mu.Unlock()
 	case p < 194:
 		m.w.system.topics.expire(m.w.system.millis.Load() + uint32(DefaultLinger.Milliseconds()))
-	case p < 198: // the node misses some
+	case p < 198: // the node misses some publications
 		f.publish(channel, 0)
 		m.w.system.Lost("acme", channel, f.position())
 	default:
@@ -527,8 +535,9 @@ func (m *historyModel) step() {
 	}
 }
 
-// since is nothing, or where a reader stands as far as it has read: what waits
-// to be read comes a second time, as for a client that asks without waiting.
+// since returns the position to subscribe from, which is either nil or the position that k
+// has read up to. Frames that k has not read yet are then delivered again, as they would be
+// to a client that resubscribes without waiting.
 func (m *historyModel) since(k *reader, channel string) *clientv1.Position {
 	if m.r.IntN(6) == 0 {
 		return nil
@@ -536,7 +545,7 @@ func (m *historyModel) since(k *reader, channel string) *clientv1.Position {
 	return k.stands[channel]
 }
 
-// read takes what came for k.
+// read processes the frames that k has received.
 func (m *historyModel) read(k *reader) {
 	for _, frame := range k.take() {
 		messages, err := codec.DecodeServer(codec.JSON, []byte(frame))
@@ -553,7 +562,8 @@ func (m *historyModel) read(k *reader) {
 	}
 }
 
-// arrived fails unless k stands at the end of what it subscribed to.
+// arrived fails the test unless k has reached the end of every channel that it subscribed
+// to.
 func (m *historyModel) arrived(k *reader) {
 	for channel, in := range k.in {
 		if k.live[channel] != in {
@@ -586,7 +596,7 @@ func (m *historyModel) publication(k *reader, p *clientv1.Publication) {
 		m.w.t.Errorf("%s/%d outside of a subscription", p.Channel, p.Seq)
 		return
 	}
-	if stands.Incarnation == f.epoch { // what was before can not be looked up any more
+	if stands.Incarnation == f.epoch { // publications of earlier epochs can no longer be looked up
 		i := slices.IndexFunc(f.pubs, func(q *clientv1.Publication) bool { return q.Seq > stands.Seq })
 		if i < 0 || f.pubs[i].Seq != p.Seq {
 			m.w.t.Errorf("%s: got %d after %d, which is not the next", p.Channel, p.Seq, stands.Seq)
@@ -595,9 +605,10 @@ func (m *historyModel) publication(k *reader, p *clientv1.Publication) {
 	k.stands[p.Channel] = &clientv1.Position{Incarnation: stands.Incarnation, Seq: p.Seq}
 }
 
-// TestHistoryUnderContention is the same with everyone on goroutines of their
-// own: a publisher, a broker that answers when it likes, and clients on two
-// shards that come and go, each of which lets a few publications happen.
+// TestHistoryUnderContention is a concurrent version of TestHistoryAgainstModel. The
+// publisher, the broker and each client run on separate goroutines. The clients are spread
+// over two shards and repeatedly subscribe and leave, triggering a few publications each
+// time.
 func TestHistoryUnderContention(t *testing.T) {
 	testkit.SkipIfShort(t)
 	const clients, rounds = 6, 150
@@ -605,8 +616,8 @@ func TestHistoryUnderContention(t *testing.T) {
 	f := w.stream("news")
 	f.publish("news", 0)
 	w.broker.holdFetch = true
-	due := make(chan struct{}, 64) // one for each publication; closed when the clients are done
-	stop := make(chan struct{})    // closed with due
+	due := make(chan struct{}, 64) // one element per publication to send; closed when the clients are done
+	stop := make(chan struct{})    // closed at the same time as due
 	var background, all sync.WaitGroup
 	background.Go(func() {
 		for range due {
@@ -658,7 +669,8 @@ func TestHistoryUnderContention(t *testing.T) {
 	}
 }
 
-// follow reads frames as an SDK does: odd seqs, one after the other.
+// follow reads frames like an SDK and returns the new position. It expects consecutive odd
+// sequence numbers.
 func follow(t *testing.T, stands *clientv1.Position, frames []string) *clientv1.Position {
 	for _, frame := range frames {
 		messages, err := codec.DecodeServer(codec.JSON, []byte(frame))

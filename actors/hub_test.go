@@ -9,8 +9,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestHubAgainstModel lets connections come, go, join and leave at random, and
-// compares the dense lists of the hub with plain sets after each step.
+// TestHubAgainstModel makes connections open, close, join and leave at random. After each
+// step, it compares the shards' subscriber lists with plain sets.
 func TestHubAgainstModel(t *testing.T) {
 	r := testkit.Random(t)
 	w := newWorld(t, nil)
@@ -51,7 +51,7 @@ func (m *hubModel) step() {
 		delete(m.listens, c)
 		m.order = append(m.order[:i], m.order[i+1:]...)
 	case k < 75:
-		c.say(subscribeMessage(1, channel)) // 409 when it is already
+		c.say(subscribeMessage(1, channel)) // fails with 409 if already subscribed
 		m.listens[c][channel] = true
 	default:
 		c.say(unsubscribeMessage(1, channel))
@@ -80,7 +80,8 @@ func (m *hubModel) check(step int) {
 	}
 }
 
-// checkIndexes verifies that connection, hub and table point at each other.
+// checkIndexes verifies that the indexes in the connections, the subscriber lists and the
+// shard tables are consistent.
 func (m *hubModel) checkIndexes() {
 	m.t.Helper()
 	held := make(map[string]bool)
@@ -114,8 +115,8 @@ func (m *hubModel) checkIndexes() {
 	}
 }
 
-// TestJoinOfClosedConnection: the socket goes while the join waits behind a
-// backlog. The connection was counted in for Deliver, and must be out again.
+// TestJoinOfClosedConnection closes a socket while its join is queued behind a backlog. It
+// verifies that the connection is removed from the subscriber count that Deliver uses.
 func TestJoinOfClosedConnection(t *testing.T) {
 	w := newWorld(t, nil)
 	stays, goes := w.dial("ann"), w.dial("bob") // on different shards

@@ -32,8 +32,8 @@ func TestInspect(t *testing.T) {
 	}
 }
 
-// TestInspectHistory: who still catches up is told apart, and how far the node
-// has read.
+// TestInspectHistory verifies that Listeners reports the node's position in a channel with
+// history, and that Inspect lists the channel.
 func TestInspectHistory(t *testing.T) {
 	w := newWorld(t, nil)
 	stream := w.stream("room")

@@ -12,11 +12,11 @@ import (
 	"hawser/proto/codec"
 )
 
-// fakeJournal keeps accounts and checks that each is ended once.
+// fakeJournal records connections and checks that each one is closed exactly once.
 type fakeJournal struct {
 	mu      sync.Mutex
-	hold    bool // answers wait for answer
-	refuse  bool // no account is kept
+	hold    bool // if true, responses are held until the test calls answer
+	refuse  bool // if true, Open returns no handle
 	waiting []func(error)
 	lines   []string
 	ended   map[ports.JournalHandle]bool
@@ -71,15 +71,15 @@ func (j *fakeJournal) wants(t *testing.T, want ...string) {
 	}
 }
 
-// journaled is a world with a journal.
+// journaled returns a world that uses a fakeJournal.
 func journaled(t *testing.T) (*world, *fakeJournal) {
 	w, j := newWorld(t, nil), &fakeJournal{}
 	w.system.journal = j
 	return w, j
 }
 
-// TestAccountBeforeConnected: nobody is told that he is connected before his
-// opening is written down, and a resume has an account of its own.
+// TestAccountBeforeConnected verifies that the connected message is sent only after the
+// journal has recorded the connection. A resumed connection gets a separate record.
 func TestAccountBeforeConnected(t *testing.T) {
 	w, j := journaled(t)
 	j.hold = true
@@ -102,8 +102,8 @@ func TestAccountBeforeConnected(t *testing.T) {
 		"closed ann g1 replaced", "closed ann g2 client_gone")
 }
 
-// TestNoAccountNoConnection: a journal that says no ends the connection, which
-// has its one close all the same.
+// TestNoAccountNoConnection verifies that a connection is closed if the journal rejects it.
+// The close is still recorded exactly once.
 func TestNoAccountNoConnection(t *testing.T) {
 	w, j := journaled(t)
 	j.hold = true
@@ -117,8 +117,9 @@ func TestNoAccountNoConnection(t *testing.T) {
 	j.wants(t, "open acme ann g1 192.0.2.1 / resumed=false from=", "closed ann g1 overload")
 }
 
-// TestRefusedLeavesTheOlder: who is refused by the journal takes nothing from the
-// connection that works: not its session, and not its place among the user's.
+// TestRefusedLeavesTheOlder verifies that the journal's rejection of a new connection does
+// not affect the existing connection. The existing connection keeps its session and its
+// entry among the user's sessions.
 func TestRefusedLeavesTheOlder(t *testing.T) {
 	w, j := journaled(t)
 	p := attended(w)
@@ -143,8 +144,9 @@ func TestRefusedLeavesTheOlder(t *testing.T) {
 	}
 }
 
-// TestClosedBeforeTheAnswer: a connection that is closed while the journal, or the node
-// of its token, has not answered yet takes nothing when the answer comes.
+// TestClosedBeforeTheAnswer closes a connection that is waiting for the journal or for the
+// node that issued its resume token. It verifies that the connection does not take over the
+// session when the response arrives.
 func TestClosedBeforeTheAnswer(t *testing.T) {
 	w, j := journaled(t)
 	one := w.dial("ann")
@@ -169,15 +171,15 @@ func TestClosedBeforeTheAnswer(t *testing.T) {
 	}
 }
 
-// slowFence answers Knows when the test calls done.
+// slowFence holds a CheckSession request until the test calls done.
 type slowFence struct{ done func(known bool) }
 
 func (*slowFence) Takeover(string, ports.Takeover)                              {}
 func (f *slowFence) CheckSession(_, _, _ string, _ bool, done func(known bool)) { f.done = done }
 
-// TestRaceForASession: of two connections that wait for the journal, who came
-// later has the session, whichever is accepted first; each has an account of its
-// own generation.
+// TestRaceForASession has two connections of one session wait for the journal. It verifies
+// that the later connection gets the session, regardless of which is accepted first. Each
+// connection is recorded with its own generation.
 func TestRaceForASession(t *testing.T) {
 	for _, laterFirst := range []bool{false, true} {
 		w, j := journaled(t)
@@ -204,8 +206,8 @@ func TestRaceForASession(t *testing.T) {
 	}
 }
 
-// TestTakenWhileOpening: another node, or a kick, gets the session before the
-// journal has answered.
+// TestTakenWhileOpening verifies that a connection is closed if its session is taken over
+// by another node or kicked before the journal responds.
 func TestTakenWhileOpening(t *testing.T) {
 	for want, take := range map[string]func(*world, ports.Takeover){
 		"close replaced": func(w *world, by ports.Takeover) { w.system.HandleTakeover(by) },
@@ -223,7 +225,8 @@ func TestTakenWhileOpening(t *testing.T) {
 	}
 }
 
-// TestClosedWhileOpening: the account of a client that did not wait is ended.
+// TestClosedWhileOpening verifies that the journal records the close of a client that
+// disconnects before the journal responds.
 func TestClosedWhileOpening(t *testing.T) {
 	w, j := journaled(t)
 	j.hold = true
@@ -234,8 +237,8 @@ func TestClosedWhileOpening(t *testing.T) {
 	j.wants(t, "open acme ann g1 192.0.2.1 / resumed=false from=", "closed ann g1 client_gone")
 }
 
-// TestUnrecorded: without an account there is none to end, and who never
-// connected has none.
+// TestUnrecorded verifies that no close is recorded for a connection that has no journal
+// record, including a client that never sent connect.
 func TestUnrecorded(t *testing.T) {
 	w, j := journaled(t)
 	j.refuse = true
@@ -244,8 +247,8 @@ func TestUnrecorded(t *testing.T) {
 	j.wants(t, "open acme ann g1 192.0.2.1 / resumed=false from=")
 }
 
-// TestSessionsAndKick: sessions are listed page by page, and a kicked one does
-// not come back, wherever its connection was.
+// TestSessionsAndKick verifies that sessions can be listed page by page. It also verifies
+// that a kicked session cannot be resumed, regardless of where it was connected.
 func TestSessionsAndKick(t *testing.T) {
 	w, _ := journaled(t)
 	tokens := map[string]string{}

@@ -10,8 +10,9 @@ import (
 	"hawser/proto/cause"
 )
 
-// TestChannelLingers: the last listener's connection breaks. What is published
-// before it is back waits in memory, and nobody is asked for it.
+// TestChannelLingers verifies that the node keeps buffering a channel after the last
+// subscriber disconnects. The client then recovers from memory, without a request to the
+// broker.
 func TestChannelLingers(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.Linger = 10 * time.Second })
 	f := w.stream("news")
@@ -39,7 +40,7 @@ func TestChannelLingers(t *testing.T) {
 	}
 
 	ann.conn.SocketClosed(cause.PeerLost)
-	w.tick(9 * time.Second) // its first entry comes due, and goes to the back
+	w.tick(9 * time.Second) // the channel's first queue entry expires and is requeued
 	if _, _, unsubscribed := w.broker.counts(); unsubscribed != 0 {
 		t.Error("the interest was given back after 9 s, want 10 s and more")
 	}
@@ -52,7 +53,8 @@ func TestChannelLingers(t *testing.T) {
 	}
 }
 
-// TestFireDoesNotLinger: without history there is nothing to come back for.
+// TestFireDoesNotLinger verifies that a channel without history is released immediately,
+// because there is nothing to recover.
 func TestFireDoesNotLinger(t *testing.T) {
 	w := newWorld(t, nil)
 	ann := w.dial("ann")
@@ -63,8 +65,8 @@ func TestFireDoesNotLinger(t *testing.T) {
 	}
 }
 
-// TestLingeringIsBounded: beyond the limit the one that has waited longest
-// goes, and who was revived stays.
+// TestLingeringIsBounded verifies that the channel that has lingered the longest is
+// released when the limit is exceeded. A channel that has gained a subscriber is kept.
 func TestLingeringIsBounded(t *testing.T) {
 	const limit = 3
 	w := newWorld(t, nil)

@@ -11,7 +11,7 @@ import (
 	"hawser/proto/codec"
 )
 
-// shown collects happenings.
+// shown collects trace events.
 type shown struct {
 	mu  sync.Mutex
 	all []string
@@ -33,10 +33,11 @@ func (s *shown) take(h ports.TraceEvent) {
 func (s *shown) lines() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.Sorted(slices.Values(s.all)) // a shard and an actor have no order
+	return slices.Sorted(slices.Values(s.all)) // events from a shard and an actor may arrive in any order
 }
 
-// TestFollow: a user and a channel show what happens to them, and nothing of others.
+// TestFollow verifies that the live trace of a user or a channel contains only the events
+// of that user or channel.
 func TestFollow(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.Shards = 1 })
 	ann, room := new(shown), new(shown)
@@ -63,8 +64,9 @@ func TestFollow(t *testing.T) {
 	}
 }
 
-// TestFollowShowsRefusals: the trace of a channel shows a publication as published only if
-// it was accepted, and shows refusals by the broker and by the application.
+// TestFollowShowsRefusals verifies that a channel's live trace reports a publication as
+// published only if it was accepted. Rejections by the broker and by the backend appear in
+// the trace too.
 func TestFollowShowsRefusals(t *testing.T) {
 	w := newWorld(t, func(c *Config) {
 		c.Rules = []Rule{{Pattern: "room", Subscribe: ByApp, Publish: ByApp, Destination: ToChannel}}
@@ -85,7 +87,8 @@ func TestFollowShowsRefusals(t *testing.T) {
 	}
 }
 
-// TestFate: a node knows how many got a publication, as long as it has it in memory.
+// TestFate verifies that a node reports how many clients received a publication for as long
+// as the publication is in memory.
 func TestFate(t *testing.T) {
 	w := newWorld(t, nil)
 	stream := w.stream("room")

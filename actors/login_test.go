@@ -10,7 +10,8 @@ import (
 	"hawser/proto/support/status"
 )
 
-// cookieApp admits clients for eight seconds. A test changes its fields between ticks.
+// cookieApp is a Decider that accepts clients for eight seconds. Tests change its fields
+// between ticks.
 type cookieApp struct {
 	clock            ports.Clock
 	identity         ports.Identity

@@ -13,7 +13,8 @@ func subscribeLatestIn(value string, since *clientv1.Position) *clientv1.ClientM
 	return m
 }
 
-// TestLatestWithFilter checks that the newest match is found in memory and in the broker's history.
+// TestLatestWithFilter verifies that the newest matching publication is found, whether it
+// is in memory or in the broker's history.
 func TestLatestWithFilter(t *testing.T) {
 	w := newWorld(t, nil)
 	w.stream("price")
@@ -35,8 +36,8 @@ func TestLatestWithFilter(t *testing.T) {
 	}
 }
 
-// TestLatestWithFilterReportsLongSearch checks that a search which reaches its limit is not
-// reported as a channel without a match.
+// TestLatestWithFilterReportsLongSearch verifies that a search that reaches its page limit
+// is not mistaken for a search that found no match.
 func TestLatestWithFilterReportsLongSearch(t *testing.T) {
 	w := newWorld(t, nil)
 	f := w.stream("price")
@@ -62,7 +63,8 @@ func TestLatestWithFilterAfterLoss(t *testing.T) {
 	xrp.hears("1 s0(a1/1 true) s0(a1/4 true)")
 }
 
-// TestInvalidValueKeepsConnection checks that a value of the wrong type fails only its command.
+// TestInvalidValueKeepsConnection verifies that a value of the wrong type fails only the
+// command that contains it.
 func TestInvalidValueKeepsConnection(t *testing.T) {
 	w := newWorld(t, nil)
 	c := w.dial("")

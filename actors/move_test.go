@@ -15,8 +15,8 @@ func moveTo(url string, within time.Duration) *clientv1.Move {
 	return &clientv1.Move{Url: url, Node: "n2", WithinMs: uint32(within.Milliseconds()), Reason: "drain"}
 }
 
-// TestMoveHere plays a move whose other end is the same node: the old
-// connection delivers until the client closes it, the new one does the rest.
+// TestMoveHere tests a move to a new connection on the same node. The old connection keeps
+// delivering until the client closes it, and the new connection handles everything else.
 func TestMoveHere(t *testing.T) {
 	w := newWorld(t, nil)
 	w.stream("news")
@@ -56,7 +56,8 @@ func TestMoveHere(t *testing.T) {
 	}
 }
 
-// TestMoveIsOver: who does not move in time is closed and told where to go.
+// TestMoveIsOver verifies that a client that misses the move deadline is disconnected and
+// receives the URL to reconnect to.
 func TestMoveIsOver(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.RetryAfter = 0 })
 	var all []*client
@@ -66,7 +67,7 @@ func TestMoveIsOver(t *testing.T) {
 		c.conn.Move(moveTo(fmt.Sprintf("wss://n%d.example", i), 5*time.Second))
 		all = append(all, c)
 	}
-	all[4].conn.Move(moveTo("wss://n9.example", 20*time.Second)) // replaces the first
+	all[4].conn.Move(moveTo("wss://n9.example", 20*time.Second)) // replaces the first request
 	stays := w.dial("bob")
 	w.tick(4 * time.Second)
 	if got := w.recorder.closedBy(cause.Moved); got != 0 {
@@ -88,7 +89,7 @@ func TestMoveIsOver(t *testing.T) {
 	}
 }
 
-// TestMoveBeforeConnected: there is no session to move yet.
+// TestMoveBeforeConnected verifies that Move does nothing before the session is open.
 func TestMoveBeforeConnected(t *testing.T) {
 	w := newWorld(t, nil)
 	c := w.dial("later")
@@ -105,7 +106,8 @@ func TestMoveBeforeConnected(t *testing.T) {
 	}
 }
 
-// TestDisconnectWithURL is the end of a drain whose moves were ignored.
+// TestDisconnectWithURL verifies that Disconnect sends the client a URL. A drain relies on
+// this for clients that ignore their move requests.
 func TestDisconnectWithURL(t *testing.T) {
 	w := newWorld(t, nil)
 	c := w.dial("ann")
@@ -114,8 +116,8 @@ func TestDisconnectWithURL(t *testing.T) {
 	c.wants(`{"disconnect":{"code":1012,"reason":"shutdown","reconnect":true,"retry_after_ms":0,"url":"wss://n2.example"}}`, "close shutdown")
 }
 
-// TestMoveIsToldAgain: a client that had not acted on the first word, as it was still
-// connecting, hears it again while there is time.
+// TestMoveIsToldAgain verifies that a move request is resent until the deadline. A client
+// may ignore the first request because it is still connecting.
 func TestMoveIsToldAgain(t *testing.T) {
 	w := newWorld(t, nil)
 	one := w.dial("ann")

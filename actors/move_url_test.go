@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// TestMoveKeepsURL checks that a client behind a proxy is not told the URL of a node.
+// TestMoveKeepsURL verifies that a move request for a client behind a proxy does not
+// contain a node's URL.
 func TestMoveKeepsURL(t *testing.T) {
 	w := newWorld(t, nil)
 	client := w.dial("ann")

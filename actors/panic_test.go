@@ -11,8 +11,8 @@ import (
 	"hawser/proto/codec"
 )
 
-// TestPanicClosesOneConnection: a defect in one connection's actor costs that
-// connection, with code 1011, and nobody else.
+// TestPanicClosesOneConnection verifies that a panic in a connection's actor closes that
+// connection with code 1011 and does not affect other connections.
 func TestPanicClosesOneConnection(t *testing.T) {
 	for name, breakIt := range map[string]func(w *world, victim *client){
 		"publish": func(w *world, victim *client) {
@@ -28,7 +28,7 @@ func TestPanicClosesOneConnection(t *testing.T) {
 		},
 		"encoder": func(w *world, victim *client) {
 			w.broken.Store(true)
-			victim.say(pingMessage(9)) // the goodbye breaks too
+			victim.say(pingMessage(9)) // encoding the disconnect message panics too
 			w.broken.Store(false)
 		},
 	} {
@@ -62,16 +62,17 @@ func TestPanicClosesOneConnection(t *testing.T) {
 	}
 }
 
-// bogus is an event that no session knows.
+// bogus is an event type that sessions do not recognize.
 type bogus struct{ session.Event }
 
-// TestPanicKeepsFirstCause: who was already told why is recorded with that.
+// TestPanicKeepsFirstCause verifies that a panic does not change the recorded close cause
+// if a cause was already sent to the client.
 func TestPanicKeepsFirstCause(t *testing.T) {
 	w := newWorld(t, nil)
 	c := w.dial("ann")
 	c.set(&c.stays, true)
 	c.conn.Kick(cause.Kicked, 0)
-	c.conn.Receive([]*clientv1.ClientMessage{nil}, 1) // no decoder makes this
+	c.conn.Receive([]*clientv1.ClientMessage{nil}, 1) // no decoder produces a nil message
 	if got := w.recorder.drops(ports.DropPanic); got != 1 {
 		t.Fatalf("panics counted: got %d, want 1", got)
 	}
@@ -81,12 +82,12 @@ func TestPanicKeepsFirstCause(t *testing.T) {
 	}
 }
 
-// TestSocketMayCloseInsideEvent: an engine that reports the end from within
-// Finish or Flush does no harm, as its event waits for its turn.
+// TestSocketMayCloseInsideEvent verifies that the I/O engine may report a closed socket
+// from within Finish or Flush. The event is queued until the actor is free.
 func TestSocketMayCloseInsideEvent(t *testing.T) {
 	w := newWorld(t, nil)
 	c := w.attach(codec.Proto)
-	c.say(pingMessage(1)) // not connect: closed, and Finish closes the socket
+	c.say(pingMessage(1)) // any first command but connect closes the connection; Finish then closes the socket
 	c.wants(`P{"id":1,"error":{"code":400,"message":"connect must be the first command","temporary":false}}`,
 		`P{"disconnect":{"code":4400,"reason":"bad_request","reconnect":false,"retry_after_ms":0}}`, "close bad_request")
 	if got := w.recorder.closedBy(cause.BadRequest); got != 1 {

@@ -13,18 +13,19 @@ import (
 	"hawser/proto/codec"
 )
 
-// fakePresence keeps who entered and who watches, and checks that nobody
-// enters twice and nothing is left in the end.
+// fakePresence records members and watchers. It checks that no session enters twice and
+// that no entries remain at the end.
 type fakePresence struct {
 	mu         sync.Mutex
-	entered    map[string]string // claims by "channel session generation"
+	entered    map[string]string // claims, keyed by "channel session generation"
 	log        []string
 	watched    map[string]int
 	asked      []func([]*clientv1.Member, int, error)
 	violations []string
 }
 
-// attended gives a world presence; every channel keeps it.
+// attended installs a fakePresence in w and enables presence on all channels except
+// quiet.>.
 func attended(w *world) *fakePresence {
 	p := &fakePresence{entered: make(map[string]string), watched: make(map[string]int)}
 	w.system.presence = p
@@ -79,7 +80,7 @@ func (p *fakePresence) Members(_, _ string, done func([]*clientv1.Member, int, e
 	p.asked = append(p.asked, done)
 }
 
-// answer answers the oldest question.
+// answer completes the oldest pending Members call.
 func (p *fakePresence) answer(members []*clientv1.Member, total int, err error) {
 	p.mu.Lock()
 	done := p.asked[0]
@@ -88,7 +89,7 @@ func (p *fakePresence) answer(members []*clientv1.Member, total int, err error) 
 	done(members, total, err)
 }
 
-// took returns and forgets what happened.
+// took returns and clears the log of calls.
 func (p *fakePresence) took() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -97,7 +98,7 @@ func (p *fakePresence) took() string {
 	return log
 }
 
-// check fails the test unless everything was given back.
+// check fails the test if any member or watcher remains or a call was invalid.
 func (p *fakePresence) check(t *testing.T) {
 	t.Helper()
 	p.mu.Lock()
@@ -118,7 +119,7 @@ func whoIs(id uint32, channel string) *clientv1.ClientMessage {
 	return &clientv1.ClientMessage{Id: id, Body: &clientv1.ClientMessage_Presence{Presence: &clientv1.GetPresence{Channel: channel}}}
 }
 
-// attendance writes joins, leaves and answers in short.
+// attendance summarizes the join events, leave events and presence replies in frames.
 func attendance(t *testing.T, frames []string) string {
 	t.Helper()
 	var words []string
@@ -141,8 +142,8 @@ func attendance(t *testing.T, frames []string) string {
 	return strings.Join(words, " ")
 }
 
-// TestPresenceOfEnds: how a connection ends says whether the session may come
-// back, and each end takes every entry back.
+// TestPresenceOfEnds verifies that a closed connection is removed from all member lists,
+// and that the close cause determines whether the session is expected to resume.
 func TestPresenceOfEnds(t *testing.T) {
 	w := newWorld(t, nil)
 	p := attended(w)
@@ -174,8 +175,9 @@ func TestPresenceOfEnds(t *testing.T) {
 	p.check(t)
 }
 
-// TestPresenceInOrder: joins, leaves and answers come in the order in which
-// they were told, to those who asked for them.
+// TestPresenceInOrder verifies that join events, leave events and presence replies are
+// delivered in the order in which they were reported, and only to the clients that
+// requested them.
 func TestPresenceInOrder(t *testing.T) {
 	w := newWorld(t, nil)
 	p := attended(w)
@@ -205,7 +207,8 @@ func TestPresenceInOrder(t *testing.T) {
 	p.check(t)
 }
 
-// TestPresenceRefused: who may not subscribe may not ask.
+// TestPresenceRefused verifies that a client that may not subscribe to a channel cannot
+// read its presence.
 func TestPresenceRefused(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.MaxRPCInFlight, c.MaxChannels = 1, 1 })
 	p := attended(w)
@@ -215,7 +218,7 @@ func TestPresenceRefused(t *testing.T) {
 	w.settle()
 	p.answer(nil, 0, nil)
 	w.settle()
-	k.say(whoIs(7, "room")) // the one before is answered
+	k.say(whoIs(7, "room")) // the previous request has completed
 	w.settle()
 	p.answer(nil, 7, nil)
 	w.settle()
@@ -233,8 +236,9 @@ func TestPresenceRefused(t *testing.T) {
 	p.check(t)
 }
 
-// TestWatchersAgainstModel: whoever comes and goes, in whatever order, those
-// who watch hear each change once and others none.
+// TestWatchersAgainstModel makes clients subscribe and leave in random order. It verifies
+// that watchers receive each presence change exactly once and that other clients receive
+// none.
 func TestWatchersAgainstModel(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
@@ -273,8 +277,9 @@ func TestWatchersAgainstModel(t *testing.T) {
 	p.check(t)
 }
 
-// TestEvict: a session over its user's limit is closed with a
-// cause of its own: a client takes replaced for its own doing where it can be.
+// TestEvict verifies that a session that exceeds its user's limit is closed with
+// cause.SessionLimit. A separate cause is needed because a client may attribute
+// cause.Replaced to its own reconnect.
 func TestEvict(t *testing.T) {
 	w := newWorld(t, nil)
 	k := w.dial("ann")

@@ -34,7 +34,8 @@ func TestResumeReplacesOlderConnection(t *testing.T) {
 			t.Errorf("token %d: generation %d, %v; want %d", i, s.Generation, err, i+1)
 		}
 	}
-	// The old token once more: its generation is behind, the fence is not.
+	// Reuse the old token. Its generation is outdated, but the new connection still gets
+	// the next generation.
 	third := w.resume("ann", one.ResumeToken)
 	if s, err := w.resumer.Open(third.connected().ResumeToken); err != nil || s.Generation != 3 {
 		t.Errorf("generation %d, %v; want 3", s.Generation, err)
@@ -56,8 +57,8 @@ func TestResumeIsRefused(t *testing.T) {
 	}
 }
 
-// TestStaleTokenNeedsKnownSession: older than the window, a token is good for
-// a session that is still here, or left within the window.
+// TestStaleTokenNeedsKnownSession verifies that a token older than the resume window is
+// valid only if its session is still connected or disconnected within the window.
 func TestStaleTokenNeedsKnownSession(t *testing.T) {
 	w := newWorld(t, nil)
 	first := w.dial("ann")
@@ -71,11 +72,11 @@ func TestStaleTokenNeedsKnownSession(t *testing.T) {
 		}
 		return c
 	}
-	second := resumed(true) // while the first is connected
+	second := resumed(true) // while the first connection is open
 	second.conn.SocketClosed(cause.PeerLost)
 	w.clock.advance(DefaultConfig().ResumeWindow)
 	w.system.Tick()
-	third := resumed(true) // just within the window
+	third := resumed(true) // just within the resume window
 	third.conn.SocketClosed(cause.PeerLost)
 	w.clock.advance(DefaultConfig().ResumeWindow + 1)
 	w.system.Tick()
@@ -85,7 +86,7 @@ func TestStaleTokenNeedsKnownSession(t *testing.T) {
 	}
 }
 
-// knows reports whether a session has a connection, or had one of late.
+// knows reports whether the session is connected or was connected recently.
 func knows(d *directory, session string) bool {
 	_, left := d.absent[sessionKey{"acme", session}]
 	return left || d.sessions[session] != nil
@@ -112,8 +113,8 @@ func TestDeparturesAreBounded(t *testing.T) {
 	}
 }
 
-// BenchmarkDeparture reports what a session without a connection costs until
-// the resume window has passed.
+// BenchmarkDeparture reports the memory that a disconnected session uses during the resume
+// window.
 func BenchmarkDeparture(b *testing.B) {
 	const n = maxResumable
 	d := newDirectory()
@@ -130,8 +131,8 @@ func BenchmarkDeparture(b *testing.B) {
 	}
 }
 
-// TestComebackIsNotForgotten: a session that left, came back and left again is
-// remembered from the last time it left.
+// TestComebackIsNotForgotten verifies that the resume window of a session that disconnects
+// twice starts at the second disconnect.
 func TestComebackIsNotForgotten(t *testing.T) {
 	d := newDirectory()
 	at := func(s int) time.Time { return time.Unix(int64(s), 0) }
@@ -192,8 +193,9 @@ func TestUserListSurvivesAnyOrder(t *testing.T) {
 	}
 }
 
-// TestResumeStorm: many connections fight for one session. One has it in the
-// end, all others were replaced, and generations never repeat.
+// TestResumeStorm has many connections resume the same session concurrently. It verifies
+// that exactly one connection remains, that all others are replaced, and that no generation
+// is used twice.
 func TestResumeStorm(t *testing.T) {
 	w := newWorld(t, nil)
 	token := w.dial("ann").connected().ResumeToken

@@ -13,11 +13,12 @@ import (
 	"hawser/proto/codec"
 )
 
-// loginRouter authenticates with the method login.USER, and has an endless stream
-// feed.prices. Tests call it from one goroutine.
+// loginRouter is a Router that authenticates a client through the method login.USER. The
+// method feed.prices is a streaming RPC that never ends. Tests must call the router from a
+// single goroutine.
 type loginRouter struct {
 	streams []ports.Call
-	users   []string // of the other calls
+	users   []string // users that made the other calls
 }
 
 func (r *loginRouter) Call(c ports.Call) bool {
@@ -70,7 +71,7 @@ func TestRPCLoginGuardsEveryCommand(t *testing.T) {
 	commands := messages(subscribeMessage(2, "news"), unsubscribeMessage(3, "news"), publishMessage(4, "news", "1"), rpcMessage(5, "shop.order", "1"),
 		historyMessage(6, &clientv1.GetHistory{Channel: "news"}), refreshMessage(7, "ann"),
 		&clientv1.ClientMessage{Id: 8, Body: &clientv1.ClientMessage_Presence{Presence: &clientv1.GetPresence{Channel: "news"}}})
-	w.dial("").say(pingMessage(9)) // a ping does not extend the time to log in
+	w.dial("").say(pingMessage(9)) // a ping does not extend the login deadline
 	c := w.attach(codec.JSON)
 	c.say(append(messages(connectMessage(1, "", "")), commands...)...)
 	c.say(commands...)
@@ -172,7 +173,7 @@ func TestStreamsEndWithATemporaryError(t *testing.T) {
 		},
 	} {
 		w, _, _ := newLoginWorld(t)
-		c := w.dial("ann") // a client with a token does not log in
+		c := w.dial("ann") // a client with a token does not need to log in
 		token := c.connected().ResumeToken
 		c.say(rpcMessage(2, "feed.prices", "1"))
 		end(w, c, token)

@@ -9,8 +9,8 @@ import (
 	"hawser/proto/codec"
 )
 
-// senders are the publications of frames with their senders; also those of a
-// page.
+// senders lists the publications in frames along with their senders. It includes the
+// publications in history pages.
 func senders(t *testing.T, frames []string) string {
 	t.Helper()
 	var all []string
@@ -36,8 +36,9 @@ func senders(t *testing.T, frames []string) string {
 	return strings.Join(all, ", ")
 }
 
-// TestSenderIsTold: a publication carries its sender where the channel's rule
-// says so: live, from memory, from the broker and on a page.
+// TestSenderIsTold verifies that a publication includes its sender if the channel's rule
+// enables that. It checks live delivery, history pages, and recovery from both memory and
+// the broker.
 func TestSenderIsTold(t *testing.T) {
 	w := newWorld(t, func(c *Config) {
 		c.Rules = []Rule{{Pattern: "chat.>", Subscribe: Allow, Sender: true}, {Pattern: ">", Subscribe: Allow}}
@@ -78,7 +79,7 @@ func TestSenderIsTold(t *testing.T) {
 			t.Errorf("%s: what the broker shares was changed", channel)
 		}
 	}
-	// A reload counts for what comes then.
+	// New rules apply to later publications.
 	rules := slices.Clone(*w.system.config.rules.Load())
 	rules[0].Sender = false
 	k := w.dial("").subscribe("chat.b")

@@ -11,14 +11,15 @@ import (
 	"hawser/proto/cause"
 )
 
-// lossyRules gives the channels oldest.* and newest.* their policies.
+// lossyRules configures SlowDropOldest for the channels oldest.> and SlowConflate for the
+// channels newest.>.
 func lossyRules(c *Config) {
 	c.Shards, c.OutboxBytes = 1, 4096
 	c.Rules = []Rule{{Pattern: "oldest.>", Subscribe: Allow, Slow: SlowDropOldest},
 		{Pattern: "newest.>", Subscribe: Allow, Slow: SlowConflate}, {Pattern: ">", Subscribe: Allow}}
 }
 
-// stall is a client that has read everything so far and then stops.
+// stall returns a client that subscribes to the given channels and then stops reading.
 func (w *world) stall(channels ...string) *client {
 	c := w.dial("slow").subscribe(channels...)
 	c.take()
@@ -26,7 +27,7 @@ func (w *world) stall(channels ...string) *client {
 	return c
 }
 
-// wake lets a stalled client read what waits for it.
+// wake makes a stalled client resume reading and returns the frames that it receives.
 func (c *client) wake() []string {
 	c.set(&c.stalled, false)
 	c.Flush()
@@ -41,7 +42,7 @@ func (w *world) deliver(channel string, from, to int) {
 	w.settle()
 }
 
-// seqs parses the publications among frames as channel/seq.
+// seqs returns each publication in frames as a "channel/seq" string.
 func seqs(t testing.TB, frames []string) (all []string) {
 	t.Helper()
 	for _, f := range frames {
@@ -67,7 +68,7 @@ func TestDropOldestKeepsTheNewest(t *testing.T) {
 	if got := len(fast.take()); got != 500 {
 		t.Errorf("the neighbour got %d publications, want 500", got)
 	}
-	slow.say(pingMessage(7)) // an answer finds room, too
+	slow.say(pingMessage(7)) // room is made for replies too
 	got := slow.wake()
 	if tail := got[len(got)-1]; tail != `{"id":7,"pong":{}}` {
 		t.Errorf("last frame %s, want the answer", tail)
@@ -97,8 +98,8 @@ func TestConflateKeepsTheNewestOfEach(t *testing.T) {
 	}
 }
 
-// TestLossyBacklogSparesOthers: publications that may be lost make room for
-// those that may not, and do not make the client a slow consumer.
+// TestLossyBacklogSparesOthers verifies that droppable publications are discarded to make
+// room for other publications, so the client is not closed as a slow consumer.
 func TestLossyBacklogSparesOthers(t *testing.T) {
 	w := newWorld(t, lossyRules)
 	slow := w.stall("oldest.a", "news")
@@ -121,8 +122,8 @@ func TestLossyBacklogSparesOthers(t *testing.T) {
 	}
 }
 
-// TestPingPassesFullOutbox: a client whose outbox is always full is still
-// asked whether it lives.
+// TestPingPassesFullOutbox verifies that a client is pinged even if its outbox is always
+// full.
 func TestPingPassesFullOutbox(t *testing.T) {
 	w := newWorld(t, lossyRules)
 	slow := w.stall("oldest.a")
@@ -137,7 +138,8 @@ func TestPingPassesFullOutbox(t *testing.T) {
 	}
 }
 
-// TestRulesChangePolicy: SetRules holds for subscriptions that are up.
+// TestRulesChangePolicy verifies that SetRules changes the slow-client policy of existing
+// subscriptions.
 func TestRulesChangePolicy(t *testing.T) {
 	w := newWorld(t, lossyRules)
 	w.stall("news")
@@ -153,8 +155,8 @@ func TestRulesChangePolicy(t *testing.T) {
 	}
 }
 
-// TestNodeLimit: beyond the bytes of the node those with the most give way,
-// each by its policies, and nobody else.
+// TestNodeLimit verifies that exceeding OutboxTotalBytes affects only the clients with the
+// largest backlogs. Each of them is handled according to the policies of its channels.
 func TestNodeLimit(t *testing.T) {
 	w := newWorld(t, func(c *Config) {
 		lossyRules(c)
@@ -174,7 +176,7 @@ func TestNodeLimit(t *testing.T) {
 	if got := w.system.Stats().StuckBytes; got < 500<<10 || got > 1<<20 {
 		t.Errorf("%d bytes stuck, want about %d publications' worth", got, n)
 	}
-	w.deliver("news", 1, n) // 8 times 780 KB
+	w.deliver("news", 1, n) // 780 KB for each of 8 clients
 	if got := w.system.Stats().StuckBytes; got > 4<<20 {
 		t.Errorf("%d bytes stuck, want at most 4 MiB", got)
 	}

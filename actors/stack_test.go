@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// lockedBuffer is a log that a test reads while actors write.
+// lockedBuffer is a log buffer that a test can read while actors write to it.
 type lockedBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -26,11 +26,12 @@ func (b *lockedBuffer) String() string {
 	return b.text.String()
 }
 
-// TestPanicIsLoggedWithItsStack: whoever reads the line has to find the defect.
+// TestPanicIsLoggedWithItsStack verifies that the log line for a panic includes the stack
+// trace needed to locate the bug.
 func TestPanicIsLoggedWithItsStack(t *testing.T) {
 	for name, test := range map[string]struct {
 		breakIt func(*world, *client)
-		place   string // of the panic
+		place   string // location of the panic
 	}{
 		"connection": {func(w *world, c *client) { c.conn.send(bogus{}) }, "session.(*Session).Step session.go:"},
 		"shard":      {func(w *world, _ *client) { w.system.shards[0].send(leave{}) }, "actors.(*shard)."},

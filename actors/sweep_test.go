@@ -17,11 +17,11 @@ func TestSilentClientIsPingedThenClosed(t *testing.T) {
 	c := w.dial("ann")
 	c.take()
 	w.tick(19 * time.Second)
-	c.wants() // a fifth of 25s early at most
+	c.wants() // a ping is sent at most a fifth of 25s early
 	w.tick(7 * time.Second)
 	c.wants("ping")
 	w.tick(9 * time.Second)
-	c.wants() // pinged once
+	c.wants() // no second ping
 	w.tick(2 * time.Second)
 	if got := c.take(); len(got) != 2 || got[1] != "close pong_timeout" {
 		t.Errorf("got %q, want close pong_timeout", got)
@@ -62,9 +62,9 @@ func TestTalkingClientIsNotPinged(t *testing.T) {
 	}
 }
 
-// TestPingAfterLongUptime: a comparison of wrapped times once took every
-// client that came after 24.9 days as pinged already, and closed the silent
-// ones unasked.
+// TestPingAfterLongUptime verifies that clients are still pinged after the millisecond
+// clock wraps around. A faulty comparison once treated every client that connected after
+// 24.9 days of uptime as already pinged, and closed idle clients without a ping.
 func TestPingAfterLongUptime(t *testing.T) {
 	for _, uptime := range []time.Duration{24 * time.Hour, 25 * 24 * time.Hour, 49 * 24 * time.Hour, 1<<32*time.Millisecond - 10*time.Second} {
 		t.Run(uptime.String(), func(t *testing.T) {
@@ -90,8 +90,8 @@ func TestPingAfterLongUptime(t *testing.T) {
 	}
 }
 
-// TestPauseIsForgiven: a node that stood still for an hour has heard nobody.
-// Who is alive must get the time to show it.
+// TestPauseIsForgiven verifies that clients get time to respond to a ping after the node
+// has been paused for an hour.
 func TestPauseIsForgiven(t *testing.T) {
 	w := newWorld(t, nil)
 	alive, dead := w.dial("ann"), w.dial("bob")
@@ -129,7 +129,8 @@ func TestConnectTimeout(t *testing.T) {
 	}
 }
 
-// TestConnectTimeoutOfTheAged: time before Attach counts as well.
+// TestConnectTimeoutOfTheAged verifies that the time before Attach counts toward the
+// connect timeout.
 func TestConnectTimeoutOfTheAged(t *testing.T) {
 	w := newWorld(t, nil)
 	c := &client{w: w}
@@ -145,7 +146,7 @@ func TestConnectTimeoutOfTheAged(t *testing.T) {
 func TestTokenExpiry(t *testing.T) {
 	w := newWorld(t, nil)
 	short, refreshed := w.dial("ann expires=60s"), w.dial("bob expires=60s")
-	forever, far := w.dial("eve"), w.dial("fay expires=4294967326s") // 2^32 + 30
+	forever, far := w.dial("eve"), w.dial("fay expires=4294967326s") // 2^32 + 30 seconds
 	if got := short.connected().ExpiresMs; got != 60_000 {
 		t.Errorf("expires_ms %d, want 60000", got)
 	}
@@ -178,7 +179,8 @@ func TestTokenExpiry(t *testing.T) {
 	}
 }
 
-// TestPingsAreSpread: clients that came in one burst are not pinged in one.
+// TestPingsAreSpread verifies that clients that connect at the same time are not all pinged
+// at the same time.
 func TestPingsAreSpread(t *testing.T) {
 	w := newWorld(t, nil)
 	const n = 400
@@ -201,7 +203,7 @@ func TestPingsAreSpread(t *testing.T) {
 	}
 }
 
-// fakePulse notes the answers of its one group.
+// fakePulse is an RTTMeter with a single group. It records the pongs that it receives.
 type fakePulse struct {
 	clients int
 	answers []string
@@ -214,8 +216,8 @@ func (p *fakePulse) Pong(group uint16, payload []byte) {
 	p.answers = append(p.answers, fmt.Sprint(group, " ", string(payload)))
 }
 
-// TestRoundTripsAreMeasured: also those of a client that speaks by itself, once in a ping
-// interval, and whatever else it calls an answer does not count.
+// TestRoundTripsAreMeasured verifies that an active client is probed once per ping
+// interval, and that unsolicited pongs are not measured.
 func TestRoundTripsAreMeasured(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.Shards = 1 })
 	pulse := new(fakePulse)
@@ -243,8 +245,8 @@ func TestRoundTripsAreMeasured(t *testing.T) {
 	}
 }
 
-// TestSweepsDoNotPileUp: a shard that is behind gets one sweep, not one for
-// each tick.
+// TestSweepsDoNotPileUp verifies that a busy shard has at most one sweep queued, no matter
+// how many ticks pass.
 func TestSweepsDoNotPileUp(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.Shards = 1 })
 	block := w.block(0)
@@ -259,7 +261,7 @@ func TestSweepsDoNotPileUp(t *testing.T) {
 	}
 	w.system.Tick()
 	w.settle()
-	if got := w.clock.asked.Load() - asked; got != 3 { // Tick looks at the clock as well
+	if got := w.clock.asked.Load() - asked; got != 3 { // Tick reads the clock too
 		t.Errorf("looked at the clock %d times, want 3: no sweep came after the first", got)
 	}
 }

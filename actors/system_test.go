@@ -56,8 +56,9 @@ func TestEachProtocolGetsItsFrame(t *testing.T) {
 	b.wants(`P{"publication":{"channel":"news","seq":1,"data":1}}`)
 }
 
-// Subscribers of every wire form on one channel: each form is encoded once,
-// whoever has it shares the frame, and the order is the same for all.
+// TestEachWireFormIsEncodedOnce verifies that a publication is encoded once per wire
+// format. Subscribers with the same format share the frame, and all subscribers see the
+// same order.
 func TestEachWireFormIsEncodedOnce(t *testing.T) {
 	w := newWorld(t, nil)
 	prefixes := map[ports.Wire]string{{Protocol: codec.JSON}: "", {Protocol: codec.Proto}: "P",
@@ -131,7 +132,7 @@ func TestBurstIsOneFlush(t *testing.T) {
 	}
 }
 
-// block keeps a shard busy until the channel is closed.
+// block keeps the given shard busy until the returned channel is closed.
 func (w *world) block(shard int) chan struct{} {
 	block, entered := make(chan struct{}), make(chan struct{})
 	sh := w.system.shards[shard]
@@ -140,15 +141,15 @@ func (w *world) block(shard int) chan struct{} {
 	return block
 }
 
-// blocker is a Transport whose Flush waits.
+// blocker is a Transport whose Flush method blocks.
 type blocker struct{ entered, block chan struct{} }
 
 func (b blocker) Flush()  { close(b.entered); <-b.block }
 func (b blocker) Finish() {}
 
-// TestSubscriptionBoundaries: under publishing that never stops, nothing of a
-// channel comes before subscribed or after unsubscribed, and in between
-// nothing is missing.
+// TestSubscriptionBoundaries subscribes and unsubscribes while publications arrive
+// continuously. It verifies that no publication arrives before the subscribed message or
+// after the unsubscribed message, and that none is missing in between.
 func TestSubscriptionBoundaries(t *testing.T) {
 	testkit.SkipIfShort(t)
 	const clients, rounds = 6, 200
@@ -188,7 +189,7 @@ func TestSubscriptionBoundaries(t *testing.T) {
 	publishing.Wait()
 }
 
-// waitFor returns when the last of one kind of frame has come.
+// waitFor waits until c has received a frame of the given kind.
 func (w *world) waitFor(c *client, kind string) {
 	if !testkit.Poll(func() bool { return strings.Contains(c.got(), `"`+kind+`"`) }) {
 		w.t.Errorf("no %s came", kind)
@@ -222,8 +223,8 @@ func checkBoundaries(frames []string) error {
 	return nil
 }
 
-// TestBurstDoesNotMakeASlowConsumer: what gathers for a common write while the
-// shard is busy must not count against clients that read all they get.
+// TestBurstDoesNotMakeASlowConsumer verifies that frames that accumulate while the shard is
+// busy do not cause a fast client to be closed as a slow consumer.
 func TestBurstDoesNotMakeASlowConsumer(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.Shards, c.OutboxBytes = 1, 4096 })
 	c := w.dial("ann").subscribe("news")
@@ -236,7 +237,7 @@ func TestBurstDoesNotMakeASlowConsumer(t *testing.T) {
 	close(block)
 	w.settle()
 	block = w.block(0)
-	for range 20 { // their flush waits for the shard
+	for range 20 { // these frames are not flushed until the shard is unblocked
 		if !w.system.DeliverSession("acme", session, data) {
 			t.Error("a direct message was refused")
 		}
@@ -279,8 +280,8 @@ func TestSlowConsumerDoesNotTouchNeighbours(t *testing.T) {
 	}
 }
 
-// TestSlowForItsOwnAnswers: the same limit holds for answers and direct
-// messages, and DeliverSession does not claim what it could not queue.
+// TestSlowForItsOwnAnswers verifies that the outbox limit also applies to replies and
+// direct messages. DeliverSession must return false if it cannot queue the message.
 func TestSlowForItsOwnAnswers(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.OutboxBytes = 4096 })
 	c := w.dial("ann")
@@ -331,8 +332,8 @@ func TestDirectMessages(t *testing.T) {
 	}
 }
 
-// TestNothingComesBeforeConnected: a session is in the directory a moment
-// before its client is told; a direct message must not come in between.
+// TestNothingComesBeforeConnected verifies that a direct message cannot precede the
+// connected message, even though the session is added to the directory first.
 func TestNothingComesBeforeConnected(t *testing.T) {
 	w := newWorld(t, nil)
 	w.resumer.onIssue = func() {
@@ -356,7 +357,7 @@ func TestKickAndViolate(t *testing.T) {
 	kicked.take()
 	violator.take()
 	kicked.conn.Kick(cause.Shutdown, 2*time.Second)
-	kicked.conn.Kick(cause.Kicked, 0) // nothing comes after the first
+	kicked.conn.Kick(cause.Kicked, 0) // ignored, because the connection is already closing
 	violator.conn.Fail(cause.TooBig)
 	frames := kicked.take()
 	m, err := codec.DecodeServer(codec.JSON, []byte(frames[0]))
@@ -394,8 +395,8 @@ func TestPublishAndCall(t *testing.T) {
 	}
 }
 
-// TestLateAnswersAreDropped: the socket goes while a token, an rpc and an
-// interest are under way.
+// TestLateAnswersAreDropped verifies that results are discarded if they arrive after the
+// socket has closed. It covers token verification, an RPC and a broker subscription.
 func TestLateAnswersAreDropped(t *testing.T) {
 	w := newWorld(t, nil)
 	w.broker.hold = true
@@ -427,8 +428,8 @@ func TestHandshakeTokenServesOnce(t *testing.T) {
 	}
 }
 
-// TestBacklogBlocksDeliver: a busy shard holds the broker's dispatcher back
-// after maxBacklog publications, and lets it go on.
+// TestBacklogBlocksDeliver verifies that Deliver blocks when a busy shard has maxBacklog
+// publications queued, and resumes when the shard catches up.
 func TestBacklogBlocksDeliver(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.Shards, c.OutboxBytes, c.OutboxTotalBytes = 1, 1<<30, 1<<30 })
 	c := w.dial("ann").subscribe("news")
@@ -455,12 +456,12 @@ func TestBacklogBlocksDeliver(t *testing.T) {
 	}
 }
 
-// TestShardSurvivesDefect: a panic in a shard costs its clients their
-// connection, who are told; it must not leave them without deliveries.
+// TestShardSurvivesDefect verifies that a panic in a shard closes the shard's connections
+// and notifies the clients. They must not stay connected without receiving publications.
 func TestShardSurvivesDefect(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.Shards = 1 })
 	a, b := w.dial("ann").subscribe("news"), w.dial("bob")
-	w.system.shards[0].send(leave{}) // no connection: a defect
+	w.system.shards[0].send(leave{}) // panics because the message has no connection
 	w.settle()
 	for _, c := range []*client{a, b} {
 		if got := c.got(); !strings.HasSuffix(got, "close internal") {
@@ -477,8 +478,8 @@ func TestShardSurvivesDefect(t *testing.T) {
 	}
 }
 
-// TestBrokenTransportCostsItself: a transport that panics under the shard's
-// flush takes nobody along.
+// TestBrokenTransportCostsItself verifies that a transport that panics during a shard's
+// flush does not affect other connections.
 func TestBrokenTransportCostsItself(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.Shards = 1 })
 	var clients []*client
@@ -508,7 +509,7 @@ func TestCloseFinishesWhatWaits(t *testing.T) {
 	for range 100 {
 		w.dial("ann").subscribe("news").conn.SocketClosed(cause.ClientGone)
 	}
-	for range 2 { // a second Close waits for the same
+	for range 2 { // a second Close waits too
 		if err := w.system.Close(t.Context()); err != nil {
 			t.Fatalf("close: %v", err)
 		}
@@ -517,12 +518,12 @@ func TestCloseFinishesWhatWaits(t *testing.T) {
 		t.Errorf("%d connections left", n)
 	}
 	for range maxBacklog + 1 {
-		w.system.shards[0].deliver(&delivery{}) // dropped, and does not wait for ever
+		w.system.shards[0].deliver(&delivery{}) // dropped without blocking
 	}
 	drainCredits(w)
 }
 
-// drainCredits forgets what deliver queued for stopped shards.
+// drainCredits releases the backlog slots of deliveries that were sent to stopped shards.
 func drainCredits(w *world) {
 	for _, sh := range w.system.shards {
 		for len(sh.credits) > 0 {
@@ -557,8 +558,8 @@ func TestJitterSpreads(t *testing.T) {
 	}
 }
 
-// TestReceiveBoundsTheInbox: a reader whose actor is busy elsewhere waits
-// with maxInbox frames queued.
+// TestReceiveBoundsTheInbox verifies that the socket's reader blocks once maxInbox frames
+// are queued for a busy actor.
 func TestReceiveBoundsTheInbox(t *testing.T) {
 	w := newWorld(t, nil)
 	c := w.dial("ann")
@@ -579,7 +580,8 @@ func TestReceiveBoundsTheInbox(t *testing.T) {
 	}
 }
 
-// TestActorsAreCounted: one that ends does not touch the others.
+// TestActorsAreCounted verifies that the count of actors stays correct when one connection
+// closes and the others remain open.
 func TestActorsAreCounted(t *testing.T) {
 	w := newWorld(t, nil)
 	clients := []*client{w.dial("a"), w.dial("b"), w.dial("c")}
@@ -595,18 +597,19 @@ func TestActorsAreCounted(t *testing.T) {
 	}
 }
 
-// TestConnFits: what is allocated for each client fills a size class of Go's, and
-// one byte more would cost 32.
+// TestConnFits verifies that Conn fits in the Go allocator's 384-byte size class. One more
+// byte would cost 32 bytes per connection.
 func TestConnFits(t *testing.T) {
 	if size := unsafe.Sizeof(Conn{}); size > 384 {
 		t.Errorf("a Conn has %d bytes, want at most 384: order its fields by size, or say why it is worth it", size)
 	}
 }
 
-// TestSessionIDIsNoFlag: an id may follow a command as it is.
+// TestSessionIDIsNoFlag verifies that a session id never starts with a dash, so it can be
+// used as a command-line argument.
 func TestSessionIDIsNoFlag(t *testing.T) {
 	w := newWorld(t, nil)
-	const draws = 1 << 12 // 64 of them would begin with a dash
+	const draws = 1 << 12 // about 64 of these would start with a dash by chance
 	seen := map[string]bool{}
 	for range draws {
 		id := w.system.randomID()

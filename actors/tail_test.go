@@ -9,7 +9,7 @@ import (
 	"hawser/proto/cause"
 )
 
-// kept is how many publications the hot buffer of a channel holds.
+// kept returns the number of publications in the channel's hot buffer.
 func (w *world) kept(channel string) (n int) {
 	for seq := range uint64(400) {
 		if w.system.DeliveryStatsOf("acme", channel, seq).Known {
@@ -19,7 +19,7 @@ func (w *world) kept(channel string) (n int) {
 	return n
 }
 
-// forget empties all hot buffers, as a quiet time does.
+// forget empties all hot buffers, as if the channels had been idle.
 func (w *world) forget() { w.system.hot.Expire(w.system.millis.Load() + 1) }
 
 func TestHotBufferIsBounded(t *testing.T) {
@@ -31,7 +31,7 @@ func TestHotBufferIsBounded(t *testing.T) {
 		t.Errorf("by count: kept %d, want 10", got)
 	}
 	big := []byte(`"` + strings.Repeat("x", 900) + `"`)
-	for seq := uint64(100); seq < 110; seq++ { // each with its frame: about 2000 bytes
+	for seq := uint64(100); seq < 110; seq++ { // about 2000 bytes each, including the frame
 		w.system.Deliver("acme", "news", seq, big)
 	}
 	if got, bytes := w.kept("news"), w.system.Stats().HotBytes; got != 3 || bytes > 7000 || bytes < 5000 {
@@ -48,14 +48,14 @@ func TestHotBufferIsBounded(t *testing.T) {
 	if got, bytes := w.kept("news"), w.system.Stats().HotBytes; got != 0 || bytes != 0 {
 		t.Errorf("after a quiet time: kept %d in %d bytes, want none", got, bytes)
 	}
-	w.system.Deliver("acme", "news", 300, make([]byte, 9000)) // larger than all of it
+	w.system.Deliver("acme", "news", 300, make([]byte, 9000)) // larger than the whole buffer
 	if got := w.kept("news"); got != 0 {
 		t.Errorf("a huge one: kept %d, want none", got)
 	}
 }
 
-// TestHotTotalBytes: the channel that has been quiet longest gives way, and
-// its clients are served by the broker.
+// TestHotTotalBytes verifies that exceeding HotTotalBytes evicts the buffer of the channel
+// that has been idle the longest. That channel's clients then recover from the broker.
 func TestHotTotalBytes(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.HotBytes, c.HotTotalBytes = 4000, 10_000 })
 	c := w.dial("ann")
@@ -86,8 +86,8 @@ func TestHotTotalBytes(t *testing.T) {
 	}
 }
 
-// TestFormsAreSharedWhenRecovering: the first client that needs a wire form of
-// what is kept encodes it, the others take that.
+// TestFormsAreSharedWhenRecovering verifies that a buffered publication is encoded once per
+// wire format and then reused for other recovering clients.
 func TestFormsAreSharedWhenRecovering(t *testing.T) {
 	w := newWorld(t, nil)
 	w.stream("news")
@@ -111,13 +111,14 @@ func TestFormsAreSharedWhenRecovering(t *testing.T) {
 	}
 }
 
-// TestDeliveriesBeforeReady: what comes while the broker still looks for the
-// position is sorted into before and after it.
+// TestDeliveriesBeforeReady delivers publications before the broker has reported the
+// subscription's start position. It verifies that they are correctly divided into those
+// before and after that position.
 func TestDeliveriesBeforeReady(t *testing.T) {
 	w := newWorld(t, nil)
 	f := w.stream("news")
 	w.broker.hold = true
-	f.publish("news", 0) // 1
+	f.publish("news", 0) // seq 1
 	c := w.dial("ann")
 	c.take()
 	c.say(subscribeSince(2, "news", at(1)))
@@ -125,7 +126,7 @@ func TestDeliveriesBeforeReady(t *testing.T) {
 	w.system.Deliver("acme", "news", 2, []byte("2"))
 	f.publish("news", 0)
 	w.system.Deliver("acme", "news", 3, []byte("3"))
-	f.seq = 2 // as the broker saw it
+	f.seq = 2 // the start position that the broker reports
 	w.broker.answerAll(nil)
 	w.idle()
 	c.hears("s2(a1/1 true) 2 3")
@@ -134,7 +135,8 @@ func TestDeliveriesBeforeReady(t *testing.T) {
 	c.hears("")
 }
 
-// TestNoHistoryNoTail: a channel that turns out to have none keeps nothing.
+// TestNoHistoryNoTail verifies that nothing is buffered for a channel that turns out to
+// have no history.
 func TestNoHistoryNoTail(t *testing.T) {
 	w := newWorld(t, nil)
 	w.broker.hold = true
@@ -150,7 +152,8 @@ func TestNoHistoryNoTail(t *testing.T) {
 	}
 }
 
-// TestSlowPolicyDoesNotHoldWithHistory: a gap would have to be told.
+// TestSlowPolicyDoesNotHoldWithHistory verifies that SlowDropOldest does not apply to a
+// channel with history, because dropping publications would create an unreported gap.
 func TestSlowPolicyDoesNotHoldWithHistory(t *testing.T) {
 	w := newWorld(t, func(c *Config) {
 		c.OutboxBytes = 4096

@@ -8,9 +8,9 @@ import (
 	"hawser/actors/ports"
 )
 
-// TestUnconfirmedTakeovers: a node that does not answer is sent one takeover every
-// 5 s, and one that confirms it all the others; what is too much or too old is
-// forgotten.
+// TestUnconfirmedTakeovers verifies that an unresponsive node is sent one takeover every 5
+// seconds, and is sent the rest once it confirms one. Takeovers are discarded if they are
+// too old or exceed the limit.
 func TestUnconfirmedTakeovers(t *testing.T) {
 	var u unconfirmedTakeovers
 	start := time.Unix(0, 0)
@@ -31,7 +31,7 @@ func TestUnconfirmedTakeovers(t *testing.T) {
 			t.Errorf("step %d: told of %d, want %d", i, len(got), step.want)
 		}
 	}
-	u.confirm("b", ports.Takeover{Tenant: "acme", Session: "s10", Generation: 1, Since: 1, Node: "z"}) // an older one: b is awake, and does not know
+	u.confirm("b", ports.Takeover{Tenant: "acme", Session: "s10", Generation: 1, Since: 1, Node: "z"}) // confirms an older takeover, which shows only that b is responsive
 	if got := u.dueRetries(start.Add(3 * takeoverRetryInterval)); len(got) != maxRetriesPerTick || got[0].Takeover != of(10) {
 		t.Errorf("told of %d, the first is %v; want %d from s10 on", len(got), got[0].Takeover, maxRetriesPerTick)
 	}

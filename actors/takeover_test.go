@@ -14,19 +14,19 @@ import (
 	"hawser/tests/testkit"
 )
 
-// message is a Takeover under way.
+// message is a Takeover in transit.
 type message struct {
 	from, to string
 	ports.Takeover
 }
 
-// mesh keeps the messages between nodes until somebody delivers them.
+// mesh holds the messages between nodes until the test delivers them.
 type mesh struct {
 	waiting []message
 	all     map[string]*world
 }
 
-// port is a node's side of a mesh.
+// port connects one node to a mesh.
 type port struct {
 	*mesh
 	node string
@@ -42,7 +42,8 @@ func (p port) CheckSession(node, tenant, session string, _ bool, done func(bool)
 	done(p.all[node].system.HasRecentSession(tenant, session))
 }
 
-// nodes are worlds that fence each other through a mesh.
+// nodes returns one world for each name. The worlds exchange takeovers through the returned
+// mesh.
 func nodes(t *testing.T, names ...string) (*mesh, map[string]*world) {
 	all := map[string]*world{}
 	m := &mesh{all: all}
@@ -60,7 +61,7 @@ func (m *mesh) lose(i int) message {
 	return msg
 }
 
-// owing reports whether a node has yet to hear of a takeover.
+// owing reports whether any takeover is still unconfirmed.
 func (m *mesh) owing(all map[string]*world) bool {
 	for _, w := range all {
 		if w.system.unconfirmed.count() > 0 {
@@ -76,7 +77,8 @@ func (m *mesh) deliver(all map[string]*world, i int) {
 	all[msg.from].system.ConfirmTakeover(msg.to, msg.Takeover)
 }
 
-// TestFencedByAnotherNode: the client resumes elsewhere; here it is replaced.
+// TestFencedByAnotherNode verifies that a connection is closed with cause.Replaced when its
+// session is resumed on another node.
 func TestFencedByAnotherNode(t *testing.T) {
 	m, all := nodes(t, "a", "b")
 	one := all["a"].dial("ann")
@@ -93,7 +95,8 @@ func TestFencedByAnotherNode(t *testing.T) {
 	if all["a"].system.HasSession("acme", first.Session) || !all["b"].system.HasSession("acme", first.Session) {
 		t.Error("want the session on b only")
 	}
-	// Back with the first token: it counts on from what b has, and b hears.
+	// Resume on node a with the first token. The generation continues from node b's value,
+	// and node b is notified.
 	three := all["a"].resume("ann", first.ResumeToken)
 	if three.connected(); three.conn.generation != 3 || len(m.waiting) != 1 || m.waiting[0].to != "b" {
 		t.Fatalf("generation %d, sent %v", three.conn.generation, m.waiting)
@@ -104,8 +107,8 @@ func TestFencedByAnotherNode(t *testing.T) {
 	}
 }
 
-// TestFencedWhileMoving: the connection that was asked to move keeps
-// delivering after the other node has the session.
+// TestFencedWhileMoving verifies that a connection that was asked to move keeps delivering
+// after another node has taken over its session.
 func TestFencedWhileMoving(t *testing.T) {
 	m, all := nodes(t, "a", "b")
 	one := all["a"].dial("ann")
@@ -128,8 +131,8 @@ func TestFencedWhileMoving(t *testing.T) {
 	}
 }
 
-// TestInvited: a client that may as well stay is not closed when it does, and when
-// it goes its old connection delivers until it has gone.
+// TestInvited verifies that a client that is invited to move may stay connected. If it does
+// move, its old connection keeps delivering until the move is complete.
 func TestInvited(t *testing.T) {
 	m, all := nodes(t, "a", "b")
 	one, two := all["a"].dial("ann"), all["a"].dial("bob")
@@ -155,8 +158,9 @@ func TestInvited(t *testing.T) {
 	}
 }
 
-// TestOldTokenElsewhere: a connection that lasted for days has a token of its first
-// day. Another node resumes its session when the node that had it says so.
+// TestOldTokenElsewhere verifies that a long-lived connection can resume on another node
+// even though its token is older than the resume window. The issuing node must confirm the
+// session.
 func TestOldTokenElsewhere(t *testing.T) {
 	_, all := nodes(t, "a", "b")
 	one := all["a"].dial("ann")
@@ -188,8 +192,8 @@ type silentFence struct{}
 func (silentFence) Takeover(string, ports.Takeover)                             {}
 func (silentFence) CheckSession(_, _, _ string, ifSilent bool, done func(bool)) { done(ifSilent) }
 
-// TestSilentIssuer: if the issuing node does not respond, a stale token is accepted unless it
-// must be confirmed.
+// TestSilentIssuer verifies that a stale token is accepted if the issuing node does not
+// respond, unless the token requires confirmation.
 func TestSilentIssuer(t *testing.T) {
 	for _, mustConfirm := range []bool{false, true} {
 		w := newWorld(t, nil)
@@ -203,14 +207,15 @@ func TestSilentIssuer(t *testing.T) {
 	}
 }
 
-// claims is what the client's connection to a node makes of its session.
+// claims returns the Takeover that announces c's connection on the given node.
 func (c *client) claims(node string) ports.Takeover {
 	return ports.Takeover{Tenant: c.conn.tenant, Session: c.conn.sessionID, Generation: c.conn.generation, Since: c.conn.since, Node: node}
 }
 
-// TestLostAnswer: a client that did not hear the answer to its connect comes back
-// with the token of before, and has the session, wherever the first one went to.
-// The simulator found it (anything, seed 575 of tier S0).
+// TestLostAnswer simulates a client that misses the reply to its connect command and
+// retries with the same resume token. It verifies that the second connection gets the
+// session, regardless of which node accepted the first. The simulator found this bug
+// (scenario "anything", tier S0, seed 575).
 func TestLostAnswer(t *testing.T) {
 	for _, names := range [][]string{{"b", "c"}, {"c", "b"}} {
 		m, all := nodes(t, "a", "b", "c")
@@ -229,8 +234,9 @@ func TestLostAnswer(t *testing.T) {
 	}
 }
 
-// TestFenceOrder: of two that came at the same moment, the higher name wins,
-// whoever hears first; an echo and a stranger change nothing.
+// TestFenceOrder verifies that the higher node name wins if two connections have the same
+// connect time, regardless of the message order. A node's own takeover and a takeover for
+// another tenant are ignored.
 func TestFenceOrder(t *testing.T) {
 	m, all := nodes(t, "a", "b", "c")
 	token := all["a"].dial("ann").connected().ResumeToken
@@ -253,10 +259,9 @@ func TestFenceOrder(t *testing.T) {
 	}
 }
 
-// TestOneHomeAgainstModel resumes sessions on random nodes with random tokens
-// of theirs, old ones too, and delivers the messages between nodes in any
-// order, or loses them. When all that is told again has arrived, one connection
-// is left for each session.
+// TestOneHomeAgainstModel resumes sessions on random nodes with random tokens, including
+// old tokens. Messages between nodes are reordered or lost. The test verifies that each
+// session has exactly one connection after all retries have been delivered.
 func TestOneHomeAgainstModel(t *testing.T) {
 	testkit.SkipIfShort(t)
 	r := testkit.Random(t)
@@ -272,7 +277,7 @@ func TestOneHomeAgainstModel(t *testing.T) {
 		for range 60 {
 			homeStep(r, m, all, names, tokens, conns)
 		}
-		for later := time.Duration(0); m.owing(all); later += takeoverRetryInterval { // without Tick, which would miss pongs
+		for later := time.Duration(0); m.owing(all); later += takeoverRetryInterval { // avoid Tick, which would cause pong timeouts
 			for len(m.waiting) > 0 {
 				m.deliver(all, r.IntN(len(m.waiting)))
 			}
@@ -315,13 +320,13 @@ func homeStep(r *rand.Rand, m *mesh, all map[string]*world, names []string, toke
 	conns[user] = append(conns[user], c)
 }
 
-// TestKickedSessionStaysOut: its tokens are worthless on this node while they
-// would be good, from the moment of the kick.
+// TestKickedSessionStaysOut verifies that a kicked session cannot be resumed on this node,
+// from the moment of the kick until its tokens expire.
 func TestKickedSessionStaysOut(t *testing.T) {
 	w := newWorld(t, nil)
 	one := w.dial("ann")
 	token, session := one.connected().ResumeToken, one.conn.sessionID
-	one.set(&one.stays, true) // the socket is still there when the client comes back
+	one.set(&one.stays, true) // the old socket is still open when the client reconnects
 	one.conn.Kick(cause.Kicked, 0)
 	for range 2 {
 		if c := w.resume("ann", token).connected(); c.Resumed || c.Session == session {
@@ -335,7 +340,7 @@ func TestKickedSessionStaysOut(t *testing.T) {
 	if w.resume("ann", token).connected().Resumed {
 		t.Error("resumed within the window")
 	}
-	w.resumer.stale.Store(true) // as it is when the window has passed
+	w.resumer.stale.Store(true) // tokens are stale once the resume window has passed
 	w.clock.advance(DefaultConfig().ResumeWindow)
 	w.system.Tick()
 	if w.resume("ann", token).connected().Resumed {
@@ -343,8 +348,8 @@ func TestKickedSessionStaysOut(t *testing.T) {
 	}
 }
 
-// TestMintFindsHome: new ids are drawn until the ring gives one to this node,
-// or for so long.
+// TestMintFindsHome verifies that session ids are generated until the placement ring
+// assigns one to this node or the attempt limit is reached.
 func TestMintFindsHome(t *testing.T) {
 	w := newWorld(t, nil)
 	asked := 0

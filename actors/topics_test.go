@@ -46,16 +46,16 @@ func TestFailedInterestTellsAllAndIsTriedAgain(t *testing.T) {
 	a.wants(`{"id":100,"subscribed":{"channel":"news"}}`)
 }
 
-// TestLateUnsubscribeDoesNotStealInterest: ann's subscription fails; before her
-// actor hears of it, bob's new one succeeds and ann unsubscribes. She must not
-// give back what is bob's.
+// TestLateUnsubscribeDoesNotStealInterest verifies that a failed subscription cannot
+// release another client's subscription. Ann's subscription fails. Before her actor handles
+// the failure, Bob subscribes successfully and Ann unsubscribes.
 func TestLateUnsubscribeDoesNotStealInterest(t *testing.T) {
 	w := newWorld(t, nil)
 	ann, bob := w.dial("ann"), w.dial("bob")
 	w.broker.hold = true
 	ann.say(subscribeMessage(2, "news"))
 	stall(ann.conn, func() {
-		w.broker.answerAll(errFake503) // waits in ann's mailbox, behind the next line
+		w.broker.answerAll(errFake503) // the failure stays in Ann's mailbox until after the next line
 		w.broker.hold = false
 		bob.subscribe("news")
 		ann.conn.step(session.Received{Messages: messages(unsubscribeMessage(3, "news"))})
@@ -69,10 +69,10 @@ func TestLateUnsubscribeDoesNotStealInterest(t *testing.T) {
 	bob.wants(`{"publication":{"channel":"news","seq":1,"data":1}}`)
 }
 
-// stall runs f from within the actor of c: what is sent to it waits.
+// stall runs f inside c's actor, so events sent to c are queued until f returns.
 func stall(c *Conn, f func()) { c.mailbox.Post(nil, stalled{(*connActor)(c), f}) }
 
-// stalled is a connection's actor that runs f for the event nil.
+// stalled wraps a connection's actor and runs f when it receives a nil event.
 type stalled struct {
 	*connActor
 	f func()
@@ -86,8 +86,9 @@ func (s stalled) Handle(e session.Event) {
 	s.connActor.Handle(e)
 }
 
-// TestUnwantedInterest: the last one leaves before the broker has answered.
-// The answer then gives the interest back, or revives it for the next one.
+// TestUnwantedInterest has the last subscriber leave before the broker responds. It
+// verifies that the broker subscription is then either released or reused for a new
+// subscriber.
 func TestUnwantedInterest(t *testing.T) {
 	for _, c := range []struct {
 		name                    string
@@ -125,9 +126,9 @@ func TestUnwantedInterest(t *testing.T) {
 	}
 }
 
-// TestInterestUnderContention: many connections come to and leave the same few
-// channels while the broker answers from its own goroutine, now and then with
-// an error. Nothing is left, and the broker's book is even.
+// TestInterestUnderContention has many connections subscribe to and leave a few channels.
+// The broker responds from a separate goroutine and sometimes fails. The test verifies that
+// no state remains and that every broker subscription is released.
 func TestInterestUnderContention(t *testing.T) {
 	const clients, rounds = 8, 150
 	w := newWorld(t, nil)

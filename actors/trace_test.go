@@ -12,7 +12,7 @@ import (
 	"hawser/proto/codec"
 )
 
-// logLines is a log that tests read.
+// logLines is a log buffer that tests can read.
 type logLines struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -24,7 +24,7 @@ func (l *logLines) Write(p []byte) (int, error) {
 	return l.text.Write(p)
 }
 
-// take returns the lines since the last call.
+// take returns the lines written since the last call.
 func (l *logLines) take() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -32,8 +32,9 @@ func (l *logLines) take() string {
 	return l.text.String()
 }
 
-// TestDebugLines wants one for each connection that comes, is refused and
-// goes, and for each refused command, without data or tokens; and none at info.
+// TestDebugLines verifies that a debug line is logged for each accepted, rejected or closed
+// connection and for each rejected command. The lines must not contain data or tokens.
+// Nothing is logged at info level.
 func TestDebugLines(t *testing.T) {
 	log, level := new(logLines), new(slog.LevelVar)
 	w := newWorld(t, func(c *Config) { c.Rules = []Rule{{Pattern: "open", Subscribe: Allow}} })
@@ -64,7 +65,8 @@ func TestDebugLines(t *testing.T) {
 	}
 }
 
-// wantLine wants a first line with all of the words, or no line.
+// wantLine checks that the first log line contains all the given words. If want is false,
+// it checks that nothing was logged.
 func wantLine(t *testing.T, log *logLines, want bool, words ...string) {
 	t.Helper()
 	text := log.take()

@@ -17,14 +17,15 @@ func subscribeLatest(id uint32, channel string, since *clientv1.Position) *clien
 	return m
 }
 
-// subscribeIn asks for publications whose tag "in" has a value.
+// subscribeIn returns a subscribe command that selects publications whose "in" tag has the
+// given value.
 func subscribeIn(id uint32, channel, value string, since *clientv1.Position) *clientv1.ClientMessage {
 	m := subscribeSince(id, channel, since)
 	m.GetSubscribe().Filter = []*clientv1.Condition{{Tag: "in", Is: "in", Values: []string{value}}}
 	return m
 }
 
-// publishIn stores a publication with the tag "in", and delivers it.
+// publishIn stores and delivers a publication whose "in" tag has the given value.
 func (w *world) publishIn(channel, value string) {
 	p := w.broker.streams[channel].publish(channel, 0)
 	p.Tags = map[string]string{"in": value}
@@ -40,8 +41,9 @@ func (c *client) asks(m *clientv1.ClientMessage, want string) *client {
 	return c
 }
 
-// TestLatest: the newest publication comes first, from the broker once and then from
-// memory, and however many were missed.
+// TestLatest verifies that a recover:latest subscription starts with the newest
+// publication, no matter how many were missed. That publication is read from the broker
+// once and then served from memory.
 func TestLatest(t *testing.T) {
 	w := newWorld(t, nil)
 	w.stream("price")
@@ -60,22 +62,22 @@ func TestLatest(t *testing.T) {
 	if n := len(w.broker.paged) - asked; n != 1 {
 		t.Errorf("asked the broker %d times, want once", n)
 	}
-	w.dial("").asks(subscribeLatest(2, "fire", nil), "s2(/0 false)") // no history
+	w.dial("").asks(subscribeLatest(2, "fire", nil), "s2(/0 false)") // a channel without history
 
 	w.broker.fetchErr = errFake503
 	w.forget()
 	w.dial("").asks(subscribeLatest(2, "price", nil), "e2(503)")
 }
 
-// TestLatestAfterLoss: where the node has lost some, the newest comes, and nothing is
-// reported to be missing.
+// TestLatestAfterLoss verifies that recover:latest subscribers receive the newest
+// publication after the node has lost publications. No gap is reported to them.
 func TestLatestAfterLoss(t *testing.T) {
 	w := newWorld(t, nil)
 	f := w.stream("price")
 	newest, all := w.dial("").asks(subscribeLatest(2, "price", nil), "s2(a1/0 true)"), w.dial("").subscribe("price")
 	all.take()
 	w.publish("price", 1)
-	f.publish("price", 3) // up to 5, and lost
+	f.publish("price", 3) // seq 5, never delivered
 	w.system.Lost("acme", "price", at(5))
 	w.settle()
 	newest.hears("1 s0(a1/4 true) 5")
@@ -85,8 +87,9 @@ func TestLatestAfterLoss(t *testing.T) {
 	newest.hears("6")
 }
 
-// TestFilter: a listener with a filter gets what fits, live, from memory and from the
-// broker, and one without gets all.
+// TestFilter verifies that a subscriber with a filter receives only matching publications,
+// whether they are live or recovered from memory or the broker. A subscriber without a
+// filter receives all publications.
 func TestFilter(t *testing.T) {
 	w := newWorld(t, nil)
 	w.stream("trades")
@@ -104,14 +107,14 @@ func TestFilter(t *testing.T) {
 		t.Errorf("%d views, want one for equal filters", n)
 	}
 	w.dial("").asks(subscribeIn(2, "trades", "us", at(2)), "s2(a1/2 true) 3 5 s0(a1/5 true)")
-	w.dial("").asks(subscribeIn(2, "trades", "eu", at(4)), "s2(a1/4 true) s0(a1/5 true)") // what came since need not be read again
+	w.dial("").asks(subscribeIn(2, "trades", "eu", at(4)), "s2(a1/4 true) s0(a1/5 true)") // the position update avoids rereading the excluded publications
 	w.forget()
 	w.dial("").asks(subscribeIn(2, "trades", "us", at(1)), "s2(a1/1 true) 2 3 5 s0(a1/5 true)")
 	for range maxSkipped - 1 {
 		w.publishIn("trades", "us")
 	}
 	w.settle()
-	eu.hears("s0(a1/104 true)") // the 100th in a row
+	eu.hears("s0(a1/104 true)") // the 100th consecutive excluded publication
 	if f := w.system.DeliveryStatsOf("acme", "trades", 104); f.Reached != 3 || f.Missed != 0 || f.Filtered != 3 {
 		t.Errorf("104: got %+v, want it with the 3 without a filter and with \"us\", and not with the 3 with \"eu\"", f)
 	}
@@ -122,8 +125,8 @@ func TestFilter(t *testing.T) {
 	too.hears("s0(a1/104 true) 105")
 }
 
-// TestManyFilters: the filters of a channel are bounded, and one that is given up makes
-// room.
+// TestManyFilters verifies that the number of distinct filters per channel is limited, and
+// that a filter no longer counts once it is unused.
 func TestManyFilters(t *testing.T) {
 	w := newWorld(t, nil)
 	clients := make([]*client, maxViews)
@@ -138,14 +141,14 @@ func TestManyFilters(t *testing.T) {
 	late.asks(subscribeIn(4, "trades", "more", nil), "s4(/0 false)")
 }
 
-// TestViewsUnderContention: listeners come and go while publications do, and each gets
-// every one that fits behind its position, once and in order; of the newest, one to
-// begin with.
+// TestViewsUnderContention has clients subscribe and leave while publications arrive. It
+// verifies that each client receives every matching publication after its position, exactly
+// once and in order. A recover:latest subscription must start with a single publication.
 func TestViewsUnderContention(t *testing.T) {
 	const clients, rounds, kinds = 6, 100, 3
 	w := newWorld(t, func(c *Config) { c.HotMessages = 8 })
 	f := w.stream("trades")
-	due := make(chan struct{}, 64) // one for each publication; closed when the clients are done
+	due := make(chan struct{}, 64) // one element per publication to send; closed when the clients are done
 	var background, all sync.WaitGroup
 	background.Go(func() {
 		for range due {
@@ -189,7 +192,7 @@ func TestViewsUnderContention(t *testing.T) {
 	background.Wait()
 }
 
-// checkPart reads a subscription as an SDK does.
+// checkPart checks a subscription's frames, tracking the position like an SDK.
 func checkPart(t *testing.T, frames []string, fits func(seq uint64) bool) {
 	var stands uint64
 	for _, frame := range frames {

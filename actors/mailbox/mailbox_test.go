@@ -8,11 +8,11 @@ import (
 	"testing"
 )
 
-// parcel is an event of one of many senders.
+// parcel is an event that identifies its sender and its sequence number.
 type parcel struct{ sender, number int }
 
-// orderActor checks that parcels come one at a time and in each sender's
-// order.
+// orderActor checks that events are handled one at a time and in the order in which each
+// sender posted them.
 type orderActor struct {
 	mailbox Mailbox[parcel]
 	inside  atomic.Int32
@@ -27,7 +27,7 @@ func (a *orderActor) Handle(p parcel) {
 	}
 	a.next[p.sender] = p.number + 1
 	if p.number%64 == 0 {
-		runtime.Gosched() // lets other senders meet a running actor
+		runtime.Gosched() // lets other senders find the actor running
 	}
 	a.inside.Add(-1)
 	a.got.Add(1)
@@ -35,8 +35,8 @@ func (a *orderActor) Handle(p parcel) {
 
 func (a *orderActor) Fail(reason any, _ parcel) { panic(reason) }
 
-// TestMailboxLosesNothing: when all senders have returned, every message has
-// been handled, though most only left theirs to whoever ran the actor.
+// TestMailboxLosesNothing verifies that every event has been handled by the time all
+// senders return, even though most senders only enqueue their events.
 func TestMailboxLosesNothing(t *testing.T) {
 	const senders, each = 8, 20_000
 	a := &orderActor{next: make(map[int]int)}
@@ -54,8 +54,8 @@ func TestMailboxLosesNothing(t *testing.T) {
 	}
 }
 
-// TestMailboxFromInside: what the actor sends itself comes after what already
-// waits.
+// TestMailboxFromInside verifies that an event that the actor sends to itself is handled
+// after the events that are already queued.
 func TestMailboxFromInside(t *testing.T) {
 	var m Mailbox[parcel]
 	var got []int
@@ -75,13 +75,14 @@ func TestMailboxFromInside(t *testing.T) {
 	}
 }
 
-// handler is an Actor that is a function.
+// handler adapts a function to the Actor interface.
 type handler func(parcel)
 
 func (f handler) Handle(p parcel)           { f(p) }
 func (f handler) Fail(reason any, _ parcel) { panic(reason) }
 
-// TestMailboxIdleOwnsNothing: an event that was handled is not kept.
+// TestMailboxIdleOwnsNothing verifies that the mailbox does not retain events after
+// handling them.
 func TestMailboxIdleOwnsNothing(t *testing.T) {
 	var m Mailbox[parcel]
 	for i := range 1000 {

@@ -11,8 +11,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestPoliciesAgainstModel does the same to an Outbox, with frames of all
-// policies and a meter, and to a plain list.
+// TestPoliciesAgainstModel applies the same random operations to an Outbox and to a plain
+// list, and compares the results. It uses a meter and frames with every slow-client policy.
 func TestPoliciesAgainstModel(t *testing.T) {
 	r := testkit.Random(t)
 	topics := []any{1, 2, 3}
@@ -41,9 +41,9 @@ type policyModel struct {
 
 	real   Outbox
 	plain  []*Frame // oldest first
-	offset int      // bytes of plain[0] that are written
-	flight int      // frames that a blocking writer has
-	stuck  bool     // the last writer was left with something
+	offset int      // bytes of plain[0] already written
+	flight int      // number of frames that a blocking writer is writing
+	stuck  bool     // the last write was incomplete
 }
 
 func (m *policyModel) bounds() Bounds { return Bounds{Bytes: m.limit, Meter: &m.meter} }
@@ -65,11 +65,11 @@ func (m *policyModel) step() {
 	if q := m.real.queue; q != nil {
 		m.checkQueue(q)
 	} else {
-		m.stuck = false // whoever puts next owes a flush, which will tell
+		m.stuck = false // the next Put requires a flush, which determines whether the socket is full
 	}
 }
 
-// checkQueue compares the frames, and the books that are kept of them.
+// checkQueue compares the queue's frames and counters with the model.
 func (m *policyModel) checkQueue(q *frameQueue) {
 	lossy := 0
 	for _, f := range m.plain {
@@ -100,7 +100,8 @@ func (m *policyModel) fits(f *Frame) bool {
 	return m.queued() == 0 || m.queued()+f.Len() <= m.limit
 }
 
-// begun is how many frames must stay.
+// begun returns the number of frames that cannot be dropped because a write has started on
+// them.
 func (m *policyModel) begun() int {
 	if m.offset > 0 {
 		return max(m.flight, 1)
@@ -114,7 +115,7 @@ func (m *policyModel) put() {
 	if m.r.IntN(50) == 0 {
 		f = NewFrame(make([]byte, m.limit+1))
 	}
-	if k := m.r.IntN(8); k < 7 { // else an answer
+	if k := m.r.IntN(8); k < 7 { // otherwise the frame is a reply
 		f.Slow, f.Topic = session.SlowPolicy(k%3), m.topics[m.r.IntN(len(m.topics))]
 	}
 	_, err := m.real.TryPut(f, m.bounds())
@@ -130,7 +131,7 @@ func (m *policyModel) put() {
 	}
 }
 
-// putDropping is what TryPut and PutDropping do together, step by step.
+// putDropping is the model's version of TryPut followed by PutDropping.
 func (m *policyModel) putDropping(f *Frame) (lost Losses, err error) {
 	if !m.fits(f) {
 		lost.Conflated = m.conflate(f)
@@ -139,7 +140,7 @@ func (m *policyModel) putDropping(f *Frame) (lost Losses, err error) {
 		for !m.fits(f) && m.dropOne() {
 			lost.Oldest++
 		}
-		if !m.fits(f) { // it was for nothing
+		if !m.fits(f) { // dropping did not free enough space, so undo it
 			m.plain, lost.Oldest = before, 0
 		}
 	}
@@ -208,8 +209,8 @@ func (m *policyModel) drain() {
 	}
 }
 
-// drainUnlocked puts while the first batch is being written: what of it is
-// with the socket must stay.
+// drainUnlocked adds frames while the first batch is being written. The frames in that
+// batch must not be dropped.
 func (m *policyModel) drainUnlocked() {
 	m.stuck = false
 	w := &partialWriter{room: 1 << 30}

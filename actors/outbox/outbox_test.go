@@ -12,11 +12,11 @@ import (
 	"hawser/tests/testkit"
 )
 
-// naiveOutbox is what Outbox should do, in bytes alone.
+// naiveOutbox is a simple model of Outbox that stores plain bytes.
 type naiveOutbox struct {
 	queue  []byte
-	frames []int // bytes left of each
-	begun  bool  // of frames[0], some bytes are written
+	frames []int // unwritten bytes of each frame
+	begun  bool  // frames[0] is partly written
 	sealed bool
 }
 
@@ -45,7 +45,8 @@ func (o *naiveOutbox) wrote(n int) (written []byte) {
 	return written
 }
 
-// seal keeps the first inFlight frames, or the one that is partly written.
+// seal models Outbox.Seal. When discarding, it keeps the first inFlight frames or the
+// partly written frame.
 func (o *naiveOutbox) seal(discard bool, inFlight int, last []byte) (dropped int) {
 	if o.sealed {
 		return 0
@@ -67,7 +68,8 @@ func (o *naiveOutbox) seal(discard bool, inFlight int, last []byte) (dropped int
 	return dropped
 }
 
-// partialWriter takes up to room bytes; before, if set, runs first.
+// partialWriter accepts at most room bytes. If the before callback is set, it runs before
+// each write.
 type partialWriter struct {
 	room   int
 	got    []byte
@@ -91,7 +93,8 @@ func (w *partialWriter) WriteBatch(bufs [][]byte) (n int, err error) {
 	return n, nil
 }
 
-// TestOutboxAgainstModel does the same to an Outbox and to a naive queue.
+// TestOutboxAgainstModel applies the same random operations to an Outbox and to a
+// naiveOutbox, and compares the results.
 func TestOutboxAgainstModel(t *testing.T) {
 	r := testkit.Random(t)
 	for round := range 300 {
@@ -161,7 +164,7 @@ func (m *outboxModel) drain() {
 	m.same(w.got)
 }
 
-// drainUnlocked lets meanwhile run during the first write.
+// drainUnlocked drains the outbox and calls the given function during the first write.
 func (m *outboxModel) drainUnlocked(meanwhile func(inFlight int)) {
 	w := &partialWriter{room: 1 << 30}
 	w.before = func(bufs [][]byte) {
@@ -243,15 +246,15 @@ func TestLargeFrameFitsEmptyOutbox(t *testing.T) {
 	}
 }
 
-// TestOutboxNeverEmptyStaysShort keeps a backlog of ten frames for long: the
-// queue must not remember what it has written.
+// TestOutboxNeverEmptyStaysShort verifies that the queue does not grow if it always has a
+// backlog of ten frames.
 func TestOutboxNeverEmptyStaysShort(t *testing.T) {
 	var o Outbox
 	f := NewFrame(make([]byte, 100))
 	for range 10 {
 		o.Put(f, 1<<20)
 	}
-	most := max(64, cap(o.queue.frames)) // the pool may have lent one that was long
+	most := max(64, cap(o.queue.frames)) // the queue from the pool may already have been large
 	for range 100_000 {
 		o.Put(f, 1<<20)
 		if blocked, err := o.Drain(&partialWriter{room: 100}); !blocked || err != nil {
@@ -263,7 +266,7 @@ func TestOutboxNeverEmptyStaysShort(t *testing.T) {
 	}
 }
 
-// orderWriter checks that each sender's frames come in order.
+// orderWriter checks that each sender's frames arrive in order.
 type orderWriter struct {
 	next   map[byte]int
 	frames int
@@ -284,8 +287,8 @@ func (w *orderWriter) WriteBatch(bufs [][]byte) (n int, err error) {
 	return n, nil
 }
 
-// TestOutboxConcurrentPutAndDrain: who is told that its frame is the first
-// flushes, and so nothing stays behind.
+// TestOutboxConcurrentPutAndDrain verifies that no frame is left unwritten if each sender
+// flushes whenever Put returns first == true.
 func TestOutboxConcurrentPutAndDrain(t *testing.T) {
 	const senders, each = 4, 5000
 	var o Outbox
@@ -315,8 +318,8 @@ func TestOutboxConcurrentPutAndDrain(t *testing.T) {
 	}
 }
 
-// TestOutboxSurge: a recovery does not count against the limit, up to what is
-// allowed for that; else it has to fit like anything.
+// TestOutboxSurge verifies that frames from PutExtra are exempt from the limit, up to the
+// extra allowance. Beyond that, they count like any other frames.
 func TestOutboxSurge(t *testing.T) {
 	const limit, extra = 1000, 500
 	frames := func(n int) (all []*Frame) {
@@ -345,7 +348,7 @@ func TestOutboxSurge(t *testing.T) {
 	step("live, beyond the limit", ErrOverflow, put)
 	step("a second recovery", ErrOverflow, putExtra(2))
 	step("one that the allowance still holds", nil, putExtra(1))
-	write(1000) // 500 wait, all of which may be surplus
+	write(1000) // 500 bytes remain, all within the extra allowance
 	step("a third recovery, as live", nil, putExtra(6))
 	step("live", nil, put)
 	write(1200)
@@ -377,7 +380,7 @@ func TestOutboxAllocatesNothing(t *testing.T) {
 	}
 }
 
-// nullWriter takes everything.
+// nullWriter accepts and discards all data.
 type nullWriter struct{}
 
 func (nullWriter) WriteBatch(bufs [][]byte) (n int, err error) {
@@ -387,8 +390,8 @@ func (nullWriter) WriteBatch(bufs [][]byte) (n int, err error) {
 	return n, nil
 }
 
-// BenchmarkOutbox is the cost of one queued and written frame, without the
-// system call, by frames in a burst.
+// BenchmarkOutbox measures the cost of queuing and writing one frame for various burst
+// sizes. It excludes the system call.
 func BenchmarkOutbox(b *testing.B) {
 	for _, burst := range []int{1, 16, 64, 256} {
 		b.Run(fmt.Sprintf("burst=%d", burst), func(b *testing.B) {

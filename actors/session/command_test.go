@@ -6,8 +6,9 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// TestKindsAreThoseOfTheProtocol: metrics make the series of every command from
-// the protocol, so a kind by another name would begin at its first count.
+// TestKindsAreThoseOfTheProtocol verifies that KindOf returns the protocol's field name for
+// every command. The metric series are created in advance from those names, so a series
+// with any other name would not exist until its first increment.
 func TestKindsAreThoseOfTheProtocol(t *testing.T) {
 	commands := new(clientv1.ClientMessage).ProtoReflect().Descriptor().Oneofs().ByName("body").Fields()
 	for i := range commands.Len() {

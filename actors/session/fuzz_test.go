@@ -12,10 +12,10 @@ import (
 	"hawser/tests/testkit"
 )
 
-// FuzzSession feeds a session whatever the bytes say: commands, answers to
-// effects in any order, answers nobody asked for, verdicts, the end of the
-// socket at any time. It must never panic, end exactly once and last, close
-// at most once, and give back exactly what it acquired.
+// FuzzSession sends a session an arbitrary sequence of events. These include commands,
+// results in any order, unsolicited results, disconnects and a socket close at any time.
+// The session must not panic. It must emit Ended exactly once as its final effect, emit
+// Close at most once, and release exactly the channels that it acquired.
 func FuzzSession(f *testing.F) {
 	f.Add([]byte{0, 20, 21, 2, 22, 10, 6, 22, 30})
 	f.Add([]byte{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 20, 20, 20, 20})
@@ -27,8 +27,7 @@ func FuzzSession(f *testing.F) {
 	})
 }
 
-// TestSessionRandomWalk is the fuzz target on random bytes, for every run of
-// the tests.
+// TestSessionRandomWalk runs the fuzz target on random input as part of the regular tests.
 func TestSessionRandomWalk(t *testing.T) {
 	testkit.SkipIfShort(t)
 	for range 2000 {
@@ -43,16 +42,16 @@ func TestSessionRandomWalk(t *testing.T) {
 	}
 }
 
-// sessionFuzz is a shell that keeps the session's book.
+// sessionFuzz simulates the connection's actor and tracks the session's effects.
 type sessionFuzz struct {
 	story
-	answers []Event        // owed to the session, in the order of asking
-	holding map[string]int // acquired and not released, by channel
+	answers []Event        // results not yet delivered to the session, in request order
+	holding map[string]int // number of unreleased acquisitions, by channel
 	joined  map[string]bool
 	opened  int
 	ended   int
 	closed  int
-	wanted  int // by the application, and not settled
+	wanted  int // number of backend changes that have not completed
 }
 
 func newSessionFuzz(t *testing.T) *sessionFuzz {
@@ -124,7 +123,7 @@ func (s *sessionFuzz) event(kind byte, arg int) Event {
 			return s.owed(arg%len(s.answers), kind == 19)
 		}
 		return nil
-	case 24: // what nobody asked for, or not any more
+	case 24: // an unsolicited or outdated result
 		return Acquired{Channel: channel, Attempt: uint32(arg + 100), Err: statusError(503)}
 	case 25:
 		return Responded{ID: 1}
@@ -165,7 +164,8 @@ func (s *sessionFuzz) event(kind byte, arg int) Event {
 	return nil
 }
 
-// refusal answers a join of a channel, if there was one, with an error.
+// refusal may return a JoinFailed event if the session has joined the channel. Otherwise it
+// returns nil.
 func (s *sessionFuzz) refusal(channel string, arg int) Event {
 	i := s.session.findSubscription(channel)
 	if i < 0 || !s.session.subs[i].joined || arg%2 == 0 {
@@ -174,7 +174,8 @@ func (s *sessionFuzz) refusal(channel string, arg int) Event {
 	return JoinFailed{ID: s.session.subs[i].id, Channel: channel, Attempt: s.session.subs[i].attempt, Err: statusError(503)}
 }
 
-// owed takes an answer off the book.
+// owed removes and returns the pending result at index i. If fail is true, the result
+// carries an error.
 func (s *sessionFuzz) owed(i int, fail bool) Event {
 	e := s.answers[i]
 	s.answers = slices.Delete(s.answers, i, i+1)

@@ -2,7 +2,8 @@ package session
 
 import "testing"
 
-// TestPaths: the path of a client decides which channels there are for it, and its limits.
+// TestPaths verifies that a client's request path determines its available channels and its
+// limits.
 func TestPaths(t *testing.T) {
 	c := DefaultConfig()
 	c.Paths = []Path{{Pattern: "kiosk/*", Channels: []string{"news.>"}, MaxChannels: 2}, {Pattern: ">"}}
@@ -17,7 +18,7 @@ func TestPaths(t *testing.T) {
 		{"/ws/demo/kiosk/42", "chat", false, 2},
 		{"/ws/demo/kiosk/42/x", "chat", true, DefaultMaxChannels},
 		{"/ws/demo/x", "none", false, DefaultMaxChannels},
-		{"/ws/demo//", "chat", false, DefaultMaxChannels}, // no entry matches it, as on a node that has none
+		{"/ws/demo//", "chat", false, DefaultMaxChannels}, // matches no entry, as on a node that has no entry for the path
 	} {
 		s := New(settings, Handshake{Path: tt.path})
 		if _, known := s.config.rule(tt.channel); known != tt.known || s.config.MaxChannels != tt.channels {
@@ -26,7 +27,7 @@ func TestPaths(t *testing.T) {
 	}
 	s := New(settings, Handshake{Path: "/ws/demo/x"})
 	s.setIdentity(Identity{User: "ann"})
-	s.transient = nil // as of an open session
+	s.transient = nil // as in an open session
 	if s.setIdentity(Identity{User: "ann"}); s.path() != "/ws/demo/x" {
 		t.Errorf("got path %q after a refresh, want that of the handshake", s.path())
 	}

@@ -20,7 +20,8 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write what happens into testdata instead of comparing")
 
-// TestSessionScripts plays testdata/scripts/*.txt. One line is one thing:
+// TestSessionScripts runs the scripts in testdata/scripts. Each line has one of these
+// forms:
 //
 //	# a comment
 //	= max_channels 2            a setting; rules are "= rule PATTERN SUBSCRIBE PUBLISH [app|strict|sender|tags]"
@@ -29,9 +30,11 @@ var rewrite = flag.Bool("rewrite", false, "write what happens into testdata inst
 //	                            answered disconnect move fenced history-read degraded
 //	                            ping-frame pong-frame socket-closed admit dismiss renew
 //	                            wait
-//	< authenticate#1 token=t    an effect of the event above
+//	< authenticate#1 token=t    an expected effect of the preceding event
 //
-// go test ./actors/session -run Scripts -rewrite writes the effects anew.
+// To update the expected effects, run:
+//
+//	go test ./actors/session -run Scripts -rewrite
 func TestSessionScripts(t *testing.T) {
 	files, err := filepath.Glob("testdata/scripts/*.txt")
 	if err != nil || len(files) == 0 {
@@ -55,7 +58,7 @@ func TestSessionScripts(t *testing.T) {
 	}
 }
 
-// story is a session under test.
+// story holds the session that a script tests.
 type story struct {
 	t        *testing.T
 	config   Config
@@ -63,10 +66,11 @@ type story struct {
 	degraded string
 	session  *Session
 	now      time.Time
-	want     Selection // of the last Acquire: the next Acquired has it
+	want     Selection // copied from the last Acquire into the next Acquired
 }
 
-// play returns the script with the effects that really happen.
+// play runs a script and returns it with the actual effects in place of the expected
+// effects.
 func play(t *testing.T, script string) string {
 	s := &story{t: t, config: DefaultConfig(), now: time.Unix(1_800_000_000, 0)}
 	s.config.Node, s.config.RateMessages, s.config.RateBytes = "n1", 0, 0
@@ -173,7 +177,7 @@ func (s *story) begin() {
 	s.session = &session
 }
 
-// frame is a data frame with the commands of a line.
+// frame returns a data frame that contains the commands in a script line.
 func (s *story) frame(line string) Received {
 	s.t.Helper()
 	e := Received{Now: s.now, Bytes: s.number(s.words(line).or("bytes", "10"))}
@@ -185,7 +189,7 @@ func (s *story) frame(line string) Received {
 	return e
 }
 
-// words are "verb#id bare key=value …".
+// words is a parsed script line of the form "verb#id bare key=value …".
 type words struct {
 	verb   string
 	id     uint32
@@ -225,7 +229,7 @@ func (w words) list(key string) []string {
 	return nil
 }
 
-// filter reads filter=tag:value.
+// filter parses the argument filter=tag:value.
 func (w words) filter() []*clientv1.Condition {
 	if tag, value, ok := strings.Cut(w.values["filter"], ":"); ok {
 		return []*clientv1.Condition{{Tag: tag, Is: "in", Values: []string{value}}}
@@ -233,7 +237,7 @@ func (w words) filter() []*clientv1.Condition {
 	return nil
 }
 
-// tags reads tags=tag:value.
+// tags parses the argument tags=tag:value.
 func (w words) tags() map[string]string {
 	if tag, value, ok := strings.Cut(w.values["tags"], ":"); ok {
 		return map[string]string{tag: value}
@@ -241,7 +245,7 @@ func (w words) tags() map[string]string {
 	return nil
 }
 
-// wants writes what is not all of a channel.
+// wants formats a Selection. It returns "" if the selection includes every publication.
 func wants(w Selection) (text string) {
 	if w.Latest {
 		text = " latest"
@@ -252,7 +256,7 @@ func wants(w Selection) (text string) {
 	return text
 }
 
-// err reads error=503 or error=text.
+// err parses the argument error=503 or error=text.
 func (w words) err() error {
 	text, ok := w.values["error"]
 	if !ok {
@@ -265,13 +269,14 @@ func (w words) err() error {
 	return statusError(code)
 }
 
-// statusError is a StatusError of a code. 5xx are temporary.
+// statusError is a StatusError that consists only of a code. Codes of 500 and above are
+// temporary.
 type statusError uint32
 
 func (e statusError) Error() string                  { return "why" }
 func (e statusError) Status() (uint32, string, bool) { return uint32(e), "why", e >= 500 }
 
-// event returns nil for a command.
+// event returns the event that w describes, or nil if w is a client command.
 func (s *story) event(w words) Event {
 	switch w.verb {
 	case "ping-frame":
@@ -373,7 +378,7 @@ func (s *story) command(w words) *clientv1.ClientMessage {
 	return m
 }
 
-// since writes a position as " since=epoch/seq".
+// since formats a position as " since=epoch/seq".
 func since(p *clientv1.Position) string {
 	if p == nil {
 		return ""
@@ -381,7 +386,7 @@ func since(p *clientv1.Position) string {
 	return fmt.Sprintf(" since=%s/%d", p.Incarnation, p.Seq)
 }
 
-// position reads since=epoch/seq.
+// position parses the argument since=epoch/seq.
 func (s *story) position(w words) *clientv1.Position {
 	text, ok := w.values["since"]
 	if !ok {
@@ -391,7 +396,7 @@ func (s *story) position(w words) *clientv1.Position {
 	return &clientv1.Position{Incarnation: epoch, Seq: uint64(s.number(seq))}
 }
 
-// describe writes an effect in one line. It knows every effect.
+// describe formats an effect as one line. It handles every effect type.
 func describe(effect Effect, now time.Time) string {
 	expires := func(t time.Time) string {
 		if t.IsZero() {

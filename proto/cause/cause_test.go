@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// TestTable checks what code, docs, metrics and SDKs rely on.
+// TestTable verifies the properties of Table on which the code, the documentation, the
+// metrics and the SDKs rely.
 func TestTable(t *testing.T) {
 	names, codes := map[string]bool{}, map[Code]bool{}
 	label := regexp.MustCompile(`^[a-z]+(_[a-z0-9]+)*$`)
@@ -28,8 +29,8 @@ func TestTable(t *testing.T) {
 		if !strings.HasSuffix(row.Sentence, ".") || row.Sentence[:1] == strings.ToLower(row.Sentence[:1]) && !strings.HasPrefix(row.Sentence, "hawser") {
 			t.Errorf("%s: %q: want a sentence, with a capital and a period", row.Name, row.Sentence)
 		}
-		// RFC 6455 §5.5: a close frame carries at most 125 bytes, the code's 2
-		// included; the reason is the name.
+		// The name is sent as the close reason. A close frame carries at most 125 bytes,
+		// two of which hold the code (RFC 6455 §5.5).
 		if len(row.Name) > 123 {
 			t.Errorf("%s: too long for a close frame", row.Name)
 		}
@@ -39,7 +40,8 @@ func TestTable(t *testing.T) {
 	}
 }
 
-// TestOnWire: RFC 6455 §7.4 says which codes a close frame may carry.
+// TestOnWire verifies that OnWire is set for exactly the codes that RFC 6455 §7.4 allows in
+// a close frame.
 func TestOnWire(t *testing.T) {
 	for _, row := range Table {
 		if got := sendable(row.Code); got != row.OnWire {
@@ -48,8 +50,9 @@ func TestOnWire(t *testing.T) {
 	}
 }
 
-// sendable is §7.4.1 and §7.4.2, with 1012 to 1014 of IANA's registry: 1004 is
-// reserved; 1005, 1006 and 1015 are never sent; 4000 to 4999 are private.
+// sendable reports whether a close frame may carry c, according to RFC 6455 §7.4.1 and
+// §7.4.2. IANA has since registered 1012 to 1014. Code 1004 is reserved, and 1005, 1006 and
+// 1015 are never sent. Codes 4000 to 4999 are for private use.
 func sendable(c Code) bool {
 	switch {
 	case c >= 1000 && c <= 1014:

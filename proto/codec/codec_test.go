@@ -16,7 +16,7 @@ import (
 	"hawser/proto/tags"
 )
 
-// TestRoundTrip sends random messages of every kind through both protocols.
+// TestRoundTrip encodes and decodes random messages of every type in both protocols.
 func TestRoundTrip(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	r := random{rand.New(rand.NewPCG(seed, 0))}
@@ -38,7 +38,8 @@ func roundTripServer(t *testing.T, p Protocol, m *clientv1.ServerMessage) error 
 	return roundTrip(t, p, m, AppendServer, DecodeServer)
 }
 
-// roundTrip encodes m behind other bytes, decodes it and compares.
+// roundTrip appends the encoding of m to a non-empty buffer, decodes it, and compares the
+// result with m.
 func roundTrip[M proto.Message](t *testing.T, p Protocol, m M, encode func([]byte, Protocol, M) []byte,
 	decode func(Protocol, []byte) ([]M, error)) error {
 	const before = "kept"
@@ -61,7 +62,7 @@ func roundTrip[M proto.Message](t *testing.T, p Protocol, m M, encode func([]byt
 	return nil
 }
 
-// TestGolden pins the JSON form to the letter: clients are written after it.
+// TestGolden verifies the exact JSON encoding, on which clients depend.
 func TestGolden(t *testing.T) {
 	client := map[string]*clientv1.ClientMessage{
 		`{"id":1,"connect":{"token":"…"}}`: {Id: 1, Body: &clientv1.ClientMessage_Connect{Connect: &clientv1.Connect{Token: "…"}}},
@@ -141,7 +142,7 @@ func checkGolden[M proto.Message](t *testing.T, text string, m M, encode func([]
 	}
 }
 
-// TestData is the table of PROTOCOL.md, "Data".
+// TestData verifies the table in the "Data" section of PROTOCOL.md.
 func TestData(t *testing.T) {
 	for data, want := range map[string]string{
 		``:              `{"publication":{"channel":"c"}}`,
@@ -169,8 +170,8 @@ func TestData(t *testing.T) {
 	}
 }
 
-// TestDataAsBytes: a channel of bytes has no other form in JSON, for single
-// publications and on pages, and the binary form does not change.
+// TestDataAsBytes verifies that AppendServerBytes always uses data_base64 in JSON, both for
+// single publications and in history pages. The binary encoding is unaffected.
 func TestDataAsBytes(t *testing.T) {
 	for data, want := range map[string]string{``: ``, `11`: `MTE=`, `hello`: `aGVsbG8=`, `{"a":1}`: `eyJhIjoxfQ==`, "\xff\x00": `/wA=`} {
 		p := &clientv1.Publication{Channel: "c", Seq: 1, Data: []byte(data)}
@@ -188,7 +189,8 @@ func TestDataAsBytes(t *testing.T) {
 	}
 }
 
-// TestDataFromClient: data_base64 wins over data, and an empty one is data too.
+// TestDataFromClient verifies that data_base64 takes precedence over data, even if it is
+// empty.
 func TestDataFromClient(t *testing.T) {
 	for frame, want := range map[string]string{
 		`{"publish":{"channel":"c","data":{"a" : 1}}}`:              `{"a" : 1}`,
@@ -208,7 +210,8 @@ func TestDataFromClient(t *testing.T) {
 	}
 }
 
-// TestMalformed is what a server closes with cause.BadRequest for.
+// TestMalformed verifies that the decoder rejects malformed frames, for which a server
+// closes the connection with cause.BadRequest.
 func TestMalformed(t *testing.T) {
 	frames := map[Protocol]map[string]string{
 		JSON: {
@@ -246,7 +249,7 @@ func TestMalformed(t *testing.T) {
 			"length of 2^64":       "\x07\xff\xff\xff\xff\xff\xff\xff\xff\xff\x02",
 			"unfinished length":    "\x07\x80",
 			"not protobuf":         "\x07\x02\xff\xff",
-			"type byte of another": "\x01\x02\x42\x00", // connect over ping
+			"type byte of another": "\x01\x02\x42\x00", // the type byte of connect on a ping message
 			"bad UTF-8":            "\x03\x05\x1a\x03\x0a\x01\xff",
 			"second record bad":    "\x07\x02\x42\x00\x07",
 			"one message too many": strings.Repeat("\x07\x02\x42\x00", MaxMessagesPerFrame+1),
@@ -261,7 +264,8 @@ func TestMalformed(t *testing.T) {
 	}
 }
 
-// TestFullFrame: the limit itself is good, in one frame and in order.
+// TestFullFrame verifies that a frame with exactly MaxMessagesPerFrame messages is decoded
+// in order.
 func TestFullFrame(t *testing.T) {
 	object := make([]string, MaxMessagesPerFrame)
 	var records []byte
@@ -283,11 +287,12 @@ func TestFullFrame(t *testing.T) {
 	}
 }
 
-// TestUnknown: what a later version says must not end the conversation.
+// TestUnknown verifies that message types from a later protocol version do not cause a
+// decoding error.
 func TestUnknown(t *testing.T) {
 	for p, frame := range map[Protocol]string{
 		JSON:  `{"id":7,"telepathy":{"channel":"news"},"later":1}`,
-		Proto: "\x0c\x06\x08\x07\xaa\x06\x01\x61", // type 0x0c, id 7, field 101 of bytes
+		Proto: "\x0c\x06\x08\x07\xaa\x06\x01\x61", // type 0x0c, id 7, and bytes in field 101
 	} {
 		client, err := DecodeClient(p, []byte(frame))
 		if err != nil || len(client) != 1 || client[0].Body != nil || client[0].Id != 7 {
@@ -304,8 +309,9 @@ func TestUnknown(t *testing.T) {
 	}
 }
 
-// TestInvalidText: protobuf refuses invalid UTF-8 in strings. An application's
-// error text can hold it, and once ended the connection it was for.
+// TestInvalidText verifies that invalid UTF-8 in a string is replaced, because protobuf
+// rejects it. A backend's error text can contain invalid UTF-8, which used to close the
+// client's connection.
 func TestInvalidText(t *testing.T) {
 	const bad, want = "a\xffb", "a\uFFFDb"
 	m := &clientv1.ServerMessage{Id: 9, Body: &clientv1.ServerMessage_Unsubscribed{Unsubscribed: &clientv1.Unsubscribed{
@@ -325,7 +331,8 @@ func TestInvalidText(t *testing.T) {
 	}
 }
 
-// TestInvalidTextInList: members of a list are made valid as well.
+// TestInvalidTextInList verifies that invalid UTF-8 is replaced in the elements of a list
+// too.
 func TestInvalidTextInList(t *testing.T) {
 	m := &clientv1.ServerMessage{Id: 9, Body: &clientv1.ServerMessage_Presence{Presence: &clientv1.Presence{
 		Members: []*clientv1.Member{{Session: "s", User: "a\xffb"}}}}}
@@ -337,8 +344,8 @@ func TestInvalidTextInList(t *testing.T) {
 	}
 }
 
-// TestClaimsAreAnObject: whatever else stands there is left out, in both
-// directions, and does not spoil the message around it.
+// TestClaimsAreAnObject verifies that claims that are not a JSON object are omitted during
+// both encoding and decoding, without corrupting the rest of the message.
 func TestClaimsAreAnObject(t *testing.T) {
 	for _, bad := range []string{`1`, `null`, `[{}]`, `"x"`, `{`, `{"a":1}{}`, `{"a":1},"x":{}`, "{\"a\":\"\xff\"}", `{} `} {
 		m := &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Publication{Publication: &clientv1.Publication{
@@ -355,8 +362,8 @@ func TestClaimsAreAnObject(t *testing.T) {
 	}
 }
 
-// TestTypeBytes: the commands are below 0x80, the others above, none twice,
-// and each kind of the schema has one.
+// TestTypeBytes verifies that every message type in the schema has a unique type byte.
+// Commands must be below 0x80, and all other messages must be at or above it.
 func TestTypeBytes(t *testing.T) {
 	r := random{rand.New(rand.NewPCG(1, 1))}
 	seen := map[byte]bool{TypeUnknown: true}
@@ -395,7 +402,8 @@ func TestSubprotocols(t *testing.T) {
 	}
 }
 
-// TestDecodersCopy: the caller reuses its buffer at once.
+// TestDecodersCopy verifies that decoded messages do not reference the input, because the
+// caller reuses its buffer immediately.
 func TestDecodersCopy(t *testing.T) {
 	m := &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Publish{Publish: &clientv1.Publish{Channel: "a", Data: []byte(`"payload"`)}}}
 	for _, p := range All {
@@ -443,8 +451,9 @@ func BenchmarkDecodePublish(b *testing.B) {
 	}
 }
 
-// TestIncompleteFilter: a condition that lost its value on the way, as an undefined one does
-// in JavaScript, does not make a filter that all publications fit.
+// TestIncompleteFilter verifies that a condition without a value does not produce a filter
+// that matches everything. JavaScript clients send such a condition if the value is
+// undefined.
 func TestIncompleteFilter(t *testing.T) {
 	all, err := DecodeClient(JSON, []byte(`{"subscribe":{"channel":"trades","filter":{"price":{}}}}`))
 	if err != nil {

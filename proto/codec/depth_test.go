@@ -34,8 +34,8 @@ func TestIsTooDeep(t *testing.T) {
 	}
 }
 
-// TestDeepDataIsText: what an application nests too deeply reaches clients of
-// the JSON form as a string, so that no reader has to parse it.
+// TestDeepDataIsText verifies that data that is nested too deeply is sent to JSON clients
+// as a string, so that they do not have to parse it.
 func TestDeepDataIsText(t *testing.T) {
 	deep := []byte(nested("[", "", "]", MaxDataDepth+1))
 	message := func(p *clientv1.Publication) *clientv1.ServerMessage {
@@ -45,7 +45,8 @@ func TestDeepDataIsText(t *testing.T) {
 	if want := `{"id":1,"history":{"publications":[{"data":"` + string(deep) + `","sender":{}}]}}`; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	// The deepest that passes as JSON, in the deepest place, in a batch.
+	// Test the worst case, which is data of the maximum depth in a history page inside a
+	// batch.
 	most := []byte(nested("[", "", "]", MaxDataDepth))
 	claims := []byte(nested(`{"a":`, "1", "}", MaxDataDepth))
 	frame := "[" + string(AppendServer(nil, JSON, message(&clientv1.Publication{Data: most, Sender: &clientv1.Sender{Claims: claims}}))) + "]"

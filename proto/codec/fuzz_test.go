@@ -12,8 +12,8 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// FuzzDecodeClient: no frame makes the server's decoder panic, and what it
-// reads means the same in both protocols.
+// FuzzDecodeClient verifies that the server's decoder never panics and that every decoded
+// command has the same meaning in both protocols.
 func FuzzDecodeClient(f *testing.F) {
 	r := random{rand.New(rand.NewPCG(1, 2))}
 	for i := range 2 * kindCount(&clientv1.ClientMessage{}) {
@@ -23,7 +23,7 @@ func FuzzDecodeClient(f *testing.F) {
 	}
 	f.Add(true, []byte(`[{"ping":{}},{"id":2,"presence":{}}]`))
 	f.Add(false, []byte("\x0c\x06\x08\x07\xaa\x06\x01\x61"))
-	conditions := []*clientv1.Condition{{Tag: "b", Is: "not", Values: []string{"1"}}, {Tag: "a", Is: "in"}, {Tag: "b", Is: "not"}} // in no order, and one of them twice
+	conditions := []*clientv1.Condition{{Tag: "b", Is: "not", Values: []string{"1"}}, {Tag: "a", Is: "in"}, {Tag: "b", Is: "not"}} // unsorted, with one duplicate
 	f.Add(false, AppendClient(nil, Proto, &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Subscribe{Subscribe: &clientv1.Subscribe{Filter: conditions}}}))
 	f.Fuzz(func(t *testing.T, text bool, frame []byte) {
 		got, err := DecodeClient(protocolOf(text), frame)
@@ -38,7 +38,7 @@ func FuzzDecodeClient(f *testing.F) {
 	})
 }
 
-// FuzzDecodeServer is the same for the decoder of the Go SDK.
+// FuzzDecodeServer is like FuzzDecodeClient, but for the decoder that the Go SDK uses.
 func FuzzDecodeServer(f *testing.F) {
 	r := random{rand.New(rand.NewPCG(3, 4))}
 	for i := range 2 * kindCount(&clientv1.ServerMessage{}) {
@@ -59,7 +59,7 @@ func FuzzDecodeServer(f *testing.F) {
 	})
 }
 
-// FuzzParts: parts finds the members that encoding/json does.
+// FuzzParts verifies that the parts function finds the same members as encoding/json.
 func FuzzParts(f *testing.F) {
 	for _, text := range []string{`{}`, ` { "a" : [ 1, {"b":"}]"} ] ,"c":-1e3, "\u0061" :null}`, `{"a":"\\","b":"\"","":true }`} {
 		f.Add([]byte(text))
@@ -86,8 +86,8 @@ func protocolOf(text bool) Protocol {
 	return Proto
 }
 
-// checkBoth: m survives the binary form as it is, and the JSON form but for
-// application data that is text and no JSON, which has become a JSON string.
+// checkBoth verifies that m survives a round trip in both protocols. The only change
+// allowed is that the JSON protocol turns plain text data into a JSON string.
 func checkBoth[M proto.Message](t *testing.T, m M, encode func([]byte, Protocol, M) []byte, decode func(Protocol, []byte) ([]M, error)) {
 	t.Helper()
 	if err := roundTrip(t, Proto, m, encode, decode); err != nil {

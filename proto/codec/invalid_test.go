@@ -14,7 +14,8 @@ import (
 	"hawser/proto/tags"
 )
 
-// TestInvalidValueFailsOneCommand checks that the commands around an invalid one are decoded.
+// TestInvalidValueFailsOneCommand verifies that the other commands in a frame are decoded
+// if one command is invalid.
 func TestInvalidValueFailsOneCommand(t *testing.T) {
 	for body, want := range map[string]string{
 		`"subscribe":{"channel":"a","filter":{"x":null}}`:        "filter on tag x: the value must be a string, a number or a boolean",
@@ -48,7 +49,8 @@ func TestUnanswerableCommandFailsFrame(t *testing.T) {
 	}
 }
 
-// TestTagsHaveOneRule sends the same tags as a client, through the API and in a NATS header.
+// TestTagsHaveOneRule verifies that tags are parsed identically in a client command, an API
+// request and a NATS header.
 func TestTagsHaveOneRule(t *testing.T) {
 	for text, want := range map[string]map[string]string{
 		`{"a":true,"b":1.0,"c":null,"d":"1.0","e":12345678901234567891}`: {"a": "true", "b": "1.0", "d": "1.0", "e": "12345678901234567891"},
@@ -87,7 +89,7 @@ func TestMessageAcceptsCommonSpellings(t *testing.T) {
 	}
 }
 
-// TestFilterVectors runs the cases that the SDKs also use to test their local filters.
+// TestFilterVectors runs the test cases that the SDKs also use for their local filters.
 func TestFilterVectors(t *testing.T) {
 	text, err := os.ReadFile("../vectors/values/filters.json")
 	if err != nil {

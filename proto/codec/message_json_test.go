@@ -12,7 +12,8 @@ import (
 	"hawser/proto/codec"
 )
 
-// TestMessageJSON: each text reads as the message, which writes as the text.
+// TestMessageJSON verifies that each JSON text decodes to the expected message and that the
+// message encodes to the same text.
 func TestMessageJSON(t *testing.T) {
 	for text, want := range map[string]proto.Message{
 		`{"channel":"news","data":{"n": 12345678901234567890}}`: &appv1.PublishRequest{Channel: "news", Data: []byte(`{"n": 12345678901234567890}`)},
@@ -39,7 +40,8 @@ func TestMessageJSON(t *testing.T) {
 	}
 }
 
-// TestMessageJSONOfPHP: an object without members is an array there.
+// TestMessageJSONOfPHP verifies that an empty array is accepted in place of an empty
+// object, because PHP encodes both as [].
 func TestMessageJSONOfPHP(t *testing.T) {
 	var empty appv1.PublishRequest
 	if err := codec.UnmarshalMessage([]byte(`[ ]`), &empty); err != nil || !proto.Equal(&empty, new(appv1.PublishRequest)) {

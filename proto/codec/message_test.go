@@ -16,15 +16,15 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// random fills messages of the schema. It goes by the schema itself, so a new
-// field is tested the day it is added.
+// random fills messages with random values. It uses reflection, so new fields are tested
+// automatically.
 type random struct{ *rand.Rand }
 
-// texts are strings that have broken encoders before.
+// texts holds strings that commonly break encoders.
 var texts = []string{"", "a", "news.sport", `"quoted" \ slash`, "line\nend\r\t", "nul\x00bell\x07", "ünïcödé", "\u2028\u2029",
 	"😀 outside the BMP", "\uFFFD", "</script>", strings.Repeat("long ", 300)}
 
-// payloads are application data: JSON, text, and neither.
+// payloads holds samples of application data, including JSON, text and binary data.
 var payloads = [][]byte{nil, []byte(`{"a":1}`), []byte(`null`), []byte(`"text"`), []byte(`[1, 2]`), []byte(` true `), []byte("-0.5e3"),
 	[]byte("plain text"), []byte("{not json"), []byte("\xff\x00\xfe"), []byte("a\u2028b"), []byte("\x00"), []byte(`"\ud800"`), []byte("\"\xff\""),
 	[]byte(strings.Repeat("[", MaxDataDepth+1) + strings.Repeat("]", MaxDataDepth+1))}
@@ -78,8 +78,8 @@ func (r random) text() protoreflect.Value {
 	return protoreflect.ValueOfString(texts[r.IntN(len(texts))])
 }
 
-// filter adds conditions in the order that they have in JSON, each tag with each
-// comparison once.
+// filter adds random conditions, sorted as in JSON. Each combination of tag and operator
+// appears at most once.
 func (r random) filter(all protoreflect.List) {
 	for _, tag := range slices.Sorted(slices.Values(texts)) {
 		for _, is := range []string{"", "in", "not"} {
@@ -95,7 +95,7 @@ func (r random) filter(all protoreflect.List) {
 	}
 }
 
-// body sets the n-th kind of message.
+// body fills m and sets its body to the nth message type.
 func (r random) body(m protoreflect.Message, n int) {
 	kinds := m.Descriptor().Oneofs().ByName("body").Fields()
 	r.fill(m)
@@ -114,14 +114,13 @@ func (r random) server(n int) *clientv1.ServerMessage {
 	return m
 }
 
-// kindCount is the number of kinds of message in m's oneof.
+// kindCount returns the number of message types in m's body oneof.
 func kindCount(m proto.Message) int {
 	return m.ProtoReflect().Descriptor().Oneofs().ByName("body").Fields().Len()
 }
 
-// asJSON is m as it looks to a reader of its JSON form: application data has
-// become one JSON value, unless it is neither JSON nor text, filters are in order, and
-// fields of a later version are gone.
+// asJSON returns m as it would look after a round trip through JSON. JSON and text data
+// become a single JSON value, filters are sorted, and unknown fields are removed.
 func asJSON[M proto.Message](t *testing.T, m M) M {
 	t.Helper()
 	m = proto.Clone(m).(M)
@@ -133,7 +132,8 @@ func asJSON[M proto.Message](t *testing.T, m M) M {
 	return m
 }
 
-// dataAsJSON changes the application data of a message and of those in it.
+// dataAsJSON converts the application data in m and its nested messages to the form that it
+// has after a round trip through JSON.
 func dataAsJSON(t *testing.T, m protoreflect.Message) {
 	t.Helper()
 	if data := m.Descriptor().Fields().ByName("data"); data != nil && m.Has(data) {
@@ -153,7 +153,8 @@ func dataAsJSON(t *testing.T, m protoreflect.Message) {
 	})
 }
 
-// sortFilter orders conditions by tag and comparison. Of two with the same the last one stays.
+// sortFilter sorts conditions by tag and operator. If two conditions have the same tag and
+// operator, it keeps the last.
 func sortFilter(all protoreflect.List) {
 	named := make(map[[2]string]protoreflect.Value)
 	for i := range all.Len() {
@@ -172,7 +173,7 @@ func jsonData(t *testing.T, data []byte) []byte {
 	case !utf8.Valid(data):
 		return data
 	case json.Valid(data) && !IsTooDeep(data):
-		return bytes.Trim(data, " \t\r\n") // RFC 8259 §2: the white space around a value is not part of it
+		return bytes.Trim(data, " \t\r\n") // surrounding white space is not part of a value (RFC 8259 §2)
 	case bytes.ContainsFunc(data, isNoText):
 		return data
 	}
@@ -187,7 +188,7 @@ func dropUnknown(m protoreflect.Message) {
 	})
 }
 
-// each calls fn for the messages in a field.
+// each calls fn for each message in a field.
 func each(f protoreflect.FieldDescriptor, v protoreflect.Value, fn func(protoreflect.Message)) {
 	switch {
 	case f.Kind() != protoreflect.MessageKind || f.IsMap():

@@ -9,8 +9,8 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// TestTyped: a type byte and an Any are an rpc, the first of which connects, and answers
-// have the type of their question.
+// TestTyped verifies that a type byte followed by an Any decodes as an RPC. Type 0x01 also
+// produces a connect command. A response has the same type byte as its request.
 func TestTyped(t *testing.T) {
 	for frame, want := range map[string]int{"\x01\x0a\x00": 2, "\x02\x0a\x00": 1, "\x7e\x0a": 1, "": 0, "\x02": 0, "\x00\x0a": 0, "\x7f\x0a": 0, "\x82\x0a": 0} {
 		got, err := DecodeClient(Typed, []byte(frame))

@@ -15,7 +15,7 @@ func TestBucketsTile(t *testing.T) {
 			t.Fatalf("bucketOf(%d) = %d, want %d, whose end it is", end, got, i)
 		}
 		if end == math.MaxUint64 {
-			return // the last one
+			return // this is the last bucket
 		}
 		if got := bucketOf(end + 1); got != i+1 {
 			t.Fatalf("bucketOf(%d) = %d, want %d", end+1, got, i+1)

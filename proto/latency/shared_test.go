@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// TestSharedAgainstSorting: what several count, in several parts, is what there was.
+// TestSharedAgainstSorting verifies that several Shared histograms, read incrementally and
+// summed, give the same quantiles as the sorted durations.
 func TestSharedAgainstSorting(t *testing.T) {
 	seed := rand.Uint64()
 	random := rand.New(rand.NewPCG(seed, 0))
@@ -17,7 +18,7 @@ func TestSharedAgainstSorting(t *testing.T) {
 	var sum Sum
 	var all []time.Duration
 	for i := range 10_000 {
-		d := time.Duration(math.Exp(random.Float64()*10) * float64(time.Millisecond)) // to 22 s
+		d := time.Duration(math.Exp(random.Float64()*10) * float64(time.Millisecond)) // up to 22 s
 		all = append(all, d)
 		if i%2 == 0 {
 			a.Add(d)
@@ -43,14 +44,15 @@ func TestSharedAgainstSorting(t *testing.T) {
 		t.Errorf("seed %d: %v are at least as long as the one in the middle", seed, got)
 	}
 	bounds := []time.Duration{time.Millisecond / 2, all[len(all)/2], time.Minute}
-	now := a.Now() // has half of all, and by chance up to 200 more of the shorter half
+	now := a.Now() // a holds half of the durations; allow a random excess of 200 below the median
 	counts, total, whole := now.UpTo(bounds)
 	if counts[0] != 0 || counts[1] < uint64(len(all)/5) || counts[1] > uint64(len(all)/4+200) || counts[2] != total || total != uint64(len(all)/2) || whole < all[0] {
 		t.Errorf("seed %d: got %v of %d, %v together", seed, counts, total, whole)
 	}
 }
 
-// TestSumWeighs: a weight is as if there had been as many more.
+// TestSumWeighs verifies that merging with a weight is equivalent to multiplying the
+// counts.
 func TestSumWeighs(t *testing.T) {
 	var fast, slow Shared
 	fast.Add(time.Millisecond)
@@ -68,7 +70,8 @@ func TestSumWeighs(t *testing.T) {
 	}
 }
 
-// TestSharedEdges: what heartbeats of a defective node may say does no harm.
+// TestSharedEdges verifies that out-of-range durations and invalid counts, such as those in
+// a faulty node's heartbeat, are handled safely.
 func TestSharedEdges(t *testing.T) {
 	var s Shared
 	s.Add(-time.Second)

@@ -8,8 +8,8 @@ import (
 	"unicode/utf8"
 )
 
-// bad are no token, whatever it is for: NATS, a log or a shell takes them for
-// syntax.
+// bad holds strings that are invalid as any kind of name token, because they have special
+// meaning in NATS, logs or shells.
 var bad = []string{"", " ", ".", "*", ">", "a b", "a.", ".a", "a..b", "a.*", "a.>", "a\nb", "a\x00", "a/b", "a%b", "$SYS", "ü", "a\u2028", "\xff", "a\tb"}
 
 func TestCheckTenant(t *testing.T) {
@@ -119,7 +119,7 @@ func TestMatch(t *testing.T) {
 	}
 }
 
-// TestMatchModel compares Match with the rule said again, token by token.
+// TestMatchModel compares Match with a simple token-by-token implementation.
 func TestMatchModel(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	r := rand.New(rand.NewPCG(seed, 0))
@@ -164,7 +164,8 @@ func TestCheckPattern(t *testing.T) {
 	}
 }
 
-// TestErrorsClip: a hostile name is as long as a frame; what we say of it is not.
+// TestErrorsClip verifies that error messages stay short and contain no control characters,
+// even if the invalid name is very long.
 func TestErrorsClip(t *testing.T) {
 	long := strings.Repeat("\x1b[31m", 10_000)
 	for _, err := range []error{CheckTenant(long[:60]), CheckChannel(long[:150]), CheckMethod(long[:120]), CheckUser(long[:100]), CheckPattern(long[:150])} {
@@ -174,7 +175,8 @@ func TestErrorsClip(t *testing.T) {
 	}
 }
 
-// FuzzNames: what passes is one literal NATS subject token for each of ours.
+// FuzzNames verifies that each token of a valid name is a single literal NATS subject
+// token.
 func FuzzNames(f *testing.F) {
 	for _, s := range append(bad, "news.sport", "svc.op", "ann@example.org") {
 		f.Add(s)
@@ -209,8 +211,8 @@ func checkUserToken(t *testing.T, s string) {
 	}
 }
 
-// isSubject is what NATS asks of a literal subject, and we of its characters:
-// tokens that are not empty, in printable ASCII, without wildcards.
+// isSubject reports whether s is a literal NATS subject that uses only printable ASCII. Its
+// tokens must be non-empty and must not contain wildcards.
 func isSubject(s string, most int) bool {
 	tokens := strings.Split(s, ".")
 	for _, token := range tokens {

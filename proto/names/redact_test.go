@@ -2,12 +2,12 @@ package names
 
 import "testing"
 
-// TestRedactURLs: URLs as people write them, right and wrong.
+// TestRedactURLs verifies that secrets are masked in both valid and malformed URLs.
 func TestRedactURLs(t *testing.T) {
 	for url, want := range map[string]string{
 		"nats://127.0.0.1:4222":                            "nats://127.0.0.1:4222",
 		"nats://app:hunter2@127.0.0.1:4222":                "nats://app:xxxxx@127.0.0.1:4222",
-		"nats://hunter2@a:4222":                            "nats://xxxxx@a:4222", // a token
+		"nats://hunter2@a:4222":                            "nats://xxxxx@a:4222", // a user name without a password is a token
 		"nats://ann:hunter2@a:4222, tls://bob:hunter2@b:1": "nats://ann:xxxxx@a:4222,tls://bob:xxxxx@b:1",
 		"nats://app:hunt@er2@a:4222":                       "nats://app:xxxxx@a:4222",
 		"nats://app:hunt/er2?@a:4222":                      "nats://app:xxxxx@a:4222",

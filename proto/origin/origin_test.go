@@ -3,7 +3,7 @@ package origin
 import "testing"
 
 func TestParse(t *testing.T) {
-	for header, want := range map[string]string{ // "" is refused
+	for header, want := range map[string]string{ // "" means that the header is rejected
 		"https://app.example.org":        "https://app.example.org",
 		"https://App.Example.org:443":    "https://app.example.org",
 		"http://app.example.org:443":     "http://app.example.org:443",
@@ -33,7 +33,8 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// TestSameHost has the Host headers that browsers and proxies send for one page.
+// TestSameHost tests the various Host headers that browsers and proxies send for the same
+// page.
 func TestSameHost(t *testing.T) {
 	for _, tt := range []struct {
 		page, host string
@@ -41,11 +42,11 @@ func TestSameHost(t *testing.T) {
 	}{
 		{"https://app.example.org", "app.example.org", true},
 		{"https://app.example.org", "APP.example.org", true},
-		{"https://app.example.org", "app.example.org:443", true},      // $host:$server_port
-		{"https://app.example.org", "app.example.org:80", true},       // the same behind a balancer that ends TLS
+		{"https://app.example.org", "app.example.org:443", true},      // nginx with $host:$server_port
+		{"https://app.example.org", "app.example.org:80", true},       // the same, behind a load balancer that terminates TLS
 		{"http://app.example.org", "app.example.org:80", true},        //
-		{"http://app.example.org:9080", "app.example.org:9080", true}, // $http_host
-		{"http://app.example.org:9080", "app.example.org", true},      // $host
+		{"http://app.example.org:9080", "app.example.org:9080", true}, // nginx with $http_host
+		{"http://app.example.org:9080", "app.example.org", true},      // nginx with $host
 		{"http://app.example.org:443", "app.example.org:443", true},
 		{"http://[::1]:8080", "[::1]:8080", true},
 		{"http://[::1]", "[::1]", true},
@@ -64,8 +65,8 @@ func TestSameHost(t *testing.T) {
 	}
 }
 
-// TestSamePort: where credentials come along unasked, another port is another
-// page.
+// TestSamePort verifies that SameHost treats a different port as a different origin. This
+// matters when the browser sends credentials automatically.
 func TestSamePort(t *testing.T) {
 	o, _ := Parse("https://app.example.org:8443")
 	if o.SameHost("app.example.org") || !o.SameHost("app.example.org:8443") || !o.SameName("app.example.org") || o.SameName("app.example.org:8443") {
@@ -128,8 +129,8 @@ func TestRule(t *testing.T) {
 	}
 }
 
-// TestRuleAdvice: what could match no page is refused, and the advice is a
-// rule that can.
+// TestRuleAdvice verifies that a rule that cannot match any page is rejected with an error
+// that suggests a valid rule.
 func TestRuleAdvice(t *testing.T) {
 	for rule, want := range map[string]string{
 		"app.example.org":              "scheme://host[:port], such as https://app.example.org",

@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// TestDecimalAgainstBigRat compares the order with math/big on seeded numbers.
+// TestDecimalAgainstBigRat compares the ordering of decimals with math/big, using random
+// numbers from a fixed seed.
 func TestDecimalAgainstBigRat(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	digits := func() (text string) {

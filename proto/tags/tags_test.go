@@ -39,7 +39,8 @@ func TestFilter(t *testing.T) {
 	}
 }
 
-// TestFilterKey: filters that say the same share a judgement.
+// TestFilterKey verifies that equivalent filters have the same key, so that they are
+// evaluated only once.
 func TestFilterKey(t *testing.T) {
 	a := &clientv1.Condition{Tag: "a", Is: In, Values: []string{"2", "1", "2"}}
 	b := &clientv1.Condition{Tag: "b", Is: Less, Values: []string{"1"}}

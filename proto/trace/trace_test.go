@@ -2,13 +2,13 @@ package trace
 
 import "testing"
 
-const example = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01" // of the standard
+const example = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01" // from the W3C specification
 
 func TestParse(t *testing.T) {
 	for text, want := range map[string]string{
 		example: example,
 		"00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-00":       "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-00",
-		"00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-fd":       example, // flags that this version does not know are not passed on
+		"00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-fd":       example, // unknown flags are not propagated
 		"cc-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01-later": example,
 		"": "",
 		"00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01-more": "",

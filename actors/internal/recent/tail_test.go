@@ -8,7 +8,7 @@ import (
 
 func at(seq uint64) *clientv1.Position { return &clientv1.Position{Incarnation: "a", Seq: seq} }
 
-// filled is a tail that has the last 3 of the publications 11 to 15.
+// filled returns a tail that has received publications 11 to 15 and retains the last three.
 func filled() *Tail {
 	t := NewTail("news", Limits{Messages: 3, Bytes: 1 << 20, Age: 1000})
 	t.SetStart(at(10))
@@ -18,7 +18,8 @@ func filled() *Tail {
 	return t
 }
 
-// TestLook: a tail answers only for what it can prove.
+// TestLook verifies that a tail serves a position only if it holds every publication after
+// that position.
 func TestLook(t *testing.T) {
 	tail := filled()
 	for _, c := range []struct {
@@ -35,7 +36,8 @@ func TestLook(t *testing.T) {
 	}
 }
 
-// TestPage: a page ends at its limit and says that there is more.
+// TestPage verifies that a page stops at its limit and reports that more publications
+// follow.
 func TestPage(t *testing.T) {
 	tail := filled()
 	h := tail.Page(&clientv1.GetHistory{Since: at(12), Limit: 2})
@@ -47,7 +49,8 @@ func TestPage(t *testing.T) {
 	}
 }
 
-// TestLoss: what comes after a loss is in another turn, and covered by no older mark.
+// TestLoss verifies that a loss in a new epoch empties the buffer and is not covered by an
+// older Mark.
 func TestLoss(t *testing.T) {
 	tail := filled()
 	seen := Mark{Serial: tail.SnapshotSince(nil).Serial, Epoch: "a", Seq: 20}
@@ -57,7 +60,7 @@ func TestLoss(t *testing.T) {
 	}
 }
 
-// TestPace: the last whole window counts.
+// TestPace verifies that the rate is computed from the last complete window.
 func TestPace(t *testing.T) {
 	var p RateCounter
 	for range 30 {

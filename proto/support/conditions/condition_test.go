@@ -15,8 +15,8 @@ import (
 
 var errLeader = errors.New("no leader")
 
-// story runs a test in virtual time and returns its log from level info on:
-// minutes:seconds since the begin, and the line.
+// story runs a test in virtual time and returns the log messages at info level and above.
+// Each line starts with the elapsed time as minutes:seconds.
 func story(t *testing.T, tell func(l *Log)) string {
 	t.Helper()
 	var out bytes.Buffer
@@ -31,14 +31,15 @@ func story(t *testing.T, tell func(l *Log)) string {
 		}}))
 		l := NewLog(log)
 		tell(l)
-		l.mu.Lock() // timers that are left have nothing to do with the next story
+		l.mu.Lock() // keep leftover timers from affecting the next test
 		defer l.mu.Unlock()
 		l.closed = true
 	})
 	return strings.TrimSpace(out.String())
 }
 
-// pass lets time go by, as a caller that reports every second with what.
+// pass advances the time by d and calls the given function once per second, if it is not
+// nil.
 func pass(d time.Duration, what func()) {
 	for range d / time.Second {
 		if what != nil {
@@ -186,8 +187,8 @@ at=71:00 level=INFO msg="resolved: no route" lasted=1h10m0s times=4201`},
 	}
 }
 
-// TestFewLines: a condition whose cause is another one each time is bounded too,
-// and says so.
+// TestFewLines verifies that the number of log lines is limited even if every report has a
+// different cause. The last line must mention the limit.
 func TestFewLines(t *testing.T) {
 	got := story(t, func(l *Log) {
 		c, n := l.New(Kind{Began: "odd"}), 0
@@ -213,7 +214,7 @@ func TestCauseOf(t *testing.T) {
 	}
 }
 
-// TestBound: messages that are remembered do not fill the memory.
+// TestBound verifies that the number of tracked events is limited.
 func TestBound(t *testing.T) {
 	l := NewLog(slog.New(slog.DiscardHandler))
 	for i := range 3 * maxEvents {

@@ -8,7 +8,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestTogether: tickers that begin at any time tick at the same moments.
+// TestTogether verifies that tickers tick at the same instants regardless of when they were
+// started.
 func TestTogether(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		<-time.After(123 * time.Millisecond)
@@ -54,7 +55,8 @@ func TestStop(t *testing.T) {
 	})
 }
 
-// TestEach: the loop ends with its context, and by itself.
+// TestEach verifies that Each coalesces missed ticks, and that the loop ends when its
+// context is done or its body breaks.
 func TestEach(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*Step+Step/2)
@@ -62,7 +64,7 @@ func TestEach(t *testing.T) {
 		n := 0
 		for range Each(ctx, 2*Step) {
 			if n++; n == 2 {
-				<-time.After(5 * Step) // two ticks and a half
+				<-time.After(5 * Step) // two and a half ticks
 			}
 		}
 		if n != 4 {
@@ -76,7 +78,7 @@ func TestEach(t *testing.T) {
 
 func TestWithin(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
-		<-time.After(10 * time.Millisecond) // after a multiple of Step
+		<-time.After(10 * time.Millisecond) // move just past a multiple of Step
 		for d, want := range map[time.Duration]time.Duration{
 			30 * time.Millisecond:  30 * time.Millisecond,
 			200 * time.Millisecond: 190 * time.Millisecond,
