@@ -14,8 +14,8 @@ import (
 	"hawser/proto/names"
 )
 
-// This file implements backend operations for the HTTP API. It uses the same subjects and
-// headers as a backend connected to NATS, so the results are identical.
+// This file implements the backend operations of the HTTP API. They use the same subjects
+// and headers as a backend that is connected to NATS, so the results are identical.
 
 // Publish sends a backend's publication to the subscribers of its channel, as if it had
 // been published on hw.fire or hw.pub. Unlike PublishChannel, it is not subject to
@@ -53,11 +53,11 @@ func (f *Fabric) Publish(tenant, key string, p *clientv1.Publication, done func(
 // deduplicates across all channels of a stream, so different arguments must produce
 // different IDs.
 //
-// Earlier releases use dottedKeyID for every key. That format is kept when it is
-// unambiguous, so that a retry is stored only once even if it reaches both an old and a new
-// node during an upgrade. A key such as 17.paid is ambiguous, because its first token could
-// be part of the channel name. Such keys are separated by a space, which neither a channel
-// nor a key can contain.
+// Release 1f2dc874 uses the format of dottedKeyID for every key. keyID keeps that format
+// whenever it is unambiguous, so that a retry is stored only once even if it reaches both
+// an old and a new node during an upgrade. A key such as 17.paid is ambiguous, because its
+// first token could be part of the channel name. Such a key is separated from the channel
+// by a space, which cannot occur in either of them.
 func keyID(tenant, channel, key string) string {
 	if first, _, dotted := strings.Cut(key, "."); dotted && names.IsToken(first) {
 		return tenant + "." + channel + " " + key
@@ -68,8 +68,8 @@ func keyID(tenant, channel, key string) string {
 func dottedKeyID(tenant, channel, key string) string { return tenant + "." + channel + "." + key }
 
 // SendUser sends data to every connection of a user, like a message on hw.user. It copies
-// data. done is called once and must not block. It reports whether any node had a
-// connection for the user, or receives a *status.Error.
+// data. done is called once and must not block. delivered is true if any node had a
+// connection for the user, and err is nil or a *status.Error.
 func (f *Fabric) SendUser(tenant, user string, data []byte, done func(delivered bool, err error)) {
 	if err := names.CheckUser(user); err != nil {
 		done(false, status.BadName(err))
@@ -107,8 +107,8 @@ func (f *Fabric) sendDirect(prefix, tenant, name string, data []byte, done func(
 	})
 }
 
-// RequestBackend sends a request to a backend on a subject that the backend has chosen. trace is
-// the trace carrier, or "" if there is none. Data is copied, and done is called as
+// RequestBackend sends a request to a backend on a subject chosen by that backend. trace is
+// the trace carrier, or "" if there is none. RequestBackend copies data and calls done as
 // described for Request.
 func (f *Fabric) RequestBackend(subject, trace string, data []byte, done func([]byte, error)) {
 	f.requests.SendTo(subject, bus.Outgoing{Subject: subject, Trace: trace, Data: data}, subject, time.Now(), done)

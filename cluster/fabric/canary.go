@@ -16,9 +16,9 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// canaryLoop publishes a canary every CanaryInterval. Every lane subscribes to it, so a
-// single message tests the publish queue, the control link, the server, and each data link
-// and dispatcher. A blocked Receiver also delays the canary.
+// canaryLoop publishes a canary message every CanaryInterval. Every lane subscribes to it,
+// so a single message tests the publish queue, the control link, the server, and each data
+// link and dispatcher. A blocked Receiver delays the canary too.
 func (f *Fabric) canaryLoop(ctx context.Context) {
 	ticker := ticks.New(f.cfg.CanaryInterval)
 	defer ticker.Stop()
@@ -124,8 +124,8 @@ func (f *Fabric) canaryError(n *bus.Lane, now time.Time) error {
 }
 
 // Halted returns embedded.ErrDiskFull if channels with history are unavailable because the
-// disk is full or was full until recently. It returns nil if the streams work anyway, which
-// is possible when other servers in the cluster have replicas.
+// disk is full or was full until recently. It returns nil if the streams work despite the
+// full disk, which is possible when other servers in the cluster have replicas.
 func (f *Fabric) Halted() error {
 	if !f.server.IsHalted() || f.history.Verified() {
 		return nil

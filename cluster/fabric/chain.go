@@ -7,21 +7,21 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// A chain is a node's position in one channel. The node has seen every message up to last,
-// and the channel has no messages between last and through. A chain performs no I/O. It
-// classifies messages, and the caller acts on the result.
+// A chain is a node's position in one channel. The node has seen every message up to the
+// sequence number c.last, and the channel has no messages between c.last and c.through. A
+// chain performs no I/O. It classifies messages, and the caller acts on the result.
 type chain struct {
 	last     uint64 // sequence number of the newest known message, or 0
 	lastTime string // timestamp of that message
-	// through is the stream sequence number up to which the channel is known to have no
-	// message after last. It is never less than last.
+	// through is a stream sequence number, never less than the last field. The channel is
+	// known to have no messages between the two.
 	through uint64
 	// start is the position at which the node began to track the channel. The node has no
 	// information about messages that were removed before then.
 	start uint64
 }
 
-// An action says how to handle a live message.
+// An action specifies how to handle a live message.
 type action uint8
 
 // The actions.
@@ -33,7 +33,8 @@ const (
 )
 
 // classify returns the action to take for a live message. fresh is true if the chain was
-// verified so recently that no later message can have expired from the stream.
+// verified so recently that no message published since then can have expired from the
+// stream.
 func (c *chain) classify(p *streams.Message, fresh bool) action {
 	switch {
 	case p.Seq <= c.last:
@@ -58,7 +59,7 @@ func (c *chain) advance(seq uint64, time string) {
 }
 
 // anchor returns the sequence number at which to resume reading. If a message is expected
-// there, anchor also returns its timestamp.
+// at that position, anchor also returns the message's timestamp.
 func (c *chain) anchor() (seq uint64, time string) {
 	if c.last == 0 {
 		return c.through, ""
@@ -66,19 +67,20 @@ func (c *chain) anchor() (seq uint64, time string) {
 	return c.last, c.lastTime
 }
 
-// isEnd reports whether the chain has no messages after position seq. As long as last is in
-// the stream, so is everything after it. An empty channel, however, may have lost messages
-// from before the chain started.
+// isEnd reports whether the chain has no messages after position seq. As long as the
+// message c.last is still in the stream, so are all later messages. An empty channel,
+// however, may have lost messages that were published before the chain started.
 func (c *chain) isEnd(seq uint64) bool { return seq >= max(c.last, c.start) && seq <= c.through }
 
-// isAhead reports whether the chain is ahead of the replica that returned a. A response
-// that does not include the replica's position counts as being behind.
+// isAhead reports whether the chain is ahead of the replica that sent the response a. If
+// the response does not include the replica's position, the replica is assumed to be
+// behind.
 func (c *chain) isAhead(a history.End) bool {
 	return max(a.Seq, a.UpTo) < c.through
 }
 
-// isLater reports whether message timestamp a is after b. It returns false if either cannot
-// be parsed.
+// isLater reports whether the message timestamp a is later than b. It returns false if
+// either timestamp cannot be parsed.
 func isLater(a, b string) bool {
 	if a == b {
 		return false

@@ -49,8 +49,8 @@ func (f *Fabric) checkChannels() {
 
 // CheckAll implements bus.HistoryHandler. It checks all channels immediately, because most
 // missing messages have reached every replica by now. It repeats the check shortly
-// afterwards, because the subscriptions may not have reached all servers yet and the
-// responding replica may lag.
+// afterward, for two reasons: the subscriptions may not have reached all servers yet, and
+// the responding replica may lag.
 func (l *tracker) CheckAll() {
 	for _, c := range l.sortedChannels() {
 		l.checkChannel(c)
@@ -94,8 +94,9 @@ func (l *tracker) sortedChannels() []*channel {
 }
 
 // checkChannel compares a live channel with its stream. If a check is already running or
-// the channel is not live, the check is postponed. It cannot be skipped, because the read
-// in progress may predate the missing messages or cover only one message.
+// the channel is not live, the new check is postponed. It cannot be skipped, because the
+// read in progress may have started before the missing messages were stored, or may cover
+// only one message.
 func (l *tracker) checkChannel(c *channel) {
 	if c.state == stateIdle || l.channels[c.subject] != c {
 		return
@@ -117,9 +118,10 @@ func (l *tracker) checkChannel(c *channel) {
 	}
 }
 
-// handleCheck processes the result of a channel check. asked is the newest sequence number
-// that was known when the check started, and breaks is the link's disconnect count at that
-// time. The result need not include messages that have arrived since.
+// handleCheck processes the result of a channel check. The asked parameter is the newest
+// sequence number that was known when the check started, and breaks is the link's
+// disconnect count at that time. Messages that have arrived since then may be missing from
+// the result.
 //
 // A failed check is retried soon, so that a missing message does not have to wait for the
 // next periodic check.
@@ -146,7 +148,7 @@ func (l *tracker) handleCheck(c *channel, asked, breaks uint64, a history.End, e
 	case a.UpTo > 0 && a.UpTo < asked:
 		l.verifyStream(c) // the stream was rewound or the replica lags
 	case a.Seq == known && a.Time != c.chain.lastTime, a.Seq > 0 && a.Seq < known && a.UpTo >= known:
-		l.handleRewind(c) // the oldest are removed first, so known was never in this stream
+		l.handleRewind(c) // streams remove oldest first, so this stream never had our last message
 	case a.UpTo > 0 && a.UpTo < c.stream.End():
 		l.checkLater(c) // the replica lags and may lack the missing messages
 	case a.Seq == known || a.Seq == 0 && a.UpTo >= known:
@@ -162,8 +164,8 @@ func (l *tracker) checkLater(c *channel) {
 	})
 }
 
-// awaitTarget allows a short time for a message that a check found in the stream to arrive
-// live.
+// awaitTarget is called when a check finds a newer message in the stream. It waits briefly
+// for that message to arrive on the live subscription.
 func (l *tracker) awaitTarget(c *channel) {
 	if c.awaiting {
 		return
@@ -175,9 +177,10 @@ func (l *tracker) awaitTarget(c *channel) {
 	})
 }
 
-// repairIfOverdue starts a gap repair if the message that a check found has not arrived,
-// and neither has any other. While messages keep arriving, their sequence numbers reveal
-// any gap, and the stream may already have removed messages that are still in transit.
+// repairIfOverdue starts a gap repair if no message has arrived since a check found a newer
+// message in the stream. No repair is needed while messages keep arriving, because their
+// sequence numbers reveal any gap. A repair could even fail, because the stream may already
+// have removed messages that are still in transit.
 func (l *tracker) repairIfOverdue(c *channel, since uint64) {
 	c.awaiting = false
 	switch {

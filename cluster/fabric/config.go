@@ -48,18 +48,18 @@ type Config struct {
 	// NodeID identifies this node and is required. It must be unique in the cluster and
 	// consist of 1 to 64 characters from [A-Za-z0-9_-].
 	NodeID string
-	// Prefix is the first token of every subject. The default is "hw". Separate hawser
-	// clusters that share a NATS cluster must use different prefixes.
+	// Prefix is the first token of every subject. The default is "hw". If several hawser
+	// clusters share a NATS cluster, each must use a different prefix.
 	Prefix string
 
 	// URL is a comma-separated list of external NATS servers. If it is empty, the embedded
-	// server is used. Open succeeds even if no server is reachable. In that case Ready
-	// returns an error and the fabric keeps retrying.
+	// server is used. Open succeeds even if no server is reachable. In that case, Ready
+	// returns an error while the fabric keeps retrying.
 	URL string
 	// CredentialsFile is the path of the .creds file for the external servers.
 	CredentialsFile string
-	// User and Password authenticate this node to the external servers. With the embedded
-	// server, they are the credentials that its TCP clients and cluster peers must present.
+	// User and Password authenticate this node to the external servers. If the server is
+	// embedded, its TCP clients and cluster peers must present these credentials.
 	User, Password string
 	// Token is an alternative to User and Password, for both external and embedded servers.
 	Token string
@@ -76,23 +76,24 @@ type Config struct {
 	Embedded embedded.Config
 
 	// RPCTimeout is how long Request waits for a response. The default is 5s. It must be
-	// shorter than the clients' own timeout, or they give up first.
+	// shorter than the clients' own timeout, or else the clients give up first.
 	RPCTimeout time.Duration
 	// InterestLinger is how long a channel's NATS subscription is kept after its last
 	// subscriber leaves. This avoids subscription churn when pages reload. The default is
 	// 10s, and 0 unsubscribes immediately.
 	InterestLinger time.Duration
-	// GoneDelay is how long the arbiter of a direct message waits before it responds
-	// "gone". The default is 200ms. A shorter delay gives faster responses, but more false
-	// ones when the node that has the target is busy.
+	// GoneDelay applies to messages sent to a user or a session. It is how long one
+	// designated node (the arbiter) waits before it responds "gone". The default is 200ms.
+	// A shorter delay gives faster responses, but "gone" is then more often wrong when the
+	// recipient's node is busy.
 	GoneDelay time.Duration
 
 	// DataConns is the number of NATS connections that receive messages. The default is 2.
-	// More connections can use more cores, and each costs one queue and two goroutines.
+	// Additional connections can use more cores. Each costs one queue and two goroutines.
 	DataConns int
-	// PendingMessages is the capacity of each lane's queue. The default is 65536. A larger
-	// queue absorbs longer bursts and pauses at the cost of latency. When the queue is
-	// full, messages are dropped and counted.
+	// PendingMessages is the capacity of the receive queue of each data connection. The
+	// default is 65536. A larger queue absorbs longer bursts and pauses, at the cost of
+	// latency. When the queue is full, messages are dropped and counted.
 	PendingMessages int
 	// PendingRequests is the maximum number of requests in flight. The default is 4096.
 	PendingRequests int
@@ -101,25 +102,25 @@ type Config struct {
 	PendingPublishes, PendingPublishBytes int
 	// MaxInterests is the maximum number of channels that this node subscribes to,
 	// including lingering subscriptions. The default is 1048576. BenchmarkInterest measures
-	// the memory that each one uses.
+	// the memory used per subscription.
 	MaxInterests int
 
 	// Classes determines which channels have history. If it is empty, none do. See
 	// history.Class.
 	Classes history.Classes
-	// Reconcile reports whether this node creates and updates the streams. If it is nil,
-	// the node always does. Normally one node per cluster does this, but two nodes with the
-	// same configuration do not conflict. Reconcile is called periodically from several
-	// goroutines.
+	// Reconcile reports whether this node should create and update the streams. If
+	// Reconcile is nil, the node always does so. Normally only one node per cluster has
+	// this role, but two nodes with the same configuration do not conflict. Reconcile is
+	// called periodically from several goroutines.
 	Reconcile func() bool
-	// Forward reports whether this node forwards publications that were sent to the wrong
-	// subject for their channel. If it is nil, the node always does. Only one node per
-	// cluster should do this, or a publisher's messages may be reordered. Forward is called
-	// periodically from a single goroutine.
+	// Forward reports whether this node should forward publications that were sent to the
+	// wrong subject for their channel. If Forward is nil, the node always does so. Only one
+	// node per cluster should forward, because a publisher's messages may otherwise be
+	// reordered. Forward is called periodically from a single goroutine.
 	Forward func() bool
 	// HistoryReadiness makes Ready fail while a history stream is unusable. It is off by
-	// default, because channels without history still work and channels with history return
-	// their own 503 errors.
+	// default, because channels without history still work in that situation, and
+	// operations on channels with history already fail with code 503.
 	HistoryReadiness bool
 	// RecoveryMessages and RecoveryBytes limit the size of a Fetch result and of a gap
 	// repair. The defaults are 1000 messages and 1 MiB. A client that is further behind is
@@ -133,14 +134,16 @@ type Config struct {
 	// is 16384. Further calls fail with code 503.
 	PendingFetches int
 
-	// CanaryInterval is the interval between canaries. The default is 1s.
+	// CanaryInterval is the interval between canaries, the test messages that a node sends
+	// to itself. The default is 1s.
 	CanaryInterval time.Duration
-	// CanaryTimeout is how long a lane may go without a canary before Ready fails. It must
-	// be greater than CanaryInterval. The default of 3s makes the node unready well within
-	// 5s of a fault.
+	// CanaryTimeout is how long a data connection may go without receiving a canary before
+	// Ready fails. It must be greater than CanaryInterval. With the default of 3s, the node
+	// becomes unready well within 5s of a fault.
 	CanaryTimeout time.Duration
-	// Claims, if set, returns the claims of a session's user that are sent to backends. The
-	// result is a JSON object, or nil if there are none. Claims must not block.
+	// Claims, if set, is given a session ID and returns the user's token claims that should
+	// be sent to backends. The result is a JSON object, or nil if there are no such claims.
+	// Claims must not block.
 	Claims func(session string) []byte
 	// OnCanary, if set, is called with the round-trip time of every canary on every lane.
 	// It runs on the dispatch goroutines and must not block.
@@ -223,8 +226,8 @@ func (c Config) clock() func() time.Time {
 	return c.now
 }
 
-// Validate returns an error for the first invalid field. The error includes the value,
-// unless it is a secret, and the accepted range.
+// Validate returns an error for the first invalid field. The error includes the accepted
+// range and the value, unless the value is a secret.
 func (c Config) Validate() error {
 	if err := checkToken("NodeID", c.NodeID); err != nil {
 		return err
@@ -305,8 +308,8 @@ func (c Config) validateExternal() error {
 	return nil
 }
 
-// checkURLs validates each server URL in the list. This is not left to nats.go, because its
-// errors include the URL and could reveal a password.
+// checkURLs validates each server URL in the list. It does not rely on nats.go for this,
+// because the errors from nats.go include the URL and could reveal a password.
 func checkURLs(list string) error {
 	for i, server := range strings.Split(list, ",") {
 		server = strings.TrimSpace(server)
@@ -360,8 +363,8 @@ func (c Config) validateCluster() error {
 	return c.checkListen("Embedded.Cluster.Listen", cluster.Listen)
 }
 
-// checkListen returns an error if address is malformed, or if it is reachable from the
-// network and no credentials are configured.
+// checkListen returns an error if address is malformed. It also rejects an address that is
+// reachable from the network when no credentials are configured.
 func (c Config) checkListen(field, address string) error {
 	host, _, err := embedded.SplitListen(address)
 	if err != nil {

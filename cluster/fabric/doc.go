@@ -1,4 +1,4 @@
-// Package fabric carries messages over NATS between this node, the backends and the other
+// Package fabric carries NATS messages between this node, the backends and the other
 // nodes. Only this package and its subpackages use nats.go and nats-server:
 //
 //   - internal/bus manages NATS connections, subscriptions, requests and messages between
@@ -19,14 +19,15 @@
 //     subscribers.
 //   - A direct message is addressed to a user or a session. Every node receives it through
 //     a wildcard subscription.
-//   - The arbiter of a direct message is the node that responds "gone" if no node has the
-//     target. A NATS queue group selects it.
+//   - The arbiter of a direct message is the node that responds "gone" if the target is
+//     not connected to any node. A NATS queue group selects the arbiter.
 //   - A history stream is a JetStream stream that stores publications. It republishes each
-//     one on a live subject, with its own sequence number and that of the channel's
-//     previous publication.
+//     publication on a live subject, together with the sequence numbers of that publication
+//     and of the channel's previous publication.
 //   - A chain is a node's position in a channel with history. If a live message does not
-//     continue the chain, the node buffers it and repairs the gap by reading from the
-//     stream. If the stream no longer has the missing messages, the node reports a loss.
+//     follow directly from that position, the node buffers it and repairs the gap by
+//     reading from the stream. If the stream no longer has the missing messages, the node
+//     reports a loss.
 //   - A stray is a publication sent to the wrong subject for its channel: hw.fire for a
 //     channel with history, or hw.pub for a channel without. One node forwards strays to
 //     the correct subject.
@@ -63,11 +64,11 @@
 // links runs 2K+7 of them. History adds two, plus one per history stream, and JetStream in
 // the embedded server adds one or two. Close waits for all of them.
 //
-//   - InterestLoop (one per lane) creates and removes NATS subscriptions, and owns the list
-//     of unconfirmed ones. The lane's mutex guards the interests.
-//   - dispatchLoop (one per lane) calls the Receiver. It owns the lane's channels with
-//     history and their chains, and other goroutines post functions to it. A Receiver that
-//     blocks stalls that lane.
+//   - InterestLoop (one per lane) creates and removes NATS subscriptions. It owns the list
+//     of unconfirmed subscriptions. The lane's mutex guards the interests.
+//   - dispatchLoop (one per lane) calls the Receiver. It owns the state of the lane's
+//     channels with history. Other goroutines access that state by posting functions to
+//     the loop. If the Receiver blocks, the lane stalls.
 //   - PublishLoop writes to the control link. Its queue has its own mutex.
 //   - ReplyLoop completes pending requests. Its table has its own mutex. With history, a
 //     second ReplyLoop handles JetStream acknowledgements.
@@ -81,8 +82,8 @@
 //   - canaryLoop sends the canary and the embedded server's heartbeat.
 //   - history.Retirer.Loop removes the subjects from streams that no channel class uses any
 //     more.
-//   - history.History and embedded.Server.Watch run further goroutines, which their
-//     packages describe.
+//   - history.History and embedded.Server.Watch run further goroutines, which are
+//     described in their own packages.
 //
 // nats.go and nats-server also run goroutines, which Close stops.
 //
@@ -120,9 +121,11 @@
 //
 // Publications on a channel without history are delivered at most once, and are lost while
 // NATS is down. The fabric does not buffer during an outage, so publishing fails
-// immediately. It does not resend a publication whose acknowledgement is missing, and
-// leaves that decision to the caller.
+// immediately. If the acknowledgement for a publication is missing, the caller must decide
+// whether to resend it.
 //
-// The fabric does not authorize clients, which is the job of the edge. It refuses to start
-// on a JetStream store that was written in a different cluster mode.
+// The fabric does not authorize clients. The edge packages do that.
+//
+// The fabric refuses to start on a JetStream store that was written in a different cluster
+// mode.
 package fabric

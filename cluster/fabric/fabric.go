@@ -29,22 +29,21 @@ import (
 // A Receiver handles the messages that arrive from NATS. Its methods are called on the
 // dispatch goroutines. Calls for the same channel are sequential and in order.
 //
-// The methods may block to apply backpressure. If the lane's queue then fills up, messages
-// are dropped and counted in Stats.Dropped. The Receiver owns the data that it is given and
-// may retain it.
+// The methods may block to apply backpressure. If the receive queue then fills up, messages
+// are dropped and counted in Stats.Dropped. The Receiver owns the data passed to it and may
+// retain that data.
 type Receiver interface {
 	// Deliver is called for each publication on a channel. The publication has a sender
-	// only if a client published it or the backend named one.
+	// only if it came from a client or the backend specified a sender.
 	//
-	// On a channel without history, Seq is 0. On a channel with history, Seq increases and
-	// no publication is skipped unless Lost is called.
+	// On a channel without history, Seq is 0. On a channel with history, Seq increases, and
+	// no publication is skipped without a call to Lost.
 	Deliver(tenant string, p *clientv1.Publication)
-	// Lost reports that this node has missed, or may have missed, publications up to
-	// position p on a channel with history, and cannot retrieve them. Delivery continues
-	// after p.
+	// Lost reports an unrecoverable gap on a channel with history. This node missed, or may
+	// have missed, publications up to position p. Delivery continues after p.
 	Lost(tenant, channel string, p *clientv1.Position)
-	// DeliverUser is called for a message to a user. It returns the number of sessions on
-	// this node that received it.
+	// DeliverUser is called for a message to a user. It returns the number of local
+	// sessions that received the message.
 	DeliverUser(tenant, user string, data []byte) (sessions int)
 	// DeliverSession is called for a message to a session. It reports whether the session
 	// is on this node.
@@ -62,7 +61,7 @@ type Fabric struct {
 	closeLog      func()
 	outage        *bus.Outage
 	subjects      bus.Subjects
-	nonce         string // identifies canaries from this Fabric, even if the node ID is duplicated
+	nonce         string // identifies this Fabric's canaries even if another process has the same node ID
 	start         time.Time
 	server        *embedded.Server // nil if NATS is external
 	control       *bus.Link
@@ -94,12 +93,12 @@ type Fabric struct {
 	rtt                                     atomic.Int64 // round-trip time of the last canary, in nanoseconds
 }
 
-// Open starts the embedded server if cfg.URL is empty, connects to NATS, and starts the
-// goroutines. ctx applies only to startup. Call Close to stop the fabric.
+// Open starts the embedded server if cfg.URL is empty. It then connects to NATS and starts
+// the goroutines. ctx applies only to startup. Call Close to stop the fabric.
 //
 // Open fails if the configuration is invalid, a port is in use, a file is unreadable, or
-// the store was written in a different cluster mode. An unreachable external server is not
-// an error, and is reported by Ready instead.
+// the store was written in a different cluster mode. Open does not fail if an external
+// server is unreachable. Ready reports that instead.
 func Open(ctx context.Context, cfg Config, receiver Receiver) (*Fabric, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -197,8 +196,9 @@ func (f *Fabric) subscribeFixed() (err error) {
 		subscribeDirect(sessions, f.subjects.Session))
 }
 
-// subscribeDirect subscribes to direct messages twice. The plain subscription delivers
-// every message, and the queue subscription tells this node when it is the arbiter.
+// subscribeDirect creates two subscriptions for direct messages. The plain subscription
+// receives every message. The queue subscription receives only the messages for which this
+// node is the arbiter.
 func subscribeDirect(n *bus.Lane, prefix string) error {
 	_, err := n.Link.Connection.ChanSubscribe(prefix+">", n.In)
 	_, arbiter := n.Link.Connection.ChanQueueSubscribe(prefix+">", arbiterQueue, n.In)
@@ -264,8 +264,7 @@ func (f *Fabric) shutdown(ctx context.Context) {
 	}
 	f.closeLinks()
 	f.server.Close()
-	// No more messages can arrive. A nil message stops each loop after it has drained its
-	// queue.
+	// No more messages can arrive. Each loop drains its queue and stops at the nil message.
 	for _, n := range f.lanes {
 		n.In <- nil
 	}
@@ -295,8 +294,9 @@ func (f *Fabric) links() []*bus.Link {
 	return links
 }
 
-// URL returns the NATS URL that backends connect to. For the embedded server, the URL has
-// the actual port. Otherwise it is Config.URL, which may contain a password.
+// URL returns the NATS URL that backends connect to. For the embedded server, the URL
+// contains the port that is actually in use. Otherwise it is Config.URL, which may contain
+// a password.
 func (f *Fabric) URL() string {
 	if f.server != nil {
 		return f.server.URL()
@@ -308,16 +308,16 @@ func (f *Fabric) URL() string {
 // for its clients and streams. It returns 0 if NATS is external.
 func (f *Fabric) ServerGoroutines() int { return f.server.Goroutines() }
 
-// Subscribe subscribes to the live messages of a channel. ready is called once, possibly
-// before Subscribe returns, and must not block. Messages may arrive before ready is called.
-// If ready receives an error, which is always a *status.Error, the caller must not call
-// Unsubscribe.
+// Subscribe subscribes to the live messages of a channel. The ready callback is called
+// once, possibly before Subscribe returns, and must not block. Messages may arrive before
+// it is called. Any error passed to it is a *status.Error. After an error, the caller must
+// not call Unsubscribe.
 //
 // If NATS goes down or stops responding while the subscription is pending, the subscription
-// succeeds when NATS comes back, or fails with code 503 after 5s.
+// succeeds when NATS comes back. It fails with code 503 if that takes more than 5s.
 //
-// For a channel without history, p is nil, and success means that the NATS server has the
-// subscription.
+// For a channel without history, p is nil, and success means that the NATS server has
+// registered the subscription.
 //
 // For a channel with history, p is the starting position and must not be modified. The
 // Receiver gets every publication after p once and in order, unless Receiver.Lost reports a
@@ -347,17 +347,17 @@ func (f *Fabric) Unsubscribe(tenant, channel string) {
 	f.lanes.Of(subject).Unsubscribe(subject)
 }
 
-// PublishChannel sends a publication to the subscribers of its channel on all nodes,
-// including its sender and trace context if it has them. It copies the data. done is called
-// once, with nil or a *status.Error, and must not block.
+// PublishChannel sends a publication to the subscribers of its channel on all nodes. The
+// sender and the trace context are included if they are set. PublishChannel copies the
+// data. done is called once, with nil or a *status.Error, and must not block.
 //
 // For a channel without history, done is called before PublishChannel returns. A nil error
-// means that the publication has been queued, so it can still be lost if the control link
+// means only that the publication has been queued. It can still be lost if the control link
 // fails.
 //
 // For a channel with history, done may be called on any goroutine. A nil error means that
-// the stream has stored the publication. After an error with code 503, the publication may
-// have been stored anyway. The error message says so if that is the case.
+// the stream has stored the publication. After some errors with code 503, the publication
+// may have been stored anyway. The messages of those errors mention this possibility.
 func (f *Fabric) PublishChannel(tenant string, p *clientv1.Publication, done func(error)) {
 	o, bad := f.buildPublication(tenant, p)
 	if bad != nil {
@@ -471,7 +471,7 @@ func (f *Fabric) dispatch(n *bus.Lane, m *nats.Msg) {
 	case bus.KindCanary:
 		f.receiveCanary(n, m)
 	default:
-		if m.Sub.Queue == "" { // do not count the arbiter's copy as well
+		if m.Sub.Queue == "" { // the arbiter's copy is not counted
 			f.foreign.Add(1)
 			return
 		}
@@ -484,8 +484,8 @@ func (f *Fabric) countIn(m *nats.Msg) {
 	f.bytesIn.Add(uint64(len(m.Data)))
 }
 
-// expiryLoop expires pending requests, acknowledgements and direct messages. It sleeps
-// until the earliest deadline.
+// expiryLoop expires pending requests, acknowledgements and direct messages. Between runs,
+// it sleeps until the earliest deadline.
 func (f *Fabric) expiryLoop(ctx context.Context) {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
@@ -538,9 +538,9 @@ func (f *Fabric) replicaPolicy(l *bus.Link) streams.ReplicaPolicy {
 // Held reports whether the embedded server is waiting for Admit.
 func (f *Fabric) Held() bool { return f.server.IsHeld() }
 
-// Admit starts the embedded server if Config.Embedded.Held has delayed it, and otherwise
-// does nothing. routes are added to the routes in Config.Embedded.Cluster. Admit may be
-// called again after an error.
+// Admit starts the embedded server if its start was delayed by Config.Embedded.Held.
+// Otherwise it does nothing. The given routes are added to those in
+// Config.Embedded.Cluster. Admit may be called again after an error.
 func (f *Fabric) Admit(ctx context.Context, routes ...string) error {
 	if !f.Held() {
 		return nil

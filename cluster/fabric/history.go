@@ -10,24 +10,24 @@ import (
 	"hawser/proto/names"
 )
 
-// Fetch reads the publications on a channel after since, in order. The result extends at
-// least to the last publication that this node's Receiver got before the call. done is
-// called exactly once, possibly before Fetch returns, and must not block. pubs is shared
-// and must not be modified.
+// Fetch reads a channel's publications after the position since, in order. The result
+// extends at least to the last publication that this node's Receiver got before the call.
+// done is called exactly once, possibly before Fetch returns, and must not block. pubs is
+// shared and must not be modified.
 //
-// recovered is false if the result cannot be proven to be complete, which happens in these
-// cases:
+// recovered is false if Fetch cannot prove that the result is complete, which happens in
+// these cases:
 //
 //   - The channel has no history.
 //   - The position belongs to another epoch or is past the end of the stream.
 //   - The stream has removed publications after the position.
 //   - The result would exceed Config.RecoveryMessages or Config.RecoveryBytes.
 //
-// The last two cases do not apply if this node has not reached since yet, because the
-// Receiver will still get the later publications.
+// The last two cases do not apply if this node has not reached the position yet, because
+// the Receiver will still get the later publications.
 //
 // Errors are of type *status.Error. The code is 503 if the stream is not responding or too
-// many calls are pending, and a retry may then succeed.
+// many calls are pending. In both cases, a retry may succeed.
 func (f *Fabric) Fetch(tenant, channel string, since *clientv1.Position, done func(pubs []*clientv1.Publication, recovered bool, err error)) {
 	if _, bad := bus.JoinSubject(f.subjects.Live, tenant, channel, names.CheckChannel); bad != nil {
 		done(nil, false, bad)
@@ -41,10 +41,15 @@ func (f *Fabric) Fetch(tenant, channel string, since *clientv1.Position, done fu
 	f.historyClient.fetch(s, tenant, channel, since, done)
 }
 
-// History reads one page of a channel's history. The page holds the publications after
-// q.Since, the newest ones before q.Before, the newest ones if q.Newest is set, or
-// otherwise the oldest ones. It is limited to q.Limit publications and 128 KiB, but a
-// larger publication is returned on a page of its own.
+// History reads one page of a channel's history. The query selects one of the following:
+//
+//   - the publications after q.Since
+//   - the newest publications before q.Before
+//   - the newest publications, if q.Newest is set
+//   - the oldest publications, by default
+//
+// A page is limited to q.Limit publications and 128 KiB. A publication larger than that is
+// returned alone on a separate page.
 //
 // done is called exactly once, possibly before History returns, and must not block.
 // Concurrent calls for the same page share one read, so h must not be modified.
@@ -71,9 +76,9 @@ func (f *Fabric) History(tenant string, q *clientv1.GetHistory, done func(h *cli
 }
 
 // Retained returns a summary of the publications that are retained for a channel. It blocks
-// until it has a result or ctx is done, and counts towards Config.PendingFetches. Errors
-// are of type *status.Error, with code 404 for a channel without history and code 503 if
-// the stream is not responding.
+// until it has a result or ctx is done. The call counts toward Config.PendingFetches.
+// Errors are of type *status.Error, with code 404 for a channel without history and code
+// 503 if the stream is not responding.
 func (f *Fabric) Retained(ctx context.Context, tenant, channel string) (history.Retained, error) {
 	subject, bad := bus.JoinSubject(f.subjects.Pub, tenant, channel, names.CheckChannel)
 	if bad != nil {
@@ -86,10 +91,10 @@ func (f *Fabric) Retained(ctx context.Context, tenant, channel string) (history.
 	return f.history.Retained(ctx, s, subject)
 }
 
-// FindPublication finds one retained publication of a channel by its sequence number. If seq is 0,
-// it scans the channel's history for a publication whose Nats-Msg-Id or idempotency key is
-// id. It returns the zero value if there is no match. It blocks and fails in the same way
-// as Retained.
+// FindPublication finds one retained publication of a channel by its sequence number. If
+// seq is 0, it scans the channel's history for a publication whose Nats-Msg-Id or
+// idempotency key equals id. It returns the zero value if there is no match. Like Retained,
+// it blocks, and it returns the same errors.
 func (f *Fabric) FindPublication(ctx context.Context, tenant, channel string, seq uint64, id string) (history.StoredPublication, error) {
 	subject, bad := bus.JoinSubject(f.subjects.Pub, tenant, channel, names.CheckChannel)
 	if bad != nil {
@@ -105,6 +110,6 @@ func (f *Fabric) FindPublication(ctx context.Context, tenant, channel string, se
 	return f.history.FindStored(ctx, s, subject, 0, id, keyID(tenant, channel, id), dottedKeyID(tenant, channel, id))
 }
 
-// Streams returns the last known state of each history stream, in class order. It sends no
-// request.
+// Streams returns the last known state of each history stream, in class order. It does not
+// contact NATS.
 func (f *Fabric) Streams() []history.StreamState { return f.history.States(f.server.IsUp) }

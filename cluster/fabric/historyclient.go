@@ -12,8 +12,8 @@ import (
 )
 
 // historyClient is the part of a Fabric that publishes and subscribes to channels with
-// history. It is nil if there are no such channels, and its open and expire methods accept
-// a nil receiver.
+// history. It is nil if there are no such channels. Its open and expire methods accept a
+// nil receiver.
 type historyClient struct {
 	// Immutable after newHistoryClient.
 	fabric   *Fabric
@@ -54,7 +54,7 @@ func (h *historyClient) open() error {
 	return err
 }
 
-// tick tells every tracker to run the checks that are due, and then reschedules itself. It
+// tick makes every tracker run the checks that are due, and then reschedules itself. It
 // runs on readLoop.
 func (h *historyClient) tick() {
 	now := h.history.Reader.Now()
@@ -64,7 +64,7 @@ func (h *historyClient) tick() {
 	h.history.Reader.After(trackerTick, h.tick)
 }
 
-// handleEpochChange tells every tracker that the epoch of s has changed.
+// handleEpochChange notifies every tracker that the epoch of s has changed.
 func (h *historyClient) handleEpochChange(s *history.Stream) {
 	for _, l := range h.trackers {
 		l.lane.Post(func() { l.handleEpochChange(s) })

@@ -30,8 +30,8 @@ type Manual struct {
 // synchronously. Responses may arrive later or not at all.
 type Wire interface {
 	// Publish sends a message and may retain data. For a message to a stream, the
-	// implementation calls stored to report whether it was stored. For other messages,
-	// stored is nil.
+	// implementation reports the outcome through the stored callback. For other messages,
+	// that callback is nil.
 	Publish(subject string, data []byte, stored func(ok bool))
 	bus.LaneWire
 	history.Wire
@@ -97,7 +97,8 @@ func (m *Manual) DeliverStored(tenant, channel string, s *streams.Message) {
 	}
 }
 
-// Step performs all work that is due, and returns when it should be called next.
+// Step performs all work that is due. It returns the time at which it should be called
+// next.
 func (m *Manual) Step(now time.Time) (next time.Time) {
 	for busy := true; busy; {
 		m.lane.RunPosts()

@@ -6,15 +6,15 @@ import (
 	"hawser/cluster/fabric/embedded"
 )
 
-// Placement requests the location of a stream's replicas from its leader. It requires
-// embedded servers.
+// Placement queries the leader of a stream for the location of the stream's replicas. It
+// works only with embedded servers.
 func (f *Fabric) Placement(ctx context.Context, stream string) (embedded.Placement, error) {
 	return f.server.Placement(ctx, f.control.Connection, stream)
 }
 
-// MoveReplica starts moving one replica of a stream between the embedded servers of two
-// nodes. Use Placement to find out when the move is complete. The stream keeps its messages
-// and its epoch.
+// MoveReplica starts moving one replica of a stream from one node's embedded server to
+// another's. Use Placement to find out when the move is complete. The stream keeps its
+// messages and its epoch.
 func (f *Fabric) MoveReplica(ctx context.Context, stream, from, to string) error {
 	return f.server.MoveReplica(ctx, stream, from, to)
 }

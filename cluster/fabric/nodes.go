@@ -26,9 +26,9 @@ func (f *Fabric) listenForServers() error {
 	return err // Close removes the listener
 }
 
-// announceServer sends the embedded server's heartbeat. The heartbeat names the node's
-// hawser cluster, because several clusters may share one NATS cluster, either with separate
-// prefixes or by mistake.
+// announceServer sends the embedded server's heartbeat. The heartbeat includes the ID of
+// the node's hawser cluster, because several clusters may share one NATS cluster, either
+// deliberately (with separate prefixes) or by mistake.
 func (f *Fabric) announceServer() {
 	if others := f.server.Servers(); others != nil {
 		_ = f.Tell(subjectServer+f.cfg.NodeID, []byte(others.Cluster())) // a missed heartbeat correctly signals that the link is down
@@ -44,22 +44,23 @@ func (f *Fabric) SetClusterID(cluster string) {
 }
 
 // Group returns the members of the JetStream cluster as seen by the embedded server. It
-// sends no request. It returns nil if NATS is external, standalone or not started yet.
+// does not send a request. It returns nil if NATS is external, standalone or not started
+// yet.
 //
-// nodes lists the node IDs that may be members. They are needed because NATS identifies an
-// offline server only by a hash of its name.
+// nodes lists the IDs of the nodes that may be members. The list is needed because NATS
+// identifies an offline server only by a hash of its name.
 func (f *Fabric) Group(nodes []string) *embedded.Group { return f.server.Group(nodes) }
 
-// RemoveServer removes a former node's server from the JetStream cluster and from every stream.
-// NATS then creates replacement replicas on other servers. If the server is running, its
-// replicas are moved away first.
+// RemoveServer removes a former node's server from the JetStream cluster and from every
+// stream. NATS then creates replacement replicas on other servers. If the server is
+// running, its replicas are moved away first.
 //
-// A nil result means that the server is not a member, or is no longer one. After an
-// *embedded.RemovalBlockedError, call again when the cause has been resolved. After any
-// other error, the call can be retried immediately.
+// A nil result means that the server has been removed or was not a member. After an
+// *embedded.RemovalBlockedError, retry when the cause has been resolved. After any other
+// error, the call can be retried immediately.
 //
-// Only the leader node may call this method, and only for a node that has been removed from
-// the placement ring or is about to be.
+// Only the leader node may call this method. The given node must have been removed from the
+// placement ring, or be about to be removed.
 func (f *Fabric) RemoveServer(ctx context.Context, node string, how embedded.RemovalOptions) error {
 	if f.server == nil {
 		return nil
@@ -71,9 +72,10 @@ func (f *Fabric) RemoveServer(ctx context.Context, node string, how embedded.Rem
 	return err
 }
 
-// Tell sends data to the nodes that listen on subject. For example, the subject
-// "ring.delta" maps to _hw.ring.delta. Tell copies data and never blocks. A nil error means
-// that the message has been queued, so it can still be lost if the control link fails.
+// Tell sends data to the nodes that listen on subject. The subject gets an internal prefix,
+// so "ring.delta" becomes _hw.ring.delta. Tell copies data and never blocks. A nil error
+// means only that the message has been queued. It can still be lost if the control link
+// fails.
 //
 // Errors are of type *status.Error. The code is 400 for an invalid subject, 413 if data
 // exceeds the server's max_payload, and 503 if NATS is down or the publish queue is full.
@@ -111,6 +113,6 @@ func (f *Fabric) Listen(subject, queue string, fn func(subject string, data []by
 	return f.nodes.Listen(subject, queue, fn)
 }
 
-// Connected reports whether the control link, which Tell and Ask use, is connected. An
-// unresponsive link can count as connected for up to 15s. Ready detects that case sooner.
+// Connected reports whether the control link, which carries Tell and Ask, is connected. An
+// unresponsive link can appear connected for up to 15s. Ready detects that case sooner.
 func (f *Fabric) Connected() bool { return f.control.IsConnected() }

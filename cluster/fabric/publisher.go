@@ -12,18 +12,18 @@ import (
 	"hawser/proto/names"
 )
 
-// A Publisher publishes to channels as a backend does, over its own NATS connection outside
-// any node. It is used by "hawser bench". Only Store is safe for concurrent use. Close
-// stops the goroutines that nats.go has started.
+// A Publisher acts as a backend and publishes to channels over its own NATS connection,
+// independently of any node. It is used by "hawser bench". Store is the only method that is
+// safe for concurrent use. Close stops the goroutines started by nats.go.
 type Publisher struct {
 	// Immutable after DialPublisher.
 	connection *nats.Conn
 	subjects   bus.Subjects
 }
 
-// DialPublisher connects to the NATS server at url, which may include a user and password
-// or a token. An empty prefix means DefaultPrefix. DialPublisher fails if no server is
-// reachable, with a timeout of 2s per address.
+// DialPublisher connects to the NATS server at url, which may include either a token or a
+// user and password. An empty prefix means DefaultPrefix. DialPublisher tries each address
+// for up to 2s and fails if no server is reachable.
 func DialPublisher(url, prefix string) (*Publisher, error) {
 	if prefix == "" {
 		prefix = DefaultPrefix

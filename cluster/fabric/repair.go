@@ -31,9 +31,9 @@ func (l *tracker) fetchMissing(c *channel, target uint64) {
 	l.reader.Do(func() { l.reader.Fetch(q) })
 }
 
-// splicePoint returns the sequence number up to which the stream must be read to connect
-// with the buffered messages. Only the messages up to that point count as missed, because
-// the later ones have arrived live.
+// splicePoint returns the sequence number at which a read from the stream would meet the
+// buffered messages. Only the messages up to that point count as missed, because the later
+// ones arrived on the live subscription.
 func (c *channel) splicePoint() uint64 {
 	if len(c.held.list) == 0 {
 		return c.target
@@ -84,8 +84,8 @@ func (l *tracker) deliverMissing(c *channel, a history.FetchResult) {
 }
 
 // skipTrimmed reports a loss up to and including the oldest publication that remains in the
-// stream, and delivers the rest. A client whose position is at one of these publications
-// therefore sees no gap.
+// stream. It then delivers the later publications, so a client positioned at one of them
+// sees no gap.
 func (l *tracker) skipTrimmed(c *channel, a history.FetchResult) {
 	oldest := history.End{Epoch: c.epoch, Seq: a.Pubs[0].Seq}
 	if len(a.Pubs) == 1 {
@@ -104,16 +104,16 @@ func (l *tracker) skipGap(c *channel) {
 	l.requestPosition(c)
 }
 
-// handleRewind reports that the stream has reused sequence numbers. The channel then waits
-// for the stream's new epoch, which triggers handleEpochChange.
+// handleRewind records that the stream has reused sequence numbers. The channel then waits
+// until the stream gets a new epoch, at which point handleEpochChange is called.
 func (l *tracker) handleRewind(c *channel) {
 	c.state = stateVerifying
 	c.stream.MarkRewound()
 	l.retryAfter(c, repairRetry, l.verifyStream)
 }
 
-// verifyStream pauses the channel and requests a check of its stream, which may have been
-// recreated or may have lost its latest messages.
+// verifyStream pauses the channel and requests a check of its stream. The stream may have
+// been recreated or may have lost its latest messages.
 func (l *tracker) verifyStream(c *channel) {
 	c.state = stateVerifying
 	request := c.nextRequest()
@@ -133,13 +133,13 @@ func (l *tracker) handleVerification(c *channel, v history.CheckResult, err *sta
 	case err != nil:
 		l.retryAfter(c, repairRetry, l.verifyStream)
 	case v.State.LastSeq < c.chain.last && c.shortReads == 0:
-		c.shortReads++ // try once more, because a paused leader may not know that it was replaced
+		c.shortReads++ // try once more, because the response may be from a stale leader that was paused
 		l.retryAfter(c, repairRetry, l.verifyStream)
 	case v.State.LastSeq < c.chain.last:
 		l.handleRewind(c)
 	default:
-		// The stream may have been rewound and then grown past the chain. The repair
-		// detects this by comparing the anchor's timestamp.
+		// The stream may have been rewound and then grown past this node's position. The
+		// repair detects this by comparing the timestamp of the last known message.
 		kept := l.takeBuffered(c)
 		for _, p := range kept {
 			if p.Seq > c.chain.last {

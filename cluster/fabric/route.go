@@ -11,7 +11,7 @@ import (
 // headerTenant carries the client's tenant when the subject does not include it.
 const headerTenant = "Hw-Tenant"
 
-// RequestTo is like Request, but uses a subject that the backend has chosen. The caller is
+// RequestTo is like Request, but uses a subject chosen by the backend. The caller is
 // responsible for validating the subject.
 func (f *Fabric) RequestTo(subject, tenant, user, session, path, trace string, data []byte, done func([]byte, error)) {
 	if bad := bus.CheckSender(user, session); bad != nil {
@@ -23,8 +23,8 @@ func (f *Fabric) RequestTo(subject, tenant, user, session, path, trace string, d
 	f.requests.SendTo(subject, o, subject, time.Now(), done)
 }
 
-// withClaims adds one header to o for each claim of the session's user that is sent to
-// backends.
+// withClaims adds the token claims of the session's user to o, one header per claim. Only
+// the claims that are configured to be sent to backends are added.
 func (f *Fabric) withClaims(o bus.Outgoing) bus.Outgoing {
 	if f.cfg.Claims == nil {
 		return o

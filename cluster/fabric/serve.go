@@ -13,7 +13,7 @@ import (
 )
 
 // maxServed is the maximum number of backend requests that can wait for one Serve handler.
-// Further requests are dropped and time out, and a slow consumer error is logged.
+// Further requests are dropped and time out. The drop is logged as a slow consumer error.
 const maxServed = 1024
 
 // Serve handles backend requests on <prefix>.<what>.<tenant>.<channel>. Each request goes

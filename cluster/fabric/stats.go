@@ -8,17 +8,17 @@ type Stats struct {
 	MessagesIn       uint64 // messages passed to the Receiver
 	BytesIn          uint64 // payload bytes passed to the Receiver
 	Dropped          uint64 // messages lost because a receive queue was full
-	StrayMessages    uint64 // publications that this node forwarded to the correct subject
-	ForeignMessages  uint64 // messages ignored for an invalid subject, reply subject or canary
+	StrayMessages    uint64 // misdirected publications that this node forwarded to the correct subject
+	ForeignMessages  uint64 // messages ignored because the subject, reply subject or canary was invalid
 	Published        uint64 // messages written to the control link, including canaries and responses
-	PublishesRefused uint64 // publishes that failed with an error to the caller
+	PublishesRefused uint64 // publishes that returned an error to the caller
 	PublishQueueFull uint64 // publishes rejected because too many were waiting for NATS or a stream
 	PublishesLost    uint64 // queued messages lost when the link went down
 	PendingPublishes int    // messages in the publish queue
 
 	RequestsInFlight int
 	RequestTimeouts  uint64
-	RequestsRefused  uint64 // requests rejected at Config.PendingRequests
+	RequestsRefused  uint64 // requests rejected because Config.PendingRequests was reached
 	LateReplies      uint64 // late or duplicate responses
 
 	GoneAnswers     uint64 // "gone" responses sent by this node
@@ -30,9 +30,9 @@ type Stats struct {
 	Reconnects       uint64        // total for all links
 	CanaryRTT        time.Duration // most recent round-trip time, or 0
 	Interests        int           // NATS subscriptions for channels, including lingering ones
-	Lingering        int           // interests without a subscriber
-	InterestsRefused uint64        // subscriptions rejected at Config.MaxInterests or the NATS limit
-	PendingMessages  int           // length of the fullest lane queue
+	Lingering        int           // channel subscriptions that have no local subscriber
+	InterestsRefused uint64        // subscriptions rejected because Config.MaxInterests or the NATS limit was reached
+	PendingMessages  int           // length of the longest receive queue
 
 	AsksRefused uint64 // Ask calls rejected because too many were pending
 
@@ -46,7 +46,7 @@ type Stats struct {
 	HeldDropped       uint64 // live publications dropped from a full buffer, to be read again
 	HistoryChecks     uint64 // comparisons of a channel with its stream
 	Fetches           uint64 // Fetch calls accepted
-	FetchesRefused    uint64 // calls rejected at Config.PendingFetches
+	FetchesRefused    uint64 // calls rejected because Config.PendingFetches was reached
 	FetchesUnproven   uint64 // Fetch calls that did not recover the client
 	FetchesPending    int    // pending Fetch and History calls
 	HistoryPages      uint64 // history pages requested
@@ -55,7 +55,7 @@ type Stats struct {
 	AcksPending       int    // publications waiting for an acknowledgement
 	AckTimeouts       uint64 // publications whose acknowledgement timed out
 
-	HistoryChannelsRefused uint64 // publications to new channels rejected at Class.MaxChannels
+	HistoryChannelsRefused uint64 // publications to new channels rejected because Class.MaxChannels was reached
 }
 
 // Stats returns the current statistics. It is cheap enough to call for every metrics

@@ -15,13 +15,14 @@ import (
 )
 
 const (
-	// strayQueue is the queue group of the nodes that forward strays. It has a single
-	// member, except briefly during a handover.
+	// strayQueue is the queue group of the nodes that forward strays (misdirected
+	// publications). It has a single member, except briefly during a handover.
 	strayQueue = "hawser-forward"
 	// strayCheck is how often a node checks whether it should forward strays.
 	strayCheck = 200 * time.Millisecond
 	// strayLinger is the longest time that a node keeps forwarding after it has lost the
-	// role. Normally it stops sooner, when its successor announces that it has started.
+	// forwarding role. Normally the node stops sooner, as soon as its successor announces
+	// itself.
 	strayLinger = 5 * time.Second
 	// The forwarding node announces itself on the internal subject subjectStrayStarted once
 	// every strayAnnounceInterval.
@@ -32,10 +33,11 @@ const (
 	headerForwarded = "Hw-Forwarded"
 )
 
-// strays holds the state for forwarding stray publications. A stray is published to hw.fire
-// although its channel has history, or to hw.pub although it has none. Forwarding them
-// means that publishers do not need to know which channels have history. A single node
-// forwards all strays, which preserves each publisher's order.
+// strays holds the state for forwarding stray publications. A stray is a publication sent
+// to hw.fire for a channel with history, or to hw.pub for a channel without history.
+// Because strays are forwarded, publishers do not need to know which channels have history.
+// A single node forwards all strays, which preserves the order of each publisher's
+// messages.
 type strays struct {
 	// Immutable after newFabric.
 	subjects []string
@@ -49,9 +51,10 @@ type strays struct {
 	replaced atomic.Bool // another node has started forwarding
 }
 
-// straySubjects returns subjects that receive strays and nothing else. If a pattern matches
-// channels both with and without history, subscribing to it would also receive regular
-// traffic. Strays for such patterns arrive on a separate subject. See mapStrays.
+// straySubjects returns the subjects that carry only strays. If a pattern matches some
+// channels with history and some without, a subscription to that pattern would receive
+// regular traffic too. Strays for such patterns therefore arrive on a separate subject. See
+// mapStrays.
 func (f *Fabric) straySubjects() (subjects []string) {
 	classes := f.cfg.Classes
 	for i, class := range classes {
@@ -85,8 +88,8 @@ func (f *Fabric) strayLoop(ctx context.Context) {
 	}
 }
 
-// updateForwarding subscribes to strays if this node has the forwarding role, and
-// unsubscribes after it has lost the role.
+// updateForwarding subscribes to strays when this node gains the forwarding role, and
+// unsubscribes after it loses the role.
 func (f *Fabric) updateForwarding(now time.Time) error {
 	s := &f.strays
 	mine := f.cfg.Forward == nil || f.cfg.Forward()
@@ -120,7 +123,7 @@ func (f *Fabric) updateForwarding(now time.Time) error {
 	return nil
 }
 
-// listenForForwarder subscribes to the announcements of other nodes that have started
+// listenForForwarder subscribes to the announcements that other nodes send when they start
 // forwarding strays.
 func (f *Fabric) listenForForwarder() error {
 	if f.cfg.Forward == nil {
@@ -139,8 +142,8 @@ func (f *Fabric) listenForForwarder() error {
 	return err
 }
 
-// noStream is the response to a publisher that expects a specific stream for a channel
-// without history.
+// noStream is the response sent when a publisher expects a specific stream but the channel
+// has no history.
 const noStream = `{"error":{"code":400,"err_code":10060,"description":"the channel has no history and therefore no stream"}}`
 
 // forwardStray republishes a stray on the correct subject for its channel. If the channel
@@ -245,8 +248,8 @@ func mappingDestination(subject string) string {
 }
 
 // mapStrays installs the subject mappings in the embedded server. hawser does not configure
-// an external NATS cluster. There, strays on overlapping classes reach no subscriber, and a
-// publisher that expects a response gets "no responders".
+// an external NATS cluster. With external NATS, strays on overlapping classes therefore
+// reach no subscriber, and a publisher that expects a response gets "no responders".
 func (f *Fabric) mapStrays() error {
 	if f.server == nil || f.Held() { // Admit calls mapStrays again
 		return nil

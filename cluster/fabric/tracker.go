@@ -22,17 +22,17 @@ const (
 	idleCheckInterval = 30 * time.Second       // interval between checks of an idle channel
 	checkGrace        = 250 * time.Millisecond // time for a stored message to arrive live
 	repairRetry       = time.Second            // pause after a failed stream read
-	maxShortReads     = 5                      // incomplete reads before reporting a loss
-	maxEmptyResponses = 5                      // empty responses before the channel counts as empty
-	freshFor          = time.Minute            // two idle checks; see chain.classify
+	maxShortReads     = 5                      // incomplete reads allowed before a loss is reported
+	maxEmptyResponses = 5                      // empty responses required before the channel is considered empty
+	freshFor          = time.Minute            // twice idleCheckInterval; see chain.classify
 
 	// maxLaneHeld limits the total bytes buffered by all channels of a lane.
 	maxLaneHeld = 32 << 20
 )
 
-// A tracker delivers the messages of one lane's channels with history, and detects and
-// repairs gaps in them. It is owned by the lane's dispatchLoop. Other goroutines must use
-// Lane.Post.
+// A tracker delivers the messages of the channels with history on one lane. It also detects
+// and repairs gaps in those channels. It is owned by the lane's dispatchLoop. Other
+// goroutines must use Lane.Post.
 type tracker struct {
 	// Immutable after newTracker.
 	lane     *bus.Lane
@@ -54,7 +54,7 @@ type trackerCounters struct {
 	repairs, repaired, lost, heldDropped, duplicates, checks atomic.Uint64
 }
 
-// A channel holds the state of a channel with history that this node subscribes to.
+// A channel holds the state of one subscribed channel with history.
 type channel struct {
 	// Immutable after Track.
 	subject, storedSubject string // live subject and stream subject
@@ -69,7 +69,7 @@ type channel struct {
 	joins           []func(*clientv1.Position, *status.Error) // subscribers waiting for a position
 	held            heldQueue                                 // messages buffered while the channel is not live
 	request         uint32                                    // number of the current request; older responses are ignored
-	breaksAtRequest uint64                                    // Link.Breaks when the request was sent
+	breaksAtRequest uint64                                    // value of Link.Breaks when the request was sent
 	hasPosition     bool                                      // a position has been given to subscribers
 	checking        bool                                      // a check is in progress
 	recheck         bool                                      // a check has been postponed
@@ -80,7 +80,7 @@ type channel struct {
 	shortReads      int                                       // consecutive reads or stream checks that ended too early
 	stalePositions  int                                       // consecutive position responses that were behind the chain
 	verifiedAt      time.Time                                 // when the chain was last verified
-	breaksAtVerify  uint64                                    // Link.Breaks when the chain was last verified
+	breaksAtVerify  uint64                                    // value of Link.Breaks when the chain was last verified
 }
 
 // channelState is the state of a channel with history. Live messages are delivered only in
@@ -122,11 +122,11 @@ func (c *channel) Untrack() {
 	l.takeBuffered(c)
 	c.request++
 	c.state = stateIdle
-	l.failJoins(c, status.ErrDown) // normally a no-op, since waiting subscribers keep the interest alive
+	l.failJoins(c, status.ErrDown) // normally a no-op, because waiting subscribers keep the subscription alive
 }
 
-// awaitPosition calls ready with the channel's position as soon as it is known. The
-// channel's interest must already be confirmed.
+// awaitPosition calls ready with the channel's position as soon as the position is known.
+// The server must already have confirmed the channel's NATS subscription.
 func (l *tracker) awaitPosition(subject string, ready func(*clientv1.Position, *status.Error)) {
 	c := l.channels[subject]
 	switch {
@@ -198,8 +198,8 @@ func (l *tracker) applyMessage(c *channel, p *streams.Message) {
 	}
 }
 
-// isFresh reports whether the chain was verified so recently that no later message can have
-// expired.
+// isFresh reports whether the chain was verified so recently that no message published
+// since then can have expired.
 func (c *channel) isFresh(now time.Time) bool {
 	limit := freshFor
 	if age := c.stream.Class.MaxAge; age > 0 {
@@ -215,8 +215,8 @@ func (l *tracker) deliver(c *channel, p *streams.Message) {
 	l.receiver.Deliver(c.tenant, &clientv1.Publication{Channel: c.name, Seq: p.Seq, Sender: p.From, Tags: p.Tags, Traceparent: parent, Tracestate: state, Data: p.Data})
 }
 
-// bufferMessage keeps a message for later delivery. If the buffer is full, the message is
-// dropped and the repair is extended to read it from the stream.
+// bufferMessage keeps a message for later delivery. If the buffer is full, it drops the
+// message and extends the repair to read that message from the stream.
 func (l *tracker) bufferMessage(c *channel, p streams.Message) {
 	if l.heldBytes+len(p.Data) <= maxLaneHeld && c.held.push(p) {
 		l.heldBytes += len(p.Data)
@@ -232,9 +232,9 @@ func (l *tracker) takeBuffered(c *channel) []streams.Message {
 	return c.held.takeAll()
 }
 
-// resumeDelivery makes the channel live and processes its buffered messages. The stream has
-// just been read, so a buffered message between chain.last and chain.through no longer
-// exists and is discarded.
+// resumeDelivery makes the channel live and processes its buffered messages. It discards
+// buffered messages between chain.last and chain.through, because the read that just
+// finished showed that they no longer exist.
 func (l *tracker) resumeDelivery(c *channel) {
 	c.state = stateLive
 	c.verifiedAt, c.breaksAtVerify = l.now, c.breaksAtRequest
@@ -259,9 +259,9 @@ func (l *tracker) resumeDelivery(c *channel) {
 	}
 }
 
-// verifyLastMessage compares the channel's last message with the stream, because its
-// sequence number may have been reused while NATS was unreachable. Delivery resumes if the
-// stream has the same message or has removed it.
+// verifyLastMessage compares the channel's last message with the stream, because the
+// message's sequence number may have been reused while NATS was unreachable. Delivery
+// resumes if the stream still has the same message or has removed it.
 func (l *tracker) verifyLastMessage(c *channel) {
 	c.state = stateComparing
 	request, last, time := c.nextRequest(), c.chain.last, c.chain.lastTime
@@ -306,8 +306,8 @@ func (c *channel) nextRequest() uint32 {
 }
 
 // handlePosition processes the result of requestPosition. The response may come from a
-// replica that lags behind this node. Such a position is rejected, because it would move
-// clients backwards and would not cover the lost messages.
+// replica that lags behind this node. Its position is then rejected, because that position
+// would move clients backward and would not cover the lost messages.
 func (l *tracker) handlePosition(c *channel, a history.End, err *status.Error) {
 	same := c.hasPosition && a.Epoch == c.epoch
 	switch {
@@ -364,10 +364,10 @@ func (l *tracker) notifyJoins(c *channel) {
 	}
 }
 
-// retryStalePosition handles a position response that is behind the chain. The channel
-// keeps its position, checks whether the stream was rewound, and tries the repair again.
-// This repeats for as long as the responses are stale, because no loss has been
-// established.
+// retryStalePosition handles a position response that is behind the chain. It keeps the
+// channel's position, checks whether the stream was rewound, and tries the repair again.
+// This repeats for as long as the responses are stale, because a stale response does not
+// prove a loss.
 func (l *tracker) retryStalePosition(c *channel) {
 	c.state = stateVerifying
 	c.stalePositions++
@@ -390,7 +390,7 @@ func (l *tracker) handlePositionError(c *channel, err *status.Error) {
 }
 
 // failJoins fails the subscribers that are waiting for a position, and releases their
-// references to the interest.
+// references to the NATS subscription.
 func (l *tracker) failJoins(c *channel, err *status.Error) {
 	joins := c.joins
 	c.joins = nil

@@ -30,9 +30,9 @@ type WatchedPublication struct {
 	Omitted int // number of preceding publications skipped by the rate limit
 }
 
-// Watch calls show for the publications on a channel until ctx is done. It is meant for
-// operators, and does not count as a subscriber. show must not block. Errors are of type
-// *status.Error.
+// Watch calls show for each publication on a channel until ctx is done. It is meant for
+// operators and does not count as a subscriber. The show callback must not block. Errors
+// are of type *status.Error.
 func (f *Fabric) Watch(ctx context.Context, tenant, channel string, show func(WatchedPublication)) error {
 	subject, bad := f.subjects.FireSubject(tenant, channel)
 	if bad != nil {

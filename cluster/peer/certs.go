@@ -94,7 +94,7 @@ func (f Files) modTimes() (times [3]time.Time, err error) {
 	return times, nil
 }
 
-// read loads the files and checks that the certificate has the identity want.
+// read loads the files and checks that the certificate has the given identity.
 func (f Files) read(want Identity) (*credentials, error) {
 	text, err := textfile.Read(f.CA)
 	if err != nil {
@@ -118,8 +118,8 @@ func (f Files) read(want Identity) (*credentials, error) {
 }
 
 // serverConfig returns the TLS configuration for an incoming connection. Session tickets
-// are disabled so that every connection presents a certificate, which may have expired
-// since the last connection.
+// are disabled, so that the peer must present its certificate on every connection. The
+// certificate may have expired since the previous connection.
 func (v *certStore) serverConfig() *tls.Config {
 	m := v.get()
 	return &tls.Config{
@@ -141,8 +141,8 @@ func (v *certStore) clientConfig(node, protocol string) *tls.Config {
 	}
 }
 
-// verify verifies the server's certificate chain as crypto/tls would, but checks the node
-// identity instead of the host name.
+// verify checks the server's certificate chain in the same way as crypto/tls, but checks
+// the node identity instead of the host name.
 func (v *certStore) verify(m *credentials, s tls.ConnectionState, node string) error {
 	if len(s.PeerCertificates) == 0 {
 		return errors.New("the server did not present a certificate")

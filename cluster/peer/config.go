@@ -24,9 +24,9 @@ const maxNodeIDBytes = 64
 type Config struct {
 	// NodeID identifies this node. With TLS, it must match the certificate.
 	NodeID string
-	// ClusterID is the cluster name used in certificates and hello messages. It is chosen
-	// by the operator, so a node has it before joining. Nodes with a different name are
-	// rejected. It consists of 1 to 64 characters from [A-Za-z0-9_-].
+	// ClusterID is the cluster name used in certificates and hello messages. The operator
+	// chooses the name, so it is known before the node joins. Nodes with a different name
+	// are rejected. The name consists of 1 to 64 characters from [A-Za-z0-9_-].
 	ClusterID string
 	// Incarnation is the initial incarnation that probes report. See SetIncarnation.
 	Incarnation uint64
@@ -37,12 +37,12 @@ type Config struct {
 	// Plaintext allows plaintext mode on a non-loopback address. Any machine that can reach
 	// the address can then impersonate any node. The default is false.
 	Plaintext bool
-	// HandshakeTimeout limits the duration of a greeting. A real node needs only a few
-	// milliseconds. The default is 5s.
+	// HandshakeTimeout limits the duration of the handshake on an incoming connection. A
+	// real node needs only a few milliseconds. The default is 5s.
 	HandshakeTimeout time.Duration
-	// MaxGreetings limits the number of concurrent greetings. At the limit, the oldest
-	// greeting is closed, so that idle connections cannot lock nodes out. The default is
-	// 128.
+	// MaxGreetings limits the number of concurrent incoming handshakes. At the limit, the
+	// connection with the oldest handshake is closed, so that idle connections cannot lock
+	// nodes out. The default is 128.
 	MaxGreetings int
 	// MaxWaiting limits the number of connections per Layer that are waiting for Accept.
 	// The default is 256.

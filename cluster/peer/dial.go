@@ -12,7 +12,7 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// open connects to a node at addr and waits for its welcome.
+// open connects to the node at addr and waits for its welcome message.
 func (p *Port) open(ctx context.Context, node, addr, protocol string) (*Conn, error) {
 	c, err := p.tryOpen(ctx, node, addr, protocol)
 	if err != nil {
@@ -32,7 +32,7 @@ func (p *Port) tryOpen(ctx context.Context, node, addr, protocol string) (*Conn,
 	if err != nil {
 		return nil, causeOr(ctx, err)
 	}
-	// The handshake only honors deadlines, so expire the deadline when ctx is done.
+	// The handshake honors only deadlines, so expire the deadline when ctx is done.
 	stop := context.AfterFunc(ctx, func() { raw.SetDeadline(time.Unix(1, 0)) })
 	c, err := p.clientHandshake(ctx, raw, node, protocol)
 	if !stop() && err == nil {
@@ -54,7 +54,7 @@ func causeOr(ctx context.Context, err error) error {
 	return err
 }
 
-// clientHandshake sends this node's identity and reads the welcome.
+// clientHandshake sends this node's identity and reads the welcome message.
 func (p *Port) clientHandshake(ctx context.Context, raw net.Conn, node, protocol string) (*Conn, error) {
 	conn := raw
 	if p.certs != nil {

@@ -20,22 +20,22 @@
 //	plaintext  dialer -> PeerHello    cluster, node, protocol and target node
 //	           dialer <- PeerWelcome
 //
-// After the welcome, the connection carries the bytes of its protocol in both directions.
+// After the welcome, both sides use the connection for the requested protocol.
 // Each handshake message is a two-byte big-endian length followed by a protobuf message of
 // at most 1 KiB.
 //
 // # Security
 //
 // A node's identity comes from its certificate, never from its address. Plaintext mode
-// trusts the hello message and is meant for a single machine. A misbehaving peer can only
-// affect its own connection.
+// trusts the hello message and is meant for a single machine. A misbehaving peer can affect
+// only its own connection.
 //
 // The package does not retry connections or keep a list of members. The caller of Dial
 // provides the node ID and the address.
 //
 // # Goroutines
 //
-// Each Port runs acceptLoop and one goroutine per greeting. A greeting lasts at most
+// Each Port runs acceptLoop and one goroutine per incoming handshake, which lasts at most
 // HandshakeTimeout. For a probe connection, the same goroutine then responds to probes
 // until the prober disconnects or is idle for probeIdle. Close waits for all of these
 // goroutines.

@@ -19,7 +19,7 @@ type caller struct {
 	cluster, node string
 	incarnation   uint64
 	protocol      string
-	to            string // the intended node; "" with TLS, where the dialer verifies the node
+	to            string // the intended node; "" with TLS, where the dialer verifies the target itself
 }
 
 // refusal describes why a connection is rejected.
@@ -50,7 +50,7 @@ func (p *Port) greet(raw net.Conn) {
 		writeMessage(conn, p.welcomeMessage(bad))
 	}
 	raw.Close()
-	if wasOpen { // otherwise it was counted when it was closed
+	if wasOpen { // if not, the rejection was counted when the connection was closed
 		p.recordRefusal(raw, from, bad)
 	}
 }
@@ -94,8 +94,8 @@ func (p *Port) checkCaller(from caller) *refusal {
 	return nil
 }
 
-// welcome sends the welcome and then passes the connection to its layer. This order ensures
-// that the welcome precedes anything that the layer writes.
+// welcome sends the welcome message and then passes the connection to its layer. This order
+// ensures that the message precedes anything that the layer writes.
 func (p *Port) welcome(raw net.Conn, c *Conn, protocol string) *refusal {
 	if protocol == probe {
 		return p.serveProbes(raw, c)
@@ -117,7 +117,7 @@ func (p *Port) welcome(raw net.Conn, c *Conn, protocol string) *refusal {
 	return nil
 }
 
-// completeGreeting sends the welcome and ends the greeting.
+// completeGreeting sends the welcome message and ends the handshake.
 func (p *Port) completeGreeting(raw net.Conn, c *Conn, protocol string) *refusal {
 	if err := writeMessage(c, p.welcomeMessage(nil)); err != nil {
 		return refuse(reasonOf(err, RefusedHello), "send welcome message: %w", err)
@@ -141,8 +141,8 @@ func (p *Port) welcomeMessage(bad *refusal) *clusterv1.PeerWelcome {
 // refusedLine is the log message for a rejected connection.
 const refusedLine = "rejected a connection to the peer port"
 
-// isTransient reports whether a rejection is normal while either node is starting, stopping
-// or busy. Such rejections are logged only if they persist.
+// isTransient reports whether this kind of rejection is expected while either node is
+// starting, stopping or busy. Such rejections are logged only if they persist.
 func (r *refusal) isTransient() bool {
 	switch r.reason {
 	case RefusedTimeout, RefusedProtocol, RefusedBusy:
@@ -162,7 +162,8 @@ func (p *Port) recordRefusal(raw net.Conn, from caller, bad *refusal) {
 	p.log.Event(slog.LevelWarn, "peer port: "+string(bad.reason), refusedLine, "remote", raw.RemoteAddr(), "peer", from.node, "reason", string(bad.reason), "err", bad.err)
 }
 
-// reasonOf returns RefusedTimeout if err is a timeout, and other if it is not.
+// reasonOf returns RefusedTimeout if err is a timeout. Otherwise it returns the given
+// reason.
 func reasonOf(err error, other Reason) Reason {
 	var timeout net.Error
 	if errors.Is(err, context.DeadlineExceeded) || errors.As(err, &timeout) && timeout.Timeout() {

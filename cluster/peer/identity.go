@@ -29,7 +29,8 @@ func NamesNode(c *x509.Certificate) bool {
 	return slices.ContainsFunc(c.URIs, func(u *url.URL) bool { return u.Scheme == identityScheme })
 }
 
-// errNoIdentity is returned for a certificate that a trusted CA issued for another purpose.
+// errNoIdentity is returned for a certificate that comes from a trusted CA but is not a
+// node certificate.
 var errNoIdentity = errors.New("the certificate does not identify a node: it must have a URI SAN of the form hawser://<cluster>/<node>")
 
 // identityOf returns the identity in a certificate. The certificate must contain exactly

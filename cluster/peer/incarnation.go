@@ -1,8 +1,8 @@
 package peer
 
-// SetIncarnation sets the incarnation that probe responses report. An evicted node
-// registers again without restarting, and its responses must match its new record. A value
-// lower than the current incarnation is ignored.
+// SetIncarnation sets the incarnation that probe responses report. It is needed because an
+// evicted node registers again without restarting, and the node's responses must match its
+// new record. A value lower than the current incarnation is ignored.
 func (p *Port) SetIncarnation(n uint64) {
 	for {
 		before := p.incarnation.Load()

@@ -22,7 +22,7 @@ import (
 // between machines.
 const clockSkew = 5 * time.Minute
 
-// CA issues node certificates for operators who have no PKI. Its key is only needed to
+// CA issues node certificates for operators who have no PKI. Its key is needed only to
 // issue certificates and should not be stored on the nodes.
 type CA struct {
 	cert *x509.Certificate
@@ -84,8 +84,9 @@ type Pair struct{ Cert, Key []byte }
 func (a *CA) Pair() (Pair, error) { return encode(a.cert, a.key) }
 
 // IssueNode issues a node certificate that is valid for the given duration, or until the CA
-// expires if that is sooner. hosts lists DNS names and IP addresses for clients that verify
-// them, such as a browser that connects to the admin endpoint. Nodes ignore them.
+// expires if that is sooner. hosts lists the DNS names and IP addresses to include. Nodes
+// ignore these, but other clients verify them, such as a browser that connects to the admin
+// endpoint.
 func (a *CA) IssueNode(id Identity, hosts []string, now time.Time, valid time.Duration) (Pair, error) {
 	if !isID(id.Cluster) || !isID(id.Node) {
 		return Pair{}, fmt.Errorf("peer: cannot issue a certificate for %q: the cluster name and node ID must be 1 to 64 letters, digits, underscores or hyphens", id)

@@ -45,7 +45,7 @@ type Port struct {
 	incarnation atomic.Uint64 // reported in probe responses
 
 	number atomic.Uint64  // sequence number of the last probe
-	tasks  sync.WaitGroup // acceptLoop and the greeting goroutines
+	tasks  sync.WaitGroup // acceptLoop and the handshake goroutines
 
 	mu         sync.Mutex
 	closed     bool                    // guarded by mu
@@ -131,9 +131,10 @@ func (p *Port) Layer(protocol string) *Layer {
 	return l
 }
 
-// Close closes the listener, the layers, and all greeting, probe and queued connections. It
-// waits for the Port's goroutines until ctx is done. Connections that Accept or Dial has
-// returned stay open.
+// Close closes the listener and the layers. It also closes probe connections, queued
+// connections and connections that are still in the handshake. It then waits until the
+// Port's goroutines exit or ctx is done. Connections already returned by Accept or Dial
+// stay open.
 func (p *Port) Close(ctx context.Context) error {
 	p.endLog()
 	for _, c := range p.markClosed() {
@@ -213,8 +214,8 @@ func (p *Port) backOff(delay time.Duration) bool {
 	}
 }
 
-// startGreeting starts the handshake of a new connection. If there are too many greetings,
-// it closes the oldest one.
+// startGreeting starts the handshake of a new connection. If too many handshakes are in
+// progress, it closes the connection with the oldest one.
 func (p *Port) startGreeting(c net.Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -231,8 +232,9 @@ func (p *Port) startGreeting(c net.Conn) {
 	p.tasks.Go(func() { p.greet(c) })
 }
 
-// removeGreeting removes a connection from the list of greetings. It returns false if the
-// connection was already evicted from the list, and counted then, or if the Port is closed.
+// removeGreeting removes a connection from the list of handshakes in progress. It returns
+// false if the Port is closed or the connection was already evicted from the list. An
+// evicted connection has already been counted as rejected.
 func (p *Port) removeGreeting(c net.Conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -26,15 +26,16 @@ type target struct{ node, addr string }
 // probeConn is an outgoing connection that is reused for successive probes.
 type probeConn struct{ conn *Conn }
 
-// Probe checks whether the node at addr is alive, and gives up when ctx is done. The remote
-// Port responds by itself, so a response shows that the process is running but not that it
-// is healthy. rtt excludes the time for any handshake.
+// Probe checks whether the node at addr is alive. It gives up when ctx is done. The remote
+// Port responds without involving the rest of the node, so a response shows only that the
+// process is running, not that it is healthy. rtt excludes the time for any handshake.
 func (p *Port) Probe(ctx context.Context, node, addr string) (answer *clusterv1.Probe, rtt time.Duration, err error) {
 	if line := p.getIdleConn(target{node, addr}); line != nil {
 		if answer, rtt, err = p.sendProbe(ctx, line, target{node, addr}); err == nil || ctx.Err() != nil {
 			return answer, rtt, err
 		}
-		// The idle connection was broken, for example by a restart of the node. Dial again.
+		// The idle connection was broken, for example because the node restarted. Dial
+		// again.
 	}
 	c, err := p.open(ctx, node, addr, probe)
 	if err != nil {
@@ -115,7 +116,8 @@ func (p *Port) evictIdleConns() {
 	}
 }
 
-// serveProbes completes the greeting and responds to probes until the connection is closed.
+// serveProbes completes the handshake and responds to probes until the connection is
+// closed.
 func (p *Port) serveProbes(raw net.Conn, c *Conn) *refusal {
 	if !p.addProber(raw) {
 		return refuse(RefusedBusy, "too many probe connections (limit %d)", p.config.MaxProbers)

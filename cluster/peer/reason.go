@@ -12,14 +12,14 @@ type Reason string
 // The reasons for rejecting a connection.
 const (
 	RefusedTimeout  Reason = "timeout"       // the handshake timed out
-	RefusedCrowded  Reason = "crowded"       // closed as the oldest of too many greetings
-	RefusedTLS      Reason = "tls"           // not TLS, a missing, untrusted or expired certificate, or an unknown ALPN protocol
+	RefusedCrowded  Reason = "crowded"       // evicted as the oldest of too many concurrent handshakes
+	RefusedTLS      Reason = "tls"           // the caller did not use TLS, or its certificate or ALPN protocol was not accepted
 	RefusedHello    Reason = "hello"         // the hello message is invalid
 	RefusedIdentity Reason = "identity"      // the certificate does not identify a node
 	RefusedCluster  Reason = "wrong_cluster" // the caller belongs to another cluster
-	RefusedNode     Reason = "wrong_node"    // the caller wanted to reach a different node
+	RefusedNode     Reason = "wrong_node"    // the connection was intended for a different node
 	RefusedProtocol Reason = "protocol"      // the protocol is unknown or has no Layer on this node
-	RefusedBusy     Reason = "busy"          // the Layer's queue or the limit on probe connections is full
+	RefusedBusy     Reason = "busy"          // the Layer's queue is full, or there are too many probe connections
 )
 
 // Reasons lists all reasons, for use in metrics, documentation and tests.
@@ -38,7 +38,7 @@ func (e *RefusedError) Error() string {
 	return fmt.Sprintf("peer: %s rejected the connection: %s (%s)", e.Node, e.Message, e.Reason)
 }
 
-// Stats holds the statistics of a Port. Counters accumulate from Open.
+// Stats holds the statistics of a Port. Counters are cumulative since Open.
 type Stats struct {
 	Accepted  map[string]uint64 // by protocol
 	Refused   map[Reason]uint64

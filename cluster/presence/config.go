@@ -24,13 +24,14 @@ type Config struct {
 	// sooner.
 	Grace time.Duration
 	// Batch is how long changes are collected before they are sent. The default is 20ms. A
-	// join takes at most two such intervals plus two trips over NATS.
+	// join is reported within two such intervals plus two trips over NATS.
 	Batch time.Duration
-	// Refresh is how often a node sends its checksum to an owner when nothing has changed.
-	// The default is 10s. A node that sends nothing for three intervals is considered lost.
+	// Refresh is how often a node sends its checksum to the owner of a key when nothing has
+	// changed. The default is 10s. A node that sends nothing for three intervals is
+	// considered lost.
 	Refresh time.Duration
-	// Settle is the longest time that a new owner waits for the claims of all nodes before
-	// it starts responding. The default is 3s.
+	// Settle is how long the new owner of a key may wait for all nodes to report their
+	// sessions before it starts responding. The default is 3s.
 	Settle time.Duration
 	// RequestTimeout is the timeout for a Members request. The default is 2s.
 	RequestTimeout time.Duration

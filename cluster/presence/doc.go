@@ -5,31 +5,31 @@
 //
 //   - A key identifies a channel or a user within a tenant. Its owner is the node that the
 //     placement ring assigns to it.
-//   - A claim is a node's report that one of its connections puts a session under a key. It
+//   - A claim is a node's report that a locally connected session belongs to a key. It
 //     is unrelated to the claims in a user's token, which this package calls public claims.
-//   - A claim is lost if its connection or node ends unexpectedly. It remains valid for a
-//     grace period, during which the session may reconnect to any node.
+//   - A claim is lost if its connection or node ends unexpectedly. A lost claim stays valid
+//     for a grace period, during which the session may reconnect to any node.
 //   - A roll is the owner's list of the sessions under a key. Each session in it is a
 //     member.
 //   - A watch is a node's subscription to the joins and leaves of a channel. The node keeps
 //     a copy of the roll in its mirror.
 //   - A checksum summarizes a set by its size and the sum of its entries' hashes.
-//   - A new owner has settled once every node has sent it its claims.
+//   - A new owner has settled once it has received the claims of every node.
 //
 // # Repairing lost messages
 //
-// A node first sends each owner all of its claims and watches, and afterwards only the
-// changes. Every message includes the checksum that the owner should have after applying
-// it. If the checksums differ, the owner requests a full resend. Owners update mirrors in
-// the same way. The protocol therefore tolerates the loss of any message, and normally
+// A node first sends all of its claims and watches to their owners. After that, it sends
+// only changes. Every message includes the checksum that should result from applying the
+// message. If the checksums differ, the owner requests a full resend. Owners update mirrors
+// in the same way. The protocol therefore tolerates the loss of any message and normally
 // repairs a difference within a second. When the ring changes, nodes send their full state
 // to the new owners.
 //
 // # Goroutines
 //
-// Each Service runs one goroutine, loop, which Close waits for. It owns the registry, the
-// pending requests and the current ring. It calls the Sink, which may block, without
-// holding the mutex.
+// Each Service runs one goroutine, loop, which Close waits for. The goroutine owns the
+// registry, the pending requests and the current ring. It does not hold the mutex when it
+// calls the Sink, because the Sink may block.
 //
 // Enter, Leave, Watch, Unwatch, Members and Stats are safe for concurrent use. A single
 // mutex guards the local claims and the mirror. The Gossip listeners only add messages to a
@@ -50,7 +50,7 @@
 //   - Presence is not stored on disk and needs no quorum. During a network partition, each
 //     side lists only its own sessions.
 //   - This package does not authorize clients. The actors do that.
-//   - The session limit never delays a connect. A user's oldest session is ended after the
+//   - The session limit never delays a new connection. A user's oldest session is ended after the
 //     new one has connected.
 //   - This package does not depend on NATS or on sockets.
 package presence

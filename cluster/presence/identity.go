@@ -8,11 +8,11 @@ import (
 )
 
 // An identity describes the user of a session. It consists of the user ID, optionally
-// followed by a NUL and the public claims. It is a single string to save memory, because
-// rolls and mirrors keep one per member and most have no public claims.
+// followed by a NUL and the public claims. A single string saves memory, because member
+// lists keep one identity per member and most members have no public claims.
 //
-// Checksums include only the user ID, so that they match on older nodes that do not support
-// public claims.
+// Checksums include only the user ID, so that they also match on older nodes, which do not
+// support public claims.
 type identity string
 
 // separator cannot occur in a user ID (see names.CheckUser) or in JSON.
@@ -59,7 +59,7 @@ func forClients(members []*clusterv1.RollMember) []*clientv1.Member {
 }
 
 // maxResponseClaims limits the total bytes of public claims in one Members response. It
-// keeps the response within the size limits for messages between nodes and to clients. The
+// keeps the response within the size limits for both node-to-node and client messages. The
 // member list is truncated at the limit.
 const maxResponseClaims = 256 << 10
 

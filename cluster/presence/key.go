@@ -32,8 +32,8 @@ func (k key) compare(other key) int {
 	return 0
 }
 
-// point returns the key's position on the placement ring. The slash in the name separates
-// keys from sessions, whose IDs cannot contain one.
+// point returns the key's position on the placement ring. The hashed name contains a slash,
+// so it cannot collide with a session ID.
 func (k key) point() uint64 {
 	if k.channel == "" {
 		return ring.Key(k.tenant, "user/"+k.user)
@@ -68,8 +68,8 @@ func digest(texts ...string) uint64 {
 	return d.Sum64()
 }
 
-// digest returns a claim's contribution to a checksum. For a user key it includes the start
-// time, which determines the order of the user's sessions.
+// digest returns a claim's contribution to a checksum. For a user key, the digest includes
+// the start time, which determines the order of the user's sessions.
 func (e entry) digest(since int64) uint64 {
 	if e.user == "" {
 		return digest("claim", e.tenant, e.channel, e.user, e.session)

@@ -14,8 +14,8 @@ const (
 	claimCost = 32 // overhead of a claim in addition to its names
 )
 
-// local holds this node's claims and watches, and tracks what has been sent to each owner.
-// It performs no I/O and does not read the clock.
+// local holds this node's claims and watches, and tracks which of them have been sent to
+// each owner. It performs no I/O and does not read the clock.
 type local struct {
 	config         Config
 	owners         *ownership
@@ -29,13 +29,13 @@ type local struct {
 // reconnects to the same node briefly has two connections.
 type localClaim struct {
 	identity
-	since       int64 // Unix ms; newest connection for a user key, otherwise the first
+	since       int64 // start in Unix ms of the newest connection (user keys) or the first (channel keys)
 	generations []uint64
 }
 
 // A feed holds the state of the updates sent to one owner.
 type feed struct {
-	checksum  // the owner's expected checksum after the pending changes
+	checksum  // the checksum that the owner should have after the pending changes
 	claims    []*clusterv1.Claim
 	watches   []*clusterv1.Watch
 	resendAll bool      // a full resend is due
@@ -110,8 +110,8 @@ func (l *local) enter(e entry, id identity, generation uint64, now time.Time) {
 	s.queueClaim(claimOf(e, h, clusterv1.ClaimState_CLAIM_STATE_UNSPECIFIED))
 }
 
-// leave removes a connection's claim. state says whether the session left deliberately or
-// was lost.
+// leave removes a connection's claim. state indicates whether the session left deliberately
+// or was lost.
 func (l *local) leave(e entry, generation uint64, state clusterv1.ClaimState) {
 	h := l.held[e]
 	if h == nil {
@@ -169,7 +169,7 @@ func (l *local) resend(owner string) {
 
 // queueClaim queues a change, unless a full resend makes it unnecessary.
 func (s *feed) queueClaim(c *clusterv1.Claim) {
-	if !s.resendAll || c.GetState() == clusterv1.ClaimState_CLAIM_STATE_LEFT { // a full list would make a deliberate leave look like a loss
+	if !s.resendAll || c.GetState() == clusterv1.ClaimState_CLAIM_STATE_LEFT { // in a full resend, a deliberate leave would look like a lost connection
 		s.claims = append(s.claims, c)
 	}
 }

@@ -105,8 +105,8 @@ func (s *Service) refreshRing(now time.Time) {
 	s.local.setOwnership(ch)
 }
 
-// flush sends pending changes to owners and to watching nodes, and completes the requests
-// that it can.
+// flush sends pending changes to owners and to watching nodes. It also completes any
+// requests whose results are available.
 func (s *Service) flush(now time.Time) {
 	s.refreshRing(now)
 	s.mu.Lock()

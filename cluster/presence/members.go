@@ -13,8 +13,8 @@ import (
 const maxMembers = 1000
 
 // maxPendingRequests is the maximum number of pending Members requests. It is high because
-// reconnecting clients request all of their channels at once. Further requests fail with
-// code 503.
+// reconnecting clients request the members of all their channels at the same time. Further
+// requests fail with code 503.
 const maxPendingRequests = 16384
 
 // unavailable returns an error that wraps a temporary status.Error with code 503. The client
@@ -38,14 +38,14 @@ type membersRequest struct {
 	sentAt time.Time // when it was last sent to the owner, or zero
 }
 
-// Members requests the members of a channel, and calls done once with the result. The list
-// has up to 1000 members in session order, or fewer if their public claims are large. total
-// is the full count. For a watched channel, the result is consistent with the
-// PresenceChanged calls made so far.
+// Members requests the members of a channel and calls done once with the result. The list
+// is sorted by session ID. It contains up to 1000 members, or fewer if their public claims
+// are large. total is the full count. For a watched channel, the result is consistent with
+// the PresenceChanged calls made so far.
 //
-// done runs on the same goroutine as the Sink, in order with its calls. If the request is
-// rejected immediately, done runs on the caller's goroutine instead. Every error wraps a
-// temporary status.Error with code 503.
+// done runs on the same goroutine as the Sink methods, in order with the calls to them. If
+// the request is rejected immediately, done runs on the caller's goroutine instead. Every
+// error wraps a temporary status.Error with code 503.
 func (s *Service) Members(tenant, channel string, done func(members []*clientv1.Member, total int, err error)) {
 	q := &membersRequest{key: key{tenant: tenant, channel: channel}, due: s.deps.Now().Add(s.config.RequestTimeout), done: done}
 	s.mu.Lock()
@@ -92,7 +92,7 @@ func (s *Service) finish(id uint64, members []*clusterv1.RollMember, total int, 
 }
 
 // findMembers returns the members if they are known locally. Otherwise it sends a request
-// to the owner if one is due.
+// to the owner, unless it has sent one recently.
 func (s *Service) findMembers(now time.Time, id uint64, q *membersRequest) (members []*clusterv1.RollMember, total int, ok bool) {
 	s.mu.Lock()
 	watched := s.mirror.channels[q.key] != nil

@@ -8,20 +8,21 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// A mirror holds the members of the channels that this node watches, as they have been
-// reported to its clients. It performs no I/O and does not read the clock.
+// A mirror holds the member lists of the channels that this node watches. The lists match
+// what has been reported to the node's clients. A mirror performs no I/O and does not read
+// the clock.
 type mirror struct {
 	config   Config
 	owners   *ownership
 	channels map[key]*mirroredRoll
 }
 
-// A mirroredRoll is this node's copy of one roll.
+// A mirroredRoll is this node's copy of one channel's member list.
 type mirroredRoll struct {
 	members  map[string]identity // the owner's members, keyed by session
 	checksum                     // checksum of members
-	// absent holds the members that clients have seen but that a new owner has not reported
-	// yet.
+	// absent holds the members that were reported to clients but are missing from a new
+	// owner's list so far.
 	absent      map[string]absentee
 	owner       string // the node that sent the last list or change
 	current     bool   // in sync, so incremental changes can be applied
@@ -36,7 +37,7 @@ type absentee struct {
 	expires time.Time
 }
 
-// A change holds the joins and leaves in a channel that must be reported to this node's
+// A change holds a channel's joins and leaves, which must be reported to this node's
 // clients.
 type change struct {
 	key
@@ -56,12 +57,12 @@ func (m *mirror) add(k key, now time.Time) {
 
 func (m *mirror) remove(k key) { delete(m.channels, k) }
 
-// checksumOf returns the checksum of this node's copy of a channel's roll.
+// checksumOf returns the checksum of this node's copy of a channel's member list.
 func (m *mirror) checksumOf(k key) checksum {
 	if r := m.channels[k]; r != nil && r.known {
 		return r.checksum
 	}
-	return checksum{count: ^uint32(0)} // matches no real roll, which forces a full list
+	return checksum{count: ^uint32(0)} // matches no real list, so the owner sends the full list
 }
 
 // setOwnership switches to a new view of the ring. If the owners have changed, all watches
@@ -77,8 +78,8 @@ func (m *mirror) setOwnership(ch *ownership, now time.Time) {
 	}
 }
 
-// applyUpdate applies an owner's message about a channel. lacks is true if the copy is out
-// of sync and the full list should be requested.
+// applyUpdate applies an owner's message about a channel. The second result is true if the
+// copy is out of sync and the caller should request the full list.
 func (m *mirror) applyUpdate(now time.Time, from string, c *clusterv1.RollChannel) (ch change, lacks bool) {
 	k := key{tenant: c.GetTenant(), channel: c.GetChannel()}
 	ch.key = k
@@ -121,9 +122,9 @@ func (r *mirroredRoll) shouldRequest(now time.Time) bool {
 	return true
 }
 
-// installStaged replaces the members with the staged list. Members that are missing from it
-// have left. After a change of owner they get the grace period first, because their claims
-// may not have reached the new owner yet.
+// installStaged replaces the members with the staged list. Members that are missing from
+// the list are reported as having left. If the owner has changed, they get a grace period
+// first, because their claims may not have reached the new owner yet.
 func (m *mirror) installStaged(now time.Time, from string, r *mirroredRoll, fresh bool, ch *change) {
 	for _, session := range slices.Sorted(maps.Keys(r.members)) {
 		id := r.members[session]
@@ -149,7 +150,7 @@ func (r *mirroredRoll) apply(c *clusterv1.RollChannel, ch *change) {
 	for _, j := range c.GetJoined() {
 		id := identityOf(j.GetUser(), j.GetClaims())
 		if _, had := r.members[j.GetSession()]; had {
-			r.members[j.GetSession()] = id // changed public claims do not produce another join
+			r.members[j.GetSession()] = id // a change of public claims is not reported as another join
 		} else {
 			r.join(j.GetSession(), id, false, ch)
 		}
@@ -163,7 +164,8 @@ func (r *mirroredRoll) apply(c *clusterv1.RollChannel, ch *change) {
 	}
 }
 
-// join adds a member. If had is true, clients have already seen it and no join is reported.
+// join adds a member. If the had parameter is true, clients have already seen the member,
+// so no join is reported.
 func (r *mirroredRoll) join(session string, id identity, had bool, ch *change) {
 	r.members[session] = id
 	r.add(memberDigest(session, id.user()))
@@ -176,8 +178,8 @@ func (r *mirroredRoll) join(session string, id identity, had bool, ch *change) {
 	}
 }
 
-// tick reports the absent members whose grace period has ended as having left. It also
-// returns the channels whose full list must be requested again.
+// tick reports a leave for each absent member whose grace period has ended. It also returns
+// the channels whose full list must be requested again.
 func (m *mirror) tick(now time.Time) (changes []change, lacking []key) {
 	for _, k := range slices.SortedFunc(maps.Keys(m.channels), key.compare) {
 		r, ch := m.channels[k], change{key: k}
@@ -198,8 +200,9 @@ func (m *mirror) tick(now time.Time) (changes []change, lacking []key) {
 	return changes, lacking
 }
 
-// list returns up to most members in session order, and the total count, as reported to
-// this node's clients. ok is false until an owner has sent the full list.
+// list returns the total member count and at most the given number of members, sorted by
+// session ID. The result matches what has been reported to this node's clients. ok is false
+// until an owner has sent the full list.
 func (m *mirror) list(k key, most int) (first []*clusterv1.RollMember, total int, ok bool) {
 	r := m.channels[k]
 	if r == nil || !r.known {

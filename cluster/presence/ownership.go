@@ -40,8 +40,9 @@ func isLive(n *clusterv1.Node) bool {
 
 func (c *ownership) index() uint64 { return c.view.State.GetModifyIndex() }
 
-// owner returns the node that keeps the roll for a key. If the ring is empty, for example
-// because all nodes are draining, it returns the first live node so that all nodes agree.
+// owner returns the node that keeps the session list for k. The ring may be empty, for
+// example because all nodes are draining. In that case, owner returns the first live node,
+// so that all nodes agree.
 func (c *ownership) owner(k key) string {
 	if node, ok := c.view.Ring.Owner(k.point()); ok {
 		return node
@@ -49,9 +50,9 @@ func (c *ownership) owner(k key) string {
 	return c.live[0]
 }
 
-// hasEnded reports whether the ring shows that the given incarnation of a node has ended.
-// It returns false for an unknown node, which may have joined in a newer version of the
-// ring.
+// hasEnded reports whether the given incarnation of a node has ended, according to the
+// ring. It returns false for an unknown node, because that node may have joined in a newer
+// version of the ring.
 func (c *ownership) hasEnded(node string, incarnation uint64) bool {
 	n := c.view.Node(node)
 	return n != nil && node != c.self && (n.GetIncarnation() > incarnation || n.GetIncarnation() == incarnation && !isLive(n) && isEnded(n))

@@ -36,8 +36,8 @@ type Deps struct {
 	Gossip Gossip
 	// View returns this node's current view of the ring. It must not return nil.
 	View func() *ring.View
-	// Self returns the cluster ID, which is "" until the node has joined a cluster, and
-	// this node's incarnation, which may increase over time.
+	// Self returns the cluster ID and this node's incarnation. The cluster ID is "" until
+	// the node has joined a cluster. The incarnation may increase over time.
 	Self func() (cluster string, incarnation uint64)
 	Sink Sink
 	Now  func() time.Time
@@ -45,9 +45,9 @@ type Deps struct {
 	Logger *slog.Logger
 }
 
-// A Service implements presence on one node. It sends the node's claims to their owners,
-// keeps the rolls that the node owns, and mirrors the rolls that its clients watch. Its
-// methods are safe for concurrent use, and only Close blocks.
+// A Service implements presence on one node. It reports the node's sessions to the owners
+// of their keys, keeps the member lists that the node owns, and mirrors the lists that the
+// node's clients watch. Its methods are safe for concurrent use. Only Close blocks.
 type Service struct {
 	// Immutable after Open.
 	config Config
@@ -84,7 +84,8 @@ type inbound struct {
 	data    []byte
 }
 
-// Indexes into subjects, the suffixes that a node listens on after node.<id>.
+// Indexes into the subjects list, which holds the suffixes that follow node.<id> in the
+// subjects that a node listens on.
 const (
 	onClaims = iota
 	onRoll
@@ -152,12 +153,12 @@ func (s *Service) unlisten() {
 	}
 }
 
-// Enter records that a connection of a session has subscribed to a channel. If channel is
-// empty, it counts the session towards its user's session limit instead. generation
+// Enter records that one of a session's connections has subscribed to a channel. If channel
+// is empty, Enter counts the session toward its user's session limit instead. generation
 // distinguishes the connections of a session.
 //
-// claims holds the user's public claims as a JSON object, or is nil. Calling Enter again
-// with the same generation updates them.
+// claims holds the user's public claims as a JSON object, or nil if there are none. Calling
+// Enter again with the same generation updates the claims.
 func (s *Service) Enter(tenant, channel, session, user string, claims []byte, generation uint64) {
 	k, counts := s.keyOf(tenant, channel, user)
 	if !counts {
@@ -167,9 +168,9 @@ func (s *Service) Enter(tenant, channel, session, user string, claims []byte, ge
 	s.updateLocal(func() { s.local.enter(entry{k, session}, identityOf(user, claims), generation, now) })
 }
 
-// Leave reverses a call to Enter, and does nothing if there was none. forGood is true if
-// the session left deliberately. Otherwise it remains a member for Config.Grace, during
-// which it may reconnect to any node.
+// Leave reverses a call to Enter. It does nothing if there was no such call. forGood is
+// true if the session left deliberately. Otherwise the session remains a member for
+// Config.Grace, during which it may reconnect to any node.
 func (s *Service) Leave(tenant, channel, session, user string, generation uint64, forGood bool) {
 	k, counts := s.keyOf(tenant, channel, user)
 	if !counts {
@@ -182,8 +183,8 @@ func (s *Service) Leave(tenant, channel, session, user string, generation uint64
 	s.updateLocal(func() { s.local.leave(entry{k, session}, generation, state) })
 }
 
-// keyOf returns the key for a claim. counts is false for a user key if there is no session
-// limit or the client is anonymous.
+// keyOf returns the key for a claim. The second result is false for a user key if there is
+// no session limit or the client is anonymous.
 func (s *Service) keyOf(tenant, channel, user string) (k key, counts bool) {
 	if channel != "" {
 		return key{tenant: tenant, channel: channel}, true
@@ -192,8 +193,8 @@ func (s *Service) keyOf(tenant, channel, user string) (k key, counts bool) {
 }
 
 // Watch starts reporting the joins and leaves of a channel to the Sink. Calls are
-// reference-counted, and each must be matched by Unwatch. Reporting covers all changes
-// after the next Members response.
+// reference-counted, and each must be matched by a call to Unwatch. Every change that
+// follows the next Members response is reported.
 func (s *Service) Watch(tenant, channel string) {
 	k, now := key{tenant: tenant, channel: channel}, s.deps.Now()
 	s.updateLocal(func() {
@@ -242,8 +243,8 @@ func (s *Service) enqueue(m inbound) {
 type Stats struct {
 	Claims    int    // claims of this node's sessions
 	Watched   int    // channels that this node's clients watch
-	Rolls     int    // channel and user rolls kept on this node
-	Members   int    // claims in those rolls
+	Rolls     int    // session lists of channels and users that are kept on this node
+	Members   int    // claims in those lists
 	Waiting   int    // pending Members requests
 	Dropped   uint64 // messages from other nodes dropped because the queue was full
 	Repairs   uint64 // full resends requested after a checksum mismatch

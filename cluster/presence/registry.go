@@ -8,11 +8,12 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// A registry keeps the rolls for the keys that this node owns, built from the claims of all
-// nodes. It performs no I/O and does not read the clock.
+// A registry keeps the session lists (rolls) for the keys that this node owns. It builds
+// them from the claims of all nodes. It performs no I/O and does not read the clock.
 //
-// It also stores claims for keys that it does not own, because the sender may have a newer
-// ring. If the sender's ring is older instead, its next full resend removes those claims.
+// The registry also stores claims for keys that this node does not own, because the sender
+// may have a newer ring. If the sender's ring is actually older, the sender's next full
+// resend removes those claims.
 type registry struct {
 	config      Config
 	owners      *ownership
@@ -34,12 +35,13 @@ type registry struct {
 type roll struct {
 	members  map[string]*member // keyed by session
 	checksum                    // checksum of members
-	// was holds the previous state of the sessions that have changed since the last flush.
+	// The was field holds the previous state of each session that has changed since the
+	// last flush.
 	was      map[string]priorState
 	watchers map[string]*watcher
 	ready    bool // this node owns the key, and all nodes have sent their claims
-	// The checksum is repeated with exponential backoff, because the last update may be
-	// lost and no later update may reveal that.
+	// The checksum is resent with exponential backoff, because the last update may get lost
+	// and there may be no later update to reveal the loss.
 	repeats  int
 	repeatAt time.Time
 }
@@ -51,8 +53,8 @@ type priorState struct {
 
 // A watcher is a node that watches a roll.
 type watcher struct {
-	has     checksum // checksum that it reported with its watch
-	current bool     // it has been sent the full list and all later changes
+	has     checksum // checksum that the watcher reported with its watch
+	current bool     // the watcher has been sent the full list and all later changes
 }
 
 // A member is one session in a roll.
@@ -78,7 +80,7 @@ type loss struct {
 // A source holds the claims and watches received from one node.
 type source struct {
 	incarnation uint64
-	checksum                    // checksum of held and watched
+	checksum                    // checksum of the held and watched fields
 	held        map[entry]int64 // start time of each claim
 	watched     map[key]struct{}
 	index       uint64    // index of the ring that the node uses
@@ -118,8 +120,8 @@ func (r *registry) hasOwnedSinceSettled(k key) bool {
 
 func (r *registry) owns(k key) bool { return r.owners.owner(k) == r.owners.self }
 
-// applyClaims applies a message from a node, and reports whether a full resend should be
-// requested.
+// applyClaims applies a message from a node, and reports whether the caller should request
+// a full resend.
 func (r *registry) applyClaims(now time.Time, m *clusterv1.Claims) (lacks bool) {
 	node := m.GetNode()
 	if r.owners.hasEnded(node, m.GetIncarnation()) {
@@ -132,7 +134,7 @@ func (r *registry) applyClaims(now time.Time, m *clusterv1.Claims) (lacks bool) 
 		r.nodes[node] = s
 	case s.incarnation > m.GetIncarnation() && r.owners.view.Node(node).GetIncarnation() != m.GetIncarnation():
 		return false
-	case s.incarnation != m.GetIncarnation(): // it can decrease if a new node reuses a removed node's ID
+	case s.incarnation != m.GetIncarnation(): // the incarnation can decrease if a new node reuses a removed node's ID
 		r.dropNode(now, node)
 		s = newSource(m.GetIncarnation())
 		r.nodes[node] = s
@@ -219,8 +221,8 @@ func (r *registry) unwatch(node string, k key) {
 	}
 }
 
-// finishResend completes a full resend. Claims that it did not include are marked as lost,
-// and watches that it did not include are removed.
+// finishResend completes a full resend. It marks the claims that were missing from the
+// resend as lost, and removes the watches that were missing from it.
 func (r *registry) finishResend(now time.Time, node string, s *source) {
 	if s.resentClaims == nil {
 		return
@@ -350,8 +352,8 @@ func (r *registry) setOwnership(now time.Time, ch *ownership) {
 	}
 }
 
-// maxViews is the maximum number of ring views that are kept while the ring changes faster
-// than it settles. Beyond that, all keys are treated as newly owned.
+// maxViews is the maximum number of ring views that are kept during a rapid series of ring
+// changes. If there are more, all keys are treated as newly owned.
 const maxViews = 8
 
 // isSettled reports whether every live node has sent its claims for the current ring, or
@@ -388,8 +390,8 @@ func (r *registry) tick(now time.Time) {
 	}
 }
 
-// renewLeases treats every node as if it had just sent a message. It also restarts the
-// checksum repeats, because watchers may have missed updates.
+// renewLeases treats every node as if it had just sent a message. It also starts resending
+// the checksums again, because watchers may have missed updates.
 func (r *registry) renewLeases(now time.Time) {
 	for _, s := range r.nodes {
 		s.lastMessage = now
@@ -411,8 +413,9 @@ func (r *registry) expireLost(now time.Time) {
 	r.losses = slices.Delete(r.losses, 0, n)
 }
 
-// members returns up to most members of a key in session order, and the total count. ok is
-// false if this node does not own the key or has not settled yet.
+// members returns the total member count of k and at most the given number of members,
+// sorted by session ID. ok is false if this node does not own the key or is still waiting
+// for other nodes' claims.
 func (r *registry) members(k key, most int) (first []*clusterv1.RollMember, total int, ok bool) {
 	if !r.hasOwnedSinceSettled(k) {
 		return nil, 0, false

@@ -12,11 +12,12 @@ import (
 // An outbox collects the Roll messages to send to other nodes.
 type outbox struct {
 	out   []envelope[*clusterv1.Roll]
-	open  map[string]int // index in out of each node's current message
+	open  map[string]int // for each node, the index of its current message in the out slice
 	bytes map[string]int // size of each node's current message
 }
 
-// messageFor returns a message to node that has room for size more bytes.
+// messageFor returns a message addressed to node with enough room for size additional
+// bytes.
 func (p *outbox) messageFor(node string, size int) *clusterv1.Roll {
 	i, found := p.open[node]
 	if !found || p.bytes[node]+size > maxPart {
@@ -85,8 +86,8 @@ func (r *registry) updateWatchers(now time.Time, p *outbox, k key, ro *roll, joi
 }
 
 // maxRepeats is the number of times that a checksum is repeated. The interval doubles each
-// time, so the repeats span about 30s. If 10% of messages are lost, fewer than one change
-// in a million goes undetected until the next change.
+// time, so the repeats span about 30s. If 10% of messages are lost, a watcher misses fewer
+// than one update in a million. The next change reveals such a miss.
 const maxRepeats = 6
 
 // repeatChecksums resends the checksums of recently changed rolls.
@@ -118,7 +119,7 @@ func (r *registry) repeatChecksums(now time.Time, p *outbox) {
 	}
 }
 
-// sortedMembers returns all members in session order.
+// sortedMembers returns all members, sorted by session ID.
 func (ro *roll) sortedMembers() []*clusterv1.RollMember {
 	all := make([]*clusterv1.RollMember, 0, len(ro.members))
 	for session, p := range ro.members {
@@ -128,8 +129,8 @@ func (ro *roll) sortedMembers() []*clusterv1.RollMember {
 	return all
 }
 
-// addUpdate adds an update for one channel to the messages for node, splitting it if
-// necessary.
+// addUpdate adds an update for one channel to the messages for node. It splits the update
+// across several messages if necessary.
 func (p *outbox) addUpdate(node string, k key, ro *roll, begin, fresh bool, joined []*clusterv1.RollMember, left []string) {
 	part, size := new(clusterv1.RollChannel), 0
 	add := func(more bool) {

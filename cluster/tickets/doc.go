@@ -12,17 +12,17 @@
 //
 // # Rotation
 //
-// The leader generates the next key and distributes it for decryption only. It becomes the
-// sealing key once every running node has it, or after FollowWait. The previous key
-// continues to decrypt tickets for the duration of Keep. As a result, every node can
-// decrypt the tickets of every other node.
+// The leader generates the next key and distributes it for decryption only. That key becomes
+// the sealing key once every running node has it, or after FollowWait at the latest. The
+// previous key continues to decrypt tickets for the duration given by Keep. As a result,
+// every node can decrypt the tickets of every other node.
 //
 // A revocation replaces all keys with one new key, which invalidates all existing tickets.
 // A node that receives no updates keeps using its current keys and never waits for other
 // nodes.
 //
-// At most ring.MaxTicketKeys keys are retained. Beyond that, the oldest key is discarded,
-// and clients with tickets from that key must do a full handshake.
+// At most ring.MaxTicketKeys keys are retained. If there are more, the oldest key is
+// discarded. Clients with tickets from that key must then do a full handshake.
 //
 // # Concurrency
 //

@@ -31,9 +31,9 @@ type Deps struct {
 	Changed func() <-chan struct{}
 	// Leads reports whether this node is the leader.
 	Leads func() bool
-	// Propose commits a command. It is only called on the leader.
+	// Propose commits a command. It is called only on the leader.
 	Propose func(ctx context.Context, c *clusterv1.Command) (*clusterv1.Result, error)
-	// Fleet returns the leader's status of every node.
+	// Fleet returns the status of every node, as seen by the leader.
 	Fleet func() []health.Status
 	// Use installs the keys in this node's TLS configuration. The first key encrypts new
 	// tickets.
@@ -96,7 +96,7 @@ func (k *Keeper) Run(ctx context.Context) {
 	}
 }
 
-// installKeys installs the cluster's keys that this node can unwrap. If it can unwrap none,
+// installKeys installs each cluster key that this node can unwrap. If it cannot unwrap any,
 // the current keys stay in use.
 func (k *Keeper) installKeys() {
 	state := k.deps.View().State
@@ -167,8 +167,8 @@ func (k *Keeper) propose(ctx context.Context, c *clusterv1.Command) bool {
 	return true
 }
 
-// Behind returns the running nodes whose heartbeats do not yet report the key generation in
-// state.
+// Behind returns the running nodes whose heartbeats do not yet report the key generation of
+// the given state.
 func (k *Keeper) Behind(state *clusterv1.State) []string {
 	reached := map[string]uint64{}
 	for _, s := range k.deps.Fleet() {

@@ -21,8 +21,8 @@ const (
 	FollowWait = time.Minute
 )
 
-// nextKeySet returns the new set of keys if a change is due, or nil. followed is true if
-// every running node uses the current set.
+// nextKeySet returns the new set of keys if a change is due, and nil otherwise. The
+// followed parameter is true if every running node uses the current set.
 func (v vault) nextKeySet(s *clusterv1.State, now time.Time, followed bool) *clusterv1.TicketKeys {
 	keys := s.GetTicketKeys().GetKeys()
 	if len(keys) == 0 {
@@ -43,16 +43,16 @@ func (v vault) nextKeySet(s *clusterv1.State, now time.Time, followed bool) *clu
 	return nil
 }
 
-// withNext returns the keys with a new pending key, which replaces any existing pending
-// key.
+// withNext returns the key set with a new pending key added. The new key replaces any
+// existing pending key.
 func (v vault) withNext(s *clusterv1.State, now time.Time) *clusterv1.TicketKeys {
 	keys := slices.DeleteFunc(slices.Clone(s.GetTicketKeys().GetKeys()), isPending)
 	keys = keys[:min(len(keys), ring.MaxTicketKeys-1)] // the oldest keys are at the end
 	return nextGeneration(s, append(keys, v.generate(s.GetClusterId(), now)))
 }
 
-// promote returns the keys with the pending key as the sealing key and the previous sealing
-// key retired.
+// promote returns a key set in which the pending key has become the sealing key (which
+// encrypts new tickets) and the previous sealing key is retired.
 func (v vault) promote(s *clusterv1.State, next *clusterv1.TicketKey, now time.Time) *clusterv1.TicketKeys {
 	sealing := proto.CloneOf(next)
 	sealing.SealingMs = now.UnixMilli()
@@ -100,9 +100,9 @@ func isExpired(k *clusterv1.TicketKey, now time.Time) bool {
 	return k.GetRetiredMs() != 0 && hasElapsed(k.GetRetiredMs(), now, Keep)
 }
 
-// hasElapsed reports whether d has elapsed since the Unix time ms, given in milliseconds. A
-// time that is at least d in the future also counts, because it must come from a leader
-// with a wrong clock.
+// hasElapsed reports whether d has elapsed since ms, a Unix time in milliseconds. It also
+// returns true if ms is at least d in the future, because such a time must have come from a
+// leader whose clock was wrong.
 func hasElapsed(ms int64, now time.Time, d time.Duration) bool {
 	return now.Sub(time.UnixMilli(ms)).Abs() >= d
 }

@@ -22,8 +22,8 @@ type vault struct{ wrapping cipher.AEAD }
 // errWrapped is returned for a key that this node cannot unwrap.
 var errWrapped = errors.New("tickets: the TLS session ticket keys were encrypted with a different auth.resume_secret")
 
-// newVault derives the wrapping key from a secret that all nodes share. The secret has
-// other uses too, so the derivation includes a purpose label, which must never change.
+// newVault derives the wrapping key from a secret that all nodes share. Because the secret
+// has other uses, the derivation includes a purpose label. That label must never change.
 func newVault(secret string) (vault, error) {
 	key, err := hkdf.Key(sha256.New, []byte(secret), nil, "hawser TLS ticket keys 1", keyBytes)
 	if err != nil {

@@ -11,9 +11,9 @@ import (
 	"hawser/cluster/ring"
 )
 
-// Assess predicts the result of losing each zone now, in addition to the nodes that are
-// already down. members is the leader's view of the Raft group, and nats may be nil. The
-// result is sorted by zone, and is empty if no node has a zone.
+// Assess predicts the effect of losing each zone now, taking into account the nodes that
+// are already down. members is the leader's view of the Raft group. nats may be nil. The
+// result is sorted by zone. It is empty if no node has a zone.
 func Assess(view *ring.View, members []placement.MemberHealth, nats *api.NATS) []api.Zone {
 	zoneOf, nodesIn := zonesByNode(view), map[string][]string{}
 	for node, zone := range zoneOf {
@@ -47,7 +47,8 @@ func zonesByNode(view *ring.View) map[string]string {
 	return zoneOf
 }
 
-// quorumGroup is a set of nodes that is available as long as a majority of them is healthy.
+// quorumGroup is a group of nodes that remains available as long as a majority of them are
+// healthy.
 type quorumGroup struct {
 	name, unit string
 	size       int
@@ -122,9 +123,9 @@ func externalUnknowns(nats *api.NATS) []string {
 
 func (g quorumGroup) quorum() int { return g.size/2 + 1 }
 
-// loseZone describes the groups that would lose their quorum if a zone failed. It also
-// returns the nodes without a zone that a quorum depends on, because those nodes might be
-// in the failed zone.
+// loseZone describes the groups that would lose their quorum if the given zone failed. It
+// also returns any nodes that are needed for a quorum but have no configured zone, because
+// those nodes might be in the failed zone.
 func loseZone(zone string, groups []quorumGroup, zoneOf map[string]string) (failures, unzoned []string) {
 	for _, g := range groups {
 		left := slices.DeleteFunc(slices.Clone(g.healthy), func(node string) bool { return zoneOf[node] == zone })

@@ -16,10 +16,10 @@ type layout struct {
 	replicas []string // nodes, including the leader
 }
 
-// crowding scores how unevenly replicas are spread, and lower is better. The score is the
-// sum of the squared replica counts of all zones. Nodes without a zone count as a single
-// zone, as they do for voters. Each replica on such a node adds 1 to the score, so that
-// known zones are preferred.
+// crowding returns a score for how unevenly replicas are spread. Lower is better. The score
+// is the sum of the squared replica counts of all zones. As in voter placement, all nodes
+// without a zone count as a single zone. Each replica on such a node adds 1 to the score,
+// so that known zones are preferred.
 func crowding(replicas []string, zoneOf map[string]string) int {
 	inZone := map[string]int{}
 	for _, node := range replicas {
@@ -32,10 +32,10 @@ func crowding(replicas []string, zoneOf map[string]string) int {
 	return sum
 }
 
-// planMove returns the allowed move that reduces a stream's crowding the most, or false if
-// there is no such move. Every move reduces the crowding, so repeated planning always
-// terminates. Among equal moves, it prefers one that keeps the stream's leader in place,
-// and then the target node with the fewest replicas.
+// planMove returns the allowed move that most reduces a stream's crowding score, or false
+// if no move reduces it. Because every move lowers the score, repeated planning always
+// terminates. Among equally good moves, planMove prefers to keep the stream's leader in
+// place. After that, it prefers the target node with the fewest replicas.
 func planMove(l layout, zoneOf map[string]string, load map[string]int, allowed func(move) bool) (move, bool) {
 	if len(l.replicas) < 2 {
 		return move{}, false

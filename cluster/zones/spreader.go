@@ -20,9 +20,10 @@ import (
 const (
 	checkInterval = time.Second
 	// stableFor is how long the cluster must be healthy, with the same nodes and zones,
-	// before a replica is moved. It matches autopilot's wait before promoting a voter.
+	// before a replica is moved. It equals the time that autopilot waits before promoting a
+	// voter.
 	stableFor = 10 * time.Second
-	// moveTimeout is enough to copy 10 GiB, the default nats.max_store, at 6 MB/s.
+	// moveTimeout is long enough to copy 10 GiB (the default nats.max_store) at 6 MB/s.
 	moveTimeout = 30 * time.Minute
 	// After a failed move, the stream is not moved to the same node again for firstBackoff.
 	// The delay doubles with each failure, up to maxBackoff.
@@ -46,7 +47,7 @@ type Spreader struct {
 	Replicas Replicas
 	Leads    func() bool
 	View     func() *ring.View
-	NATS     func() *api.NATS // returns cached state, which may be outdated, or nil if unknown
+	NATS     func() *api.NATS // returns the cached state, which may be outdated; the result is nil if unknown
 	OnChange func()           // called when the cached NATS state is known to be outdated
 	Log      *slog.Logger
 
@@ -136,7 +137,7 @@ func isHealthy(view *ring.View, nats *api.NATS) bool {
 		!slices.ContainsFunc(nodes, func(n *clusterv1.Node) bool { return n.GetState() != clusterv1.NodeState_NODE_STATE_ACTIVE })
 }
 
-// startMove starts the next move, if one is needed. The cached state is only used to decide
+// startMove starts the next move, if one is needed. The cached state is used only to decide
 // whether to query NATS for the current state.
 func (s *Spreader) startMove(ctx context.Context, zoneOf map[string]string, nats *api.NATS, now time.Time) {
 	if _, needed := s.nextMove(cachedLayouts(nats), zoneOf, now); !needed {
@@ -160,7 +161,8 @@ func (s *Spreader) startMove(ctx context.Context, zoneOf map[string]string, nats
 		s.recordFailure(m, err, now)
 		return
 	}
-	// After a timeout, the move may have started anyway, so track it in that case too.
+	// The move may have started even if the request timed out, so track it in that case
+	// too.
 	s.current = &activeMove{m, now}
 	s.Log.Info("moving a stream replica to another zone", "stream", m.stream, "from", m.from, "from_zone", zoneOf[m.from], "to", m.to, "to_zone", zoneOf[m.to])
 }
@@ -203,7 +205,7 @@ func (s *Spreader) followMove(ctx context.Context, nats *api.NATS, now time.Time
 		s.moved.Add(1)
 		delete(s.backoffs, target{m.stream, m.to})
 		s.Log.Info("stream replica moved", "stream", m.stream, "from", m.from, "to", m.to, "took", now.Sub(m.began).Round(time.Second).String())
-	case settled && now.Sub(m.began) >= stableFor: // until then, the stream's leader may not have received the move
+	case settled && now.Sub(m.began) >= stableFor: // before stableFor, the move request may not have reached the stream's leader
 		s.recordFailure(m.move, errors.New("NATS did not complete the move"), now)
 	case nats != nil && slices.ContainsFunc(nats.Servers, func(server api.NATSServer) bool { return server.Node == m.to && !server.Up }):
 		s.recordFailure(m.move, errors.Join(errors.New("the target node is down"), s.Replicas.CancelMove(ctx, m.stream)), now)

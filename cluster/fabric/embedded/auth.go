@@ -7,9 +7,9 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// systemUser is the only user of the system account, which is needed to remove servers and
-// move replicas. Its password is generated at each start and never leaves the process. It
-// cannot log in over the network.
+// systemUser is the only user in the NATS system account. That account is needed to remove
+// servers and move replicas. The user's password is generated at each start and never
+// leaves the process. The user cannot log in over the network.
 const systemUser = "hawser-system"
 
 // anonymous is the user assigned to clients when no credentials are configured.
@@ -26,8 +26,8 @@ type authentication struct {
 
 var _ server.Authentication = (*authentication)(nil)
 
-// installAuthentication adds the custom authentication to options. The caller must set the
-// result's server field before starting the server.
+// installAuthentication adds the custom authentication to options. Before starting the
+// server, the caller must set the server field of the returned value.
 func (e *Server) installAuthentication(options *server.Options) *authentication {
 	a := &authentication{user: e.cfg.User, password: e.cfg.Password, token: e.cfg.Token, secret: e.secret}
 	options.CustomClientAuthentication = a

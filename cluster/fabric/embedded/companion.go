@@ -11,12 +11,12 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// A JetStream Raft group does not start until its server has had a route to another server
-// (see run in raft.go, nats-server 2.15.2). The last node of a cluster has no routes if it
-// restarts after all other nodes have been removed. It therefore runs a companion, a second
-// in-process server that stores nothing, until it has elected itself leader. A new cluster
-// always starts with at least two members, so a node cannot use this mechanism to form a
-// cluster alone.
+// A JetStream Raft group does not start until its server has connected to another server
+// (see run in raft.go, nats-server 2.15.2). If the last node of a cluster restarts after
+// all other nodes have been removed, there is no other server to connect to. The node
+// therefore runs a companion, a second in-process server that stores nothing, until its own
+// server has elected itself leader. A new cluster always starts with at least two members,
+// so a node cannot use this mechanism to form a cluster alone.
 
 // companionInterval is how often companionLoop checks whether a companion is needed.
 const companionInterval = time.Second

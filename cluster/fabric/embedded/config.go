@@ -14,27 +14,28 @@ type Config struct {
 	// token, because NATS clients have access to every tenant.
 	Listen string
 	// Advertise is the host at which backends can reach this server when Listen is a
-	// wildcard address. NATS clients use it to discover the servers of the cluster. If it
-	// is empty, all addresses of the machine are advertised.
+	// wildcard address. NATS clients use it to discover the servers of the cluster. If
+	// Advertise is empty, all addresses of the machine are advertised.
 	Advertise string
 	// ServerName is the server's name in the NATS cluster. The default is the node ID.
 	ServerName string
 	// JetStream enables JetStream, which requires StoreDir. The default is true.
 	JetStream bool
-	// StoreDir is the data directory. Depending on its mode, the server uses the
-	// subdirectory nats-standalone or nats-cluster. It refuses to use a store that was
-	// written in the other mode.
+	// StoreDir is the data directory. The server uses the subdirectory nats-standalone or
+	// nats-cluster, depending on its mode. It refuses to use a store that was written in
+	// the other mode.
 	StoreDir string
 	// AcceptFreshStore allows the server to start with an empty store even though the other
 	// mode's store contains streams. Those streams are not served. The setting is needed
-	// only once, because the store records it.
+	// only once, because the choice is recorded in the store.
 	AcceptFreshStore bool
 	// MaxMemoryBytes and MaxStoreBytes limit the total size of streams in memory and on
-	// disk. The defaults are 256 MiB and 10 GiB. 0 selects the NATS default, which is 75%
-	// of the machine's memory or free disk space.
+	// disk. The defaults are 256 MiB and 10 GiB. A value of 0 selects the NATS default,
+	// which is 75% of the machine's memory or free disk space.
 	MaxMemoryBytes, MaxStoreBytes int64
-	// SyncInterval is the longest time that acknowledged messages may remain unsynced to
-	// disk. The default is 2 minutes. 0 syncs every write before it is acknowledged.
+	// SyncInterval is the longest time before an acknowledged message is synced to disk.
+	// The default is 2 minutes. If it is 0, every write is synced before it is
+	// acknowledged.
 	SyncInterval time.Duration
 	// Held delays the start of a clustered server until Admit is called. It is used for a
 	// node that may not be a member of the hawser cluster yet. The default is false.
@@ -49,9 +50,9 @@ type Config struct {
 type Cluster struct {
 	Name   string // name of the NATS cluster; empty means standalone
 	Listen string // host:port for incoming routes
-	// Advertise is the host:port that other servers use when they discover this server
-	// through a third one. If it is empty, they use the source address of this server's
-	// routes and the port of Listen.
+	// Advertise is the host:port that other servers connect to when they learn about this
+	// server from a third server. If it is empty, they use the source address of this
+	// server's route connections, with the port from Listen.
 	Advertise string
 	Routes    []string // route URLs of the peers, such as nats://10.0.0.2:6222
 }

@@ -15,10 +15,10 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// When nats-server 2.15.2 cannot write to disk, it either disables JetStream until it is
-// reloaded or leaves a stream unwritable until it is restarted. To avoid this, JetStream is
-// stopped while the disk still has a reserve, and restarted when more space is available.
-// The other servers in the cluster treat this like a temporary outage of the server.
+// When nats-server 2.15.2 cannot write to disk, it either disables JetStream until the next
+// reload or leaves a stream unwritable until the next restart. To avoid this, hawser stops
+// JetStream while some disk space remains, and restarts it when more space is available. To
+// the other servers in the cluster, this looks like a temporary outage.
 
 // Space describes the capacity of a file system, in bytes.
 type Space struct {
@@ -36,7 +36,7 @@ const (
 )
 
 // Full reports whether the free space is below the reserve. If the disk was already full,
-// twice the reserve is required, which prevents flapping.
+// it remains full until twice the reserve is free, which prevents flapping.
 func (s Space) Full(was bool) bool {
 	reserve := min(maxReserve, s.Total/reservePart)
 	if was {
@@ -46,11 +46,11 @@ func (s Space) Full(was bool) bool {
 }
 
 const (
-	// diskEvery is the interval between checks of the free space. Writing at 250 MB/s does
-	// not exhaust the reserve within one interval.
+	// diskEvery is the interval between checks of the free space. Even at 250 MB/s, writes
+	// cannot exhaust the reserve within one interval.
 	diskEvery = 200 * time.Millisecond
-	// reopenAfter is how long JetStream must be stopped before it is restarted. Parts of it
-	// keep running briefly after it reports that it has stopped.
+	// reopenAfter is how long JetStream must stay stopped before it is restarted. Parts of
+	// JetStream keep running briefly after it reports that it has stopped.
 	reopenAfter      = time.Second
 	maxReopenBackoff = time.Minute // maximum backoff between restart attempts
 )
@@ -58,12 +58,12 @@ const (
 // disk holds the state of the disk that stores the streams.
 type disk struct {
 	full      atomic.Bool // JetStream is stopped because the disk is full
-	halted    atomic.Bool // the disk is full, or some streams are unchecked since it was
+	halted    atomic.Bool // the disk is full, or was full and the streams have not all been rechecked
 	sawENOSPC atomic.Bool // the server has logged an ENOSPC error
 	removed   atomic.Bool // JetStream is stopped because the server was removed from the cluster
 
 	// Owned by diskLoop.
-	checkedAt time.Time               // when the streams were last checked during a full disk
+	checkedAt time.Time               // when the streams were last checked while the disk was full
 	config    *server.JetStreamConfig // JetStream configuration at startup
 	stoppedAt time.Time               // when JetStream stopped; zero while it is running
 	backoff   time.Duration           // backoff before the next restart attempt
@@ -81,7 +81,7 @@ type StreamReader interface {
 	Wake()
 }
 
-// diskLoop stops JetStream while the disk is full and restarts it afterwards. It runs until
+// diskLoop stops JetStream while the disk is full and restarts it afterward. It runs until
 // ctx is canceled.
 func (e *Server) diskLoop(ctx context.Context, reader StreamReader) {
 	e.disk.stuck = e.log.New(conditions.Kind{Began: "embedded NATS server cannot restart JetStream", Over: "embedded NATS server restarted JetStream"})
@@ -163,16 +163,16 @@ func (e *Server) reopen() bool {
 // ErrDiskFull is returned for channels with history while the disk is full.
 var ErrDiskFull = status.Unavailable("the disk is full; channels with history are unavailable until space is freed")
 
-// IsHalted reports whether JetStream is stopped because the disk is full, or has not yet
-// recovered from that.
+// IsHalted reports whether JetStream is stopped because the disk is full. It also returns
+// true until the streams have recovered from such a stop.
 func (e *Server) IsHalted() bool { return e != nil && e.disk.halted.Load() }
 
-// removedLine is the message that nats-server 2.15.2 logs before it disables JetStream
-// because it has been removed from the cluster (see processRemovePeer).
+// removedLine is the message that nats-server 2.15.2 logs when it has been removed from the
+// cluster and is about to disable JetStream (see processRemovePeer).
 const removedLine = "JetStream being DISABLED, our server was removed from the cluster"
 
-// diskLog wraps a serverLog and detects why the server disables JetStream, which is either
-// a full disk or its removal from the cluster.
+// diskLog wraps a serverLog to detect why the server disables JetStream. The cause is
+// either a full disk or the server's removal from the cluster.
 type diskLog struct {
 	*serverLog
 	disk *disk

@@ -6,16 +6,16 @@
 //   - [Server] is this node's nats-server. A held server does not start until the hawser
 //     cluster has admitted the node.
 //   - [Servers] tracks the heartbeats of the embedded servers in the NATS cluster.
-//   - A [Group] lists the servers that count towards the JetStream quorum, whether they are
-//     up or not.
+//   - A [Group] lists the servers that count toward the JetStream quorum, whether or not
+//     they are running.
 //   - The store is the directory that holds the JetStream data. It belongs to one process
 //     and one mode, either standalone or clustered.
 //
 // # Cluster membership
 //
-// JetStream counts every server that has ever connected by a route towards its quorum. A
-// new node's server is therefore held until Admit is called. When a node is removed from
-// the placement ring, the leader node calls RemoveServer to remove its server from
+// Once a server has connected over a route, JetStream counts it toward the quorum. A new
+// node's server therefore does not start until Admit is called. When a node is removed from
+// the placement ring, the leader node calls RemoveServer to remove that node's server from
 // JetStream.
 //
 // # Goroutines

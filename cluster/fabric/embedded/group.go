@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Group lists the embedded servers that count towards the JetStream quorum, whether they
-// are up or not.
+// Group lists the embedded servers that count toward the JetStream quorum, whether or not
+// they are running.
 type Group struct {
 	Leader  string        // node whose server is the leader, or "" if unknown
 	Quorum  int           // number of servers that must be up
@@ -18,10 +18,10 @@ type Group struct {
 
 // GroupServer is a member of a Group.
 type GroupServer struct {
-	Node string // empty if it has been down since this server started
+	Node string // empty if the member has been down ever since this server started
 	Peer string // NATS peer ID
 	Up   bool
-	Ours bool // sent a recent heartbeat that names no other hawser cluster
+	Ours bool // sent a recent heartbeat and is not in another hawser cluster
 }
 
 // Up returns the number of servers that are up.
@@ -46,11 +46,11 @@ func (g *Group) find(peer string) *GroupServer {
 	return &g.Servers[i]
 }
 
-// Group returns the members of the JetStream cluster as seen by this server. It sends no
-// request. It returns nil if NATS is external, standalone or not started yet.
+// Group returns the members of the JetStream cluster as seen by this server. It does not
+// send a request. It returns nil if NATS is external, standalone or not started yet.
 //
-// nodes lists the node IDs that may be members. They are needed because NATS identifies an
-// offline server only by a hash of its name.
+// nodes lists the IDs of the nodes that may be members. The list is needed because NATS
+// identifies an offline server only by a hash of its name.
 func (e *Server) Group(nodes []string) *Group {
 	if e == nil || !e.clustered || !e.running.Load() {
 		return nil
@@ -73,7 +73,7 @@ func (e *Server) Group(nodes []string) *Group {
 		up := !r.Offline
 		heard, known := e.servers.isUp(node, now)
 		if known {
-			up = heard // heartbeats show a failure in seconds; NATS takes minutes
+			up = heard // heartbeats reveal a failure in seconds, whereas NATS takes minutes
 		}
 		g.Servers = append(g.Servers, GroupServer{Node: node, Peer: r.Peer, Up: up, Ours: e.servers.isOurs(node)})
 	}

@@ -10,14 +10,15 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// JetStream counts every server that has ever connected by a route towards its quorum. The
-// embedded server is therefore not started until the hawser cluster has admitted the node.
+// Once a server has connected over a route, JetStream counts it toward the
+// quorum. The embedded server is therefore not started until the hawser cluster has
+// admitted the node.
 
-// ErrHeld is returned for any attempt to use a held server.
+// ErrHeld is returned for any attempt to use a server that is still waiting for Admit.
 var ErrHeld = errors.New("embedded NATS: waiting for the cluster to admit this node")
 
-// reservePort binds the client address while the server is held. This detects a port
-// conflict at startup, and lets URL report an automatically chosen port.
+// reservePort binds the client address while the server is waiting for Admit. This detects
+// a port conflict at startup and lets URL report an automatically chosen port.
 func (e *Server) reservePort(ctx context.Context) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -38,8 +39,8 @@ func (e *Server) InProcessConn() (net.Conn, error) {
 	return e.server.InProcessConn()
 }
 
-// AddClient registers one of the node's connections, so that it reconnects as soon as a
-// held server starts.
+// AddClient registers one of the node's connections, so that it reconnects as soon as Admit
+// starts the server.
 func (e *Server) AddClient(connection *nats.Conn) {
 	if e == nil || e.running.Load() {
 		return
@@ -62,7 +63,8 @@ func (e *Server) addRoutes(routes []string) {
 	}
 }
 
-// URL returns the URL that backends connect to. It is valid even while the server is held.
+// URL returns the URL that backends connect to. The URL is valid even while the server is
+// waiting for Admit.
 func (e *Server) URL() string {
 	if e.running.Load() {
 		return e.server.ClientURL()
@@ -78,8 +80,8 @@ func (e *Server) URL() string {
 // IsHeld reports whether the server is waiting for Admit.
 func (e *Server) IsHeld() bool { return e != nil && !e.running.Load() }
 
-// Admit starts a held server with the given additional routes. It may be called again after
-// an error.
+// Admit starts a server whose start was delayed by Config.Held, and adds the given routes.
+// It may be called again after an error.
 func (e *Server) Admit(ctx context.Context, routes []string) error {
 	e.addRoutes(routes)
 	if err := e.start(ctx); err != nil {

@@ -19,8 +19,8 @@ var ErrMoveRejected = errors.New("NATS rejected the move")
 type Placement struct {
 	Leader  string
 	Servers []string // including the leader
-	// Complete is true if the stream has all of its replicas, and all are online and
-	// current.
+	// Complete is true if the stream has its full number of replicas and all of them are
+	// online and current.
 	Complete bool
 	// Changing is true while NATS is adding or removing a replica.
 	Changing bool
@@ -30,13 +30,13 @@ type Placement struct {
 // hex-encoded because NATS ignores case when it compares tags.
 func serverTag(name string) string { return "hawser-server:" + hex.EncodeToString([]byte(name)) }
 
-// maxCurrentLag is the number of operations that a replica may lag and still count as
-// current. The replicas of a busy stream always lag slightly, and NATS itself waits for
-// them to catch up before it removes one.
+// maxCurrentLag is the number of operations by which a replica may lag and still count as
+// current. The replicas of a busy stream always lag slightly. This tolerance is safe,
+// because NATS waits for the replicas to catch up before it removes one.
 const maxCurrentLag = 10_000
 
-// Placement requests the location of a stream's replicas from its leader. user is a
-// connection in the account that owns the stream.
+// Placement queries the leader of a stream for the location of the stream's replicas. The
+// user connection must belong to the account that owns the stream.
 func (e *Server) Placement(ctx context.Context, user *nats.Conn, stream string) (Placement, error) {
 	var response server.JSApiStreamInfoResponse
 	if err := requestJetStream(ctx, user, fmt.Sprintf(server.JSApiStreamInfoT, stream), struct{}{}, &response); err != nil {

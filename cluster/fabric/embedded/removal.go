@@ -18,9 +18,9 @@ import (
 // RemovalBlockedError explains why a server cannot be removed from the JetStream cluster yet.
 type RemovalBlockedError struct {
 	Reason string
-	// LosesData is true if removing the server would lose publications that no other running
-	// server has. The removal is blocked until another server has them or the operator
-	// abandons them.
+	// LosesData is true if removing the server would lose publications that exist on no
+	// other running server. The removal is blocked until another server has those
+	// publications or the operator abandons them.
 	LosesData bool
 	// InProgress is true if the removal is in progress or is waiting for a leader election.
 	InProgress bool
@@ -31,7 +31,7 @@ func (e *RemovalBlockedError) Error() string { return e.Reason }
 
 // RemovalOptions holds the options for removing a server from the JetStream cluster.
 type RemovalOptions struct {
-	// Abandon allows the loss of data that only this server has.
+	// Abandon allows the loss of data that exists only on this server.
 	Abandon bool
 	// DryRun only checks whether the server can be removed.
 	DryRun bool
@@ -42,9 +42,9 @@ type RemovalOptions struct {
 	Peer string
 }
 
-// RemoveServer removes a former node's server from the JetStream cluster and from every stream.
-// user is a connection in the account that owns the streams. See the method of the same
-// name on fabric.Fabric for details.
+// RemoveServer removes a former node's server from the JetStream cluster and from every
+// stream. The user connection must belong to the account that owns the streams. See
+// fabric.Fabric.RemoveServer for details.
 func (e *Server) RemoveServer(ctx context.Context, user *nats.Conn, node string, how RemovalOptions) error {
 	group, peer := e.Group([]string{node}), cmp.Or(how.Peer, PeerID(node))
 	if group == nil {
@@ -160,10 +160,10 @@ func (x *removal) checkSafe(streams []listedStream) error {
 		x.node, strings.Join(lost, ", "))}
 }
 
-// forceElection makes the running servers elect a leader with only half of all servers,
-// which is one short of a quorum. This is safe if all of them take part, because every
-// majority overlaps with any half. Removing one of the offline servers then restores a
-// normal quorum.
+// forceElection makes the running servers elect a leader when exactly half of all servers
+// are up, which is one short of a quorum. This is safe if all running servers take part,
+// because any half of the servers overlaps with every majority. Removing one of the offline
+// servers then restores a normal quorum.
 func (x *removal) forceElection(ctx context.Context) error {
 	all, up := len(x.group.Servers), x.group.Up()
 	if up >= x.group.Quorum {
@@ -211,7 +211,8 @@ type apiFailure struct {
 	Description string `json:"description"`
 }
 
-// requestJetStream sends body as JSON and decodes the response into into.
+// requestJetStream sends body as JSON and decodes the response into the value that the last
+// argument points to.
 func requestJetStream(ctx context.Context, connection *nats.Conn, subject string, body, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, removalTimeout)
 	defer cancel()
@@ -283,16 +284,17 @@ func (s listedStream) replicaPeers() (peers []string) {
 	return peers
 }
 
-// survives reports whether all acknowledged messages would remain if the offline server
-// peer were removed.
+// survives reports whether all acknowledged messages would remain after the removal of an
+// offline server. peer is that server's peer ID.
 func (s listedStream) survives(peer string, group *Group) bool {
 	up := func(peer string) bool { server := group.find(peer); return server != nil && server.Up }
 	if s.Cluster.Leader != "" && up(PeerID(s.Cluster.Leader)) {
 		return true // the leader has every message
 	}
-	// Acknowledged messages are on a majority of the replicas, so any half of the replicas
-	// includes them. Replicas on servers that have been down since the leader started are
-	// not listed. If none are listed, this server may have the only one.
+	// Every acknowledged message is on a majority of the replicas, so any half of the
+	// replicas includes at least one copy. NATS does not list replicas on servers that have
+	// been down ever since the leader started. If no replicas are listed, the server being
+	// removed may have the only one.
 	copies := s.replicaPeers()
 	whole := 0
 	for _, p := range copies {

@@ -25,7 +25,7 @@ import (
 const startTimeout = 10 * time.Second
 
 // Server is the NATS server embedded in a node. A nil *Server represents an external
-// server, for which Ready returns nil and IsAlone returns false.
+// server. Its Ready method returns nil, and its IsAlone method returns false.
 type Server struct {
 	// Immutable after Start.
 	cfg       Options
@@ -35,7 +35,7 @@ type Server struct {
 	secret    string   // password of systemUser
 	servers   *Servers // nil in standalone mode
 
-	running    atomic.Bool               // set when server becomes usable; never cleared
+	running    atomic.Bool               // set when the server becomes usable; never cleared
 	server     *server.Server            // immutable once running is set
 	lastLeader atomic.Pointer[time.Time] // when JetStream last had a leader, or nil
 
@@ -45,8 +45,8 @@ type Server struct {
 	lastRescue time.Time  // time of the last forced election; guarded by removalMu
 
 	mu           sync.Mutex   // held by start and Close
-	reservedPort net.Listener // holds the client port while the server is held; guarded by mu
-	waiting      []*nats.Conn // connections opened while the server is held; guarded by mu
+	reservedPort net.Listener // keeps the client port bound until Admit; guarded by mu
+	waiting      []*nats.Conn // connections opened before Admit; guarded by mu
 	ended        bool         // guarded by mu
 }
 
@@ -57,13 +57,13 @@ type Options struct {
 	// User and Password, or Token, are the credentials that clients and cluster peers must
 	// present. If all are empty, no authentication is required.
 	User, Password, Token string
-	// PeerTimeout is how long another server counts as up after its last heartbeat.
+	// PeerTimeout is how long another server is considered up after its last heartbeat.
 	PeerTimeout time.Duration
 }
 
 // Start starts a server. It returns once the server is listening and JetStream, if enabled,
-// is running. For a held server, Start only reserves the client port, and Admit starts the
-// server later.
+// is running. If Config.Held is set, Start only reserves the client port, and Admit starts
+// the server later.
 func Start(ctx context.Context, cfg Options, log *conditions.Log) (*Server, error) {
 	e := &Server{cfg: cfg, log: log, clustered: cfg.Cluster.Name != "", secret: rand.Text()}
 	if cfg.JetStream {
@@ -188,7 +188,7 @@ func serverOptions(cfg Options, st *store) (*server.Options, error) {
 }
 
 // addCluster adds the cluster settings to options. Servers authenticate to each other with
-// the same credentials as clients, so these are added to the route URLs.
+// the same credentials as clients, so the credentials are added to the route URLs.
 func addCluster(options *server.Options, cfg Options) error {
 	cluster := cfg.Cluster
 	host, port, err := SplitListen(cluster.Listen)
@@ -262,7 +262,7 @@ func (e *Server) Servers() *Servers {
 	return e.servers
 }
 
-// NATS returns the underlying nats-server, or nil while it is held.
+// NATS returns the underlying nats-server, or nil if the server is waiting for Admit.
 func (e *Server) NATS() *server.Server {
 	if !e.running.Load() {
 		return nil
@@ -270,8 +270,8 @@ func (e *Server) NATS() *server.Server {
 	return e.server
 }
 
-// The maximum number of goroutines that nats-server runs per stream or consumer. It uses 3
-// or 4 in standalone mode, and 5 to 7 with a Raft group.
+// The maximum number of goroutines that nats-server runs per stream or consumer. The actual
+// number is 3 or 4 in standalone mode, and 5 to 7 with a Raft group.
 const (
 	aloneGoroutines     = 4
 	clusteredGoroutines = 7
@@ -308,8 +308,8 @@ func (e *Server) Close() {
 	}
 }
 
-// Ready returns nil if the server and JetStream are working and a majority of the cluster's
-// servers are reachable.
+// Ready returns nil if the server and JetStream are both working, and a majority of the
+// cluster's servers are reachable.
 func (e *Server) Ready(now time.Time) error {
 	if err := e.checkHealth(now); err != nil {
 		return err
@@ -342,8 +342,8 @@ func (e *Server) checkHealth(now time.Time) error {
 }
 
 // maxLeaderless is how long JetStream may be without a leader before the node becomes
-// unready. The leader is needed only to create or update streams, and nats-server takes 4
-// to 9s to detect that it has failed.
+// unready. The leader is needed only to create or update streams. nats-server takes 4 to 9s
+// to detect that the leader has failed.
 const maxLeaderless = 15 * time.Second
 
 // hadLeaderRecently reports whether JetStream has had a leader within maxLeaderless.
@@ -356,10 +356,12 @@ func (e *Server) hadLeaderRecently(now time.Time) bool {
 	return last != nil && now.Sub(*last) < maxLeaderless
 }
 
-// canReachQuorum reports whether JetStream has ever had a leader and enough servers are
-// sending heartbeats to elect one. If there is still no leader, this server is not
-// partitioned. Instead, JetStream has stopped on the other servers, for example because
-// their disks are full, and channels without history still work.
+// canReachQuorum reports whether enough servers are sending heartbeats to elect a JetStream
+// leader. It returns false if JetStream has never had a leader.
+//
+// If the result is true but there is no leader, the cause is not a network partition.
+// Instead, JetStream has stopped on the other servers, for example because their disks are
+// full. Channels without history still work in that case.
 func (e *Server) canReachQuorum(now time.Time) bool {
 	if e.lastLeader.Load() == nil {
 		return false
@@ -370,8 +372,8 @@ func (e *Server) canReachQuorum(now time.Time) bool {
 }
 
 // followsLeader reports whether JetStream has a leader and this server is in contact with
-// it. JetStreamIsCurrent is unsuitable, because it is false while a change is being written
-// and true on a partitioned server.
+// it. JetStreamIsCurrent is unsuitable for this, because it returns false while a change is
+// being written and returns true on a partitioned server.
 func followsLeader(s *server.Server) bool {
 	return s.Healthz(&server.HealthzOptions{JSMetaOnly: true}).Status == "ok"
 }
@@ -380,10 +382,11 @@ func followsLeader(s *server.Server) bool {
 // for delivery and one for the arbiter.
 const ownInterests = 2
 
-// IsAlone reports whether this node is the only subscriber to subject, in which case it can
-// respond "gone" immediately. It counts the server's subscriptions, because other nodes may
-// be connected to it as clients. If another program subscribes with a matching wildcard,
-// the result is false and the response takes fabric.Config.GoneDelay.
+// IsAlone reports whether this node is the only subscriber to subject, in which case the
+// node can respond "gone" immediately. IsAlone counts the server's subscriptions, because
+// other nodes may be connected to the server as clients. If another program subscribes with
+// a matching wildcard, IsAlone returns false, and the response is delayed by
+// fabric.Config.GoneDelay.
 func (e *Server) IsAlone(subject string) bool {
 	return e != nil && !e.clustered && e.server.GlobalAccount().Interest(subject) <= ownInterests
 }

@@ -31,7 +31,7 @@ func (l *serverLog) Noticef(format string, v ...any) { l.log.Debug("nats server"
 
 // harmless matches the warnings and errors of nats-server 2.15.2 that require no action.
 // They occur whenever a clustered server starts or stops, and more often on a busy machine.
-// If they are symptoms of a real fault, Ready and the stream checks report it.
+// If a real fault causes them, Ready and the stream checks report that fault.
 var harmless = regexp.MustCompile(strings.Join([]string{
 	`^Waiting for routing to be established`,
 	`^JetStream (has not established contact|is not current) with (a|the) meta leader`,
@@ -78,8 +78,8 @@ func (l *serverLog) Errorf(format string, v ...any) {
 	}
 }
 
-// digits matches the numbers that distinguish otherwise identical lines about different
-// connections or attempts.
+// digits matches numbers in a log line. They are removed so that lines about different
+// connections or attempts count as the same event.
 var digits = regexp.MustCompile(`[0-9]+`)
 
 func (l *serverLog) logEvent(level slog.Level, text string) {

@@ -6,19 +6,19 @@ import (
 	"time"
 )
 
-// serverExpiry is how long a server may miss its heartbeats before it is no longer counted.
-// By then, JetStream's own leader state is reliable.
+// serverExpiry is how long a server may go without sending a heartbeat before it is no
+// longer counted. After that time, JetStream's own leader state is reliable.
 const serverExpiry = 10 * time.Minute
 
 // Servers tracks the heartbeats of the embedded servers in a NATS cluster.
 //
-// In a network partition, the canary still works on the minority side, and JetStream takes
-// 10s to notice (lostQuorumInterval in nats-server). The heartbeats let a node in the
-// minority become unready sooner.
+// During a network partition, a node on the minority side still receives its own canary
+// messages, and JetStream takes 10s to detect the partition (lostQuorumInterval in
+// nats-server). The heartbeats let such a node become unready sooner.
 //
 // The majority is computed from the servers that have sent heartbeats, not from
 // Cluster.Routes. Plain NATS servers send no heartbeats, and one route may lead to many
-// servers. As in JetStream, one of two servers is not a majority.
+// servers. As in JetStream, one server out of two is not a majority.
 type Servers struct {
 	// Immutable after newServers.
 	self    string
@@ -74,7 +74,7 @@ func (e *Server) checkMajority(now time.Time) error {
 }
 
 // IsUp reports whether a node's server is sending heartbeats. known is false if the server
-// has never sent one, or has sent none for serverExpiry.
+// has not sent a heartbeat within serverExpiry.
 func (e *Server) IsUp(node string) (up, known bool) {
 	if e == nil {
 		return false, false
@@ -96,8 +96,8 @@ func (s *Servers) pruneRemoved(group *Group, now time.Time) {
 }
 
 // RecordHeartbeat records a heartbeat from a node. cluster is the ID of the node's hawser
-// cluster, or "" if it has none yet. The result is true if the node had been unreachable,
-// in which case its publications may have been missed.
+// cluster, or "" if the node has not joined one yet. The result is true if the node was
+// unreachable until now, in which case its publications may have been missed.
 func (s *Servers) RecordHeartbeat(node, cluster string, now time.Time) (back bool) {
 	if node == s.self {
 		return false

@@ -22,8 +22,9 @@ const (
 
 // A store is the JetStream directory of the embedded server, locked by this process.
 //
-// The stamp file prevents data loss. If a standalone store is started in a cluster,
-// nats-server 2.15.2 treats its streams as orphans and deletes them after about 30s.
+// The stamp file records the store's mode to prevent data loss. If a clustered server
+// starts on a standalone store, nats-server 2.15.2 treats the streams as orphans and
+// deletes them after about 30s.
 type store struct {
 	dir  string
 	lock *os.File // open until release is called
@@ -61,7 +62,7 @@ func openStore(e Config) (*store, error) {
 // release unlocks the store.
 func (s *store) release() { _ = s.lock.Close() }
 
-// check compares the stamp with the current mode, and writes the stamp of a new store.
+// check compares the stamp with the current mode. If the store is new, it writes the stamp.
 func (s *store) check(mode, other string, accept bool) error {
 	have, err := readStamp(s.dir)
 	if err != nil {

@@ -23,7 +23,7 @@ func (s *Stream) key() string { return s.Name + " " + s.Class.Pattern }
 // States.
 //
 // Faults does not block, but it schedules a check of each stream whose state is uncertain.
-// A caller that polls it therefore detects a fault within seconds, even if no client is
+// A caller that polls Faults therefore detects a fault within seconds, even if no client is
 // using the stream.
 func (h *History) Faults(isUp func(server string) (up, known bool)) (all []Fault) {
 	if h == nil {
@@ -54,9 +54,8 @@ func (s *Stream) fault(isUp func(server string) (up, known bool)) Fault {
 // evidenceAge is how long a successful check counts as evidence that a stream works.
 const evidenceAge = 3 * time.Second
 
-// Serves reports whether a recent check found that the stream with the given Fault.Key
-// works. It also schedules another check, so a caller that polls every second gets current
-// results.
+// Serves reports whether the stream with the given Fault.Key passed a recent check. It also
+// schedules another check, so a caller that polls every second gets current results.
 func (h *History) Serves(key string, isUp func(server string) (up, known bool)) bool {
 	if h == nil {
 		return false

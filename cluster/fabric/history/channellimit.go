@@ -7,14 +7,14 @@ import "time"
 // channels, clients can therefore publish only to existing channels.
 
 // MaxChannelLookups is the maximum number of publications per stream that can wait for a
-// channel lookup. Further publications fail with ErrPublishFull. With an
-// edge.max_message_bytes of 64 KiB, they use up to 64 MiB.
+// channel lookup. Further publications fail with ErrPublishFull. If edge.max_message_bytes
+// is 64 KiB, the waiting publications use up to 64 MiB.
 const MaxChannelLookups = 1024
 
 // BeginChannelLookup reports whether the caller must verify that a channel exists before
-// publishing to it for a client. That is necessary if the stream is at its channel limit.
-// It is also necessary while other lookups are pending, to keep publications in order. If
-// the result is true, the caller must call EndChannelLookup.
+// storing a client's publication in it. A lookup is necessary if the stream is at its
+// channel limit. It is also necessary while other lookups are pending, to keep publications
+// in order. If the result is true, the caller must call EndChannelLookup.
 func (s *Stream) BeginChannelLookup() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -31,9 +31,9 @@ func (s *Stream) BeginChannelLookup() bool {
 // exceed Class.MaxChannels by the number of channels that they create in this interval.
 const recountPause = 100 * time.Millisecond
 
-// recountIfFilling counts a publication that may create a channel. If such publications
-// could have reached the limit, it schedules an early stream check. The caller must hold
-// mu.
+// recountIfFilling counts a publication that may create a channel. It schedules an early
+// stream check if there have been enough such publications to reach the channel limit. The
+// caller must hold mu.
 func (s *Stream) recountIfFilling() {
 	s.uncounted++
 	if s.Class.MaxChannels == 0 || s.info.NumSubjects+s.uncounted < uint64(s.Class.MaxChannels) {
@@ -45,7 +45,7 @@ func (s *Stream) recountIfFilling() {
 	}
 }
 
-// EndChannelLookup completes a lookup that BeginChannelLookup required.
+// EndChannelLookup ends a lookup that was started by BeginChannelLookup.
 func (s *Stream) EndChannelLookup() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

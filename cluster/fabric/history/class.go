@@ -27,31 +27,31 @@ type Class struct {
 	// History enables storing publications in a stream. The remaining fields apply only if
 	// it is set.
 	History bool
-	// Name sets the stream name to HW_<prefix>_<Name>. If it is empty, it is derived from
-	// the pattern, so "chat.>" becomes chat_all. A class with a fixed name keeps its stream
-	// when its pattern changes.
+	// Name sets the stream name to HW_<prefix>_<Name>. If Name is empty, it is derived from
+	// the pattern. For example, "chat.>" becomes chat_all. A class with an explicit name
+	// keeps its stream when its pattern changes.
 	Name string
-	// MaxMessages is the number of publications retained per channel, and is required. It
-	// determines how far a client can fall behind and still recover.
+	// MaxMessages is the number of publications retained per channel. It is required, and
+	// it determines how far a client can fall behind and still recover.
 	MaxMessages int
-	// MaxAge is how long publications are retained, or 0 for no age limit. After a channel
-	// has been idle for longer than this, only a node that stayed subscribed to it can
-	// recover its clients.
+	// MaxAge is how long publications are retained, or 0 for no age limit. Once a channel
+	// has been idle for longer than MaxAge, its clients can recover only on a node that
+	// stayed subscribed to the channel.
 	MaxAge time.Duration
-	// MaxBytes limits the size of the whole stream on each server, on disk or in memory,
-	// and is required. The oldest publications are removed first.
+	// MaxBytes limits the size of the whole stream on each server, whether on disk or in
+	// memory. It is required. The oldest publications are removed first.
 	MaxBytes int64
-	// MaxChannels limits the number of channels in the stream, or is 0 for no limit. At the
-	// limit, clients can publish only to channels that already have history. The channels
-	// are counted every 30s, and more often near the limit.
+	// MaxChannels is the maximum number of channels in the stream, or 0 for no limit. At
+	// the limit, clients can publish only to channels that already have history. The
+	// channels are counted every 30s, and more often near the limit.
 	MaxChannels int
-	// Replicas is the number of servers that store the stream. If it is 0, a NATS cluster
-	// uses 3. If the cluster has had too few servers for 10s, fewer are used until more
-	// servers join. The count is reduced automatically only if embedded servers have been
-	// fewer than the replicas for a minute.
+	// Replicas is the number of servers that store the stream. If it is 0, the stream gets
+	// 3 replicas in a NATS cluster. If the cluster has too few servers for 10s, the stream
+	// is created with fewer replicas and gains more as servers join. An automatic count is
+	// reduced only after there have been fewer embedded servers than replicas for a minute.
 	Replicas int
-	// Memory stores the stream in memory. This is faster, but the history is lost if all of
-	// its servers stop.
+	// Memory stores the stream in memory. This is faster, but the history is lost if all
+	// servers that store the stream stop.
 	Memory bool
 }
 
@@ -128,8 +128,8 @@ func (c Class) streamToken() string {
 // StreamName returns the name of the JetStream stream for a class with history.
 func (c Class) StreamName(prefix string) string { return streams.Prefix(prefix) + c.streamToken() }
 
-// applyTo returns have with the class's settings applied. Other settings, such as
-// compression and placement, are left as the operator made them.
+// applyTo returns the configuration have, updated with the class's settings. It preserves
+// the operator's other settings, such as compression and placement.
 func (c Class) applyTo(have jetstream.StreamConfig, prefix string) jetstream.StreamConfig {
 	want := have
 	want.Subjects = []string{prefix + ".pub.*." + c.Pattern}
@@ -153,8 +153,8 @@ func (c Class) applyTo(have jetstream.StreamConfig, prefix string) jetstream.Str
 	return want
 }
 
-// isUsable reports whether this package can read a stream with the configuration have. The
-// stream's limits do not matter.
+// isUsable reports whether this package can read a stream whose current configuration is
+// given by the first argument. The stream's limits do not matter.
 func isUsable(have, want jetstream.StreamConfig) bool {
 	return slices.Equal(have.Subjects, want.Subjects) && have.AllowDirect && have.RePublish != nil && !have.RePublish.HeadersOnly &&
 		have.RePublish.Source == want.RePublish.Source && have.RePublish.Destination == want.RePublish.Destination &&

@@ -8,12 +8,12 @@
 //   - An epoch is one lifetime of a stream. It ends when the stream is deleted or loses its
 //     latest messages. Every position includes the epoch, which the client protocol calls
 //     the incarnation.
-//   - A stream check reads a stream's state from its leader. On the leader node, it also
+//   - A stream check reads a stream's state from its leader. On hawser's leader node, it also
 //     creates or updates the stream.
-//   - A fetch reads all publications after a position, for a client that resumes or for a
-//     gap repair.
+//   - A fetch reads all publications after a position. It is used to resume a client's
+//     subscription or to repair a gap.
 //   - A page is a part of a channel's history that a client has requested.
-//   - A sweep reads a stream once on behalf of the fetches of many channels.
+//   - A sweep is a single pass over a stream that serves the fetches of many channels.
 //   - A proof is the evidence that a result has no gaps. Streams remove their oldest
 //     messages first, so the usual proof is that the message at the position still exists.
 //

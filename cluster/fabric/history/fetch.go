@@ -22,15 +22,15 @@ const (
 type FetchRequest struct {
 	Stream           *Stream
 	Subject, Channel string
-	// Epoch is the epoch of Since. The request is not recovered if the stream has a
+	// Epoch is the epoch that Since belongs to. Recovery fails if the stream has a
 	// different epoch.
 	Epoch     string
 	Since     uint64
 	SinceTime string // expected timestamp of message Since; empty means any
-	Through   uint64 // the channel has no messages from Since up to here; 0 if unknown
+	Through   uint64 // the channel has no messages between Since and Through; 0 if unknown
 	Target    uint64 // the result must reach this sequence number; 0 means any
-	// Splice is the sequence number at which the result may end if the complete result
-	// would be too large. The caller already has the messages after it. If Splice is 0, the
+	// Splice is a sequence number after which the caller already has all messages. If the
+	// complete result would be too large, the result may end at Splice. If Splice is 0, the
 	// result must be complete.
 	Splice uint64
 	Done   func(FetchResult)
@@ -44,7 +44,7 @@ type FetchRequest struct {
 type FetchResult struct {
 	Pubs      []*clientv1.Publication // shared; must not be modified
 	LastTime  string                  // timestamp of the last element of Pubs
-	Recovered bool                    // Pubs has no gaps, and reaches the end or at least Splice
+	Recovered bool                    // Pubs has no gaps and extends to the end of the channel, or at least to Splice
 	Trimmed   bool                    // not recovered, but Pubs has everything that the stream retains
 	Rewound   bool                    // the message at Since has been replaced by a different one
 	Short     bool                    // the result ends before Target
@@ -59,9 +59,9 @@ func (q *FetchRequest) finish(a FetchResult) {
 	}
 }
 
-// A fetch reads one channel on behalf of all pending requests for it. It works in rounds,
-// and each round serves the requests that arrived before it started. It is owned by
-// readLoop.
+// A fetch reads one channel on behalf of all pending requests for that channel. It works in
+// rounds. Each round serves the requests that arrived before the round started. A fetch is
+// owned by readLoop.
 type fetch struct {
 	reader           *Reader
 	stream           *Stream
@@ -112,9 +112,9 @@ func (f *fetch) collectRound() {
 	slices.SortStableFunc(f.round, func(a, b *FetchRequest) int { return cmp.Compare(a.Since, b.Since) })
 }
 
-// filterByEpoch completes the requests that belong to a different epoch as not recovered.
-// It returns false if the round has ended because of an error or because no requests
-// remain.
+// filterByEpoch completes the requests from other epochs and marks them as not recovered.
+// It returns false if the round has ended, either because of an error or because no
+// requests remain.
 func (f *fetch) filterByEpoch(epoch string, err *status.Error) bool {
 	if err != nil {
 		f.fail(err)
@@ -195,14 +195,15 @@ func (f *fetch) handleResponse(a streams.Response) {
 	}
 }
 
-// isFull reports whether the messages read so far, plus pending more, exceed the recovery
-// limits.
+// isFull reports whether reading the given number of pending messages, in addition to those
+// read so far, would exceed the recovery limits.
 func (f *fetch) isFull(pending int) bool {
 	limit := f.reader.limit
 	return len(f.messages)+pending > limit.messages+1 || f.bytes > limit.bytes+f.anchorBytes()
 }
 
-// anchorBytes returns the size of the message at from, which is not included in any result.
+// anchorBytes returns the size of the message at f.from. That message is not included in
+// any result.
 func (f *fetch) anchorBytes() int {
 	if f.isAnchored() {
 		return len(f.messages[0].Data)
@@ -210,12 +211,12 @@ func (f *fetch) anchorBytes() int {
 	return 0
 }
 
-// isAnchored reports whether the message at from still exists. If so, no message after it
-// has been removed.
+// isAnchored reports whether the message at f.from still exists. If it does, no later
+// message has been removed.
 func (f *fetch) isAnchored() bool { return len(f.messages) > 0 && f.messages[0].Seq == f.from }
 
-// retryPage requests the current page again, up to fetchTries attempts. A nil err means
-// that the last response ended before the target.
+// retryPage requests the current page again, making at most fetchTries attempts. A nil err
+// means that the last response ended before the target.
 func (f *fetch) retryPage(err *status.Error) {
 	f.attempts++
 	if f.attempts < fetchTries {
@@ -229,13 +230,13 @@ func (f *fetch) retryPage(err *status.Error) {
 	f.fail(err)
 }
 
-// handleOverflow is called when the round exceeds the recovery limits. It completes the
-// requests that are too far behind as not recovered. A request with a Splice is instead
-// served once reading reaches that point, provided that the messages up to there fit within
-// the limits.
+// handleOverflow is called when the round exceeds the recovery limits. Requests that are
+// too far behind are completed as not recovered. A request with a Splice is instead served
+// when the read reaches the splice point, provided that the messages up to that point fit
+// within the limits.
 //
-// Reading then restarts at the median position of the remaining requests, so that many
-// lagging clients cost only a few reads.
+// Reading then restarts at the median position of the remaining requests, so that a large
+// number of lagging clients costs only a few reads.
 func (f *fetch) handleOverflow() {
 	f.round = slices.DeleteFunc(f.round, func(q *FetchRequest) bool {
 		switch splices := q.Splice > 0 && f.isAnchored(); {
@@ -259,8 +260,8 @@ func (f *fetch) handleOverflow() {
 }
 
 // restartPosition returns the position at which to restart reading. It never skips a
-// request with a Splice, because such a request can be served only by a read that starts at
-// its position.
+// request with a Splice, because the read for such a request must start at exactly the
+// requested position.
 func (f *fetch) restartPosition() uint64 {
 	i := len(f.round) / 2
 	if first := slices.IndexFunc(f.round, func(q *FetchRequest) bool { return q.Splice > 0 }); first >= 0 {

@@ -51,7 +51,7 @@ type findResult struct {
 }
 
 // A findQuery is the state of one FindStored call. It is owned by readLoop, which completes
-// it even if the caller has stopped waiting.
+// the query even if the caller has stopped waiting.
 type findQuery struct {
 	reader  *Reader
 	stream  *Stream

@@ -17,9 +17,9 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// History maintains the history streams and reads them over a dedicated NATS link. It is
-// nil on a node that has no channels with history, and the methods that such a node calls
-// accept a nil receiver.
+// History maintains the history streams and reads them over a dedicated NATS link. On a
+// node without history channels, the History is nil. The methods that are called on such a
+// node accept a nil receiver.
 type History struct {
 	// Immutable after Open.
 	classes Classes
@@ -31,7 +31,7 @@ type History struct {
 	api     jetstream.JetStream
 
 	Pending        atomic.Int64   // number of pending reads
-	Refused, Pages atomic.Uint64  // reads rejected at max, and page requests accepted
+	Refused, Pages atomic.Uint64  // reads rejected at the limit, and page requests accepted
 	loops          sync.WaitGroup // readLoop, streamLoops
 }
 
@@ -149,7 +149,7 @@ type StreamState struct {
 	Pattern  string
 	Stream   string // name of the JetStream stream
 	Epoch    string // empty until the first successful check
-	Messages uint64 // as of the last check, normally at most 30s ago
+	Messages uint64 // count at the last check, which is normally at most 30s old
 	Bytes    uint64
 	FirstSeq uint64
 	LastSeq  uint64

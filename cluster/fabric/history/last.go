@@ -19,8 +19,8 @@ type End struct {
 	Epoch string
 	Seq   uint64 // sequence number of the last message, or 0 if there is none
 	Time  string // timestamp of that message
-	// UpTo is the stream sequence number as of which this information is valid, or 0 if it
-	// is unknown. The server reads it atomically with the message.
+	// UpTo is the stream's last sequence number at the time of the lookup, or 0 if it is
+	// unknown. The server reads it atomically with the message.
 	UpTo uint64
 }
 
@@ -35,16 +35,16 @@ type lastRequest struct {
 	done     func(End, *status.Error)
 }
 
-// A lastBatcher combines the lastRequests for one stream, because a multi_last request for
-// 1000 subjects costs little more than one for a few. It is owned by readLoop.
+// A lastBatcher combines the lastRequests for one stream, because a multi_last request
+// costs little more for 1000 subjects than for a few. It is owned by readLoop.
 type lastBatcher struct {
 	reader  *Reader
 	stream  *Stream
-	waiting []lastRequest // at most one per interest
+	waiting []lastRequest // at most one per subscribed channel
 	busy    bool
 	// knownSubject is a subject that recently had a message. It is added to every request,
-	// because a response without messages does not include the stream's last sequence
-	// number.
+	// because the server reports the stream's last sequence number only if the response
+	// contains a message.
 	knownSubject string
 }
 
@@ -100,7 +100,7 @@ func (q *lastBatcher) handleResponse(batch []lastRequest, epoch string, a stream
 		a.Err = status.ErrNoStream // the epoch has changed, so retry
 	}
 	if a.Err == nil && a.UpTo > 0 && q.stream.isBehind(a.UpTo) {
-		a.Err = status.ErrNoStream // the stream was recreated without this node noticing
+		a.Err = status.ErrNoStream // the stream was recreated and this node has not detected it yet
 		q.stream.invalidate()
 	}
 	if a.Err != nil {
@@ -134,8 +134,8 @@ func (q *lastBatcher) handleResponse(batch []lastRequest, epoch string, a stream
 
 // completeEmpty completes a batch for which the replica had no messages at all. It uses the
 // position just before the stream's first message, because no channel has anything older.
-// Otherwise a subscriber that joins after a purge would start at 0, and the purged messages
-// would count as a gap.
+// With position 0, a subscriber that joins after a purge would see the purged messages as a
+// gap.
 func (q *lastBatcher) completeEmpty(batch []lastRequest, epoch string) {
 	q.stream.AfterCheck(func(v CheckResult, err *status.Error) {
 		sent := q.reader.Do(func() {

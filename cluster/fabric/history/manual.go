@@ -14,8 +14,9 @@ import (
 type Wire interface {
 	// Read performs a direct get.
 	Read(stream string, q streams.Query, answer func(streams.Response))
-	// StreamInfo requests the state of a stream. If renew is not empty and equals the stream's
-	// epoch, the stream has lost its latest messages and must be given a new epoch.
+	// StreamInfo requests the state of a stream. If renew is not empty and equals the
+	// stream's epoch, the stream has lost its latest messages, and the implementation must
+	// give it a new epoch.
 	StreamInfo(stream, renew string, answer func(StreamInfo, bool))
 }
 
@@ -68,7 +69,8 @@ func (m *Manual) Connect() {
 	}
 }
 
-// Step performs all work that is due, and returns when it should be called next.
+// Step performs all work that is due. It returns the time at which it should be called
+// next.
 func (m *Manual) Step(now time.Time) (next time.Time) {
 	next = now.Add(time.Hour)
 	if m == nil {
@@ -96,7 +98,8 @@ func sooner(a, b time.Time) time.Time {
 	return a
 }
 
-// stepChecker performs one iteration of streamLoop, and returns when the next one is due.
+// stepChecker performs one iteration of streamLoop. It returns the time at which the next
+// iteration is due.
 func (m *Manual) stepChecker(l *manualChecker) time.Time {
 	if !l.due.IsZero() {
 		if m.now.Before(l.due) {

@@ -7,17 +7,19 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// newestProbes limits the search for the start of a page of the newest messages.
+// newestProbes is the maximum number of probes used to find where a page of the newest
+// messages starts.
 //
-// A stream can count a channel's messages from a sequence number onwards, but cannot find
-// the sequence number for a given count. An interpolation search finds it in two or three
-// probes if the channel has a steady rate. The alternative, reading the channel from its
-// start, would cost up to Class.MaxMessages messages per page.
+// A stream can count a channel's messages from a given sequence number onward, but it
+// cannot find the sequence number for a given count. An interpolation search finds that
+// number in two or three probes if the channel has a steady rate. The alternative is to
+// read the channel from its start, which would cost up to Class.MaxMessages messages per
+// page.
 const newestProbes = 12
 
-// A span is the range of sequence numbers that contains the start of a page of the newest
-// messages. Starting at lo would yield more messages than the page needs, and starting at
-// hi would yield fewer.
+// A span is the range of sequence numbers in which a page of the newest messages must
+// start. Starting at lo would yield more messages than the page needs, and starting at hi
+// would yield fewer.
 type span struct {
 	lo, hi           uint64
 	countLo, countHi uint64
@@ -26,7 +28,7 @@ type span struct {
 	beyond           uint64 // messages at or after query.before, excluded from the counts
 }
 
-// findNewest searches for the start of a page of the newest messages.
+// findNewest finds the sequence number at which a page of the newest messages starts.
 func (p *page) findNewest() {
 	p.reader.Last(p.stream, p.query.subject, func(a End, err *status.Error) {
 		p.messages, p.later = nil, false
@@ -64,7 +66,7 @@ func (p *page) countBeyond() {
 	})
 }
 
-// probe requests the number of the channel's messages from seq onwards.
+// probe requests the number of messages in the channel from seq onward.
 func (p *page) probe(seq uint64) {
 	p.span.probes++
 	request := streams.Query{Seq: seq, NextFor: p.query.subject, Batch: 1}
@@ -95,10 +97,10 @@ func (p *page) handleProbe(seq uint64, a streams.Response) {
 	p.probe(begin)
 }
 
-// narrow updates the span with the result of a probe at seq. first is the first message
-// found, and count is the number of messages from there on. If ok is true, reading should
-// start at next. Otherwise next is the position to probe. A start that yields up to twice
-// the wanted count is accepted.
+// narrow updates the span with the result of a probe at seq. The probe found count
+// messages, starting at the sequence number first. If ok is true, next is the position at
+// which to start reading. Otherwise next is the position to probe. A starting position is
+// accepted if it yields up to twice as many messages as needed.
 func (s *span) narrow(seq, first, count, want uint64) (next uint64, ok bool) {
 	switch {
 	case count < want && seq > 1:

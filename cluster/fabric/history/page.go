@@ -10,7 +10,8 @@ import (
 )
 
 // pageBytes limits the payload of one history page. It is half of the default outbox size,
-// because JSON encoding adds a third. A larger publication gets a page of its own.
+// because JSON encoding increases the size by a third. A larger publication is returned
+// alone on a separate page.
 const pageBytes = 128 << 10
 
 // AcquireSlot reserves one of the Config.PendingFetches slots. It returns false if none is
@@ -47,11 +48,11 @@ func (h *History) Page(s *Stream, subject string, asked *clientv1.GetHistory, do
 // A pageQuery identifies a page. It is used as a map key.
 type pageQuery struct {
 	subject, channel string
-	epoch            string // epoch of since or before
+	epoch            string // epoch of the since or before position
 	since            uint64
-	after            bool // since is set
+	after            bool // the since field is set
 	newest           bool
-	before           uint64 // exclusive upper bound if newest is set; 0 means none
+	before           uint64 // exclusive upper bound for a query of the newest messages; 0 means none
 	limit            int
 }
 
@@ -64,12 +65,12 @@ func pageQueryOf(subject, channel string, q *clientv1.GetHistory) pageQuery {
 		after: q.GetSince() != nil, newest: q.GetNewest() && q.GetSince() == nil, limit: max(1, int(q.GetLimit()))}
 }
 
-// pages holds the page reads, and is owned by readLoop. Page reads share the rate limit and
-// the round slots with fetches. Fetches have priority, because recovering a client is more
-// urgent than browsing history.
+// pages holds the page reads. It is owned by readLoop. Page reads and fetches share the
+// rate limit and the concurrency limit (maxRounds). Fetches have priority, because
+// recovering a client is more urgent than browsing history.
 type pages struct {
 	waiting []*page             // not started yet; bounded by History.max
-	open    map[pageQuery]*page // index of waiting, so that equal requests share a read
+	open    map[pageQuery]*page // waiting pages by query, so that equal requests share a read
 	reading map[*page]struct{}
 }
 
@@ -130,9 +131,9 @@ type page struct {
 	more      bool
 	attempts  int
 	span      span // search state for a page of the newest messages
-	// These fields are used if query.newest is set. oldest is the channel's oldest sequence
-	// number, or 0 if it has not been looked up. later is true if the channel has a message
-	// at or after query.before.
+	// These fields are used if query.newest is set. The oldest field is the channel's
+	// oldest sequence number, or 0 if it has not been looked up. The later field is true if
+	// the channel has a message at or after query.before.
 	oldest uint64
 	later  bool
 }
@@ -199,9 +200,9 @@ func (p *page) handleResponse(a streams.Response) {
 	p.addMessages(messages, a.Pending)
 }
 
-// proveNoGap determines whether messages after since are missing, when there is no message
-// at since itself. A negative result is retried, because a lagging replica briefly looks
-// like a stream that has lost its latest messages.
+// proveNoGap is called when there is no message at query.since. It determines whether any
+// later messages are missing. If the proof fails, the read is retried, because a lagging
+// replica briefly looks like a stream that has lost its latest messages.
 func (p *page) proveNoGap(a streams.Response) {
 	count := len(a.Messages) + int(a.Pending)
 	p.reader.proveNoGap(p.stream, p.query.since, count, func(proven bool, err *status.Error) {
@@ -216,7 +217,7 @@ func (p *page) proveNoGap(a streams.Response) {
 		case len(a.Messages) > 0:
 			p.gap = true
 			p.addMessages(a.Messages, a.Pending)
-		default: // since is past the end, or all later messages are gone
+		default: // query.since is past the end, or all later messages are gone
 			p.gap = true
 			p.readFrom(1, 0)
 		}
@@ -272,8 +273,8 @@ func (p *page) appendMessage(m streams.Message) {
 	}
 }
 
-// retryStep retries step after a pause, and fails the page after fetchTries attempts. err
-// may be nil if the caller handles the last attempt itself.
+// retryStep retries step after a pause. After fetchTries attempts, it fails the page with
+// err. The error may be nil if the caller handles the last attempt itself.
 func (p *page) retryStep(err *status.Error, step func()) {
 	p.attempts++
 	if p.attempts < fetchTries {
@@ -302,8 +303,8 @@ func (p *page) finish() {
 	}
 }
 
-// handleEmpty processes the end of a channel that had no messages. If a message has arrived
-// in the meantime, the read starts again.
+// handleEmpty processes the result of looking up the end of a channel that had no messages.
+// If a message has arrived in the meantime, the read starts again.
 func (p *page) handleEmpty(a End, err *status.Error) {
 	switch {
 	case err == status.ErrStopping: // possibly on another goroutine; pages.fail ends the read

@@ -7,20 +7,21 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// maxClockSkew is the clock skew between this node and the NATS servers that is tolerated
-// when a proof depends on the age of a message.
+// maxClockSkew is the tolerated clock skew between this node and the NATS servers. It
+// applies when the age of a message is used to prove that there is no gap.
 const maxClockSkew = 5 * time.Second
 
-// proveNoGap determines whether a stream still has all messages of a channel after
-// position, when there is no message at the position itself. count is the number of the
+// proveNoGap is used when there is no message at the given position. It determines whether
+// the stream still has all of the channel's later messages. count is the number of the
 // channel's messages after the position. done is called on readLoop.
 //
 // The proof requires all of the following:
 //
-//   - The stream has not removed any message after the position from its front.
+//   - The oldest message in the stream is no later than the one directly after the
+//     position.
 //   - The channel has not reached its message limit.
-//   - No message after the position can have expired on any server, each of which uses its
-//     own clock.
+//   - No message after the position can have expired on any server, allowing for
+//     differences between the servers' clocks.
 func (r *Reader) proveNoGap(s *Stream, position uint64, count int, done func(proven bool, err *status.Error)) {
 	s.AfterCheck(func(v CheckResult, err *status.Error) {
 		sent := r.Do(func() { r.evaluateProof(s, v, err, position, count, done) })
@@ -30,13 +31,13 @@ func (r *Reader) proveNoGap(s *Stream, position uint64, count int, done func(pro
 	})
 }
 
-// AllowAhead marks q as coming from a client that is ahead of this node, because it got its
-// position from another node. If q cannot be recovered from the stream, it succeeds with no
-// publications instead. This is safe because the later publications have yet to reach this
-// node, which reports any that it misses.
+// AllowAhead marks q as coming from a client that is ahead of this node, which happens when
+// the client got its position from another node. If q cannot be recovered from the stream,
+// it succeeds anyway with no publications. This is safe because the later publications have
+// not reached this node yet. If the node misses any of them, it reports the loss.
 //
-// A position past the end of the stream is still not recovered, because it means that the
-// stream has lost messages.
+// A position past the end of the stream is still not recovered, because such a position
+// means that the stream has lost messages.
 func (q *FetchRequest) AllowAhead() {
 	done := q.Done
 	q.Done = func(a FetchResult) {
@@ -66,8 +67,8 @@ func (r *Reader) evaluateProof(s *Stream, v CheckResult, err *status.Error, posi
 	}
 }
 
-// isFarFromExpiry reports whether the first message in a, which may belong to any channel,
-// is more than maxClockSkew away from expiring.
+// isFarFromExpiry reports whether the first message in the response has more than
+// maxClockSkew left before it expires. The message may belong to any channel.
 func isFarFromExpiry(a streams.Response, maxAge time.Duration, now time.Time) (bool, *status.Error) {
 	if a.Err == nil && len(a.Messages) == 0 {
 		a.Err = status.ErrReadBroken // the replica lags or the message was just removed, so retry
@@ -79,9 +80,10 @@ func isFarFromExpiry(a streams.Response, maxAge time.Duration, now time.Time) (b
 	return err == nil && now.Sub(stored) < maxAge-maxClockSkew, nil
 }
 
-// Compare checks that the message at seq still has the given timestamp. same is false if a
-// different message now has that sequence number. It is true if the message is unchanged or
-// has been removed. Compare must be called on readLoop, and calls done there.
+// Compare checks that the message at seq still has the given timestamp. The same result is
+// false if a different message now has that sequence number, and true if the message is
+// unchanged or has been removed. Compare must be called on readLoop, where it also calls
+// done.
 func (r *Reader) Compare(s *Stream, subject string, seq uint64, time string, done func(same bool, err *status.Error)) {
 	r.get(s, streams.Query{Seq: seq, NextFor: subject, Batch: 1}, func(a streams.Response) {
 		other := len(a.Messages) > 0 && a.Messages[0].Seq == seq && a.Messages[0].Time != time

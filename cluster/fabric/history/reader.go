@@ -137,7 +137,7 @@ func (r *Reader) readLoop(ctx context.Context) {
 	}
 }
 
-// step performs all work that is due, and returns the time until more is due.
+// step performs all work that is due, and returns the time until more work is due.
 func (r *Reader) step(now time.Time) time.Duration {
 	for range len(r.replies) {
 		r.handleReply(<-r.replies)
@@ -309,8 +309,8 @@ func (r *Reader) failAll(why *status.Error) {
 	}
 }
 
-// handleConnect fails the requests in progress, because responses to requests sent before a
-// reconnect never arrive.
+// handleConnect fails the requests in progress, because a request that was sent before a
+// reconnect never gets a response.
 func (r *Reader) handleConnect() {
 	r.Do(func() { r.failAll(status.ErrDown) })
 }

@@ -41,7 +41,7 @@ type retainedResult struct {
 }
 
 // A retainedQuery is the state of one Retained call. It is owned by readLoop, which
-// completes it even if the caller has stopped waiting.
+// completes the query even if the caller has stopped waiting.
 type retainedQuery struct {
 	reader  *Reader
 	stream  *Stream

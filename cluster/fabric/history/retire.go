@@ -16,8 +16,8 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// descriptionPrefix starts the description of every history stream. It is stored in
-// JetStream and identifies the streams that hawser created, so it must not change.
+// descriptionPrefix is the start of every history stream's description. It must not change,
+// because it is stored in JetStream and identifies the streams that hawser created.
 const descriptionPrefix = "hawser: channels "
 
 // A Retirer removes the subjects from history streams whose class no longer exists.
@@ -56,12 +56,12 @@ func (r *Retirer) Loop(ctx context.Context, connection *nats.Conn) {
 }
 
 // retire removes the subjects from streams whose class no longer exists. Otherwise those
-// streams would keep acknowledging publications that reach no subscriber, and would prevent
-// other streams from using the subjects.
+// streams would keep acknowledging publications that reach no subscriber. They would also
+// prevent other streams from using the subjects.
 //
 // The stored messages remain until an operator deletes the stream. If the class is
-// restored, it reuses the stream with a new epoch, because the stream has missed
-// publications in the meantime.
+// restored, the stream is reused with a new epoch, because it has missed publications in
+// the meantime.
 func (r *Retirer) retire(ctx context.Context, api jetstream.JetStream) error {
 	ctx, cancel := context.WithTimeout(ctx, streams.CheckTimeout)
 	defer cancel()

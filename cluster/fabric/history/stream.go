@@ -21,8 +21,8 @@ import (
 // This happens when a stream has reused sequence numbers or is retired.
 const metadataEpoch = "hawser.epoch"
 
-// A Stream is this node's view of the JetStream stream of one class. Its goroutine is
-// streamLoop, which History.Stop waits for.
+// A Stream is this node's view of the JetStream stream for one class. It runs one
+// goroutine, streamLoop, which History.Stop waits for.
 type Stream struct {
 	// Immutable after newStream.
 	Class  Class
@@ -53,7 +53,7 @@ type Stream struct {
 	failingSince time.Time             // when checks started failing, excluding time without NATS
 	waiters      []waiter
 	lookups      int       // client publications waiting for a channel lookup
-	uncounted    uint64    // client publications that info may not include yet
+	uncounted    uint64    // client publications that the info field may not include yet
 	recountedAt  time.Time // when recountIfFilling last triggered a check
 	rewound      bool      // sequence numbers were reused, so the epoch must change
 	closed       bool
@@ -80,15 +80,16 @@ func newStream(class Class, prefix string, log *conditions.Log) *Stream {
 }
 
 const (
-	// electionTime is how long a stream may need to elect a new leader. NATS holds the
-	// election 4 to 9s after it last heard from the old leader. Waiters are kept during
-	// this time. If the stream has been failing for longer, they fail after a single check.
+	// electionTime is how long a stream may need to elect a new leader. NATS starts the
+	// election 4 to 9s after the last message from the old leader. During this time,
+	// waiters stay queued even if checks fail. If the stream has been failing for longer,
+	// waiters fail after a single check.
 	electionTime = 10 * time.Second
-	// waiterTimeout is the longest time that a waiter waits for a check. It is less than
-	// the clients' 10s timeout, to leave time for the read that follows.
+	// waiterTimeout is how long a callback may wait for a stream check. It is less than the
+	// clients' 10s timeout, to leave time for the read that follows.
 	waiterTimeout = 8 * time.Second
-	// maxCheckBackoff is the longest pause between failed checks. It is short because
-	// waiters are delayed by it.
+	// maxCheckBackoff is the longest pause between failed checks. It is short because it
+	// delays the waiters.
 	maxCheckBackoff = time.Second
 )
 
@@ -99,13 +100,13 @@ type waiter struct {
 }
 
 // AfterCheck calls fn with the result of a stream check that starts after this call. fn is
-// called once, normally on streamLoop, and must not block. It receives an error if the
-// stream has been unusable for longer than an election takes.
+// called once, normally on streamLoop, and must not block. fn receives an error if the
+// stream has been unusable for longer than electionTime.
 func (s *Stream) AfterCheck(fn func(CheckResult, *status.Error)) { s.afterCheckSince(s.now(), fn) }
 
-// afterCheckSince is like AfterCheck, for a request that has been queued since the given
-// time. While the stream is failing, it immediately fails a request that would time out
-// before the next check starts.
+// afterCheckSince is like AfterCheck, but for a request that has been queued since the
+// given time. While the stream is failing, the request fails immediately if it would time
+// out before the next check starts.
 func (s *Stream) afterCheckSince(since time.Time, fn func(CheckResult, *status.Error)) {
 	const turn = streams.CheckTimeout + maxCheckBackoff // longest time until the next check starts
 	late := s.now().Add(turn - waiterTimeout)
@@ -126,14 +127,14 @@ func (s *Stream) afterCheckSince(since time.Time, fn func(CheckResult, *status.E
 	s.waiters = append(s.waiters, waiter{since, fn})
 	failing := s.problem != nil
 	s.mu.Unlock()
-	if !failing { // a failing loop retries on its own schedule
+	if !failing { // after a failure, streamLoop retries on its own schedule
 		s.wake()
 	}
 }
 
 // withEpoch calls fn with the stream's epoch. It does so immediately if the epoch is
-// verified, and otherwise after the next check. since has the same meaning as in
-// afterCheckSince.
+// verified, and otherwise after the next check. The since parameter has the same meaning as
+// in afterCheckSince.
 func (s *Stream) withEpoch(since time.Time, fn func(epoch string, err *status.Error)) {
 	s.mu.Lock()
 	epoch, known := s.epoch, s.verified && !s.closed
@@ -199,21 +200,22 @@ func (s *Stream) End() uint64 {
 	return s.info.LastSeq
 }
 
-// maxReplicaLag is how long a replica is allowed to lag behind the state that the leader
+// maxReplicaLag is how long a replica may take to catch up with the state that the leader
 // reported.
 const maxReplicaLag = time.Second
 
-// isBehind reports whether upTo is lower than the last sequence number that an earlier
-// check found, for longer than replica lag can explain. This suggests that the stream has
-// been recreated. On a subscribed channel, the sequence numbers of live messages reveal
-// that sooner.
+// isBehind reports whether upTo is lower than the last sequence number found by the
+// previous check. It returns false if that check is so recent that replica lag could
+// explain the difference. A true result suggests that the stream has been recreated. On a
+// subscribed channel, the sequence numbers of live messages reveal a recreated stream
+// sooner.
 func (s *Stream) isBehind(upTo uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return upTo < s.info.LastSeq && s.now().Sub(s.checkedAt) > maxReplicaLag
 }
 
-// MarkRewound records that the stream has reused a sequence number. This means that it has
+// MarkRewound records that the stream has reused a sequence number, which means that it
 // lost its latest messages, for example in a power failure. The next check starts a new
 // epoch, unless the epoch has already changed. Positions in the old epoch are then
 // rejected.
@@ -247,9 +249,9 @@ func (s *Stream) streamLoop(ctx context.Context) {
 	}
 }
 
-// runCheck performs one check and notifies the waiters that were registered before it
-// started. Waiters that time out during the check fail early. runCheck returns the time
-// until the next check.
+// runCheck performs one check and notifies the waiters that were registered before the
+// check started. A waiter that times out during the check fails without waiting for the
+// result. runCheck returns the time until the next check.
 func (s *Stream) runCheck(ctx context.Context) time.Duration {
 	var view CheckResult
 	var err error
@@ -322,7 +324,7 @@ func (s *Stream) finishCheck(asks []waiter, view CheckResult, err error) time.Du
 func (s *Stream) recordSuccess(v CheckResult) {
 	s.mu.Lock()
 	before := s.epoch
-	s.uncounted -= min(s.uncounted, v.State.LastSeq-s.info.LastSeq) // wraps around if the stream was recreated
+	s.uncounted -= min(s.uncounted, v.State.LastSeq-s.info.LastSeq) // the difference wraps around if the stream was recreated
 	s.epoch, s.created, s.info, s.maxMessages = v.epoch, v.created, v.State, v.maxMessages
 	s.verified, s.problem, s.checkedAt = true, nil, s.now()
 	s.replicas = v.replicas

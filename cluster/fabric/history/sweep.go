@@ -10,13 +10,13 @@ import (
 
 // Limits for sweeps.
 const (
-	// defaultSweepThreshold is the number of channels of one stream that must be waiting
-	// before they are read in a single sweep.
+	// defaultSweepThreshold is the number of waiting channels in one stream at which the
+	// reader switches to a single sweep of the stream.
 	//
 	// To read one channel, the server scans every message in the stream between the
 	// channel's first and last message (msgBlock.firstMatching in nats-server 2.15.2). That
-	// costs about 40ns per message, whereas a swept message costs this node about 7µs. The
-	// break-even point is about 180 channels.
+	// costs the server about 40ns per message, whereas a sweep costs this node about 7µs
+	// per message. The break-even point is about 180 channels.
 	defaultSweepThreshold = 256
 	sweepPage             = 1000
 	maxSweepMessages      = 100_000  // channels that are further behind are read individually
@@ -24,11 +24,12 @@ const (
 )
 
 // A sweep serves the fetches of many channels by reading their stream once, starting at the
-// oldest requested position. It is meant for the clients of a failed node, whose channels
-// no other node may be tracking.
+// oldest requested position. It is meant for the clients of a failed node, because it is
+// possible that no other node tracks their channels.
 //
 // If the sweep cannot prove that a channel is complete, that channel is read individually.
-// If the sweep fails, all channels are. A sweep is owned by readLoop.
+// If the sweep fails, all of its channels are read individually. A sweep is owned by
+// readLoop.
 type sweep struct {
 	reader *Reader
 	stream *Stream
@@ -196,9 +197,9 @@ func (w *sweep) end() {
 }
 
 // isCompleteAfterSweep reports whether a sweep has read all messages of the channel. The
-// per-channel limit may have removed messages between two pages. In that case the sweep has
-// read at least as many messages as the limit, so a lower count proves that none are
-// missing.
+// per-channel limit may have removed messages between two page reads, but only if the sweep
+// read at least as many messages as that limit. A lower count therefore proves that no
+// messages are missing.
 func (f *fetch) isCompleteAfterSweep() bool {
 	n, limit := len(f.messages), f.reader.limit
 	return int64(n) < f.stream.messageLimit() && n <= limit.messages && f.bytes <= limit.bytes && f.cursor() >= f.target

@@ -19,7 +19,7 @@ type SegmentReport struct {
 	State     string            // open, fenced or sealed
 	Opened    uint64            // connections opened, according to the last batch
 	Closed    uint64            // connections closed, according to the last batch
-	Forgotten uint64            // connections whose open record had expired when the node was lost
+	Forgotten uint64            // connections whose open record had already expired when the node failed
 	Causes    map[string]uint64 // number of retained close records, by cause
 	First     time.Time         // time of the oldest retained batch
 	Last      time.Time         // time of the newest batch
@@ -72,7 +72,7 @@ func (j *Journal) scanAll(ctx context.Context, fn func(*storedBatch) error) erro
 	return j.scanLimited(ctx, streams.Query{Seq: 1}, fn)
 }
 
-// scanLimited is like scanAll, but starts at the position given by from.
+// scanLimited is like scanAll, but starts at the position in the given query.
 func (j *Journal) scanLimited(ctx context.Context, from streams.Query, fn func(*storedBatch) error) error {
 	select {
 	case j.scans <- struct{}{}:
@@ -94,7 +94,7 @@ type auditor struct {
 	baseOpened uint64 // connections opened in batches that are no longer retained
 	baseClosed uint64 // connections closed in those batches
 	next       uint64 // expected number of the next batch
-	opened     uint64 // number of the last connection opened
+	opened     uint64 // number assigned to the most recently opened connection
 	closed     uint64
 	closedBits []uint64 // bitmap of closed connections
 }
@@ -194,21 +194,22 @@ func stateName(s clusterv1.JournalState) string {
 // SessionRecord is one journal record of a session, together with its segment and its writer.
 type SessionRecord struct {
 	Segment
-	Writer string // differs from Node if another node closed the connection as lost
+	Writer string // differs from Node if another node recorded the connection as lost
 	Record *clusterv1.JournalRecord
 	Break  cause.Break // why the TCP connection failed; close records only
-	// Corrected is true if this close record replaces a node_lost record. Other nodes had
-	// presumed that the connection was lost, and its own node later reported the real
-	// cause.
+	// Corrected is true if this close record replaces a node_lost record. This happens when
+	// other nodes presume that the connection is lost, and the node that handled it later
+	// reports the real cause.
 	Corrected bool
 }
 
-// maxSessionRecords is the maximum number of records returned for one session. The newest
-// are kept.
+// maxSessionRecords is the maximum number of records returned for one session. If there are
+// more, the newest are returned.
 const maxSessionRecords = 1000
 
-// SessionHistory returns the journal records of a session in chronological order. more is true if
-// older records were omitted. It blocks and fails in the same way as Audit.
+// SessionHistory returns the journal records of a session in chronological order. The more
+// result is true if older records were omitted. Like Audit, it blocks, and it returns the
+// same errors.
 func (j *Journal) SessionHistory(ctx context.Context, tenant, session string) (found []SessionRecord, more bool, err error) {
 	breaks := make(map[connKey]cause.Break) // only for this session's connections
 	amended := make(map[connKey]*clusterv1.JournalRecord)
@@ -218,7 +219,7 @@ func (j *Journal) SessionHistory(ctx context.Context, tenant, session string) (f
 			if r.GetTenant() == tenant && r.GetSession() == session {
 				found = append(found, SessionRecord{Segment: chapter, Writer: b.batch.GetWriter(), Record: r})
 				c := connKey{chapter, r.GetConn()}
-				breaks[c] = max(breaks[c], cause.BreakNone) // a break may precede its close record
+				breaks[c] = max(breaks[c], cause.BreakNone) // a TCP failure may be recorded before the close record
 			}
 		}
 		for _, one := range b.batch.GetBreaks() {

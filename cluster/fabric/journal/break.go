@@ -5,10 +5,14 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// RecordBreak records why a TCP connection failed, if that becomes known after its close was
-// recorded. It does not block. The information is dropped and counted in Stats.Unexplained
-// if the connection belongs to an earlier segment, its open record is still queued, or
-// Config.Queue is exceeded.
+// RecordBreak records why a TCP connection failed. It is used when the reason becomes known
+// after the close was recorded. It does not block.
+//
+// The information is dropped and counted in Stats.Unexplained in these cases:
+//
+//   - The connection belongs to an earlier segment.
+//   - Its open record is still queued.
+//   - Config.Queue is exceeded.
 func (j *Journal) RecordBreak(t *Ticket, how cause.Break) {
 	j.mu.Lock()
 	ok := t.segment != nil && t.segment == j.current && len(j.breaks) < j.cfg.Queue
@@ -23,7 +27,8 @@ func (j *Journal) RecordBreak(t *Ticket, how cause.Break) {
 	wake(j.kick)
 }
 
-// takeBreaks removes and returns the breaks for one batch. The caller must hold mu.
+// takeBreaks removes and returns the TCP failure records for one batch. The caller must
+// hold mu.
 func (j *Journal) takeBreaks() (all []*clusterv1.JournalBreak) {
 	n := min(len(j.breaks), journalBatch)
 	all = j.breaks[:n:n]
@@ -33,8 +38,8 @@ func (j *Journal) takeBreaks() (all []*clusterv1.JournalBreak) {
 	return all
 }
 
-// pendingExtras returns the number of channel holds, breaks and corrections that can be
-// written now. The caller must hold mu.
+// pendingExtras returns the number of subscription changes, TCP failure records and
+// corrections that can be written now. The caller must hold mu.
 func (j *Journal) pendingExtras() int {
 	if j.current == nil || j.current.sealed {
 		return 0

@@ -7,15 +7,15 @@
 //     records in one message.
 //   - A segment consists of the batches of one incarnation of a node. Each segment has its
 //     own subject, _hw.journal.<node>.<incarnation>.
-//   - A fence is a batch that another node writes to a segment to stop the segment's own
-//     node from appending to it.
+//   - A fence is a batch that prevents a node from appending to its own segment. It is
+//     written by another node.
 //   - A seal is the final batch of a segment.
 //   - A break describes why a TCP connection failed. It is written separately, because it
 //     may become known after the close record.
 //   - An amendment is a record that supersedes a node_lost record in an earlier segment. A
 //     node writes amendments if it was evicted while still alive. An amendment either
-//     restores a connection that is still open or corrects the cause of its end. Audit,
-//     SessionHistory and Losses apply amendments.
+//     restores a connection that is still open or corrects the recorded cause of a close.
+//     Audit, SessionHistory and Losses apply amendments.
 //   - A mark is the saved position of a reader that must not miss any records. Marks are
 //     kept in a separate stream.
 //

@@ -13,8 +13,8 @@ import (
 // hw.event.<tenant>.session.<event>. It is sent at most once, after the record has been
 // written to the journal.
 type SessionEvent struct {
-	// Event is "opened", "moved" or "closed". "moved" replaces "opened" if the session's
-	// previous connection was on another node.
+	// Event is "opened", "moved" or "closed". It is "moved" instead of "opened" if the
+	// session's previous connection was on another node.
 	Event      string `json:"event"`
 	Tenant     string `json:"tenant"`
 	Session    string `json:"session"`
@@ -31,8 +31,8 @@ type SessionEvent struct {
 	Remote  string `json:"remote,omitempty"`
 	Client  string `json:"client,omitempty"`
 	Version string `json:"version,omitempty"`
-	// Restored is true in the opened event of a connection that was reported as node_lost
-	// but stayed open.
+	// Restored is true in an opened event if the connection was reported as node_lost but
+	// actually stayed open.
 	Restored bool `json:"restored,omitempty"`
 	// These fields are set for closed events.
 	Cause   string `json:"cause,omitempty"`
@@ -40,8 +40,8 @@ type SessionEvent struct {
 	EndedBy string `json:"ended_by,omitempty"`
 }
 
-// sendEvents sends an event for each record in a batch. Events that exceed the rate limit
-// or the publish queue are dropped.
+// sendEvents sends an event for each record in a batch. An event is dropped if it exceeds
+// the rate limit or the publish queue is full.
 func (j *Journal) sendEvents(b *clusterv1.JournalBatch) {
 	if !j.cfg.Events {
 		return

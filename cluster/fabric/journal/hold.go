@@ -7,20 +7,20 @@ import (
 // holdKey identifies a channel of a tenant.
 type holdKey struct{ tenant, channel string }
 
-// holds tracks the channels that this node subscribes to on behalf of its clients. All
-// holds end when the segment is sealed, so a failed node needs no record per channel. A
-// change that is reverted before it has been written is omitted. holds is guarded by
-// Journal.mu.
+// holds tracks the channels that this node subscribes to on behalf of its clients. Each
+// such subscription is called a hold. All holds end when the segment is sealed, so no
+// per-channel records are needed when a node fails. If a change is reverted before it is
+// written, it is never recorded. The fields are guarded by Journal.mu.
 type holds struct {
 	current map[holdKey]bool     // channels currently subscribed
 	written map[holdKey]bool     // channels recorded as subscribed in the current segment
-	due     map[holdKey]struct{} // channels for which current and written may differ
-	since   uint64               // stream sequence number from which all of written is recorded
+	due     map[holdKey]struct{} // channels for which the two maps above may differ
+	since   uint64               // the records of all written holds are at or after this stream sequence number
 }
 
-// RecordSubscription records that this node has subscribed to a channel for its clients, or has
-// unsubscribed from it. It needs to be called only for channels that webhooks report on. It
-// does not block.
+// RecordSubscription records that this node has subscribed to or unsubscribed from a
+// channel on behalf of its clients. It is needed only for channels that trigger webhooks.
+// It does not block.
 func (j *Journal) RecordSubscription(tenant, channel string, follows bool) {
 	key := holdKey{tenant, channel}
 	j.mu.Lock()
@@ -45,14 +45,14 @@ func (j *Journal) RecordSubscription(tenant, channel string, follows bool) {
 	wake(j.kick)
 }
 
-// startSegment schedules all current holds to be written to a new segment.
+// startSegment schedules all current subscriptions to be written to a new segment.
 func (h *holds) startSegment() {
 	clear(h.written)
 	clear(h.due)
 	h.rewriteAll()
 }
 
-// rewriteAll schedules all current holds to be written again.
+// rewriteAll schedules all current subscriptions to be written again.
 func (h *holds) rewriteAll() {
 	for key := range h.current {
 		delete(h.written, key)
@@ -60,7 +60,7 @@ func (h *holds) rewriteAll() {
 	}
 }
 
-// takeDue returns up to most pending changes, and marks them as written.
+// takeDue returns at most the given number of pending changes, and marks them as written.
 func (h *holds) takeDue(most int) (all []*clusterv1.JournalHold) {
 	for key := range h.due {
 		if len(all) == most {
@@ -94,8 +94,9 @@ func (h *holds) undo(all []*clusterv1.JournalHold) {
 	}
 }
 
-// refreshHolds writes the current holds again if they were last written in the older half
-// of a stream that is removing old batches. This keeps them from expiring.
+// refreshHolds writes the current subscriptions again to keep their records from expiring.
+// It does so only if the stream has started to remove old batches and the records are in
+// its older half.
 func (j *Journal) refreshHolds(first, last uint64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

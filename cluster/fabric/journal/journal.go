@@ -36,24 +36,24 @@ type Config struct {
 	// default the connection is accepted and the record is written later.
 	Require bool
 	// Wait is how long a new connection waits for its open record to be written. The
-	// default is 1s. A shorter wait hides a slow stream from clients. A longer wait leaves
-	// fewer connections unrecorded if a node fails while NATS is slow.
+	// default is 1s. With a shorter wait, a slow stream delays clients less. With a longer
+	// wait, fewer connections go unrecorded if a node fails while NATS is slow.
 	//
-	// Unless Require is set, connections stop waiting after one has timed out or the stream
-	// has lost its leader. They wait again once the stream accepts records.
+	// Unless Require is set, new connections skip the wait once a wait has timed out or the
+	// stream has lost its leader. Waiting resumes when the stream accepts records again.
 	Wait time.Duration
 	// MaxAge and MaxBytes limit the stream's retention. The oldest records are removed
-	// first. The defaults are 7 days and 256 MiB. Sealing a failed node's segment reads all
-	// of it, so a much larger limit would break the guarantee that its connections are
-	// closed within 10s.
+	// first. The defaults are 7 days and 256 MiB. To seal a failed node's segment, the
+	// leader reads the whole segment. A much larger limit would therefore break the
+	// guarantee that the node's connections are recorded as closed within 10s.
 	MaxAge   time.Duration
 	MaxBytes int64
 	// Replicas is the number of servers that store the stream. See history.Class.Replicas.
 	Replicas int
 	// Queue is the maximum number of open records waiting to be written. The default is
 	// 65536, which takes about 30 MB. When the queue is full, new connections are rejected
-	// if Require is set, and are otherwise not recorded. Both cases are counted in
-	// Stats.Unrecorded.
+	// if Require is set. Otherwise they are accepted but not recorded. Both cases are
+	// counted in Stats.Unrecorded.
 	Queue int
 	// Events enables sending a SessionEvent to backends for each record. The default is
 	// true.
@@ -61,15 +61,14 @@ type Config struct {
 	// EventRate is the maximum number of events that this node sends per second. The
 	// default is 5000. Excess events are dropped and counted in Stats.EventsDropped.
 	EventRate int
-	// OnFenced, if set, is called when another node has fenced one of this node's
-	// incarnations because it considered the node dead. Nothing more can be written under
-	// that incarnation. OnFenced is called once per incarnation on a journal goroutine, and
-	// must not block.
+	// OnFenced, if set, is called when another node considers this node dead and has fenced
+	// one of its incarnations. Nothing more can be written under that incarnation. OnFenced
+	// is called once per incarnation, on a journal goroutine, and must not block.
 	OnFenced func(incarnation uint64)
 }
 
-// DefaultConfig returns a configuration in which the journal never rejects a client or
-// delays it for long.
+// DefaultConfig returns a configuration in which the journal never rejects a client and
+// never causes a long delay.
 func DefaultConfig() Config {
 	return Config{Wait: DefaultWait, MaxAge: DefaultMaxAge, MaxBytes: DefaultMaxBytes,
 		Queue: DefaultQueue, Events: true, EventRate: DefaultEventRate}
@@ -114,7 +113,7 @@ type Journal struct {
 	link         *bus.Link
 	api          jetstream.JetStream
 	kick         chan struct{} // wakes writeLoop; capacity 1, never closed
-	retryKick    chan struct{} // cuts short writeLoop's backoff; capacity 1, never closed
+	retryKick    chan struct{} // interrupts writeLoop's backoff; capacity 1, never closed
 	timeoutKick  chan struct{} // wakes timeoutLoop; capacity 1, never closed
 	checkKick    chan struct{} // wakes checkLoop; capacity 1, never closed
 	scans        chan struct{} // semaphore for full scans; never closed
@@ -139,7 +138,7 @@ type Journal struct {
 	current     *segmentState              // nil until Begin is called
 	queue       []*queuedRecord            // records waiting to be written, in order
 	holds       holds                      // channels that the node subscribes to
-	breaks      []*clusterv1.JournalBreak  // unwritten breaks for the current segment
+	breaks      []*clusterv1.JournalBreak  // unwritten TCP failure records for the current segment
 	corrections []*clusterv1.JournalRecord // unwritten corrections for earlier segments
 	opens       int                        // number of unwritten open records
 	inFlight    int                        // number of records in the batch being written
@@ -165,9 +164,9 @@ type segmentState struct {
 	sealed bool // fenced by another node; guarded by Journal.mu
 }
 
-// A Ticket represents one connection in the journal. It is kept for the life of the
-// connection, so it is small (32 bytes), and details about the client are kept only in the
-// record. Its fields are guarded by Journal.mu.
+// A Ticket represents one connection in the journal. It is deliberately small (32 bytes),
+// because it is kept for the life of the connection. Details about the client are stored
+// only in the record. The fields are guarded by Journal.mu.
 type Ticket struct {
 	segment *segmentState // nil until the open record is added to a batch
 	conn    uint64        // connection number within the segment
@@ -176,8 +175,8 @@ type Ticket struct {
 	network losses.Network // the client's network
 }
 
-// A waiter is a connection that waits until its open record is written, or at most until
-// due.
+// A waiter is a connection that is waiting for its open record to be written. It stops
+// waiting at the time in the due field.
 type waiter struct {
 	ticket *Ticket
 	due    time.Time
@@ -254,7 +253,8 @@ func newJournal(cfg Config, node Node) *Journal {
 }
 
 // Begin starts a segment for a new incarnation of this node. New connections are recorded
-// in it. Existing connections stay in their old segment until Restore is called for them.
+// in that segment. Existing connections stay in their old segment until Restore is called
+// for them.
 func (j *Journal) Begin(incarnation uint64) {
 	j.mu.Lock()
 	j.current = &segmentState{incarnation: incarnation, subject: j.subjectOf(j.node, incarnation)}
@@ -264,12 +264,13 @@ func (j *Journal) Begin(incarnation uint64) {
 	wake(j.kick)
 }
 
-// RecordOpen records a new connection. r is its open record, which the journal numbers. The
-// returned ticket is used to record the close. It is nil if the connection is not recorded.
+// RecordOpen records a new connection. r is the open record, to which the journal assigns a
+// connection number. The returned ticket is used to record the close. The ticket is nil if
+// the connection is not recorded.
 //
-// done is called exactly once, on any goroutine and possibly before Open returns, and must
-// not block. A nil error means that the connection may proceed, because the record has been
-// written or the wait has timed out. If Config.Require is set and the record cannot be
+// done is called exactly once, on any goroutine and possibly before RecordOpen returns, and
+// must not block. A nil error means that the connection may proceed, because the record has
+// been written or the wait has timed out. If Config.Require is set and the record cannot be
 // written in time, done receives a *status.Error with code 503.
 func (j *Journal) RecordOpen(r *clusterv1.JournalRecord, done func(error)) *Ticket {
 	t := &Ticket{done: done, network: losses.NetworkOfText(r.GetRemote())}
@@ -303,7 +304,7 @@ func (j *Journal) RecordOpen(r *clusterv1.JournalRecord, done func(error)) *Tick
 	return t
 }
 
-// errorIfRequired returns why if Config.Require is set, and nil otherwise.
+// errorIfRequired returns the given error if Config.Require is set, and nil otherwise.
 func (j *Journal) errorIfRequired(why *status.Error) error {
 	if j.cfg.Require {
 		return why
@@ -311,9 +312,10 @@ func (j *Journal) errorIfRequired(why *status.Error) error {
 	return nil
 }
 
-// RecordClose records the end of a connection. r is its close record, which the journal numbers.
-// It must be called once for each non-nil ticket, and does not block. Close records are
-// never rejected, because their number is bounded by the open records.
+// RecordClose records the end of a connection. r is the close record, in which the journal
+// sets the connection number. RecordClose must be called once for each non-nil ticket. It
+// does not block. Close records are never rejected, because there cannot be more of them
+// than open records.
 func (j *Journal) RecordClose(t *Ticket, r *clusterv1.JournalRecord) {
 	r.Kind = clusterv1.JournalKind_JOURNAL_KIND_CLOSE
 	if losses.IsLoss(cause.Code(r.GetCause())) {
@@ -327,8 +329,8 @@ func (j *Journal) RecordClose(t *Ticket, r *clusterv1.JournalRecord) {
 }
 
 // Close writes the queued records, seals the segment, and waits for the goroutines to exit.
-// It stops writing when ctx is done, and then returns an error with the number of unwritten
-// records. Another node later closes the affected connections as node_lost.
+// If ctx is done first, Close stops writing and returns an error with the number of
+// unwritten records. Another node later closes the affected connections as node_lost.
 func (j *Journal) Close(ctx context.Context) error {
 	j.closing.Do(func() { j.cancel(status.ErrStopping) })
 	stop := context.AfterFunc(ctx, func() { j.abandon(context.Cause(ctx)) })

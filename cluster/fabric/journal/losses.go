@@ -19,18 +19,20 @@ type Cursor struct {
 // At returns a Cursor for the given time.
 func At(t time.Time) Cursor { return Cursor{time: t} }
 
-// Losses returns the connections that were lost on any node after from. If there are many,
-// it returns only the newest, at most twice losses.MaxLosses. total is the full count, and
-// next is the cursor for the following call. A node_lost record is omitted if the same read
-// finds that the connection was not lost after all.
+// Losses returns the connections that were lost on any node after the given cursor. It
+// returns at most 2*losses.MaxLosses of them, keeping the newest. total is the full count,
+// and next is the cursor for the following call. A node_lost record is omitted if the same
+// read finds that the connection was not lost after all.
 //
-// Losses blocks and fails in the same way as Audit. next is valid even after an error.
+// Like Audit, Losses blocks, and it returns the same errors. The returned cursor is valid
+// even after an error.
 func (j *Journal) Losses(ctx context.Context, from Cursor) (lost []losses.Loss, total int, next Cursor, err error) {
 	return j.readLosses(ctx, from, func(string) {})
 }
 
-// LossesAndReplaced is like Losses, but also counts the connections per node that ended
-// because their client resumed its session on a new connection.
+// LossesAndReplaced is like Losses, but also returns the number of replaced connections on
+// each node. A connection is replaced when its client resumes the session on a new
+// connection.
 func (j *Journal) LossesAndReplaced(ctx context.Context, from Cursor) (lost []losses.Loss, total int, replaced map[string]int, err error) {
 	replaced = make(map[string]int)
 	lost, total, _, err = j.readLosses(ctx, from, func(node string) { replaced[node]++ })

@@ -18,20 +18,20 @@ import (
 // channel class, because class names cannot contain "+".
 const marksToken = streams.JournalToken + "+MARKS"
 
-// maxMarkBytes is the size limit of one mark. MaxMarksBytes is the storage that the marks
-// stream reserves.
+// maxMarkBytes is the size limit for one saved reader position (a mark). MaxMarksBytes is
+// the storage that the marks stream reserves.
 const (
 	maxMarkBytes  = 64 << 10
 	MaxMarksBytes = 4 << 20
 )
 
-// ErrMarkConflict is returned by Marks.Save if another node has saved the mark since it was
-// loaded.
+// ErrMarkConflict is returned by Marks.Save if another node has saved the reader's position
+// since this node loaded it.
 var ErrMarkConflict = errors.New("the position was saved concurrently by another node")
 
-// Marks stores the positions of the journal's readers. It keeps the latest value for each
-// reader in a separate stream, which is created when it is first needed. Its methods are
-// safe for concurrent use. It runs checkLoop, which Close waits for.
+// Marks stores the positions of the journal's readers. It keeps the latest position of each
+// reader in a dedicated stream, which is created when it is first needed. The methods are
+// safe for concurrent use. Marks runs one goroutine, checkLoop, which Close waits for.
 type Marks struct {
 	journal   *Journal
 	stream    string
@@ -49,8 +49,8 @@ type Marks struct {
 	err       error              // why the stream is unusable, or nil; guarded by mu
 }
 
-// OpenMarks opens the store for the positions of the journal's readers. Close it before
-// closing the journal.
+// OpenMarks opens the store for the positions of the journal's readers. Close the store
+// before closing the journal.
 func (j *Journal) OpenMarks() *Marks {
 	m := &Marks{journal: j, stream: j.stream[:len(j.stream)-len(streams.JournalToken)] + marksToken,
 		subject: j.subject[:len(j.subject)-len("journal.")] + "mark.", needed: make(chan struct{}), checkKick: make(chan struct{}, 1), err: errors.New("stream has not been checked yet")}
@@ -61,8 +61,8 @@ func (j *Journal) OpenMarks() *Marks {
 	return m
 }
 
-// EnsureStream starts maintaining the marks stream, which the leader node then creates. It does not
-// block.
+// EnsureStream starts the periodic checks of the marks stream. On the leader node, these
+// checks also create the stream. EnsureStream does not block.
 func (m *Marks) EnsureStream() { m.need.Do(func() { close(m.needed) }) }
 
 // Close stops checkLoop and waits for it to exit.
@@ -146,8 +146,8 @@ func (m *Marks) Load(ctx context.Context, reader string) (text []byte, number ui
 	return m.journal.lastMessage(ctx, m.stream, m.subject+reader)
 }
 
-// Save replaces the value whose sequence number is number, and returns the new sequence
-// number. It returns ErrMarkConflict if another node has replaced the value first.
+// Save replaces the value that has the given sequence number, and returns the new sequence
+// number. It returns ErrMarkConflict if another node replaced the value first.
 func (m *Marks) Save(ctx context.Context, reader string, text []byte, number uint64) (uint64, error) {
 	if !m.journal.link.IsConnected() {
 		return 0, status.ErrDown

@@ -21,8 +21,8 @@ import (
 // a CPU core. Further scans fail with code 503.
 const maxScans = 2
 
-// pageTries is the number of attempts to read a page. A read can fail when the stream's
-// leader changes, for example.
+// pageTries is the maximum number of attempts to read a page. A read can fail, for example,
+// when the stream's leader changes.
 const pageTries = 5
 
 // A page is requested up to maxHedges times, hedgeDelay apart, until a replica responds.
@@ -94,8 +94,8 @@ func decodeBatch(seq uint64, data []byte) (*storedBatch, error) {
 	return &storedBatch{seq: seq, bytes: len(data), batch: b}, nil
 }
 
-// scan calls fn in order for each batch whose subject matches filter, starting at the
-// sequence number from. It may miss the newest batches if it reads from a lagging replica.
+// scan calls fn in order for each batch whose subject matches filter, starting at the given
+// sequence number. It may miss the newest batches if it reads from a lagging replica.
 func (j *Journal) scan(ctx context.Context, filter string, from uint64, fn func(*storedBatch) error) error {
 	return j.scanFrom(ctx, streams.Query{Seq: max(from, 1), NextFor: filter}, fn)
 }
@@ -153,7 +153,7 @@ func (j *Journal) readPage(ctx context.Context, sub *nats.Subscription, inbox st
 }
 
 // getPage requests one page. NATS may route the request to an unresponsive replica, so the
-// request is repeated until a response starts. The first response to start is used.
+// request is repeated until a response begins to arrive. Only that first response is used.
 func (j *Journal) getPage(ctx context.Context, sub *nats.Subscription, reply string, request streams.Query) streams.Response {
 	question, err := json.Marshal(request)
 	if err != nil {
@@ -188,8 +188,8 @@ func (j *Journal) getPage(ctx context.Context, sub *nats.Subscription, reply str
 	}
 }
 
-// nextMessage returns the next message whose subject satisfies wanted. It discards late
-// responses to other requests.
+// nextMessage returns the next message whose subject is accepted by the wanted function. It
+// discards late responses to other requests.
 func nextMessage(ctx context.Context, sub *nats.Subscription, wanted func(subject string) bool) (*nats.Msg, error) {
 	for {
 		m, err := sub.NextMsgWithContext(ctx)

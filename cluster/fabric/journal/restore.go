@@ -7,16 +7,17 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// When a node is evicted, the leader closes its connections as node_lost and seals its
-// segment, which then never changes. If the node is still alive, it amends those records in
-// its next segment in one of two ways:
+// When a node is evicted, the leader closes the node's connections as node_lost and seals
+// its segment. A sealed segment never changes. If the evicted node is still alive, it
+// amends those records in its next segment in one of two ways:
 //
 //   - A connection that is still open gets a new open record (see Restore).
 //   - A connection that has ended gets a correction with the real cause and time.
 
-// Restore moves an open connection to the current segment. r is its open record, which the
-// journal numbers. Restore does nothing if the connection is already in that segment. It
-// does not block, and must not be called after the connection's close has been recorded.
+// Restore moves an open connection to the current segment. r is the open record, to which
+// the journal assigns a connection number. Restore does nothing if the connection is
+// already in that segment. It does not block. It must not be called after RecordClose for
+// the same connection.
 func (j *Journal) Restore(t *Ticket, r *clusterv1.JournalRecord) {
 	r.Kind, r.Network = clusterv1.JournalKind_JOURNAL_KIND_OPEN, uint64(t.network)
 	j.mu.Lock()
@@ -25,9 +26,9 @@ func (j *Journal) Restore(t *Ticket, r *clusterv1.JournalRecord) {
 	wake(j.kick)
 }
 
-// prepareRestore converts an entry from Restore to an ordinary open record, and reports
-// whether it needs to be written. The original open record was queued earlier, so its
-// segment is already known. The caller must hold mu.
+// prepareRestore converts an entry queued by Restore to an ordinary open record, and
+// reports whether the record needs to be written. The original open record was queued
+// earlier, so its segment is already known. The caller must hold mu.
 func (j *Journal) prepareRestore(e *queuedRecord) bool {
 	t := e.ticket
 	if t.segment == j.current {
@@ -39,9 +40,9 @@ func (j *Journal) prepareRestore(e *queuedRecord) bool {
 	return true
 }
 
-// addCorrection queues a close record that its fenced segment can no longer accept. If
-// Config.Queue is exceeded, the record is dropped and the cause remains node_lost. The
-// caller must hold mu.
+// addCorrection queues a close record as a correction, because the connection's segment is
+// fenced and accepts no more records. If Config.Queue is exceeded, the record is dropped
+// and the cause remains node_lost. The caller must hold mu.
 func (j *Journal) addCorrection(e *queuedRecord) {
 	if len(j.corrections) >= j.cfg.Queue {
 		j.count.uncorrected.Add(1)
@@ -83,9 +84,9 @@ func amendments(b *clusterv1.JournalBatch) iter.Seq2[connKey, *clusterv1.Journal
 }
 
 // amendHistory applies amendments to the records of a session, so that a restored
-// connection appears as a single connection. Its node_lost record and its second open
-// record are omitted, and its close record gets the segment and number of the first open
-// record.
+// connection appears as a single connection. The node_lost record and the second open
+// record of that connection are omitted. Its close record gets the segment and number of
+// the first open record.
 func amendHistory(found []SessionRecord, amended map[connKey]*clusterv1.JournalRecord) []SessionRecord {
 	first := make(map[connKey]connKey)
 	kept := found[:0]

@@ -19,15 +19,15 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Segment identifies the segment of the journal that belongs to one incarnation of a node.
+// Segment identifies the part of the journal that belongs to one incarnation of a node.
 type Segment struct {
 	Node        string
 	Incarnation uint64
 }
 
 // Limits for a batch that closes a failed node's connections. sealBatch is the maximum
-// number of records, which take about 80 KB. sealClaims is the approximate limit on the
-// additional bytes of claims.
+// number of records. That many records take about 80 KB. sealClaims is the approximate
+// limit on the additional bytes used by token claims.
 const (
 	sealBatch  = 1000
 	sealClaims = 256 << 10
@@ -43,11 +43,11 @@ type sealCache struct {
 	known map[Segment]bool // only segments that are still in the stream; guarded by mu
 }
 
-// Unsealed returns the segments that this node does not know to be sealed, in sorted order.
-// It requests the list of segments from the stream's leader.
+// Unsealed returns the segments that are not known to be sealed, in sorted order. It
+// requests the list of segments from the stream's leader.
 func (j *Journal) Unsealed(ctx context.Context) ([]Segment, error) {
-	// A request that is lost with its connection never gets a response. Without a timeout
-	// it would block until ctx is done.
+	// If the connection breaks, the request never gets a response. Without a timeout, the
+	// call would block until ctx is done.
 	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()
 	s, err := j.api.Stream(ctx, j.stream)
@@ -92,12 +92,12 @@ func (j *Journal) markSealed(c Segment) {
 }
 
 // Seal closes all open connections of a dead node's incarnation with the cause node_lost,
-// and returns their number. It fences the segment first, so the node cannot write to it
-// even if it is still alive. Several nodes may seal a segment concurrently, and each
-// connection is still closed only once.
+// and returns the number closed. It fences the segment first, so that the node cannot write
+// to the segment even if the node is still alive. Each connection is closed only once, even
+// if several nodes seal a segment concurrently.
 //
-// Seal blocks until it has finished, ctx is done, or it has conflicted with other writers
-// too often. Partial progress is kept, and another call continues from there.
+// Seal blocks until it finishes, ctx is done, or there have been too many conflicts with
+// other writers. Partial progress is kept, and the next call continues from there.
 func (j *Journal) Seal(ctx context.Context, c Segment) (closed int, err error) {
 	for range sealTries {
 		n, err := j.sealOnce(ctx, c)
@@ -110,8 +110,8 @@ func (j *Journal) Seal(ctx context.Context, c Segment) (closed int, err error) {
 }
 
 // sealOnce makes one attempt to seal a segment. It writes the fence first, because that is
-// quick, and then the close records. It returns errConflict if another node writes in
-// between.
+// quick, and then writes the close records. It returns errConflict if another node writes
+// in between.
 func (j *Journal) sealOnce(ctx context.Context, c Segment) (closed int, err error) {
 	subject := j.subjectOf(c.Node, c.Incarnation)
 	last, err := j.lastBatch(ctx, subject)
@@ -135,9 +135,10 @@ func (j *Journal) sealOnce(ctx context.Context, c Segment) (closed int, err erro
 	return j.closeAll(ctx, c, last, left)
 }
 
-// appendAsSealer appends a batch after last to a segment that is being sealed. It uses a
-// new nonce, because the segment may belong to this process if other nodes considered it
-// dead. writeLoop must then recognize the batch as a fence and not as its own.
+// appendAsSealer appends a batch to a segment that is being sealed, directly after the
+// given last batch. It uses a new nonce, because the segment may belong to this very
+// process if other nodes considered the process dead. writeLoop must then recognize the
+// batch as a fence and not as one of its own batches.
 func (j *Journal) appendAsSealer(ctx context.Context, subject string, last *storedBatch, records []*clusterv1.JournalRecord, state clusterv1.JournalState) (*storedBatch, error) {
 	b := last.batch
 	next := &clusterv1.JournalBatch{Node: b.GetNode(), Incarnation: b.GetIncarnation(), Number: b.GetNumber() + 1, TimeMs: time.Now().UnixMilli(),
@@ -152,8 +153,8 @@ func (j *Journal) appendAsSealer(ctx context.Context, subject string, last *stor
 	return &storedBatch{seq: seq, batch: next}, nil
 }
 
-// findOpenRecords returns the open records that have no close record up to the sequence
-// number through, ordered by connection.
+// findOpenRecords reads a segment up to the given sequence number. It returns the open
+// records that have no close record, ordered by connection.
 func (j *Journal) findOpenRecords(ctx context.Context, subject string, through uint64) ([]*clusterv1.JournalRecord, error) {
 	open, seen := make(map[uint64]*clusterv1.JournalRecord), uint64(0)
 	err := j.scan(ctx, subject, 1, func(b *storedBatch) error {
@@ -180,8 +181,8 @@ func (j *Journal) findOpenRecords(ctx context.Context, subject string, through u
 	return left, nil
 }
 
-// closeAll appends close records for the connections in left after the batch last, and
-// seals the segment.
+// closeAll appends a close record for each of the given open records, directly after the
+// given last batch. It then seals the segment.
 func (j *Journal) closeAll(ctx context.Context, c Segment, last *storedBatch, left []*clusterv1.JournalRecord) (closed int, err error) {
 	subject := j.subjectOf(c.Node, c.Incarnation)
 	for {

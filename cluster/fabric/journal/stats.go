@@ -33,8 +33,8 @@ type Stats struct {
 	// EventsDropped is the number of events dropped because Config.EventRate was exceeded,
 	// the publish queue was full, or NATS was down.
 	EventsDropped uint64
-	Unexplained   uint64 // TCP breaks that could not be recorded
-	Uncorrected   uint64 // node_lost corrections dropped at Config.Queue
+	Unexplained   uint64 // TCP failures that could not be recorded
+	Uncorrected   uint64 // node_lost corrections dropped because Config.Queue was reached
 	Pending       int    // records waiting to be written
 	Waiting       int    // connections waiting for their open record to be written
 	Usable        bool   // the stream is writable

@@ -55,8 +55,8 @@ func (j *Journal) setReplicas(c streams.ReplicaSet) {
 	j.replicas, j.checkedAt = c, time.Now()
 }
 
-// Ready returns an error if Config.Require is set and the stream has had no leader for 30s,
-// because the node is then rejecting all connections.
+// Ready returns an error if Config.Require is set and the stream has had no leader for 30s.
+// In that state, the node rejects all connections.
 func (j *Journal) Ready() error {
 	if !j.cfg.Require {
 		return nil
@@ -79,7 +79,7 @@ func (j *Journal) checkStream(ctx context.Context) (streams.ReplicaSet, error) {
 	return j.keeper.ReplicaSetAt(info, time.Now()), nil
 }
 
-// desiredConfig returns have with the journal's settings applied.
+// desiredConfig returns the given configuration, updated with the journal's settings.
 func (j *Journal) desiredConfig(have jetstream.StreamConfig) jetstream.StreamConfig {
 	want := have
 	want.Subjects = []string{j.subject + "*.*"}

@@ -9,13 +9,14 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// The journal can outlive a node's incarnation counter. A node with an empty disk, or a
-// node of a new cluster on the same NATS, starts counting at 1 again and finds that its
-// segment already exists.
+// The journal can outlive a node's incarnation counter. The counter restarts at 1 if the
+// node's disk is empty, or if the node belongs to a new cluster on the same NATS servers.
+// The node then finds that its segment already exists.
 
-// IsTaken reports whether the segment for incarnation rejected the first batch from this
-// process. If so, the segment belongs to an earlier process. No connection of this process
-// has been closed in the journal, and all records wait for the next call to Begin.
+// IsTaken reports whether the segment for the given incarnation rejected the first batch
+// from this process. If so, the segment belongs to an earlier process. In that case, none
+// of this process's connections have been closed in the journal, and all records stay
+// queued until the next call to Begin.
 func (j *Journal) IsTaken(incarnation uint64) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -23,8 +24,8 @@ func (j *Journal) IsTaken(incarnation uint64) bool {
 	return c != nil && c.incarnation == incarnation && c.sealed && c.number == 0 // writeLoop does not modify a sealed segment
 }
 
-// LastIncarnation returns the highest incarnation of this node that has a segment, or 0 if
-// there is none.
+// LastIncarnation returns this node's highest incarnation for which a segment exists, or 0
+// if the node has no segments.
 func (j *Journal) LastIncarnation(ctx context.Context) (last uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()

@@ -32,7 +32,7 @@ func (j *Journal) releaseDue(now time.Time) time.Duration {
 }
 
 // takeDue returns the callback of the oldest waiting connection if its wait is over.
-// Otherwise it returns the time until then.
+// Otherwise it returns the remaining wait time.
 func (j *Journal) takeDue(now time.Time) (done func(error), next time.Duration) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -53,10 +53,10 @@ func (j *Journal) takeDue(now time.Time) (done func(error), next time.Duration) 
 	return done, 0
 }
 
-// stopWaiting releases all waiting connections when the stream has lost its leader, because
-// an election takes seconds. It does not apply to a stream that has yet to be created,
-// which is much quicker. With Config.Require, connections keep waiting, because the
-// alternative is to reject them.
+// stopWaiting releases all waiting connections when the stream loses its leader, because an
+// election takes seconds. It does not apply while the stream is waiting to be created,
+// because creation is much quicker. With Config.Require, connections keep waiting, because
+// the alternative is to reject them.
 func (j *Journal) stopWaiting() {
 	j.mu.Lock()
 	j.skipWait = !j.cfg.Require && len(j.replicas.Replicas) > 0

@@ -17,11 +17,11 @@ import (
 
 // Limits and timing for writes.
 const (
-	// journalBatch is the maximum number of records in a batch, which then takes about 30
+	// journalBatch is the maximum number of records in a batch. A full batch takes about 30
 	// KB.
 	journalBatch = 256
 	// batchInterval is the minimum interval between batches that are not full. The first
-	// record after an idle period is written immediately. Under load, batching is cheap
+	// record after an idle period is written immediately. Batching pays off under load,
 	// because a large batch costs the stream about as much as a single record.
 	batchInterval = 5 * time.Millisecond
 	// journalTimeout is the timeout for one attempt to append a batch.
@@ -151,9 +151,9 @@ func (j *Journal) pop() *queuedRecord {
 	return e
 }
 
-// dropFenced removes the entries at the front of the queue that cannot be written as they
-// are. Close records for a fenced segment become corrections, and unnecessary entries from
-// Restore are discarded. The caller must hold mu.
+// dropFenced removes entries from the front of the queue if they cannot be written
+// unchanged. It turns close records for a fenced segment into corrections, and discards
+// unnecessary entries queued by Restore. The caller must hold mu.
 func (j *Journal) dropFenced() {
 	for len(j.queue) > 0 {
 		if j.queue[0].restores && !j.prepareRestore(j.queue[0]) {
@@ -251,10 +251,10 @@ func (j *Journal) appendOwn(ctx context.Context, c *segmentState, m *clusterv1.J
 	return nil
 }
 
-// resolveConflict determines why a segment does not end with the batch that this node wrote
-// last. If the stream is missing batches, writing continues after the last one that it has.
-// This does not prove a loss yet, because a paused NATS server may wrongly act as the
-// leader. The next append settles the question.
+// resolveConflict determines why a segment does not end with this node's most recent batch.
+// If the stream is missing batches, writing continues after the last batch in the stream.
+// Missing batches do not prove a loss yet, because a NATS server that was paused may
+// wrongly act as the leader. The next append shows whether they were really lost.
 func (j *Journal) resolveConflict(ctx context.Context, c *segmentState, m *clusterv1.JournalBatch) (uint64, error) {
 	last, err := j.lastBatch(ctx, c.subject)
 	if err != nil {
@@ -274,7 +274,8 @@ func (j *Journal) resolveConflict(ctx context.Context, c *segmentState, m *clust
 	return 0, errConflict
 }
 
-// errConflict indicates that the last sequence number of a subject is not the expected one.
+// errConflict indicates that a subject's last sequence number differs from the expected
+// value.
 var errConflict = errors.New("the journal segment has an unexpected last sequence number")
 
 // JetStream API error codes, from errors.json in nats-server.
@@ -288,8 +289,8 @@ func isWrongLast(err error) bool {
 	return streams.HasCode(err, apiWrongLast) || streams.HasCode(err, apiWrongLastFast)
 }
 
-// append writes one batch on the condition that seq is the last sequence number of its
-// subject. Otherwise it returns errConflict.
+// append writes one batch, provided that seq is the last sequence number on the subject.
+// Otherwise it returns errConflict.
 func (j *Journal) append(ctx context.Context, subject string, seq uint64, m *clusterv1.JournalBatch) (uint64, error) {
 	data, err := proto.Marshal(m)
 	if err != nil {
@@ -317,8 +318,8 @@ func (j *Journal) append(ctx context.Context, subject string, seq uint64, m *clu
 	return 0, streams.ExplainError(err)
 }
 
-// finishBatch releases the connections in a batch that has been written, and sends its
-// events.
+// finishBatch is called after a batch has been written. It releases the batch's waiting
+// connections and sends its events.
 func (j *Journal) finishBatch(b *batch) {
 	j.count.records.Add(uint64(len(b.entries)))
 	j.mu.Lock()
@@ -349,7 +350,7 @@ func (j *Journal) requeue(b *batch) {
 	}
 }
 
-// handleFenced abandons a segment that another node has fenced. That node closes the
+// handleFenced abandons a segment that another node has fenced. The other node closes the
 // segment's connections. The open records in b were never written, so they go into the next
 // segment.
 func (j *Journal) handleFenced(b *batch) {

@@ -71,8 +71,8 @@ func Service(t *testing.T, connection *nats.Conn, subject string, answer func(*n
 	Flush(t, connection)
 }
 
-// RunServer starts an external NATS server on the test's own address. If port is -1, a free
-// port is chosen. Another server can reuse that port after this one has stopped.
+// RunServer starts an external NATS server on the address reserved for the test. If port is
+// -1, a free port is chosen. Another server can reuse that port after this one has stopped.
 func RunServer(t *testing.T, port int, change func(*server.Options)) *server.Server {
 	t.Helper()
 	options := &server.Options{Host: testkit.Host(t), Port: port, NoSigs: true, NoLog: true, ServerName: "external"}
@@ -136,7 +136,7 @@ func stacks() string {
 }
 
 // RunTests calls testkit.Run for tests that use nats-server. It ignores the goroutines that
-// the server leaks if it creates a store while shutting down.
+// nats-server leaks when it creates a store during shutdown.
 func RunTests(m *testing.M) int {
 	const server = "github.com/nats-io/nats-server/v2/server"
 	return testkit.Run(m, server+".(*fileStore).flushStreamStateLoop", server+"/ats.Register.func1")

@@ -21,8 +21,8 @@ const (
 )
 
 // Error is an error that can be sent to a client. Fabric methods return errors of this type
-// and pass them to callbacks. It is a separate type from the shared status.Error because
-// callers use errors.As to recognize a failure of NATS or of a NATS service.
+// and pass them to callbacks. The type is distinct from the shared status.Error so that
+// callers can use errors.As to recognize a failure of NATS or of a NATS service.
 type Error struct {
 	Code      uint32 // HTTP status code
 	Message   string // shown to the client, so it must not reveal internals
@@ -80,13 +80,13 @@ func BadName(err error) *Error {
 	return &Error{Code: CodeBadName, Message: err.Error()}
 }
 
-// TooLarge returns an error with code 413 for a message of size bytes that exceeds the
-// limit most.
+// TooLarge returns an error with code 413. Its arguments are the size of the message and
+// the limit, both in bytes.
 func TooLarge(size, most int64) *Error {
 	return &Error{Code: CodeTooLarge, Message: fmt.Sprintf("message of %d bytes exceeds the NATS limit of %d bytes", size, most)}
 }
 
-// OfPublish converts an error from publishing with nats.go to an Error.
+// OfPublish converts a publish error from nats.go to an Error.
 func OfPublish(err error) *Error {
 	switch {
 	case errors.Is(err, nats.ErrMaxPayload):

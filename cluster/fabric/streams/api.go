@@ -42,9 +42,9 @@ func HasCode(err error, code jetstream.ErrorCode) bool {
 // IsFromLeader reports whether stream info came from the stream's leader.
 //
 // While a stream has no leader, its followers respond instead (see jsStreamInfoRequest in
-// nats-server 2.15.2). A follower may lack the latest messages even though they have not
-// been lost. A follower's response can be recognized because it lists the leader among the
-// other replicas.
+// nats-server 2.15.2). A follower may lack the latest messages even though they still exist
+// on other replicas. A follower's response can be recognized because it lists the leader
+// among the other replicas.
 func IsFromLeader(c *jetstream.ClusterInfo) bool {
 	return c == nil || c.Leader != "" && !slices.ContainsFunc(c.Replicas, func(p *jetstream.PeerInfo) bool { return p.Name == c.Leader })
 }
@@ -63,8 +63,8 @@ func isLeaderError(err error) bool {
 	return errors.Is(err, ErrLeaderless) || errors.Is(err, errTimeout) || errors.Is(err, errNoAPI)
 }
 
-// ExplainError replaces the generic errors for an unanswered request with more helpful
-// ones. It returns other errors unchanged.
+// ExplainError replaces the generic error for an unanswered request with a more helpful
+// error. It returns other errors unchanged.
 func ExplainError(err error) error {
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
@@ -77,16 +77,16 @@ func ExplainError(err error) error {
 	return err
 }
 
-// maxLeaderless is how long a stream that once had a leader may be without one before the
-// node becomes unready. An election normally takes less than 10 seconds.
+// maxLeaderless is how long after a stream loses its leader the node becomes unready. An
+// election normally takes less than 10 seconds.
 const maxLeaderless = 30 * time.Second
 
 // Leaderless records when a stream lost its leader. The zero value means that the stream
 // has a leader or has never had one.
 type Leaderless struct{ since time.Time }
 
-// Observe records the result of a stream check. worked is true if an earlier check
-// succeeded.
+// Observe records the result of a stream check. The worked parameter is true if an earlier
+// check succeeded.
 func (l *Leaderless) Observe(err error, worked bool, now time.Time) {
 	switch {
 	case !isLeaderError(err):
@@ -110,7 +110,7 @@ func Prefix(prefix string) string { return "HW_" + prefix + "_" }
 
 // Stream limits.
 const (
-	// DuplicateWindow is how long NATS remembers a Nats-Msg-Id for deduplication. It equals
+	// DuplicateWindow is how long NATS retains a Nats-Msg-Id for deduplication. It equals
 	// the NATS default.
 	DuplicateWindow = 2 * time.Minute
 	MaxReplicas     = 5 // limit imposed by nats-server

@@ -2,6 +2,6 @@
 // creates and updates streams, chooses their replica count, tracks the health of their
 // replicas, and interprets JetStream API responses.
 //
-// The only goroutines that it starts are the concurrent requests of Keeper.Reconcile, which
+// The package starts goroutines only for the concurrent requests in Keeper.Reconcile, which
 // waits for them before it returns.
 package streams

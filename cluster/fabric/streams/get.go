@@ -22,12 +22,13 @@ const (
 type Message struct {
 	Subject string // subject under which it is stored
 	Seq     uint64
-	// Prev is the sequence number of the newest message that the stream held for the same
-	// subject when it stored this message, or 0 if it held none. It has this meaning only
+	// Prev is the sequence number of the previous message on the same subject. It is 0 if
+	// the stream held no such message when it stored this one. Prev has this meaning only
 	// for live messages.
 	Prev uint64
-	// Time is the server's timestamp for the message, in time.RFC3339Nano format. It
-	// distinguishes two messages that were given the same sequence number after data loss.
+	// Time is the server's timestamp for the message, in time.RFC3339Nano format. After
+	// data loss, two messages can get the same sequence number, and Time distinguishes
+	// them.
 	Time string
 	From *clientv1.Sender // nil if published by a backend
 	Tags map[string]string
@@ -65,7 +66,7 @@ type ResponseBuilder struct {
 	broken   bool   // part of the response was lost
 }
 
-// Add processes the next NATS message of the response. If it was the last one, Add returns
+// Add processes the next NATS message of the response. After the final message, Add returns
 // the complete response and true.
 func (r *ResponseBuilder) Add(m *nats.Msg) (a Response, whole bool) {
 	p, ok := ReadMessage(m)
@@ -118,9 +119,9 @@ const (
 	headerUpTo     = "Nats-UpTo-Sequence"
 )
 
-// ServerHeader returns the value that the server set for a header. This is the last value,
-// because the server appends its headers after the publisher's, which may have the same
-// names.
+// ServerHeader returns the value that the server set for a header. If the header has
+// several values, the last one is the server's, because the server appends its headers
+// after any that the publisher set.
 func ServerHeader(h nats.Header, key string) string {
 	values := h[key]
 	if len(values) == 0 {

@@ -24,10 +24,10 @@ type Keeper struct {
 	API          func() jetstream.JetStream
 	Check        func() error // validates the NATS server; may be nil
 	IsLeader     func() bool  // reports whether this node creates and updates streams
-	ReplicaCount int          // configured replica count; 0 lets Replicas choose
+	ReplicaCount int          // configured replica count; if 0, the replica policy chooses
 	Replicas     ReplicaPolicy
-	// Want returns have with hawser's settings applied, except for the name and the replica
-	// count. It leaves all other settings as the operator made them.
+	// Want returns the given configuration, updated with hawser's settings other than the
+	// name and the replica count. It preserves all of the operator's other settings.
 	Want func(have jetstream.StreamConfig) jetstream.StreamConfig
 	// IsUsable reports whether a stream can be used although its configuration differs from
 	// the desired one. If IsUsable is nil, any configuration is usable.
@@ -87,8 +87,8 @@ func (k *Keeper) Reconcile(ctx context.Context, now time.Time) (*jetstream.Strea
 // resendInterval is the interval between repeated info requests within one check.
 const resendInterval = time.Second
 
-// fetchStream requests the stream's info repeatedly until one request completes. Requests
-// sent while there is no leader never get a response, not even after a new leader has been
+// fetchStream requests the stream's info repeatedly until one request completes. A request
+// that is sent while there is no leader never gets a response, even after a new leader is
 // elected.
 func (k *Keeper) fetchStream(ctx context.Context) (stream jetstream.Stream, err error) {
 	found, once := make(chan struct{}), sync.Once{}
@@ -120,8 +120,8 @@ func (k *Keeper) Update(ctx context.Context, to jetstream.StreamConfig) (*jetstr
 	return changed.CachedInfo(), nil
 }
 
-// ReplicaSetAt returns the state of the replicas according to info, which was fetched at
-// time now.
+// ReplicaSetAt returns the state of the replicas according to info. now is the time at
+// which info was fetched.
 func (k *Keeper) ReplicaSetAt(info *jetstream.StreamInfo, now time.Time) ReplicaSet {
 	return ReplicaSetOf(info, k.rate.Next(info.State, now))
 }
@@ -132,16 +132,16 @@ func (k *Keeper) desiredConfig(have jetstream.StreamConfig) jetstream.StreamConf
 	return want
 }
 
-// isSame reports whether two configurations are equal, ignoring the metadata, to which NATS
-// adds its own entries.
+// isSame reports whether two configurations are equal. It ignores the metadata, because
+// NATS adds its own entries there.
 func isSame(a, b jetstream.StreamConfig) bool {
 	a.Metadata, b.Metadata = nil, nil
 	return reflect.DeepEqual(a, b)
 }
 
-// apply creates or updates the stream by calling send. If another stream has the subjects,
-// apply frees them and tries again. On success it logs the message done, unless done is
-// empty.
+// apply creates or updates the stream by calling send. If another stream uses the same
+// subjects, apply removes them from that stream and tries again. On success, it logs the
+// given message unless the message is empty.
 func (k *Keeper) apply(ctx context.Context, now time.Time, want jetstream.StreamConfig, least int,
 	send func(context.Context, jetstream.StreamConfig) (jetstream.Stream, error), done string) (*jetstream.StreamInfo, error) {
 	stream, err := k.Replicas.Apply(ctx, now, k.ReplicaCount, least, want, send)

@@ -39,8 +39,8 @@ func (f *RateMeter) Next(state jetstream.StreamState, now time.Time) (perSecond 
 	return perSecond
 }
 
-// ReplicaSetOf returns the replicas listed in stream info from the leader. A replica counts
-// as current if it is online and lags by at most late operations.
+// ReplicaSetOf returns the replicas listed in the leader's stream info. A replica counts as
+// current if it is online and lags by no more than the given number of operations.
 func ReplicaSetOf(info *jetstream.StreamInfo, late uint64) ReplicaSet {
 	c := ReplicaSet{Want: max(1, info.Config.Replicas)}
 	if info.Cluster == nil {
@@ -84,9 +84,9 @@ func (c ReplicaSet) countCurrent() (n int) {
 	return n
 }
 
-// IsWorse reports whether the stream should be checked again. That is the case if c is
-// missing more replicas than the last check found, and the age of that check is at least
-// BrokenCheck. NATS may have placed a replica on another server since then.
+// IsWorse reports whether the stream should be checked again because c is missing more
+// replicas than the last check found. NATS may have placed a replica on another server
+// since that check. IsWorse returns false if the check is more recent than BrokenCheck.
 func (c ReplicaSet) IsWorse(found ReplicaSet, age time.Duration) bool {
 	return c.Missing() > found.Missing() && age >= BrokenCheck
 }

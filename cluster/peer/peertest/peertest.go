@@ -56,7 +56,8 @@ func (a *CA) Files(t testing.TB, node string) *peer.Files {
 	return a.issued[node]
 }
 
-// Issue issues a certificate for any identity, and uses name as the base name of its files.
+// Issue issues a certificate for the given identity. name is the base name of the files
+// that it writes.
 func (a *CA) Issue(t testing.TB, id peer.Identity, name string, valid time.Duration) *peer.Files {
 	t.Helper()
 	pair, err := a.IssueNode(id, nil, time.Now(), valid)

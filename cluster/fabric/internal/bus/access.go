@@ -53,9 +53,9 @@ func (a Access) options() []nats.Option {
 		options = append(options, nats.Token(a.Token))
 	}
 	if a.Server != nil {
-		// An in-process connection uses net.Pipe, which is unbuffered. This cannot
-		// deadlock, because the server's read loop never writes (see flushClients(0) in
-		// nats-server 2.15.2) and data links never publish. Verify both assumptions when
+		// An in-process connection uses net.Pipe, which is unbuffered. It cannot deadlock,
+		// for two reasons: the server's read loop never writes (see flushClients(0) in
+		// nats-server 2.15.2), and data links never publish. Verify both assumptions when
 		// upgrading NATS.
 		return append(options, nats.InProcessServer(a.Server))
 	}

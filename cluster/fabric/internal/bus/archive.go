@@ -18,7 +18,8 @@ import (
 //
 // JetStream acknowledges every stored message that has a reply subject. If a backend
 // archives hw.rpc.> in a stream, the acknowledgement arrives before the service's real
-// response. The cached subjects are used to tell the two apart.
+// response. The cached subjects are used to distinguish the acknowledgement from the
+// response.
 type Archives struct {
 	FetchInfo func(StreamID, func([]byte, error)) // requests a stream's info; calls back once
 
@@ -68,8 +69,9 @@ func parseAck(data []byte) (StreamID, bool) {
 // characters in its names than hawser does.
 func isOneToken(name string) bool { return name != "" && !strings.ContainsAny(name, ".*> \t\r\n\x00") }
 
-// lookup calls done once with the cache entry for the stream, fetching it if necessary.
-// done runs either on the caller's goroutine or on the goroutine that handles responses.
+// lookup calls done once with the cache entry for the stream, fetching the entry if
+// necessary. done runs either on the caller's goroutine or on the goroutine that handles
+// responses.
 func (a *Archives) lookup(s StreamID, now time.Time, done func(*Archive)) {
 	a.mu.Lock()
 	entry := a.Streams[s]

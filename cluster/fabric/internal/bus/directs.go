@@ -7,15 +7,15 @@ import (
 )
 
 // maxPendingDirects is the maximum number of direct messages that can wait for GoneDelay to
-// elapse. With the default delay, this allows 80,000 requests per second.
+// elapse. With the default delay, this limit allows 80,000 requests per second.
 const maxPendingDirects = 16384
 
 // PendingDirects tracks the direct messages that may need a "gone" response, keyed by reply
 // subject.
 //
-// A node that has the target user or session responds immediately. One node, the arbiter,
-// responds "gone" after GoneDelay unless it has already responded itself. The requester
-// uses the first response that it receives.
+// A node on which the target user or session is connected responds immediately. One
+// designated node, the arbiter, responds "gone" after GoneDelay unless it has already sent
+// a response. The requester uses the first response that it receives.
 type PendingDirects struct {
 	// Immutable after NewPendingDirects.
 	delay time.Duration
@@ -42,8 +42,9 @@ func NewPendingDirects(delay time.Duration, wake func()) *PendingDirects {
 	return &PendingDirects{delay: delay, wake: wake, open: make(map[string]*pendingDirect)}
 }
 
-// Record records that this node is the arbiter for reply, or that it has responded to it.
-// If the table is full, no "gone" response is sent and the requester times out.
+// Record notes that this node is the arbiter for the request with the given reply subject,
+// or that this node has responded to the request. If the table is full, no "gone" response
+// is sent and the requester times out.
 func (v *PendingDirects) Record(reply string, now time.Time, arbiter, answered bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

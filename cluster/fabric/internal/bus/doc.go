@@ -10,9 +10,9 @@
 //   - An interest is the NATS subscription for one channel of one tenant. All local
 //     subscribers of the channel share it. It lingers for a while after the last subscriber
 //     has left.
-//   - A link is confirmed once the server has completed a round trip since the link last
-//     connected. The server then has every subscription that was sent before the round
-//     trip.
+//   - A link is confirmed once it has completed a round trip to the server after
+//     connecting. At that point, the server has registered every subscription that was sent
+//     before the round trip.
 //
 // [Requests] tracks the requests that are waiting for a response. [Nodes] carries messages
 // between the nodes of a cluster. [HistoryHandler] and [HistoryChannel] connect a lane to

@@ -55,8 +55,8 @@ func readTags(h nats.Header, log *conditions.Log) map[string]string {
 	return all
 }
 
-// ReadSender returns the client that a message's headers name as its sender, or nil if they
-// name none. Invalid headers are logged and ignored.
+// ReadSender returns the sending client from a message's headers, or nil if the headers do
+// not specify one. Invalid headers are logged and ignored.
 func ReadSender(h nats.Header, log *conditions.Log) *clientv1.Sender {
 	if len(h) == 0 {
 		return nil

@@ -35,11 +35,11 @@ type Lane struct {
 	ctx        context.Context // stops InterestLoop when canceled
 	posts      taskQueue       // functions to run on dispatchLoop
 
-	History HistoryHandler // nil without history; must be set before messages arrive
+	History HistoryHandler // nil if no channel has history; must be set before messages arrive
 
 	// Owned by InterestLoop.
 	sent      []*interest // sent to NATS but not yet confirmed
-	due       time.Time   // deadline for confirming sent
+	due       time.Time   // deadline for confirming the interests in sent
 	confirmed uint64      // number of the last confirmed link session
 
 	mu        sync.Mutex
@@ -59,8 +59,8 @@ type LaneConfig struct {
 	Now     func() time.Time
 }
 
-// A HistoryHandler handles a lane's channels with history. Its methods are called on the
-// lane's dispatch goroutine.
+// A HistoryHandler handles the channels with history on one lane. Its methods are called on
+// the lane's dispatch goroutine.
 type HistoryHandler interface {
 	// Receive handles a message on a live subject. foreign is true if the message did not
 	// come from one of hawser's streams. Both results are false if the channel is no longer
@@ -76,8 +76,8 @@ type HistoryHandler interface {
 // A HistoryChannel is a channel with history. Its methods are called on the lane's dispatch
 // goroutine.
 type HistoryChannel interface {
-	// Track starts tracking the channel. It is called when the channel's interest is
-	// created.
+	// Track starts tracking the channel. It is called when the channel's interest (its NATS
+	// subscription) is created.
 	Track()
 	// Untrack stops tracking the channel. It is called after the interest has been removed.
 	Untrack()
@@ -146,15 +146,15 @@ func NewLane(ctx context.Context, cfg LaneConfig, l *Link, count *InterestCount)
 	return n
 }
 
-// Subscribe adds a subscriber to subject and calls ready once. ready is called immediately
-// if the result is already known, and otherwise from InterestLoop.
+// Subscribe adds a subscriber to subject and calls the ready callback once. The call is
+// made immediately if the result is already known, and otherwise from InterestLoop.
 //
-// If NATS is down, ready is called with an error before Subscribe returns. If NATS goes
-// down while the subscription is pending, the subscription succeeds when NATS comes back,
-// or fails after interestWait.
+// If NATS is down, the callback receives an error before Subscribe returns. If NATS goes
+// down while the subscription is pending, the subscription succeeds when NATS comes back.
+// It fails if that takes longer than interestWait.
 //
-// c is tracked from now on, unless subject already has an interest. c is nil for a channel
-// without history.
+// If this is the first subscription to subject, the lane starts tracking c. For a channel
+// without history, c is nil.
 func (n *Lane) Subscribe(subject string, c HistoryChannel, ready func(error)) {
 	n.mu.Lock()
 	answered, err := n.addSubscriber(subject, c, ready)
@@ -170,8 +170,8 @@ func (n *Lane) Subscribe(subject string, c HistoryChannel, ready func(error)) {
 	ready(nil)
 }
 
-// addSubscriber is the part of Subscribe that runs with mu held. answered is false if ready
-// has been queued.
+// addSubscriber is the part of Subscribe that runs with mu held. answered is false if the
+// ready callback was queued to be called later.
 func (n *Lane) addSubscriber(subject string, c HistoryChannel, ready func(error)) (answered bool, err error) {
 	if n.closed {
 		return true, status.ErrStopping
@@ -197,8 +197,8 @@ func (n *Lane) addSubscriber(subject string, c HistoryChannel, ready func(error)
 	return false, nil
 }
 
-// startTracking tells dispatchLoop to track the channel of a new interest before the
-// subscription is sent to NATS. The caller must hold mu.
+// startTracking makes dispatchLoop track the channel of a new interest. This happens before
+// the subscription is sent to NATS. The caller must hold mu.
 func (n *Lane) startTracking(it *interest) {
 	if it.channel != nil {
 		n.Post(it.channel.Track)
@@ -206,7 +206,7 @@ func (n *Lane) startTracking(it *interest) {
 }
 
 // Unsubscribe removes one subscriber from subject. It does nothing if there are no
-// subscribers, which can happen when the interest has just been rejected.
+// subscribers, which can happen just after NATS has rejected the subscription.
 func (n *Lane) Unsubscribe(subject string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -237,9 +237,9 @@ func (n *Lane) wake() {
 	}
 }
 
-// InterestLoop creates and removes the lane's NATS subscriptions, which may block on the
-// socket. Doing this on a single goroutine ensures that an old subscription to a subject is
-// removed before a new one is created.
+// InterestLoop creates and removes the lane's NATS subscriptions. These operations may
+// block on the socket. Running them on a single goroutine ensures that an old subscription
+// to a subject is removed before a new one is created.
 func (n *Lane) InterestLoop() {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
@@ -260,7 +260,8 @@ func (n *Lane) InterestLoop() {
 }
 
 // ConfirmInterests sends the new subscriptions to NATS and confirms all pending
-// subscriptions with a single round trip. It returns false if it must be called again soon.
+// subscriptions with a single round trip. A false result means that the caller must retry
+// soon.
 func (n *Lane) ConfirmInterests() bool {
 	before := n.Link.Connection.LastError()
 	n.sendNew()
@@ -310,7 +311,7 @@ func (n *Lane) failOverdue() {
 }
 
 // checkAfterReconnect schedules a check of all channels with history if the link has
-// reconnected. It is called after the subscriptions have been confirmed again.
+// reconnected. It is called after the server has reconfirmed the subscriptions.
 func (n *Lane) checkAfterReconnect(session uint64) {
 	again := n.confirmed != 0 && n.confirmed != session
 	n.confirmed = session
@@ -455,7 +456,7 @@ func (n *Lane) remove(it *interest) {
 }
 
 // markSlow records that a subscription has started to drop messages. nats.go reports only
-// the first drop of a series, so the count is read again later.
+// the first drop in a series, so the drop count is read again later.
 func (n *Lane) markSlow(sub *nats.Subscription) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -464,12 +465,12 @@ func (n *Lane) markSlow(sub *nats.Subscription) {
 	}
 	n.collectDrops(sub)
 	if n.History != nil {
-		n.Post(n.History.CheckAll) // no later message may arrive to reveal the gap
+		n.Post(n.History.CheckAll) // there may be no later message to reveal the gap
 	}
 }
 
-// collectDrops adds the messages that sub has dropped since the previous call to the lane's
-// total. The caller must hold mu.
+// collectDrops updates the lane's total with the number of messages that sub has dropped
+// since the previous call. The caller must hold mu.
 func (n *Lane) collectDrops(sub *nats.Subscription) {
 	count, err := sub.Dropped()
 	if err != nil || count < 0 {

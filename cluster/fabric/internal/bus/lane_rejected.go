@@ -8,25 +8,25 @@ import (
 	"hawser/cluster/fabric/status"
 )
 
-// wasDenied reports whether NATS has reported a permission violation since the connection's
-// last error was before. A round trip does not reveal this, because the server sends -ERR
-// and then a normal PONG. nats.go keeps only the most recent error, but creates a new value
-// for each violation.
+// wasDenied reports whether NATS has reported a new permission violation. The argument is
+// the connection's last error from before the operation. A round trip does not reveal a
+// violation, because the server sends -ERR and then a normal PONG. nats.go keeps only the
+// most recent error, but creates a new error value for each violation.
 func (n *Lane) wasDenied(before error) bool {
 	last := n.Link.Connection.LastError()
 	return last != before && errors.Is(last, nats.ErrPermissionViolation)
 }
 
 // isAtSubscriptionLimit reports whether the connection has reached the max_subscriptions
-// limit of its account or user. nats.go uses the same error value for every occurrence, so
-// after the first one the limit has to be probed.
+// limit of its account or user. nats.go returns the same error value every time the limit
+// is hit, so later occurrences can be detected only with a test subscription.
 func (n *Lane) isAtSubscriptionLimit() bool {
 	return errors.Is(n.Link.Connection.LastError(), nats.ErrMaxSubscriptionsExceeded) && !n.probeSubscription()
 }
 
-// probeSubscription reports whether the server accepts another subscription. It creates a
-// temporary subscription and sends a message to it. It also returns true if the connection
-// breaks, because all subscriptions are then sent again.
+// probeSubscription reports whether the server accepts another subscription. To find out,
+// it creates a temporary subscription and sends a message to it. If the connection breaks,
+// the result is true, because all subscriptions are then sent again.
 func (n *Lane) probeSubscription() bool {
 	nc := n.Link.Connection
 	got := make(chan *nats.Msg, 1)
@@ -41,7 +41,7 @@ func (n *Lane) probeSubscription() bool {
 }
 
 // sendEach resends the interests with one round trip each, and rejects any that NATS does
-// not accept. This is necessary because an error for a batch does not identify the
+// not accept. This is necessary because the error for a batch does not identify the failed
 // subscription. The extra round trips occur only if permissions are wrong or the
 // subscription limit is too low.
 func (n *Lane) sendEach(sent []*interest) (taken []*interest) {

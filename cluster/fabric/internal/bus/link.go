@@ -15,9 +15,9 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// Timeouts for NATS connections. The nats.go defaults are too slow for a server. They give
-// up after 60 attempts, detect a dead peer after 4 minutes, and wait a minute for a blocked
-// socket.
+// Timeouts for NATS connections. The nats.go defaults are unsuitable for a server. With
+// them, a connection gives up after 60 attempts, takes 4 minutes to detect a dead peer, and
+// waits a minute for a blocked socket.
 const (
 	DialTimeout     = 2 * time.Second        // per server address
 	pingInterval    = 5 * time.Second        // two missed pings detect a dead peer in 10 to 15s
@@ -34,16 +34,17 @@ type Link struct {
 	Log        *conditions.Log
 	Outage     *Outage // shared by all links; if nil, outages are not logged
 	Connection *nats.Conn
-	// InOrder is set if the link's subscriptions and the messages that depend on them
-	// travel over the same connection. Such a link is confirmed as soon as it connects.
+	// InOrder is set if the link's subscriptions use the same connection as the messages
+	// that depend on them. Such a link needs no round trip and is confirmed as soon as it
+	// connects.
 	InOrder   bool
 	OnConnect func()                   // called after each connect; must not block
 	OnDown    func()                   // called after a disconnect, if not nil; must not block
-	OnSlow    func(*nats.Subscription) // called when a subscription starts dropping; must not block
+	OnSlow    func(*nats.Subscription) // called when a subscription starts to drop messages; must not block
 
 	Reconnects atomic.Uint64
 	Breaks     atomic.Uint64 // number of disconnects
-	maxPayload atomic.Int64  // limit of the most recent server, in bytes
+	maxPayload atomic.Int64  // payload limit of the most recently connected server, in bytes
 
 	mu        sync.Mutex
 	session   uint64 // number of successful connects
@@ -81,7 +82,7 @@ func (l *Link) Open(access Access) error {
 }
 
 // Close closes the connection immediately and discards unflushed data. No messages are
-// queued after it returns.
+// queued after Close returns.
 func (l *Link) Close() {
 	l.mu.Lock()
 	l.closing, l.connected, l.confirmed = true, false, false
@@ -209,8 +210,8 @@ func (l *Link) handleRetry(_ *nats.Conn, err error) {
 	l.Outage.markDown(l.Name, err)
 }
 
-// handleClosed is called when nats.go closes the connection permanently. Apart from Close,
-// only a few protocol errors cause this. The node then remains unready, so that a
+// handleClosed is called when nats.go closes the connection permanently. This happens only
+// after Close and after a few protocol errors. The node then remains unready, so that a
 // supervisor can restart it.
 func (l *Link) handleClosed(connection *nats.Conn) {
 	l.mu.Lock()

@@ -8,9 +8,10 @@ import (
 
 // LaneWire replaces NATS for a ManualLane. Its methods must not call back synchronously.
 type LaneWire interface {
-	// Interest subscribes to a live subject if on is true, and unsubscribes otherwise.
+	// Interest subscribes to a live subject or, if the on parameter is false, unsubscribes
+	// from it.
 	Interest(subject string, on bool)
-	// RoundTrip calls back after the server has processed all earlier calls.
+	// RoundTrip runs the given callback after the server has processed all earlier calls.
 	RoundTrip(back func())
 }
 
@@ -21,7 +22,7 @@ type ManualLane struct {
 	lane *Lane
 	wire LaneWire
 
-	subscribed map[string]bool // subjects that the server has a subscription for
+	subscribed map[string]bool // subjects for which the server has a subscription
 	waiting    []*interest     // interests waiting for the current round trip
 	trip       int             // number of the current round trip, or 0
 	lastTrip   int
@@ -89,8 +90,8 @@ func (m *ManualLane) ConfirmInterests() {
 	})
 }
 
-// Expire removes the interests whose linger time has elapsed, and returns when it should be
-// called next.
+// Expire removes the interests whose linger time has elapsed. It returns the time at which
+// it should be called next.
 func (m *ManualLane) Expire(now time.Time) time.Time {
 	n := m.lane
 	before, _ := n.Sizes()

@@ -14,19 +14,19 @@ import (
 )
 
 // maxInternal is the maximum number of messages and responses from other nodes that can
-// wait for ListenLoop. In a cluster of 1000 nodes, a voter receives 1000 heartbeats per
-// second, so a full queue indicates a blocked listener. New messages are then dropped,
-// logged and counted in Stats.Dropped.
+// wait for ListenLoop. Even in a cluster of 1000 nodes, a voter receives only 1000
+// heartbeats per second, so a full queue indicates a blocked listener. New messages are
+// then dropped, logged and counted in Stats.Dropped.
 const maxInternal = 8192
 
 // maxNodeRequests is the maximum number of Ask calls that can wait for a response. Further
 // calls fail with code 503. Only a node that sends requests in a loop reaches this limit.
 const maxNodeRequests = 1024
 
-// Nodes carries messages between the nodes of a cluster, on subjects that start with an
-// underscore and the prefix. It uses the control link, which otherwise carries only
-// responses and outgoing messages. A flood of incoming publications therefore does not
-// delay it.
+// Nodes carries messages between the nodes of a cluster. Its subjects start with an
+// underscore followed by the prefix, as in _hw. It uses the control link, which otherwise
+// carries only responses and outgoing messages. A flood of incoming publications therefore
+// does not delay messages between nodes.
 type Nodes struct {
 	// Immutable after Open.
 	ctx       context.Context // canceled when the fabric closes
@@ -39,11 +39,11 @@ type Nodes struct {
 	mu        sync.Mutex
 	listeners map[*nats.Subscription]func(*nats.Msg)
 	closed    bool
-	dropped   uint64 // messages dropped by removed subscriptions
+	dropped   uint64 // messages dropped by subscriptions that have since been removed
 }
 
 // NewNodes returns a Nodes that uses the control link until ctx is canceled. Call Open
-// before using it.
+// before using the result.
 func NewNodes(ctx context.Context, prefix string, control *Link, p *Publisher) *Nodes {
 	n := &Nodes{ctx: ctx, prefix: "_" + prefix + ".", link: control, publisher: p,
 		Requests:  NewRequests(p, maxNodeRequests, 0, func() {}), // requests expire with the caller's context

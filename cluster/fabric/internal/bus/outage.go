@@ -10,8 +10,8 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// Outage logs a single condition for all links, because they all fail together when NATS
-// goes down.
+// Outage logs one message for all links instead of one per link, because they all fail
+// together when NATS goes down.
 type Outage struct {
 	condition *conditions.Condition
 

@@ -11,15 +11,15 @@ import (
 	"hawser/proto/trace"
 )
 
-// Headers that describe the client a message came from. Messages to a backend always carry
+// Headers that describe the client that sent a message. Messages to a backend always carry
 // them, except as noted below. Publications to subscribers carry the user and the claims if
-// the channel rule requires it. Backends may set the same headers on their own
+// the channel rule requires them. Backends may set the same headers on their own
 // publications.
 const (
-	HeaderUser    = "Hw-User"    // if anonymous: omitted for backends, empty for subscribers
+	HeaderUser    = "Hw-User"    // for an anonymous user, omitted for backends and empty for subscribers
 	HeaderSession = "Hw-Session" // sent only to backends
 	HeaderClaims  = "Hw-Claims"  // omitted if the user has no public claims
-	HeaderPath    = "Hw-Path"    // RPC only, if the connection's path names more than the tenant
+	HeaderPath    = "Hw-Path"    // sent only with RPCs from a client that connected to a custom URL path
 	HeaderTrace   = trace.Header // omitted if the message is not traced
 	HeaderTags    = "Hw-Tags"    // publication tags for filtering; omitted if there are none
 )
@@ -27,7 +27,7 @@ const (
 // Outgoing is a message waiting to be sent on the control link.
 type Outgoing struct {
 	Subject, Reply string
-	User, Session  string      // headers; omitted if empty, except User when Client is set
+	User, Session  string      // headers; omitted if empty, but User is always sent if Client is set
 	Claims, Tags   string      // headers; omitted if empty
 	Path           string      // header; omitted if empty
 	Trace          string      // carrier of the trace headers; omitted if empty
@@ -37,7 +37,7 @@ type Outgoing struct {
 	Echo           bool        // also send an empty message to Reply; see Requests.Deliver
 	Requests       *Requests   // notified if sending fails; nil if this is not a request
 	Request        uint64      // ID of the request in Requests
-	Sent           func(error) // if not nil, called after the attempt to send
+	Sent           func(error) // if not nil, called after the send attempt
 }
 
 // AddHeader adds a header to o. The first call moves the individual header fields into
@@ -55,8 +55,8 @@ func (o *Outgoing) AddHeader(name, value string) {
 	o.Header[name] = []string{value}
 }
 
-// Fail reports that o could not be sent. It fails the associated request and calls Sent, if
-// they are set.
+// Fail reports that o could not be sent. It fails the associated request, if any, and calls
+// o.Sent if that is set.
 func (o *Outgoing) Fail(why *status.Error) {
 	if o.Requests != nil {
 		o.Requests.fail(o.Request, why)
@@ -90,8 +90,8 @@ func (o *Outgoing) headerBytes() int {
 	return n
 }
 
-// A header is a single message header. It is omitted if its value is empty, unless always
-// is set.
+// A header is a single message header. It is omitted if its value is empty, unless the
+// always field is set.
 type header struct {
 	name, value string
 	always      bool
@@ -108,8 +108,8 @@ func (o *Outgoing) isPlain() bool {
 	return o.Session == "" && !o.Client && o.Path == "" && o.Trace == "" && o.Tags == ""
 }
 
-// Publisher queues outgoing messages for the control link. Its callers must not block,
-// whereas Publish in nats.go blocks when the socket is stalled.
+// Publisher queues outgoing messages for the control link. The queue is needed because
+// callers must not block, and Publish in nats.go blocks when the socket is stalled.
 type Publisher struct {
 	// Immutable after NewPublisher.
 	link               *Link
@@ -205,8 +205,8 @@ func (p *Publisher) PublishLoop(ctx context.Context) {
 	}
 }
 
-// Take removes and returns all queued messages. The new queue reuses the backing array of
-// batch.
+// Take removes and returns all queued messages. The queue then reuses the backing array of
+// the batch argument.
 func (p *Publisher) Take(batch []Outgoing) []Outgoing {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -240,8 +240,8 @@ func (p *Publisher) send(o *Outgoing) {
 	}
 }
 
-// build converts o to a nats.Msg. The result can be reused, because nats.go copies it
-// before PublishMsg returns.
+// build converts o to a nats.Msg. The same Msg is reused for every call, which is safe
+// because nats.go copies it before PublishMsg returns.
 func (p *Publisher) build(o *Outgoing) *nats.Msg {
 	p.message = nats.Msg{Subject: o.Subject, Reply: o.Reply, Header: o.Header, Data: o.Data}
 	if o.isPlain() {

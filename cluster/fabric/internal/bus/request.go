@@ -44,8 +44,8 @@ type Requests struct {
 	pending map[uint64]*list.Element // the elements hold *call values
 	order   list.List                // oldest first, which is also deadline order
 	closed  bool
-	// deliveries is the number of pending Deliver calls. They have a separate limit, so
-	// that slow services cannot block publications.
+	// deliveries is the number of pending Deliver calls. They are limited separately from
+	// requests, so that slow services cannot block publications.
 	deliveries int
 }
 
@@ -61,9 +61,8 @@ type call struct {
 	delivery bool // see Deliver
 }
 
-// NewRequests returns a table that allows up to most concurrent requests, each with the
-// given timeout. wake is called when a request is added to an empty table, and must not
-// block.
+// NewRequests returns a table of requests with the given capacity and per-request timeout.
+// wake is called when a request is added to an empty table, and must not block.
 func NewRequests(p *Publisher, most int, timeout time.Duration, wake func()) *Requests {
 	return &Requests{
 		publisher:    p,
@@ -71,8 +70,9 @@ func NewRequests(p *Publisher, most int, timeout time.Duration, wake func()) *Re
 		errFull:      status.ErrRequestsFull,
 		timeout:      timeout,
 		NoResponders: func(method string) *status.Error { return status.Unavailable("no service is available for " + method) },
-		// The table holds up to most requests plus most deliveries. The channel is twice
-		// that size, so that late or duplicate replies do not displace valid ones.
+		// The table can hold the full number of requests and equally many deliveries. The
+		// channel is twice that combined size, so that late or duplicate replies do not
+		// displace valid ones.
 		Replies: make(chan *nats.Msg, 4*most),
 		wake:    wake,
 		pending: make(map[uint64]*list.Element),
@@ -86,8 +86,8 @@ func (r *Requests) Send(o Outgoing, method string, now time.Time, done func([]by
 	return r.SendTo("", o, method, now, done)
 }
 
-// SendTo is like Send, for a subject that a backend's JetStream stream may also store. That
-// stream's acknowledgement is not mistaken for the response.
+// SendTo is like Send, but for a subject that may also be stored in a backend's JetStream
+// stream. It does not mistake that stream's acknowledgement for the response.
 func (r *Requests) SendTo(subject string, o Outgoing, method string, now time.Time, done func([]byte, error)) uint64 {
 	id, refused := r.register(&call{method: method, subject: subject, done: done}, now)
 	if refused != nil {
@@ -221,8 +221,8 @@ func serviceError(method string, m *nats.Msg) *status.Error {
 	return failure
 }
 
-// serviceCode parses a service's error code. Invalid codes and codes below 400, which are
-// not errors in the client protocol, map to status.CodeService.
+// serviceCode parses a service's error code. It returns status.CodeService if the code is
+// invalid or below 400, because the client protocol does not treat such codes as errors.
 func serviceCode(s string) uint32 {
 	code, err := strconv.ParseUint(strings.TrimSpace(s), 10, 32)
 	if err != nil || code < 400 {

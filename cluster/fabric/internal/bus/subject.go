@@ -49,8 +49,8 @@ const (
 )
 
 // Parse splits the subject of an incoming message. name is a channel, a user ID or a
-// session ID. Every part is validated, because any NATS client that may publish under the
-// prefix can choose the subject.
+// session ID. Every part is validated, because the subject can be chosen by any NATS client
+// with permission to publish under the prefix.
 func (s *Subjects) Parse(subject string) (k Kind, tenant, name string) {
 	switch {
 	case strings.HasPrefix(subject, s.Fire):
@@ -136,7 +136,7 @@ func CheckUser(user string) *status.Error {
 }
 
 // IsInbox reports whether it is safe to send a response to subject. The publisher chooses
-// the reply subject, and this node has more permissions than the publisher. Replying to an
+// the reply subject, and this node has more permissions than the publisher. A reply to an
 // arbitrary subject could therefore reach another tenant's channels or $JS.API. NATS uses
 // the prefix _R_ for inboxes that cross accounts.
 func IsInbox(subject string) bool {

@@ -12,8 +12,8 @@ import (
 var WakeMessage = &nats.Msg{}
 
 // A taskQueue holds the functions that other goroutines have posted to a dispatchLoop. They
-// run in order, between messages. There are at most a few per channel with history, plus
-// one per Fetch.
+// run in order, between messages. The queue holds at most a few functions for each channel
+// with history, plus one for each Fetch call.
 type taskQueue struct {
 	pending atomic.Bool // true if list is not empty
 

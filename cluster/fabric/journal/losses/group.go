@@ -14,24 +14,24 @@ import (
 )
 
 const (
-	// MaxLosses is the maximum number of losses that Groups analyzes. It uses the newest
-	// ones.
+	// MaxLosses is the maximum number of losses that Groups analyzes. If there are more,
+	// Groups uses the newest.
 	MaxLosses = 20_000
 	// A group needs at least leastLosses losses and at least 1/leastShare of all losses.
 	// Smaller groups are treated as coincidence.
 	leastLosses, leastShare = 10, 100
-	// A network must account for at least 1/networkShare of the losses of one kind to be
-	// considered their cause. A threshold is needed because a failed node loses some
-	// clients from every large network.
+	// A network is considered the cause of one kind of loss only if it accounts for at
+	// least 1/networkShare of those losses. The threshold is needed because a failed node
+	// loses some clients from every large network.
 	networkShare = 20
 	// maxPoints limits the cost of clustering, which compares every pair of points of the
 	// same kind and provider. Above the limit, points are merged by coarsening durations
 	// first, then ignoring nodes, and finally coarsening networks.
 	maxPoints = 2000
-	// finest is the initial number of duration buckets per doubling. After coarsest rounds
-	// of merging, each point covers a whole provider.
+	// finest is the initial number of buckets for each doubling of the duration. coarsest
+	// is the number of merge rounds after which each point covers a whole provider.
 	finest, coarsest = 8, 7
-	// maxDistance is the greatest distance at which two losses are neighbours.
+	// maxDistance is the greatest distance at which two losses are neighbors.
 	maxDistance = 0.3
 )
 
@@ -46,8 +46,8 @@ type Group struct {
 	Shortest time.Duration  // 5th percentile of the connection lifetimes
 	Longest  time.Duration  // 95th percentile; negative if unknown
 
-	// Spread is the time span in which the connections ended, excluding the first and last
-	// 5%.
+	// Spread is the time span in which the connections ended, excluding the earliest 5% and
+	// the latest 5%.
 	Spread time.Duration
 	// Successive is true if many connections started after many others had ended, so that a
 	// single event cannot explain all of them.
@@ -65,12 +65,12 @@ type point struct {
 	kind
 	network  Network
 	node     string
-	duration int // logarithmic bucket for about 2^(duration/steps) seconds
+	duration int // logarithmic bucket; represents about 2^(duration/steps) seconds
 }
 
 // Groups clusters similar losses and returns the groups, largest first. It first looks for
-// networks with unusually many losses, and then clusters the remaining losses without
-// regard to network. Otherwise a failed node would produce one group per network.
+// networks with unusually many losses. It then clusters the remaining losses without regard
+// to network, because a failed node would otherwise produce one group per network.
 func Groups(all []Loss) []Group {
 	if len(all) > MaxLosses {
 		all = slices.Clone(all)
@@ -139,7 +139,7 @@ func cluster(k kind, all []Loss, least int, byNetwork bool) (groups []Group, lef
 }
 
 // mergePoints merges equivalent losses into points. steps is the resulting number of
-// duration buckets per doubling.
+// buckets for each doubling of the duration.
 func mergePoints(k kind, all []Loss, byNetwork bool) (points map[point][]Loss, steps float64) {
 	for coarse := 0; ; coarse++ {
 		points, steps = make(map[point][]Loss), float64(max(1, finest>>coarse))
@@ -161,10 +161,10 @@ func mergePoints(k kind, all []Loss, byNetwork bool) (points map[point][]Loss, s
 	}
 }
 
-// distance returns the Gower distance between two points of the same kind and provider,
-// which is a weighted sum of their differences. Two points are just within maxDistance if
-// they differ only by a factor of two in duration, or only by being at opposite ends of a
-// provider's address range.
+// distance returns the Gower distance (a weighted sum of differences) between two points of
+// the same kind and provider. Two points are just within maxDistance if their only
+// difference is a factor of two in duration. The same is true if their only difference is
+// that they lie at opposite ends of the provider's address range.
 func distance(a, b *point, steps float64) float64 {
 	d := 0.3 * math.Abs(float64(a.duration-b.duration)) / steps
 	if a.node != b.node {
@@ -178,9 +178,9 @@ func distance(a, b *point, steps float64) float64 {
 	return d
 }
 
-// dbscan clusters n points and returns the indexes in each cluster. weight returns the
-// number of losses in a point. A point whose neighbours have a total weight of least or
-// more forms a cluster with them.
+// dbscan clusters n points and returns the indexes in each cluster. The weight function
+// returns the number of losses in a point. A point forms a cluster with its neighbors if
+// their total weight reaches the given minimum.
 func dbscan(n, least int, weight func(int) int, near func(i, j int) bool) (groups [][]int) {
 	around := func(i int) (list []int, total int) {
 		for j := range n {
@@ -209,7 +209,7 @@ func dbscan(n, least int, weight func(int) int, near func(i, j int) bool) (group
 			}
 			taken[j] = true
 			group = append(group, j)
-			if looked[j] && j != i { // border point with too few neighbours
+			if looked[j] && j != i { // border point with too few neighbors
 				continue
 			}
 			looked[j] = true
@@ -251,15 +251,15 @@ func describe(k kind, of []Loss, byNetwork bool) Group {
 	return g
 }
 
-// trimmedRange sorts all and returns its range, excluding the lowest and highest 1/part of
-// the values.
+// trimmedRange sorts the given values and returns their range, excluding the lowest 1/part
+// and the highest 1/part of them.
 func trimmedRange(all []time.Duration, part int) (low, high time.Duration) {
 	slices.Sort(all)
 	return all[len(all)/part], all[len(all)-1-len(all)/part]
 }
 
-// dominantTenths is the share of a group, in tenths, that must be on one node for the group
-// to be attributed to that node.
+// dominantTenths is the threshold for attributing a group to one node. At least this many
+// tenths of the group's connections must have been on that node.
 const dominantTenths = 9
 
 // Node returns the node that had at least 90% of the group's connections, or "" if there is
@@ -280,29 +280,29 @@ const instant = 5 * time.Second
 func (g Group) isSimultaneous() bool { return g.Spread <= instant && !g.Successive }
 
 // hasUniformLifetime reports whether the connections all lasted about equally long, which
-// suggests a timeout. It returns false if they ended simultaneously, or if their end time
-// is merely when a node failure was detected.
+// suggests a timeout. It returns false if they ended simultaneously. It also returns false
+// if their recorded end is only the time at which a node failure was detected.
 func (g Group) hasUniformLifetime() bool {
 	return g.Shortest >= time.Second && g.Longest < g.Shortest*3/2 && !g.isSimultaneous() && g.End != cause.EndNodeLost
 }
 
 // suggestsTimeout reports whether a timeout explains a uniform lifetime at least as well as
-// a single event does. Only closes from the client's side count. The node detects a dead
-// path with its own timers, which run from the start of each connection and would produce
-// the same pattern.
+// a single event would. Only connections closed from the client's side count. The node
+// detects dead connections with timers that run from the start of each connection, so its
+// own closes would produce the same pattern.
 func (g Group) suggestsTimeout() bool {
 	return (g.End == cause.EndFIN || g.End == cause.EndReset) && g.Spread >= g.Longest-g.Shortest
 }
 
-// IsSignificant reports whether the group is worth reporting. That is the case if its connections
-// share a network, a lifetime or an end time, or if they were on one node and were not
-// closed from the client's side.
+// IsSignificant reports whether the group is worth reporting. A group is significant if its
+// connections share a network, a lifetime or an end time. It is also significant if they
+// were on one node and were not closed from the client's side.
 func (g Group) IsSignificant() bool {
 	return g.Network.IsValid() || g.hasUniformLifetime() || g.isSimultaneous() || g.End != cause.EndFIN && g.End != cause.EndReset && g.Node() != ""
 }
 
-// Key returns an identifier for the group that stays the same while similar losses
-// continue.
+// Key returns an identifier for the group. The identifier stays the same as long as similar
+// losses continue.
 func (g Group) Key() string {
 	key := g.Code.String() + " " + g.End.String()
 	if g.Network.IsValid() {

@@ -1,8 +1,8 @@
 // Package losses finds what lost connections have in common, such as a network, a node or a
 // lifetime.
 //
-// A loss is a connection that ended unexpectedly, and not because of its client, an
-// operator or routine cluster activity. A group is a set of similar losses. Each loss
+// A loss is a connection that ended unexpectedly, rather than being closed by its client,
+// an operator or routine cluster activity. A group is a set of similar losses. Each loss
 // belongs to at most one group.
 //
 // [Groups] clusters losses with DBSCAN in bounded time. It compares how each connection
@@ -41,9 +41,9 @@ func IsLoss(code cause.Code) bool {
 // stored in the journal.
 type Network uint64
 
-// Prefix lengths of a network (bits) and of the address range attributed to one provider
-// (near). A Network holds the first 48 bits of the address, and a mark for the address
-// family above them.
+// The bits constants are the prefix lengths of a network. The near constants are the prefix
+// lengths of the address range attributed to one provider. A Network holds the first 48
+// bits of the address in its low bits, with a marker for the address family above them.
 const (
 	bits4, near4 = 24, 16
 	bits6, near6 = 48, 32
@@ -89,8 +89,8 @@ func (n Network) prefix(bits int) netip.Prefix {
 	return p
 }
 
-// prefixLengths returns the prefix length of a provider and of a single network in n's
-// address family.
+// prefixLengths returns the prefix lengths of a provider's range and of a single network,
+// for the address family of n.
 func (n Network) prefixLengths() (near, whole int) {
 	if n>>48<<48 == mark6 {
 		return near6, bits6
