@@ -41,8 +41,8 @@
 // A client can have one [Subscription] per channel. A second attempt fails with [ErrSubscribed] and
 // does not affect the first. [Client.SubscribeWith] accepts these options, among others:
 //
-//   - History starts with the most recent publications, however many pages they fill. Older nodes
-//     cannot page backward and provide at most one page.
+//   - History delivers the most recent publications first, however many pages they fill. Older
+//     nodes cannot page backward, so they provide at most one page.
 //   - Since resumes from a stored [Position].
 //   - Latest skips to the newest publication after an interruption.
 //   - Filter makes the server send only publications with matching tags.
@@ -52,7 +52,7 @@
 //
 // # Delivery
 //
-// Callbacks run on a single goroutine, except for Token, Login.Data and Dial. They run one at
+// Except for Token, Login.Data and Dial, all callbacks run on a single goroutine. They run one at
 // a time, in the order in which the server sent the messages.
 //
 // On a channel with history, each publication is delivered once and in order, even across
