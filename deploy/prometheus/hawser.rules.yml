@@ -8,7 +8,7 @@
 #       static_configs: [{targets: [10.0.0.1:8090, 10.0.0.2:8090, 10.0.0.3:8090]}]
 #
 # The severity "page" means that clients are affected now. The severity "ticket" means that
-# they may be affected if the problem is not fixed.
+# clients may be affected if the problem is not fixed.
 groups:
   - name: hawser-figures
     rules:
@@ -208,7 +208,7 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value }} more goroutines than expected; its log shows where they are running"
+          summary: "{{ $labels.instance }} has {{ $value }} more goroutines than expected; its log names the functions that started them"
           runbook: RUNBOOK.md#goroutines-pile-up
       - alert: HawserRefuses
         expr: >-
@@ -242,15 +242,15 @@ groups:
         annotations:
           summary: "The disk for {{ $labels.setting }} on {{ $labels.instance }} has only {{ $value | humanizePercentage }} free space"
           runbook: RUNBOOK.md#disk-full
-      # Both thresholds must be crossed, because 10% is plenty on a large disk and 1 GB is plenty
-      # on a small disk. JetStream streams stop accepting writes when 64 MiB remain.
+      # Free space must be below both thresholds, because 10% is plenty on a large disk and 1 GB is
+      # plenty on a small disk. JetStream streams stop accepting writes when 64 MiB remain.
       - alert: HawserDiskFull
         expr: >-
           hawser_node_disk_free_bytes < 1e9 and hawser_node_disk_free_bytes / hawser_node_disk_size_bytes < 0.1
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "The disk for {{ $labels.setting }} on {{ $labels.instance }} has only {{ $value | humanize1024 }}B free; history becomes unavailable when it is full"
+          summary: "The disk for {{ $labels.setting }} on {{ $labels.instance }} has only {{ $value | humanize1024 }}B free; history will become unavailable if the disk fills up"
           runbook: RUNBOOK.md#disk-full
       - alert: HawserDrainStuck
         expr: >-
@@ -267,7 +267,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} restarted more than twice in 15 minutes"
           runbook: RUNBOOK.md#a-node-does-not-answer
-      # The alert waits a day because 90-day certificates are usually renewed automatically when
+      # The alert waits a day before firing, because 90-day certificates are usually renewed when
       # 30 days remain. Lower the threshold if your certificates have a shorter lifetime.
       - alert: HawserCertificateEnds
         expr: >-
@@ -321,7 +321,7 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $value | humanize }} application API calls or items per second are failing on {{ $labels.instance }}"
+          summary: "Application API calls or batch items are failing on {{ $labels.instance }} at a rate of {{ $value | humanize }} per second"
           runbook: RUNBOOK.md#api-calls-fail
       - alert: HawserClock
         expr: >-

@@ -18,9 +18,9 @@ import (
 const agentCheckDelay = 500 * time.Millisecond
 
 // conn detects a connection's protocol from the first byte after any PROXY header. All HTTP
-// methods start with a capital letter. Any other byte, or silence, indicates an agent
-// check. conn responds to an agent check itself and then returns EOF, which makes net/http
-// close the connection.
+// methods start with a capital letter. Any other byte indicates an HAProxy agent check, and
+// so does a timeout. conn responds to an agent check itself and then returns EOF, which
+// makes net/http close the connection.
 type conn struct {
 	net.Conn
 	server *Server
@@ -47,7 +47,8 @@ func (c *conn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// detectHTTP reports whether an HTTP request follows, and responds to an agent check otherwise.
+// detectHTTP reports whether the connection carries an HTTP request. If it does not,
+// detectHTTP responds to the agent check.
 func (c *conn) detectHTTP() bool {
 	c.Conn.SetReadDeadline(time.Now().Add(agentCheckDelay))
 	if c.skipProxyHeader() {
@@ -64,8 +65,8 @@ func (c *conn) detectHTTP() bool {
 	return false
 }
 
-// skipProxyHeader discards a PROXY header and reports whether there was one. Any peer may send
-// it, because the address in it is not used.
+// skipProxyHeader discards a PROXY header and reports whether there was one. Any peer may
+// send the header, because its address is not used.
 func (c *conn) skipProxyHeader() bool {
 	for want := 1; ; want = c.reader.Buffered() + 1 {
 		if _, err := c.reader.Peek(want); err != nil {

@@ -18,8 +18,8 @@
 //
 // # Goroutines
 //
-// [Server.Close] stops the goroutines of net/http and the additional goroutine of each xDS
-// stream. [Probe.Run] runs on its caller's goroutine.
+// [Server.Close] stops the goroutines of net/http and the extra goroutine that each xDS
+// stream runs. [Probe.Run] runs on its caller's goroutine.
 //
 // # Limits
 //

@@ -40,7 +40,8 @@ func echoID(next http.Handler) http.Handler {
 }
 
 // writeStatus responds with the node's status, using only headers. It omits the Date
-// header, because HTTP/2 compresses unchanged headers to a few bytes.
+// header, so that the headers stay the same between responses and HTTP/2 can compress them
+// to a few bytes.
 //
 // A load balancer that sends GET checks only the status code, so a draining or saturated
 // node responds with 503. A load balancer that sends HEALTH reads the state or weight

@@ -30,11 +30,11 @@ type Node struct {
 	// Part returns an error if the named component of the node is unhealthy. known is false
 	// if there is no such component. It must not block.
 	Part func(name string) (known bool, err error)
-	// Refused is called with an error when xDS clients reject an update, and with nil when
-	// they accept updates again. It may block.
+	// Refused is called with an error when xDS clients reject an update. It is called with
+	// nil when they accept updates again. It may block.
 	Refused func(error)
-	// Dropped is called when a limit of the port closes a connection or rejects an xDS
-	// stream. It may be nil, and must not block.
+	// Dropped is called when a connection is closed or an xDS stream is rejected because of
+	// a limit. It may be nil. It must not block.
 	Dropped func(limit Limit, cause error)
 }
 
@@ -84,7 +84,7 @@ func New(node Node, log *slog.Logger) *Server {
 // first call.
 func (s *Server) SetRing(r xds.Ring) { s.xds.Set(r) }
 
-// SetSaturated publishes to xDS clients which nodes have no capacity for new clients.
+// SetSaturated notifies xDS clients that the given nodes have no capacity for new clients.
 func (s *Server) SetSaturated(ids []string) { s.xds.SetSaturated(ids) }
 
 // Serve accepts connections from ln until Close is called, and then returns nil.

@@ -9,9 +9,9 @@ type Status struct {
 	// Drains is true while the node is moving its clients to other nodes and accepts no new
 	// clients.
 	Drains bool
-	// Saturated is true while the node is full or over its accept rate and another node has
-	// capacity. It is false if no node has capacity, so that load balancers keep all nodes
-	// in rotation.
+	// Saturated is true while this node is full or over its accept rate, provided that
+	// another node has capacity. It is false if no node has capacity, so that load
+	// balancers keep all nodes in rotation.
 	Saturated bool
 	// Undrain makes the agent check cancel HAProxy's drain state. See MayHaveDrained.
 	Undrain bool

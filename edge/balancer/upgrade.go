@@ -8,10 +8,10 @@ import (
 	"hawser/proto/textfile"
 )
 
-// Older releases responded to the agent check with "drain" during shutdown. HAProxy keeps
-// that state until an agent sends "ready", which would also cancel a drain that an operator
-// has set. A node therefore sends "ready" only for UndrainPeriod after an upgrade from such
-// a release.
+// Release 1f2dc874 responded to the agent check with "drain" during shutdown. HAProxy keeps
+// that state until an agent sends "ready". However, "ready" also cancels a drain that an
+// operator has set. A node therefore sends "ready" only for UndrainPeriod after an upgrade
+// from that release.
 
 // UndrainPeriod is long enough for every load balancer to run its agent check.
 const UndrainPeriod = 30 * time.Second
@@ -20,8 +20,9 @@ const UndrainPeriod = 30 * time.Second
 // known not to leave HAProxy in the drain state.
 const agentFile = "agent-version"
 
-// MayHaveDrained reports whether the node's previous process may have left its HAProxy
-// server in the drain state. previous is the version of that process, or "" for a new node.
+// MayHaveDrained reports whether the node's previous process may have left the node in
+// HAProxy's drain state. The previous argument is the version of that process, or "" for a
+// new node.
 func MayHaveDrained(dataDir, previous string) bool {
 	recorded, _ := os.ReadFile(filepath.Join(dataDir, agentFile)) // an unreadable file counts as missing
 	return previous != "" && string(recorded) != previous

@@ -78,8 +78,8 @@ func AppendMasked(dst []byte, op Opcode, payload []byte, key [4]byte) []byte {
 	return dst
 }
 
-// AppendClose appends an unmasked close frame. The reason is truncated as in
-// AppendClosePayload.
+// AppendClose appends an unmasked close frame. Like AppendClosePayload, it truncates a long
+// reason.
 func AppendClose(dst []byte, code cause.Code, reason string) []byte {
 	var room [MaxControlPayload]byte
 	return Append(dst, Close, AppendClosePayload(room[:0], code, reason))

@@ -131,14 +131,15 @@ func NewGuard(l Limits) Guard {
 	}
 }
 
-// Scan validates the next bytes of the stream, which may be split at any position. The
-// first ok bytes of p are safe to pass to a parser.
+// Scan validates the next bytes of the stream. The stream may be split across calls at any
+// position. The result ok is the number of leading bytes of p that are safe to pass to a
+// parser.
 //
-// If v is not nil, it describes the first violation. The offending byte is excluded from
+// If v is not nil, it describes the first violation. The offending byte is not counted in
 // ok, so a parser never receives a complete invalid header or text. All later calls return
 // 0 and the same violation.
 //
-// Bytes after the peer's close frame are ignored (RFC 6455 §5.5.1). They are excluded from
+// Bytes after the peer's close frame are ignored (RFC 6455 §5.5.1). They are not counted in
 // ok and do not cause a violation. See CloseSeen.
 //
 // Scan does not modify or retain p, and it does not block or allocate.
@@ -291,8 +292,8 @@ func (g *Guard) checkLength(n uint64) rule {
 	return noViolation
 }
 
-// keyBytes consumes the part of the masking key that is in p. If the key completes an
-// invalid empty frame, its last byte is not consumed.
+// keyBytes consumes the part of the masking key that is in p. If the key ends an empty
+// frame that is invalid, the key's last byte is not consumed.
 func (g *Guard) keyBytes(p []byte) (n int, r rule) {
 	for ; n < len(p) && g.due > 0; n++ {
 		g.key = g.key>>8 | uint32(p[n])<<24
@@ -352,8 +353,8 @@ func (g *Guard) checkContent(p []byte) (n int, r rule) {
 	return len(p), noViolation
 }
 
-// codeByte consumes one byte of a close frame's status code. The two bytes shift out the
-// initial value, cause.NoStatus.
+// codeByte consumes one byte of a close frame's status code. Each byte is shifted into
+// g.code, so two bytes replace its initial value, cause.NoStatus.
 func (g *Guard) codeByte(c byte) (n int, r rule) {
 	g.code = g.code<<8 | cause.Code(c^byte(g.key))
 	if g.due--; g.due == 0 && !validCode(g.code) {

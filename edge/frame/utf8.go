@@ -56,7 +56,7 @@ func ascii(p []byte, key uint32) int {
 }
 
 // characters returns the length of a prefix of p that consists of valid multibyte
-// characters. It is a fast path, and leaves the remaining cases to step.
+// characters. It is a fast path that leaves the remaining cases to textState.step.
 func characters(p []byte, key uint32) int {
 	n := 0
 	for len(p)-n >= 4 {
@@ -70,8 +70,8 @@ func characters(p []byte, key uint32) int {
 }
 
 // character returns the length of the multibyte character in the low bytes of word, or 0 if
-// it does not recognize a valid one. It applies the same ranges as step, expressed as bit
-// masks over the first two bytes.
+// it does not recognize a valid character. It applies the same ranges as textState.step,
+// expressed as bit masks over the first two bytes.
 func character(word uint32) int {
 	switch {
 	case word&0xc0e0 == 0x80c0 && word&0x1e != 0:
@@ -79,7 +79,7 @@ func character(word uint32) int {
 	case word&0xc0c0f0 == 0x8080e0 && word&0x200f != 0 && word&0x200f != 0x200d:
 		return 3
 	case word&0xc0c0c0f8 == 0x808080f0 && word&0x3007 != 0 && word&7 < 4:
-		return 4 // excludes private-use plane 16, which step handles
+		return 4 // excludes private-use plane 16, which textState.step handles
 	}
 	return 0
 }

@@ -15,7 +15,7 @@ type Violation struct {
 func (v *Violation) Error() string { return "frame: " + v.Reason }
 
 // rule is an index into violations. A Guard stores the index instead of a pointer, so the
-// garbage collector does not have to scan it.
+// garbage collector does not have to scan the Guard.
 type rule uint8
 
 // The rules, in the order in which they are checked.

@@ -7,8 +7,8 @@ import (
 	"hawser/edge/transport/tcp"
 )
 
-// AcceptOverflows returns a function that counts the connection attempts that the kernel
-// dropped because the client listener's accept queue was full. Each retransmission is
+// AcceptOverflows returns a function that reports how many connection attempts the kernel
+// has dropped because the client listener's accept queue was full. Each retransmission is
 // counted separately. The function is safe for concurrent use and keeps its value after the
 // listener is closed. It always returns 0 on systems other than Linux.
 func (s *Server) AcceptOverflows() func() uint64 {

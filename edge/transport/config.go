@@ -38,7 +38,8 @@ type Config struct {
 	// backend. The default is none.
 	PassHeaders []string
 	// RequireStreamSecret rejects event stream commands that do not include the stream's
-	// secret. The default is false, because SDKs from release 0.1 do not send the secret.
+	// secret. The default is false, because SDKs from release 1f2dc874 do not send the
+	// secret.
 	RequireStreamSecret bool
 	// CloseTimeout limits how long a closing connection may take to flush its remaining
 	// data and complete the closing handshake. The default is 5s.
@@ -60,7 +61,8 @@ type Config struct {
 	Limits admission.Limits
 	// ProxyFrom lists the networks of load balancers that start each connection with a
 	// PROXY protocol header. Connections from these networks are rejected if the header is
-	// missing. A PROXY header from any other address gets status 400. The default is none.
+	// missing. A connection from any other address gets status 400 if it sends the header.
+	// The default is none.
 	ProxyFrom []netip.Prefix
 	// ForwardedFrom lists the networks of proxies whose X-Forwarded-For header is trusted.
 	// The header is ignored in requests from other addresses. The default is none.
@@ -84,15 +86,15 @@ type Config struct {
 	NodeID, ClusterID string
 	// Placement selects how to handle a client whose session belongs to another node.
 	// PlaceRelay, the default, forwards the client's bytes to that node. PlaceRedirect
-	// sends the client that node's URL. PlaceAccept serves the client locally. If
+	// sends that node's URL to the client. PlaceAccept serves the client locally. If
 	// Deps.Placer is nil, all clients are served locally.
 	Placement string
 	// PeekTimeout limits how long the server waits for the connect message that determines
 	// placement. After the timeout, the client is served locally. The default is 10s. It
 	// should equal the actors' ConnectTimeout, which also starts at the handshake.
 	PeekTimeout time.Duration
-	// RelayTimeout limits how long opening a relay to another node may take. After the
-	// timeout, the client is served locally. The default is 2s.
+	// RelayTimeout limits the time to open a relay to another node. After the timeout, the
+	// client is served locally. The default is 2s.
 	RelayTimeout time.Duration
 	// SocketCookies passes each socket's kernel cookie to Conn.SocketEnded, for use by
 	// package ebpf. It is off by default.

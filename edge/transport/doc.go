@@ -27,13 +27,13 @@
 // # Socket ownership
 //
 // In the goroutine engine, readLoop owns the socket. A writeLoop runs only while the socket's
-// send buffer is full, or for each burst on a TLS connection. The last of the two goroutines to
-// exit closes the descriptor and calls Conn.SocketEnded.
+// send buffer is full. On a TLS connection, it runs for each burst of writes. Whichever of the two
+// goroutines exits last closes the descriptor and calls Conn.SocketEnded.
 //
 // In the poll engine, a pollLoop owns each pollSocket. Other goroutines may call only the
-// socket's ports.Transport methods. When the socket ends, the loop calls Conn.SocketEnded, which
-// stops all writes, and then closes the descriptor. For a relayed client, the goroutine that reads
-// the relay trunk also writes to the socket, while holding pollTunnel.mu.
+// socket's ports.Transport methods. When the socket ends, the loop calls Conn.SocketEnded to
+// stop all writes before it closes the descriptor. For a relayed client, the goroutine that reads
+// from the home node also writes to the socket. It holds pollTunnel.mu while doing so.
 //
 // # Goroutines
 //
@@ -42,8 +42,8 @@
 //
 //   - The poll engine runs one pollLoop per CPU. It also starts a temporary goroutine for each
 //     client that has to wait for a new connection to its home node.
-//   - The goroutine engine runs one goroutine for each handshake or relay request, and a readLoop
-//     and an occasional writeLoop for each connection.
+//   - The goroutine engine runs one goroutine for each handshake or relay request. For each
+//     connection, it runs a readLoop and occasionally a writeLoop.
 //   - Each engine runs a net/http server for requests that are not WebSocket handshakes.
 //
 // # Limits

@@ -42,10 +42,10 @@ type Engine interface {
 	adopter
 }
 
-// adopter is the part of an Engine that serves connections that were accepted elsewhere.
+// adopter is the part of an Engine that serves connections accepted elsewhere.
 type adopter interface {
-	// adopt starts serving a connection that has been admitted and has completed its
-	// handshake. On success, the engine owns nc. It fails if the engine is closing.
+	// adopt starts serving an admitted connection that has completed its handshake. On
+	// success, the engine owns nc. The call fails if the engine is closing.
 	adopt(nc net.Conn, s *pendingConn) error
 	leave(remote netip.Addr)
 	common() *core
@@ -54,8 +54,8 @@ type adopter interface {
 // Sessions receives connections that have completed their handshake. A node uses the
 // implementation returned by Actors. The conformance tests use an echo server.
 type Sessions interface {
-	// Attach creates the Conn for a connection. It must call bind before it returns, and
-	// before anything can use the Transport.
+	// Attach creates the Conn for a connection. It must call the bind callback before
+	// returning, and before anything can use the Transport.
 	Attach(p actors.AttachParams, bind func(message.Conn))
 }
 
@@ -78,8 +78,9 @@ type Recorder interface {
 	tcp.Recorder
 	// Secured counts a TLS handshake that this node completed.
 	Secured(resumed bool)
-	// Handshake counts a completed WebSocket handshake. took is the time since the socket
-	// was accepted, and early is true if the request arrived as TLS early data.
+	// Handshake counts a completed WebSocket handshake. The took argument is the time since
+	// the socket was accepted. The early argument is true if the request arrived as TLS
+	// early data.
 	Handshake(took time.Duration, early bool)
 	// Read counts the bytes of one data frame from a client.
 	Read(bytes int)
@@ -199,8 +200,8 @@ func (e *core) leave(remote netip.Addr) {
 	e.conns.Done()
 }
 
-// release is the equivalent of leave for a refused socket that was only held open to
-// receive its response.
+// release is like leave, but for a refused socket that was held open only so that a
+// response could be sent.
 func (e *core) release() {
 	e.admission.Release()
 	e.conns.Done()
@@ -234,8 +235,8 @@ func (e *core) logAcceptError(err error) {
 	})
 }
 
-// logPanic logs a recovered panic and its stack at most once per second, so that input that
-// triggers a bug cannot also fill the disk.
+// logPanic logs a recovered panic and its stack. It logs at most once per second, so a
+// client that repeatedly triggers a bug cannot fill the disk.
 func (e *core) logPanic(reason any) {
 	e.panicLog.Do(func() {
 		e.log.Error("panic while serving a connection; closing the connection", "err", reason, "stack", mailbox.PanicStack())

@@ -165,8 +165,8 @@ func (e *goroutineEngine) serveHealth(nc net.Conn, in *admission.Entry, r *http.
 // neither counted nor logged.
 var closedUnused = admission.NewRefusal(400, "closed_unused", "the connection was closed before a request arrived", 0)
 
-// readHead reads an HTTP request head, up to and including the blank line. It returns any
-// bytes that followed the head in early.
+// readHead reads an HTTP request head, up to and including the blank line. The early result
+// holds any bytes that arrived after the head.
 func readHead(nc net.Conn, buf []byte) (head, early []byte, refusal *admission.Refusal) {
 	for n := 0; ; {
 		if n == len(buf) {

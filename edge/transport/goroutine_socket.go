@@ -19,15 +19,15 @@ import (
 // its actor writes to.
 //
 // readLoop runs for the life of the connection. writeLoop runs only while the socket's send
-// buffer is full, or for each burst if writes can block, as with TLS. The last of these
-// goroutines to exit closes the connection.
+// buffer is full. If writes can block, as they can with TLS, it runs for each burst of writes.
+// Whichever of these goroutines exits last closes the connection.
 type socket struct {
 	// Immutable after adopt.
 	engine    *goroutineEngine
 	nc        net.Conn
 	rawWriter *tcp.Writer // non-blocking writer; nil unless this is plain TCP on Linux
 	conn      message.Conn
-	remote    netip.Addr // the address that admission counted
+	remote    netip.Addr // the address counted against the per-IP limit
 	cookie    uint64     // kernel socket cookie; 0 unless Config.SocketCookies is set
 
 	// Owned by readLoop, except for its Failed method.
@@ -38,7 +38,7 @@ type socket struct {
 	writing     atomic.Bool   // writeLoop is running
 	closeQueued atomic.Bool   // our close frame is queued
 	closeCode   atomic.Uint32 // the client's close code, or 0 if it has not sent a close frame
-	endCause    atomic.Uint32 // how TCP ended (a cause.End) plus 1; 0 until recorded
+	endCause    atomic.Uint32 // 1 plus the cause.End that describes how TCP ended; 0 until recorded
 
 	next, prev *socket // guarded by goroutineEngine.mu
 }
@@ -59,9 +59,9 @@ func newSocket(e *goroutineEngine, nc net.Conn, remote netip.Addr, deflate bool)
 	return k
 }
 
-// readLoop reads from the client until the connection ends. It blocks with very few frames
-// on its stack, which lets the stack shrink to 4 KB. Blocking inside a parser would keep it
-// at 8 KB.
+// readLoop reads from the client until the connection ends. Its call stack is shallow while
+// it waits for data, so the stack can shrink to 4 KB. Blocking inside a parser would keep
+// the stack at 8 KB.
 func (k *socket) readLoop(s *pendingConn) {
 	defer k.release()
 	defer k.linger()
@@ -115,8 +115,8 @@ func (k *socket) recoverPanic() {
 	}
 }
 
-// linger allows CloseTimeout for sending a queued close frame. If no close frame is
-// waiting, it closes the socket immediately.
+// linger waits up to CloseTimeout for a queued close frame to be sent. If no close frame is
+// queued, it closes the socket immediately.
 func (k *socket) linger() {
 	out := k.conn.Outbox()
 	if !out.Sealed() || out.Queued() == 0 {
@@ -157,8 +157,8 @@ func (k *socket) release() {
 	k.engine.removeSocket(k)
 }
 
-// recordEnd stores how the TCP connection ended, unless it is already recorded or the
-// client sent a close frame. err is the result of the last read or write.
+// recordEnd stores how the TCP connection ended. It does nothing if the cause is already
+// recorded or the client sent a close frame. err is the result of the last read or write.
 func (k *socket) recordEnd(err error) {
 	if k.closeCode.Load() == 0 && k.endCause.Load() == 0 {
 		k.endCause.CompareAndSwap(0, 1+uint32(tcp.ClassifyConnEnd(k.nc, err)))

@@ -59,11 +59,11 @@ var Decisions = []Decision{DecideHere, DecideRelay, DecideRedirect, DecideUnreac
 // attached to an actor.
 type pendingConn struct {
 	admission.Request
-	remote      netip.Addr       // the address that admission counted
+	remote      netip.Addr       // the address counted against the per-IP limit
 	client      netip.Addr       // client address reported by a proxy or an entry node, if any
 	handshakeAt time.Time        // when the handshake completed; zero if no time was spent waiting
 	early       []byte           // bytes already read from the client
-	first       *message.Decoded // the first message in early, if it was already decoded
+	first       *message.Decoded // the decoded form of the first message in s.early; nil if not decoded yet
 	entryNode   string           // ID of the relaying node; empty for a direct client
 }
 
@@ -74,19 +74,19 @@ func (e *core) placementEnabled() bool {
 }
 
 // needsFirstMessage reports whether to wait for the client's first message before attaching
-// the connection. Placement needs that message. A request in TLS early data also waits,
-// because it may be a replay. A replay cannot complete the TLS handshake, so it never sends
-// a message and has no effect.
+// the connection. Placement needs that message. The server also waits if the request
+// arrived as TLS early data, because the request may be a replay. A replay cannot complete
+// the TLS handshake, so it never sends a message and has no effect.
 func (e *core) needsFirstMessage(s *pendingConn) bool { return s.Early || e.placementEnabled() }
 
-// keepsURL reports whether a client must keep using its current URL. This applies to
-// clients behind a proxy when node URLs are derived from listen addresses, because those
-// URLs would bypass the proxy.
+// keepsURL reports whether a client must keep using its current URL. This is the case if
+// the client is behind a proxy and node URLs are derived from listen addresses. Such URLs
+// would bypass the proxy.
 func (e *core) keepsURL(viaProxy bool) bool { return viaProxy && !e.config.PublicURLs }
 
 // place decides where to serve a connection, based on the resume token in its first
 // message. It records every decision except DecideRelay, which is recorded once the home
-// node has accepted.
+// node has accepted the client.
 func (e *core) place(s *pendingConn, resumeToken string) (Placement, Decision) {
 	if !e.placementEnabled() {
 		return Placement{Here: true}, DecideHere
@@ -109,8 +109,8 @@ func (s *pendingConn) wire() ports.Wire {
 	return ports.Wire{Protocol: s.Protocol, Deflate: s.Deflate}
 }
 
-// attach starts the actor for a pending connection. It calls bind with the new Conn before
-// anything can use t.
+// attach starts the actor for a pending connection. It passes the new Conn to the bind
+// callback before anything can use t.
 func (e *core) attach(t ports.Transport, s *pendingConn, bind func(message.Conn)) {
 	params := actors.AttachParams{Transport: t, Wire: s.wire(), Tenant: s.Tenant, KeepsURL: e.keepsURL(s.ViaProxy), Handshake: ports.Handshake{Token: s.Token, Remote: addrText(s.clientAddr(t)), Header: s.Header, Path: s.Path}}
 	if !s.handshakeAt.IsZero() {

@@ -132,8 +132,8 @@ func (e *core) findPlacement(q placeRequest) Placement {
 	return e.placer.Place(q.Tenant, q.ResumeToken)
 }
 
-// readPlaceRequest reads the parameters from the query or the body. A resume token is
-// accepted only in the body, because it is a secret and URLs are often logged.
+// readPlaceRequest reads the parameters from the query or the body. A resume token must be
+// sent in the body, because the token is a secret and URLs are often logged.
 func readPlaceRequest(w http.ResponseWriter, r *http.Request) (q placeRequest, refusal *admission.Refusal) {
 	switch r.Method {
 	case http.MethodGet:

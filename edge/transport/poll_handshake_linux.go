@@ -67,8 +67,8 @@ func (s *pollSocket) handleHead(b []byte) {
 	}
 }
 
-// setCountedAddr stores the address that admission counted. The address is valid only if a
-// per-IP limit is set, so connections use no memory for it otherwise.
+// setCountedAddr stores the address that was counted against the per-IP limit. If there is
+// no such limit, addr is invalid and nothing is allocated.
 func (s *pollSocket) setCountedAddr(addr netip.Addr) {
 	if addr.IsValid() {
 		s.remote = &addr
@@ -83,7 +83,7 @@ func (s *pollSocket) countedAddr() netip.Addr {
 }
 
 // stripProxyHeader parses and removes the PROXY protocol header. It returns false if the
-// header is incomplete or invalid. An invalid header also refuses the socket.
+// header is incomplete or invalid. If the header is invalid, it also refuses the socket.
 func (s *pollSocket) stripProxyHeader(head []byte) bool {
 	client, size, err := proxyheader.Parse(head)
 	switch {

@@ -66,8 +66,8 @@ func (e *pollEngine) Serve(ln net.Listener) error {
 		return fmt.Errorf("transport: the poll engine requires a TCP listener, not %T; set edge.engine to goroutine", ln)
 	}
 	// The RawConn of a TCPListener does not support waiting, but the RawConn of a
-	// duplicated file does. Accepting this way also yields plain descriptors that are not
-	// registered with Go's network poller.
+	// duplicated file does. Accepting through the file also yields plain descriptors, which
+	// are not registered with Go's network poller.
 	file, err := tcp.File()
 	if err != nil {
 		return fmt.Errorf("transport: cannot duplicate the listener's descriptor: %w", err)
@@ -154,7 +154,7 @@ func (e *pollEngine) leastLoaded() *pollLoop {
 }
 
 // adopt implements adopter. nc must use plain TCP. The loop gets a duplicate of the
-// descriptor, which is not registered with Go's network poller.
+// descriptor, and that duplicate is not registered with Go's network poller.
 func (e *pollEngine) adopt(nc net.Conn, s *pendingConn) error {
 	fd, err := dupDescriptor(nc)
 	if err != nil {

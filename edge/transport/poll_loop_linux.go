@@ -29,8 +29,8 @@ const (
 	// next socket. A single buffer can hold 10,000 empty frames, which take about a
 	// millisecond to process.
 	maxReads = 1
-	// loopTick is the interval at which a loop checks its deadlines while any are pending.
-	// It determines the resolution of all timeouts in the poll engine.
+	// loopTick is how often a loop checks its pending deadlines. It determines the
+	// resolution of all timeouts in the poll engine.
 	loopTick = 50 * time.Millisecond
 )
 
@@ -45,7 +45,7 @@ type pollLoop struct {
 	file   *os.File // owns the epoll descriptor
 
 	sockets atomic.Int32 // number of registered sockets
-	closing atomic.Bool  // requests that run close all sockets and return
+	closing atomic.Bool  // when set, the run method closes all sockets and returns
 
 	mu                 sync.Mutex
 	slots              []*pollSocket // guarded by mu; indexed by slot number; free slots are nil
@@ -312,9 +312,9 @@ func (l *pollLoop) dispatch(ev *syscall.EpollEvent) {
 	}
 }
 
-// readBacklog gives one more turn to each socket that may have unread data. It does not
-// read until the sockets are empty, because a client that sends continuously would starve
-// the other sockets and delay the deadlines.
+// readBacklog reads once more from each socket that may have unread data. It does not drain
+// the sockets completely, because a client that sends continuously would starve the other
+// sockets and delay the deadline checks.
 func (l *pollLoop) readBacklog() {
 	more := l.backlog[:0]
 	for _, s := range l.backlog {

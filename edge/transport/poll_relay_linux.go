@@ -56,7 +56,7 @@ type pollTunnel struct {
 	homeEOF      bool          // guarded by mu; the home node has finished sending
 	stalled      bool          // guarded by mu; the tunnel is in loop.stalled
 	pending      []byte        // guarded by mu; data waiting to be written to the client
-	stalledSince time.Duration // guarded by mu; start of the current stall, from pollEngine.start
+	stalledSince time.Duration // guarded by mu; start of the current stall, measured from pollEngine.start
 }
 
 var _ relay.LineHandler = (*pollTunnel)(nil)
@@ -198,8 +198,8 @@ func (s *pollSocket) fallBackToLocal(err error) {
 	s.open(st)
 }
 
-// abandonRelayAttempt stops a relay attempt and frees its relay line or any undelivered
-// connection.
+// abandonRelayAttempt stops a relay attempt. It closes the attempt's relay line, or any
+// connection that the loop has not picked up yet.
 func (s *pollSocket) abandonRelayAttempt() {
 	l, state := s.loop, s.state
 	l.mu.Lock()
@@ -311,7 +311,7 @@ func (s *pollSocket) writeToLine(b []byte) {
 		}
 		return
 	}
-	if n < len(b) { // other lines filled the trunk's send queue in the meantime
+	if n < len(b) { // other clients filled the trunk's send queue in the meantime
 		p.unsent = append(p.unsent, b[n:]...)
 	}
 }

@@ -42,13 +42,13 @@ type pollSocket struct {
 	slot       uint32
 	generation uint32
 
-	// Owned by the loop, except for in.Failed. The fields are ordered to avoid padding,
-	// which keeps the struct at 128 bytes.
+	// Owned by the loop, except for the Failed method of the message.Reader. The fields are
+	// ordered to avoid padding, which keeps the struct at 128 bytes.
 	stage     pollStage
 	hangup    bool         // the client has closed its side, so read until EOF
-	held      bool         // refused by admission, and not counted as a connection
+	held      bool         // refused, but held open for the response; not counted as a connection
 	inBacklog bool         // the socket is in loop.backlog
-	remote    *netip.Addr  // the address that admission counted; nil without a per-IP limit
+	remote    *netip.Addr  // the address counted against the per-IP limit; nil if there is no limit
 	state     *pollState   // nil in stageOpen
 	conn      message.Conn // set when the socket enters stageOpen
 	in        message.Reader
@@ -57,7 +57,7 @@ type pollSocket struct {
 	closeQueued atomic.Bool // set from any goroutine once our close frame is queued
 }
 
-// pollState holds the fields that a socket needs only outside stageOpen. They are kept
+// pollState holds the fields that a socket does not need in stageOpen. They are kept
 // separate so that an open connection does not use memory for them.
 type pollState struct {
 	entry   *admission.Entry // set in stageHandshake
@@ -75,16 +75,16 @@ var (
 )
 
 // Flush implements ports.Transport. Data that does not fit in the socket is sent on the
-// next EPOLLOUT event. That event cannot be missed, because the loop can handle it only
-// after Drain has unlocked the outbox.
+// next EPOLLOUT event. That event cannot be missed, because the loop cannot handle it until
+// Drain has unlocked the outbox.
 func (s *pollSocket) Flush() {
 	if blocked, err := s.conn.Outbox().Drain(s); err == nil && !blocked {
 		s.halfCloseIfFailed()
 	} // a write error also raises EPOLLERR or EPOLLHUP, which ends the socket
 }
 
-// WriteBatch implements outbox.Writer. Drain calls it with the outbox locked and never
-// after SocketEnded, so the descriptor cannot have been closed or reused.
+// WriteBatch implements outbox.Writer. Drain calls it while the outbox is locked, and never
+// calls it after SocketEnded. The descriptor therefore cannot have been closed or reused.
 func (s *pollSocket) WriteBatch(bufs [][]byte) (n int, err error) {
 	n, blocked, err := tcp.Writev(uintptr(s.fd), bufs)
 	s.loop.engine.recorder.Wrote(len(bufs), n, blocked)
@@ -134,8 +134,9 @@ func (s *pollSocket) end() { s.endWithError(nil) }
 // endWithError closes the socket. err is the result of the last read, which is io.EOF if
 // the client closed its side.
 //
-// SocketEnded must be called before the descriptor is closed. It stops other goroutines
-// from writing to the descriptor, which the kernel may then reuse.
+// SocketEnded must be called before the descriptor is closed. That call stops other
+// goroutines from writing to the descriptor, whose number the kernel may reuse after the
+// close.
 func (s *pollSocket) endWithError(err error) {
 	stage := s.stage
 	if stage == stageEnded {
@@ -169,8 +170,8 @@ func (s *pollSocket) cookie() uint64 {
 	return tcp.Cookie(int(s.fd))
 }
 
-// read reads and processes at most turns buffers from the socket. It reports whether more
-// data may be available.
+// read reads from the socket and processes the data. The turns argument limits the number
+// of reads. It reports whether more data may be available.
 func (s *pollSocket) read(turns int) (more bool) {
 	defer s.recoverPanic()
 	if s.stage == stageRelayed {

@@ -25,9 +25,9 @@ const (
 // RelaySides lists all values of RelaySide.
 var RelaySides = []RelaySide{RelayEntry, RelayHome}
 
-// ServeRelay accepts relayed clients from other nodes until Close is called, and then returns
-// nil. It trusts every connection from ln, so ln must authenticate its peers, as the listeners of
-// cluster/peer do.
+// ServeRelay accepts relayed clients from other nodes until Close is called, and then
+// returns nil. It trusts every connection from ln, so ln must authenticate its peers. The
+// listeners of cluster/peer meet this requirement.
 func (s *Server) ServeRelay(ln net.Listener) error { return s.relayHome.Serve(ln) }
 
 // Tunnels returns the number of clients that this node relays to other nodes.

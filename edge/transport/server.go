@@ -12,8 +12,8 @@ import (
 	"hawser/edge/transport/sse"
 )
 
-// Deps holds the dependencies of a Server. A field is required unless its comment describes
-// the nil case.
+// Deps holds the dependencies of a Server. A field is required unless its comment explains
+// what nil means.
 type Deps struct {
 	Sessions Sessions
 	Recorder Recorder
@@ -29,12 +29,12 @@ type Deps struct {
 }
 
 // Server serves a node's client connections. It runs admission control and a socket engine
-// on one listener, and also accepts clients that other nodes relay.
+// on one listener. It also accepts clients relayed by other nodes.
 type Server struct {
 	// Immutable after NewServer.
 	admission      *admission.Admission
 	engine         Engine
-	blockingEngine Engine // a goroutine engine for connections without plain TCP; may equal engine
+	blockingEngine Engine // goroutine engine for connections that are not plain TCP; may equal engine
 	guests         *relay.Guests
 	relayHome      *relay.Home
 }
@@ -77,8 +77,8 @@ func newEngine(c Config, a *admission.Admission, d Deps, g *relay.Guests) (Engin
 // Serve accepts clients from ln until Stop or Close is called, and then returns nil.
 func (s *Server) Serve(ln net.Listener) error { return s.engine.Serve(ln) }
 
-// Command delivers commands that another node forwarded to an event stream on this node. It
-// returns sse.ErrNoStream if the event stream does not exist.
+// Command delivers commands to an event stream on this node. The commands were forwarded by
+// another node. It returns sse.ErrNoStream if the event stream does not exist.
 func (s *Server) Command(tenant, id string, commands []byte) error {
 	return s.engine.common().events.Command(tenant, id, commands)
 }
@@ -103,7 +103,7 @@ func (s *Server) Sockets() int { return s.admission.Count() }
 // its accept rate.
 func (s *Server) Saturated(now time.Time) bool { return s.admission.Saturated(now) }
 
-// Responses returns a counter that increases as long as the client port is handling
+// Responses returns a count that keeps increasing while the client port is handling
 // requests.
 func (s *Server) Responses() uint64 { return s.admission.Responses() }
 
@@ -118,7 +118,8 @@ func (s *Server) Goroutines() int {
 	return n
 }
 
-// Stop closes the listener. Clients that are accepted while it closes get status 503.
+// Stop closes the listener. Clients that are accepted while the listener is closing get
+// status 503.
 func (s *Server) Stop() {
 	s.admission.Drain()
 	s.engine.Stop()

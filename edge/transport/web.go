@@ -13,8 +13,8 @@ import (
 )
 
 // webServer serves plain HTTP requests on the client port, such as event streams, /v1/place
-// and the demo page. It acts as its own net.Listener. The engine passes it a connection
-// after reading the request head.
+// and the demo page. It also implements the net.Listener that its http.Server accepts from.
+// The engine reads the request head and then passes the connection to the webServer.
 type webServer struct {
 	server   *http.Server
 	conns    chan net.Conn // unbuffered; carries connections from serve to Accept
@@ -37,8 +37,7 @@ func newWebServer(h http.Handler, log *slog.Logger) *webServer {
 	return w
 }
 
-// markProxied marks the context of a connection whose client address was reported by a
-// proxy.
+// markProxied records in a connection's context that a proxy reported the client's address.
 func markProxied(ctx context.Context, c net.Conn) context.Context {
 	if web, ok := c.(*webConn); ok && web.client.IsValid() {
 		return admission.WithProxy(ctx)
@@ -80,8 +79,8 @@ func (w *webServer) Close() error {
 // Addr implements net.Listener.
 func (w *webServer) Addr() net.Addr { return &net.TCPAddr{} }
 
-// webConn is a net.Conn that replays the bytes that the engine has already read. It calls
-// onClose when it is first closed.
+// webConn is a net.Conn that first replays the bytes already read by the engine. The first
+// call to Close calls onClose.
 type webConn struct {
 	net.Conn
 	client  netip.Addr // client address reported by a proxy, if any

@@ -76,7 +76,8 @@ func (c *client) handleRequest(r *request) error {
 		if s.awaitingAck {
 			c.server.recordVerdict(s.sent, r)
 		}
-		// Envoy repeats its acknowledged request for endpoints while it warms a cluster.
+		// Envoy repeats its last endpoint request while it warms a cluster, even though
+		// that request was already answered and acknowledged.
 		repeated := kind == endpointType && !s.awaitingAck
 		s.awaitingAck, s.due = false, s.due || repeated || !slices.Equal(s.names, wanted)
 		s.names, s.wildcard = wanted, s.wildcard && len(wanted) == 0

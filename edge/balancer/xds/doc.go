@@ -18,8 +18,8 @@
 // therefore builds the same ring as the cluster, and draining a node moves only that node's
 // keys.
 //
-// gRPC has two limitations. It rounds unequal weights, which assigns a few points per
-// thousand to a neighboring node. It also caps the ring at 4096 points, unless the
+// gRPC has two limitations. It rounds unequal weights, so a few of every thousand
+// points go to a neighboring node. It also caps the ring at 4096 points, unless the
 // GRPC_RING_HASH_CAP environment variable raises the cap.
 //
 // # Goroutines

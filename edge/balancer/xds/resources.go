@@ -17,11 +17,11 @@ import (
 	xdsv1 "hawser/proto/xds/v1"
 )
 
-// Ring is the view of the placement ring that is published to xDS clients.
+// Ring is the form in which the placement ring is published to xDS clients.
 type Ring struct {
 	Nodes []Node
-	// Proxy is true if Envoy must send client addresses to the nodes with the PROXY
-	// protocol.
+	// Proxy is true if Envoy must use the PROXY protocol to send client addresses to the
+	// nodes.
 	Proxy bool
 }
 
@@ -116,9 +116,9 @@ func excludeSaturated(all *xdsv1.ClusterLoadAssignment, saturated []string) {
 	}
 }
 
-// checkClientPort configures Envoy to health check each node's client port, because the
-// ring does not reflect that port's health. If no node passes the check, Envoy uses all of
-// them.
+// checkClientPort configures Envoy to run health checks on each node's client port, because
+// the ring does not reflect that port's health. If no node passes the check, Envoy uses all
+// nodes.
 func checkClientPort(c *xdsv1.Cluster) {
 	every := durationpb.New(2 * time.Second)
 	c.HealthChecks = []*xdsv1.HealthCheck{{Timeout: every, Interval: every, NoTrafficInterval: every, UnhealthyThreshold: wrapperspb.UInt32(2),
@@ -161,8 +161,9 @@ func ads() *xdsv1.ConfigSource {
 	return &xdsv1.ConfigSource{Ads: &xdsv1.Empty{}, ResourceApiVersion: apiV3}
 }
 
-// noLimit replaces the default circuit breaker thresholds, which are 1024 connections and
-// requests per cluster in Envoy and 1024 calls in gRPC. The nodes enforce their own limits.
+// noLimit replaces the default circuit breaker thresholds. Envoy's default is 1024
+// connections and 1024 requests per cluster, and gRPC's default is 1024 calls. The nodes
+// enforce their own limits.
 const noLimit = 1_000_000_000
 
 // edsCluster returns a cluster that never uses a draining node, even if few other nodes
@@ -182,8 +183,8 @@ func ringHash(name, endpoints string, points uint64) *xdsv1.Cluster {
 }
 
 // endpointsOf returns the endpoints of the nodes that have an address, and their total
-// number of points. If none of them has any points, all are marked healthy so that clients
-// can still connect.
+// number of points in the ring. If none of these nodes has any points, all are marked
+// healthy so that clients can still connect.
 func endpointsOf(name string, nodes []Node, address func(Node) netip.AddrPort) (all *xdsv1.ClusterLoadAssignment, points uint64) {
 	open := !slices.ContainsFunc(nodes, func(n Node) bool { return n.Points > 0 && address(n).IsValid() })
 	place := &xdsv1.LocalityLbEndpoints{Locality: &xdsv1.Empty{}, LoadBalancingWeight: wrapperspb.UInt32(1)}

@@ -43,7 +43,8 @@ type (
 
 // Server serves the placement ring to xDS clients. Its methods are safe for concurrent use.
 type Server struct {
-	// Rejected is called for each stream that a limit rejects. Set it before the server is used.
+	// Rejected is called for each stream that is rejected because of a limit. Set it before
+	// the server is used.
 	Rejected func(cause error)
 
 	ready       func() error
@@ -69,9 +70,9 @@ type rejection struct {
 // NewServer returns a Server. It sends no responses until Set is called, because an empty
 // response would make clients discard their known nodes.
 //
-// While ready returns an error, the node's ring may be stale, so streams fail with a
-// request to try another node. onRejection is called with an error when clients reject an
-// update, and with nil when they accept updates again.
+// While the ready callback returns an error, the node's ring may be stale, so streams fail
+// with an error that directs the client to another node. onRejection is called with an
+// error when clients reject an update, and with nil when they accept updates again.
 func NewServer(ready func() error, onRejection func(refused error)) *Server {
 	return &Server{Rejected: func(error) {}, ready: ready, onRejection: onRejection, changed: make(chan struct{}), rejections: map[string]rejection{}}
 }
@@ -84,7 +85,7 @@ func (s *Server) Set(r Ring) {
 	s.publish()
 }
 
-// SetSaturated publishes to Envoy which nodes have no capacity for new clients.
+// SetSaturated notifies Envoy that the given nodes have no capacity for new clients.
 func (s *Server) SetSaturated(ids []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -20,9 +20,10 @@ const (
 	// certificateCheckInterval is how often the certificate files are read. Listeners pick
 	// up a new certificate within a second, and the metric follows within this interval.
 	certificateCheckInterval = 10 * time.Second
-	// renewBefore is how long before expiry the warnings start. For a certificate that is
-	// valid for less than four months, they start in the last quarter of its lifetime,
-	// because automatic renewal usually happens when a third is left.
+	// renewBefore is how long before expiry the warnings start. If a certificate is valid
+	// for less than four months, the warnings start in the last quarter of its lifetime
+	// instead. Automatic renewal usually happens earlier, when a third of the lifetime is
+	// left.
 	renewBefore = 30 * 24 * time.Hour
 	// reminderInterval is the time between repeated warnings.
 	reminderInterval = 24 * time.Hour
@@ -44,7 +45,7 @@ type CertificateFile struct {
 	IsCA    bool // a CA bundle, which stays usable until its last certificate expires
 }
 
-// certificateState is the state of one monitored file. Only check modifies it.
+// certificateState is the state of one monitored file. Only Certificates.check modifies it.
 type certificateState struct {
 	CertificateFile
 
@@ -60,8 +61,8 @@ type validity struct {
 }
 
 // NewCertificates reads the given files and returns a monitor for them. Entries with an
-// empty path are ignored. If several settings use the same file, it is reported under the
-// first one.
+// empty path are ignored. If several settings use the same file, the file is reported under
+// the first setting.
 func NewCertificates(node string, files []CertificateFile, log *conditions.Log) *Certificates {
 	all, seen := new(Certificates), map[string]bool{"": true}
 	for _, file := range files {
@@ -111,8 +112,8 @@ func (c *Certificates) check(now time.Time) {
 	c.latest.Store(&all)
 }
 
-// read returns the validity period of the file. A chain expires with its earliest
-// certificate, and a CA bundle expires with its latest.
+// read returns the validity period of the file. A chain expires as soon as any of its
+// certificates expires. A CA bundle expires only when all of its certificates have expired.
 func (f *certificateState) read() (validity, error) {
 	v := validity{setting: f.Setting}
 	text, err := textfile.Read(f.Path)

@@ -27,8 +27,8 @@ const (
 // Disks monitors the file systems that a node writes to. The zero value monitors nothing.
 type Disks []*disk
 
-// disk is one monitored file system. Only check accesses the file system, because that call
-// can hang. Heartbeats and metrics use the cached result.
+// disk is one monitored file system. Only the check method queries the file system, because
+// the query can hang. Heartbeats and metrics use the cached result.
 type disk struct {
 	setting, path     string                         // path is a directory
 	space             atomic.Pointer[embedded.Space] // nil if unknown
@@ -36,9 +36,9 @@ type disk struct {
 	lowSpace, noSpace *conditions.Condition
 }
 
-// NewDisks returns a monitor for the disk that holds the data directory, including the
-// embedded NATS server's streams. That disk is always the first element. If the audit file
-// is on a different disk, it is monitored too.
+// NewDisks returns a monitor for the disk that holds the data directory, which also
+// contains the embedded NATS server's streams. That disk is always the first element. If
+// the audit file is on a different disk, that disk is monitored too.
 func NewDisks(dataDir, auditFile string, log *conditions.Log) Disks {
 	all := Disks{newDisk("node.data_dir", dataDir, log)}
 	audit := filepath.Dir(auditFile)
@@ -117,7 +117,7 @@ func (d Disks) Troubles() (all []*clusterv1.Trouble) {
 }
 
 var (
-	diskFree = prometheus.NewDesc("hawser_node_disk_free_bytes", "Free space on each disk that the node writes to, in bytes, by configuration key. admin.audit_file is reported only if it is on a separate disk.", []string{"setting"}, nil)
+	diskFree = prometheus.NewDesc("hawser_node_disk_free_bytes", "Free space on each disk that the node writes to, in bytes, by configuration key. The disk of admin.audit_file is reported only if it differs from the disk of the data directory.", []string{"setting"}, nil)
 	diskSize = prometheus.NewDesc("hawser_node_disk_size_bytes", "Total size of each disk that the node writes to, in bytes, by configuration key.", []string{"setting"}, nil)
 )
 

@@ -15,7 +15,7 @@
 //
 // Most monitors log a message when a problem starts and when it ends, and some export
 // metrics. Their Troubles methods return the current problems, which heartbeats carry to
-// all voters for hawser doctor.
+// all Raft voters so that "hawser doctor" can show them.
 //
 // Each monitor's Run method owns all of its goroutines. The other methods return cached
 // results, so a hung file system does not block heartbeats or metrics.

@@ -9,8 +9,8 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// Failures are considered sustained after sustainedCount failures that span at least
-// sustainedFor. A period of failuresQuiet without a failure resets the count.
+// Failures are considered sustained once sustainedCount of them have occurred over a period
+// of at least sustainedFor. The count is reset if no failure occurs for failuresQuiet.
 const (
 	sustainedCount = 3
 	sustainedFor   = 5 * time.Second
@@ -25,8 +25,8 @@ const (
 
 // FailureKind describes one kind of failure to the operator.
 type FailureKind struct {
-	// Message is the log message. It is also the start of the problem that hawser doctor
-	// shows.
+	// Message is the log message. The problem description in hawser doctor also starts with
+	// this text.
 	Message string
 	// Runbook is the anchor of the section in RUNBOOK.md.
 	Runbook string
@@ -46,7 +46,7 @@ type Failures struct {
 
 	mu                  sync.Mutex
 	first, last, logged time.Time
-	count               int   // number of failures since first
+	count               int   // number of failures since f.first
 	cause               error // cause of the latest failure
 }
 
@@ -72,7 +72,8 @@ func (f *Failures) Record(now time.Time, cause error) {
 	}
 }
 
-// isSustained reports whether the failures are currently sustained. The caller holds mu.
+// isSustained reports whether the failures are currently sustained. The caller must hold
+// f.mu.
 func (f *Failures) isSustained(now time.Time) bool {
 	return f.count >= sustainedCount && f.last.Sub(f.first) >= sustainedFor && now.Sub(f.last) < failuresQuiet
 }

@@ -20,7 +20,8 @@ import (
 const (
 	goroutineCheckInterval = 10 * time.Second
 	// excessChecks is the number of consecutive checks that must exceed the threshold
-	// before a leak is reported. A burst of work also creates goroutines for a short time.
+	// before a leak is reported. One check is not enough, because a burst of work also
+	// creates goroutines for a short time.
 	excessChecks = 6
 	// profileInterval is the minimum time between goroutine profiles.
 	profileInterval = 10 * time.Minute
@@ -38,7 +39,7 @@ type GoroutineOwner struct {
 	// Needs returns the number of goroutines that the component currently needs.
 	Needs func() int
 	// Code lists the prefixes of the component's function names. They are used to exclude
-	// its expected goroutines from a leak report.
+	// the component's expected goroutines from a leak report.
 	Code []string
 }
 
@@ -47,8 +48,8 @@ type GoroutineOwner struct {
 //
 // The expected number of goroutines is a constant plus the current needs of each
 // GoroutineOwner. If the excess stays above a threshold, the budget takes a goroutine
-// profile. It lists the functions with the most goroutines in the log and in Troubles, and
-// records a short execution trace.
+// profile. The functions with the most goroutines are then reported in the log and by
+// Troubles. The budget also records a short execution trace.
 //
 // Counting is cheap. Profiles and traces are taken only during a suspected leak, with these
 // limits:
@@ -72,8 +73,8 @@ type GoroutineBudget struct {
 	profiledAt  time.Time // time of the last profile
 }
 
-// processExpected is the number of goroutines that all nodes in this process expect. hawser
-// dev runs several nodes in one process.
+// processExpected is the total number of goroutines expected for all nodes in this process.
+// The command "hawser dev" runs several nodes in one process.
 var processExpected atomic.Int64
 
 // NewGoroutineBudget returns a GoroutineBudget that writes execution traces to dir.
@@ -135,8 +136,8 @@ func (b *GoroutineBudget) check(ctx context.Context, now time.Time) {
 const (
 	// maxReportedFunctions is the maximum number of functions in a leak report.
 	maxReportedFunctions = 3
-	// A function other than the first is reported only if it accounts for at least
-	// 1/minShareDivisor of the excess.
+	// The function with the most goroutines is always reported. Any other function is
+	// reported only if it accounts for at least 1/minShareDivisor of the excess.
 	minShareDivisor = 10
 )
 
@@ -177,7 +178,7 @@ func (b *GoroutineBudget) Troubles() []*clusterv1.Trouble {
 
 var (
 	expectedDesc = prometheus.NewDesc("hawser_node_expected_goroutines", "Number of goroutines that this node is expected to need for its connections and background work.", nil, nil)
-	excessDesc   = prometheus.NewDesc("hawser_node_excess_goroutines", "Number of goroutines above hawser_node_expected_goroutines. A few hundred above or below zero is normal.", nil, nil)
+	excessDesc   = prometheus.NewDesc("hawser_node_excess_goroutines", "Number of goroutines in excess of hawser_node_expected_goroutines. Values within a few hundred of zero are normal.", nil, nil)
 )
 
 // Describe implements prometheus.Collector.

@@ -59,7 +59,8 @@ func profileGoroutines() ([]goroutineGroup, error) {
 }
 
 // parseProfile parses a goroutine profile in text format. Each stack starts with a line
-// that has a count and addresses. One line for each function follows, innermost first.
+// that contains a count and addresses. It is followed by one line for each function,
+// innermost first.
 func parseProfile(profile io.Reader) ([]goroutineGroup, error) {
 	all := map[string]*goroutineGroup{}
 	var stack []string

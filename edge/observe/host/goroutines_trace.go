@@ -37,8 +37,8 @@ type recorder struct {
 	last time.Time
 }
 
-// record writes a trace and returns log attributes with its path or the reason for a
-// failure. It returns nil if the previous trace is too recent.
+// record writes a trace and returns log attributes that contain either the trace's path or
+// the reason for a failure. It returns nil if the previous trace is too recent.
 func (r *recorder) record(ctx context.Context, now time.Time) []any {
 	if !r.last.IsZero() && now.Sub(r.last) < traceInterval {
 		return nil

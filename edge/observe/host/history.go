@@ -17,12 +17,12 @@ const (
 	// notified. NATS elects a new leader 4 to 9 seconds after the previous leader's last
 	// heartbeat.
 	electionTime = 10 * time.Second
-	// isolationTime is how long a stream must work on another node, but not on this one,
-	// before this node rejects clients. After an outage, nodes recover up to 4 seconds
-	// apart.
+	// isolationTime is how long a JetStream stream must be unavailable on this node, while
+	// working on another node, before this node rejects clients. After an outage, nodes
+	// recover up to 4 seconds apart.
 	isolationTime = 5 * time.Second
 	probeTimeout  = time.Second
-	maxProbes     = 3 // per round
+	maxProbes     = 3 // maximum number of nodes checked per round
 )
 
 // History distinguishes between two kinds of history outage. If no node can use a JetStream
@@ -36,14 +36,15 @@ type History struct {
 	Connected func() bool
 	// Others returns the other nodes that may accept clients.
 	Others func() []string
-	// Serves reports whether another node accepts clients and can use one of the streams.
-	// It must not depend on NATS, because the NATS cluster may be partitioned.
+	// Serves reports whether the given node accepts clients and can use at least one of the
+	// streams in keys. It must not depend on NATS, because the NATS cluster may be
+	// partitioned.
 	Serves func(ctx context.Context, node string, keys []string) bool
 
 	// Owned by Run.
 	failingSince map[string]time.Time // keyed by history.Fault.Key
 	next         int                  // index in Others of the node to check first
-	servedSince  time.Time            // when a failed stream was first seen working on another node; zero if it is not
+	servedSince  time.Time            // when a failed stream was first seen working on another node; otherwise zero
 
 	mu               sync.Mutex
 	outage, isolated error // guarded by mu
@@ -118,9 +119,9 @@ func (h *History) persistentFaults(now time.Time) (keys []string, first error) {
 	return keys, first
 }
 
-// findServer returns another node that can use one of the streams, or "" if it finds none.
-// It starts with the node that succeeded last time, or else with the next node that it has
-// not checked.
+// findServer returns another node that can use at least one of the given streams, or "" if
+// it finds none. It starts with the node that succeeded last time. If no node succeeded, it
+// continues with the next unchecked node.
 func (h *History) findServer(ctx context.Context, keys []string) string {
 	if len(keys) == 0 {
 		return ""

@@ -20,8 +20,8 @@ const (
 	lossCheckInterval = time.Minute
 	// lossWindow is the period that each check covers.
 	lossWindow = 10 * time.Minute
-	// lossThreshold is the minimum size of a reported group. Some connections are always
-	// lost.
+	// lossThreshold is the minimum size of a reported group. Smaller groups are ignored,
+	// because some connections are always being lost.
 	lossThreshold = 100
 	// maxLossGroups is the maximum number of groups that are reported at a time, largest
 	// first.

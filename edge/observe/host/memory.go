@@ -43,14 +43,14 @@ const (
 	// trimSlack is the amount of unused memory that is tolerated, in addition to a quarter
 	// of the live heap.
 	trimSlack = 4 << 20 // bytes
-	// trimQuiet is the most that a quiet node allocates in one interval. Pings and light
-	// traffic stay below this rate of 4 MiB/s.
+	// trimQuiet is the most memory that a node can allocate in one interval and still count
+	// as quiet. It corresponds to 4 MiB/s, which pings and light traffic do not reach.
 	trimQuiet = 8 << 20 // bytes
 	// The embedded NATS server keeps 4 MiB buffers for each stream that it has written to.
 	// It holds them for 10 s and then puts them in a sync.Pool, where they survive two more
 	// collections. The buffers count as live memory, and an idle Go program collects only
-	// every two minutes. TrimMemory therefore forces poolCollections collections, starting
-	// buffersIdle intervals after a burst.
+	// every two minutes. TrimMemory therefore waits for buffersIdle intervals after a burst
+	// and then forces several collections (poolCollections).
 	buffersIdle     = 8
 	poolCollections = 4
 )

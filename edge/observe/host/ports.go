@@ -31,7 +31,7 @@ const (
 	// problem on a probing node is not attributed to this node.
 	probers = 2
 	// arrivalsValid is how long an incoming connection counts as evidence that the firewall
-	// admits the intended callers.
+	// lets the intended clients through.
 	arrivalsValid = 5 * time.Minute
 )
 
@@ -53,9 +53,9 @@ type Port struct {
 	trouble   atomic.Pointer[clusterv1.Trouble]
 }
 
-// Ports requests other nodes to connect to this node's listeners, to detect a firewall or
-// routing problem that blocks them. It also runs probes on behalf of other nodes (see
-// Serve). Set the exported fields before use.
+// Ports asks other nodes to connect to this node's listeners, in order to detect firewall
+// or routing problems. It also runs probes on behalf of other nodes (see Serve). Set the
+// exported fields before use.
 type Ports struct {
 	Self    string
 	Ports   []*Port
@@ -64,7 +64,7 @@ type Ports struct {
 	Log     *conditions.Log
 
 	requests chan probeRequest // see Serve; never closed
-	once     sync.Once         // creates requests
+	once     sync.Once         // creates the requests channel
 }
 
 // ProbeSubject returns the NATS subject, without the prefix, on which a node receives
@@ -92,7 +92,7 @@ func (p *Ports) Run(ctx context.Context) {
 	}
 }
 
-// Troubles returns the ports that are unreachable, or whose state is unknown.
+// Troubles returns a problem for each port that is unreachable or whose state is unknown.
 func (p *Ports) Troubles() (all []*clusterv1.Trouble) {
 	for _, port := range p.Ports {
 		if t := port.trouble.Load(); t != nil {

@@ -20,9 +20,9 @@ import (
 const (
 	// connectTimeout allows for one retransmission of the SYN, which is sent after one second (RFC 6298).
 	connectTimeout = 1500 * time.Millisecond
-	// maxPortProbes limits both the running probes and the queued probes. A node normally
-	// probes two ports on each of two nodes. Further requests get no response, which does
-	// not count as a failed probe.
+	// maxPortProbes is the maximum number of running probes, and also of queued probes. A
+	// node normally probes two ports on each of two nodes. Further requests get no
+	// response. A missing response does not count as a failed probe.
 	maxPortProbes = 4
 )
 
@@ -101,9 +101,9 @@ func (p *Ports) probe(ctx context.Context, ask *clusterv1.ProbeAsk) *clusterv1.P
 	return answer
 }
 
-// advertisedHost returns the host at which to probe a listener of n, or "" if there is
-// none. It returns only hosts from the node's record in the placement ring, so a request
-// cannot direct a probe anywhere else.
+// advertisedHost returns the host to use when probing the given listener of n, or "" if
+// there is none. It returns only hosts from the node's record in the placement ring, so a
+// request cannot direct a probe anywhere else.
 func advertisedHost(ctx context.Context, n *clusterv1.Node, listener netip.Addr) string {
 	peer, _, _ := net.SplitHostPort(n.GetPeerAddr())
 	if listener.IsUnspecified() {

@@ -13,17 +13,18 @@ import (
 )
 
 const (
-	// Counters are sampled every sampleInterval. Rejections are counted over the last
-	// rejectionSamples samples, and lost connections over the last lossSamples.
+	// Counters are sampled every sampleInterval. rejectionSamples and lossSamples are the
+	// numbers of recent samples over which rejections and lost connections are counted.
 	sampleInterval   = time.Second
 	rejectionSamples = 30
 	lossSamples      = 60
 
-	// manyClients is a number of rejections or losses that a single misbehaving client with
-	// backoff cannot reach.
+	// manyClients is the minimum number of rejections or losses that indicates more than
+	// one affected client. A single misbehaving client that uses backoff cannot cause this
+	// many.
 	manyClients = 10
-	// fewClients is the number of rejections that is reported as a possible problem if no
-	// client has succeeded.
+	// fewClients is the minimum number of rejections that is reported as a possible
+	// problem. It applies only if no client has succeeded.
 	fewClients = 3
 	// Rejections or losses are significant if they make up at least 1/significantPart of
 	// the total.
@@ -39,10 +40,10 @@ type Rejection struct {
 	Runbook string
 	// Count returns the number of rejections since the node started.
 	Count func() uint64
-	// Accepted returns the number of successful attempts. Set it if a client can cause the
-	// rejection by itself, so that only a significant share of rejections is reported. If
-	// it is nil, the rejection means that the node has reached a limit, and every
-	// occurrence is reported.
+	// Accepted returns the number of successful attempts. Set it if a misbehaving client
+	// can cause this kind of rejection. Rejections are then reported only if they make up a
+	// significant share of the attempts. If Accepted is nil, a rejection means that the
+	// node has reached a limit, and every occurrence is reported.
 	Accepted func() uint64
 }
 
@@ -108,8 +109,7 @@ func (r *Rejections) takeSample() {
 }
 
 // massLoss reports a problem if a significant share of the connections was lost. It ignores
-// a steady loss rate, such as that caused by clients that exit without closing their
-// connections.
+// a steady loss rate, which can occur if clients exit without closing their connections.
 func (r *Rejections) massLoss() []*clusterv1.Trouble {
 	now, before, earlier := r.sampleAgo(0), r.sampleAgo(lossSamples), r.sampleAgo(2*lossSamples)
 	lost, usual, peak := increase(before.lost, now.lost), increase(earlier.lost, before.lost), 0

@@ -19,7 +19,7 @@ func (m *Metrics) OpenedCount() uint64 { return count(m.opened) }
 // RefusedCount returns the number of handshakes that were rejected with r.
 func (m *Metrics) RefusedCount(r *admission.Refusal) uint64 { return count(m.refused[r.Reason]) }
 
-// ClosedCount returns the number of connections that ended with the cause c.
+// ClosedCount returns the number of connections that ended with cause c.
 func (m *Metrics) ClosedCount(c cause.Code) uint64 { return count(m.closed[c]) }
 
 // VerifiedCount returns the number of token verifications with the given outcome.
@@ -27,7 +27,8 @@ func (m *Metrics) VerifiedCount(r auth.Reason) uint64 {
 	return count(m.verifications.WithLabelValues(r.String()))
 }
 
-// RouteRejectedCount returns the number of rpc calls that were rejected at the given limit.
+// RouteRejectedCount returns the number of RPCs that were rejected because the given limit
+// was reached.
 func (m *Metrics) RouteRejectedCount(l route.Limit) uint64 {
 	return count(m.routeRejected.WithLabelValues(string(l)))
 }

@@ -42,15 +42,15 @@ type GaugeSources struct {
 func RegisterGauges(r prometheus.Registerer, s GaugeSources) {
 	w := &gaugeCollector{sources: s}
 	w.info = prometheus.NewDesc("hawser_node_info", "Always 1. The labels give the node's ID, version and socket engine.", []string{"node", "version", "engine"}, nil)
-	w.backend = prometheus.NewDesc("hawser_edge_end_backend", "Always 1. The label names the mechanism that detects how TCP connections end: tcp_info, or ebpf if eBPF is used in addition.", []string{"backend"}, nil)
-	w.edges = prometheus.NewDesc("conn_topology_edges", "Number of open connections from source to target. Each end is a node ID, clients or nats.", []string{"source", "target"}, nil)
+	w.backend = prometheus.NewDesc("hawser_edge_end_backend", "Always 1. The label names the mechanism that detects how TCP connections end. It is tcp_info by default, or ebpf if eBPF is also in use.", []string{"backend"}, nil)
+	w.edges = prometheus.NewDesc("conn_topology_edges", "Number of open connections from source to target. Each of the two labels is a node ID, \"clients\" or \"nats\".", []string{"source", "target"}, nil)
 	w.trips = prometheus.NewDesc("hawser_edge_round_trip_seconds", "Round-trip time of pings to clients, in seconds, by release, tenant and client network.", []string{"release", "tenant", "network"}, nil)
 	w.gauge("node", "ready", "1 if the node is ready (/readyz succeeds), otherwise 0.", func(*scrape) float64 { return boolToFloat(s.Ready() == nil) })
 	w.gauge("node", "draining", "1 if the node is draining because of a shutdown or an operator's request, otherwise 0.", func(*scrape) float64 { return boolToFloat(s.Draining() != nil) })
 	w.gauge("node", "degraded", "1 if the node is reporting to its clients that it cannot deliver messages, otherwise 0.", func(*scrape) float64 { return boolToFloat(s.Degraded() != "") })
 	w.gauge("node", "clock_offset_seconds", "Offset of this node's clock from the median of all nodes' clocks, in seconds. Positive if this node is ahead, and NaN if unknown.", func(*scrape) float64 { return s.Clock() })
 	w.gauge("edge", "sockets", "Number of open client sockets, including sockets with a handshake in progress.", func(*scrape) float64 { return float64(s.Sockets()) })
-	w.add(prometheus.CounterValue, "edge", "breaks_lost_total", "Number of TCP connection failures that the eBPF probe could not record, plus connections that it could not track, because its buffers were full.", func(*scrape) float64 { return float64(s.BreaksLost()) })
+	w.add(prometheus.CounterValue, "edge", "breaks_lost_total", "Number of events that the eBPF probe dropped because its buffers were full. This includes both TCP failures and connections that the probe was asked to track.", func(*scrape) float64 { return float64(s.BreaksLost()) })
 	w.addActors()
 	w.addFabric()
 	w.addCluster()
@@ -110,9 +110,9 @@ func (w *gaugeCollector) addActors() {
 	size("users", "Number of users with at least one session on this node.", func(s actors.Stats) int { return s.Users })
 	size("channels", "Number of channels with at least one subscriber on this node.", func(s actors.Stats) int { return s.Channels })
 	size("backlog_messages", "Number of publications queued for fan-out by this node's shards.", func(s actors.Stats) int { return s.Backlog })
-	size("hot_bytes", "Size of the in-memory cache of recent publications (hot buffers) used to recover reconnecting clients, in bytes.", func(s actors.Stats) int { return s.HotBytes })
+	size("hot_bytes", "Size of the in-memory cache of recent publications (hot buffers), in bytes. Reconnecting clients recover missed publications from this cache.", func(s actors.Stats) int { return s.HotBytes })
 	size("moving_connections", "Number of open connections whose clients have been asked to move to another node.", func(s actors.Stats) int { return s.Moving })
-	size("stuck_bytes", "Amount of data queued for slow clients whose socket buffers are full, in bytes.", func(s actors.Stats) int { return s.StuckBytes })
+	size("stuck_bytes", "Number of bytes queued for slow clients whose socket buffers are full.", func(s actors.Stats) int { return s.StuckBytes })
 }
 
 // Describe implements prometheus.Collector.

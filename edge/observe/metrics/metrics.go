@@ -26,7 +26,7 @@ import (
 // Metrics holds the counters and histograms of one node. Its methods are safe for
 // concurrent use.
 type Metrics struct {
-	exemplars bool // set only by NameTraces
+	exemplars bool // set only by EnableExemplars
 
 	opened        prometheus.Counter
 	closed        map[cause.Code]prometheus.Counter // read-only after New
@@ -101,7 +101,7 @@ func New(r prometheus.Registerer) *Metrics {
 		opened:            f.counter("actors", "opened_total", "Number of client connections opened after a successful handshake."),
 		lifetime:          f.histogram("actors", "lifetime_seconds", "Lifetime of closed client connections, in seconds.", prometheus.ExponentialBuckets(0.1, 4, 12)),
 		commands:          f.counters("actors", "commands_total", "Number of commands received from clients, by command type.", "kind"),
-		commandErrors:     f.counters("actors", "command_errors_total", "Number of client commands that failed, by error code. Error codes defined by the backend are counted under the code app.", "code"),
+		commandErrors:     f.counters("actors", "command_errors_total", "Number of client commands that failed, by error code. Error codes defined by the backend are counted under the label value \"app\".", "code"),
 		publications:      f.counter("actors", "publications_total", "Number of publications fanned out to subscribers. A publication counts once for each shard that has subscribers."),
 		fanout:            f.histogram("actors", "fanout_connections", "Number of connections to which a publication was delivered, observed once per shard.", prometheus.ExponentialBuckets(1, 4, 10)),
 		deliveries:        f.counter("actors", "deliveries_total", "Number of publications queued for delivery, counted once per receiving connection."),
@@ -112,11 +112,11 @@ func New(r prometheus.Registerer) *Metrics {
 		handshakeTime:     f.histogram("edge", "handshake_seconds", "Time from accepting a connection to sending the HTTP 101 response, in seconds.", prometheus.ExponentialBuckets(0.0001, 4, 10)),
 		writes:            f.counter("edge", "writes_total", "Number of write system calls on client sockets."),
 		writtenFrames:     f.counter("edge", "written_frames_total", "Number of frames passed to writes on client sockets. Divide by hawser_edge_writes_total to get the average number of frames per write."),
-		writtenBytes:      f.counter("edge", "written_bytes_total", "Amount of data written to clients, in bytes, excluding TLS overhead."),
+		writtenBytes:      f.counter("edge", "written_bytes_total", "Number of bytes written to clients, excluding TLS overhead."),
 		blocked:           f.counter("edge", "blocked_writes_total", "Number of writes to client sockets that were incomplete because the client was reading too slowly."),
 		readMessages:      f.counter("edge", "read_messages_total", "Number of data messages received from clients."),
 		readBytes:         f.counter("edge", "read_bytes_total", "Total size of the data messages received from clients, in bytes."),
-		relayedBytes:      f.counter("edge", "relayed_bytes_total", "Amount of data relayed in either direction between clients and their sessions' home nodes, in bytes."),
+		relayedBytes:      f.counter("edge", "relayed_bytes_total", "Number of bytes relayed in either direction between clients and the home nodes of their sessions."),
 		calls:             f.counters("app", "calls_total", "Number of application API calls over HTTP, gRPC and NATS, by method.", "kind"),
 		callErrors:        f.counters("app", "call_errors_total", "Number of failed application API calls, by error code.", "code"),
 		callTime:          f.histogram("app", "call_seconds", "Duration of application API calls from the request headers to the end of the response, in seconds.", prometheus.ExponentialBuckets(0.0001, 4, 10)),
@@ -136,7 +136,7 @@ func New(r prometheus.Registerer) *Metrics {
 		routeRejected:     f.counters("route", "rejected_total", "Number of client RPCs rejected with error 503 because a route's max_in_flight or nats.max_requests was reached. The reason label identifies the limit: the total, or the quota for a user, a tenant or anonymous clients.", "reason"),
 		routeTime:         f.histogram("route", "call_seconds", "Duration of client RPCs routed to gRPC services, in seconds. A streaming RPC is measured until its stream ends.", prometheus.ExponentialBuckets(0.0001, 4, 10)),
 		verifications:     f.counters("auth", "verifications_total", "Number of token verifications, by result.", "reason"),
-		claimsOmitted:     f.counter("auth", "claims_omitted_total", "Number of claims listed in auth.public_claims that were omitted because a valid token's public claims exceeded 1 KiB in total."),
+		claimsOmitted:     f.counter("auth", "claims_omitted_total", "Number of claims listed in auth.public_claims that were omitted because the public claims of a valid token exceeded 1 KiB in total."),
 		canary:            f.histogram("fabric", "canary_seconds", "Round-trip time of the test message (canary) that this node sends to itself through NATS, in seconds.", prometheus.ExponentialBuckets(0.00005, 4, 10)),
 	}
 	m.closed = make(map[cause.Code]prometheus.Counter, len(cause.All()))
@@ -166,7 +166,7 @@ func New(r prometheus.Registerer) *Metrics {
 	}
 	secured := f.counters("edge", "tls_handshakes_total", "Number of TLS handshakes completed with clients, by kind: full, or resumed with a session ticket.", "kind")
 	m.tlsHandshakes = map[bool]prometheus.Counter{false: secured.WithLabelValues("full"), true: secured.WithLabelValues("resumed")}
-	early := f.counters("edge", "early_data_total", "Number of handshakes that a load balancer received as TLS early data, by result: taken (accepted), or refused (rejected with status 425 because the handshake included commands).", "kind")
+	early := f.counters("edge", "early_data_total", "Number of handshakes that a load balancer received as TLS early data, by result. The result \"taken\" means accepted. The result \"refused\" means rejected with status 425 because the handshake included commands.", "kind")
 	m.early = map[bool]prometheus.Counter{false: early.WithLabelValues("refused"), true: early.WithLabelValues("taken")}
 	proofs := f.counters("edge", "stream_commands_total", "Number of command requests for event streams (SSE), by result: accepted with the stream's secret, accepted with only its name, or rejected because the secret was wrong or missing.", "kind")
 	m.proofs = make(map[sse.Proof]prometheus.Counter, len(sse.Proofs))
@@ -180,7 +180,7 @@ func New(r prometheus.Registerer) *Metrics {
 	}
 	m.relaysOpened, m.relaysClosed = make(map[transport.RelaySide]prometheus.Counter), make(map[transport.RelaySide]prometheus.Counter)
 	relaysOpened := f.counters("edge", "relays_opened_total", "Number of relayed client connections opened, by this node's role: the entry node that accepted the socket, or the session's home node.", "kind")
-	relaysClosed := f.counters("edge", "relays_closed_total", "Number of relayed client connections closed, by this node's role. Subtract it from hawser_edge_relays_opened_total to get the number of open relays.", "kind")
+	relaysClosed := f.counters("edge", "relays_closed_total", "Number of relayed client connections closed, by this node's role. Subtract this metric from hawser_edge_relays_opened_total to get the number of open relays.", "kind")
 	for _, side := range transport.RelaySides {
 		m.relaysOpened[side], m.relaysClosed[side] = relaysOpened.WithLabelValues(string(side)), relaysClosed.WithLabelValues(string(side))
 	}
@@ -268,8 +268,8 @@ func (f factory) histogram(subsystem, name, help string, buckets []float64) prom
 	return h
 }
 
-// observe records d in h. If exemplars are enabled and text is the traceparent of a sampled
-// trace, the trace is attached as an exemplar.
+// observe records d in h. If exemplars are enabled and the text argument is the traceparent
+// of a sampled trace, the trace is attached as an exemplar.
 func (m *Metrics) observe(h prometheus.Histogram, d time.Duration, text string) {
 	if m.exemplars {
 		if c := trace.Parse(text); c.Sampled {
@@ -448,6 +448,6 @@ func (m *Metrics) Verified(reason auth.Reason) {
 // uses it as auth.Options.Omitted.
 func (m *Metrics) ClaimsOmitted(claims int) { m.claimsOmitted.Add(float64(claims)) }
 
-// Canary records the round-trip time of a canary message through NATS. The node uses it as
-// fabric.Config.OnCanary.
+// Canary records the round-trip time of a test message (canary) through NATS. The node uses
+// it as fabric.Config.OnCanary.
 func (m *Metrics) Canary(rtt time.Duration) { m.canary.Observe(rtt.Seconds()) }

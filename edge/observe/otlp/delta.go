@@ -22,9 +22,9 @@ type total struct {
 	buckets     []uint64 // histograms only
 }
 
-// subtractFrom converts cumulative metrics to delta temporality in place, and returns their
+// subtractFrom converts cumulative metrics to delta temporality in place. It returns their
 // cumulative values as the next baseline. Gauges are unchanged. Summaries are removed,
-// because OTLP defines them only as cumulative.
+// because OTLP has no delta form for them.
 func (b baseline) subtractFrom(metrics []*otlpv1.Metric) (deltas []*otlpv1.Metric, next baseline) {
 	next = make(baseline, len(b))
 	for _, m := range metrics {
@@ -51,8 +51,8 @@ func (b baseline) subtractFrom(metrics []*otlpv1.Metric) (deltas []*otlpv1.Metri
 	return slices.DeleteFunc(metrics, func(m *otlpv1.Metric) bool { return m.GetSummary() != nil }), next
 }
 
-// since returns the increase from before to t. If the series is new or was reset, it
-// returns the full value of t.
+// since returns the increase from the earlier total to t. If the series is new or was
+// reset, it returns the full value of t.
 func (t total) since(before total) total {
 	if before.time == 0 {
 		return t

@@ -20,8 +20,8 @@ const Prefix = "OTEL_"
 // ReadEnviron builds a Config from the standard OpenTelemetry environment variables. Each
 // entry of environ has the form NAME=value. If a name is repeated, the last value is used.
 //
-// Invalid and unsupported settings are ignored and reported as warnings in notes, so that a
-// telemetry mistake cannot prevent the node from starting.
+// Invalid and unsupported settings are ignored, so that a telemetry mistake cannot prevent
+// the node from starting. The notes result contains warnings about these settings.
 //
 // See https://opentelemetry.io/docs/specs/otel/configuration/sdk-environment-variables/.
 func ReadEnviron(environ []string) (c Config, notes []string) {
@@ -97,8 +97,7 @@ func (r *envReader) first(names ...string) (name, value string) {
 	return name, value
 }
 
-// warnUnsupported records a warning that lists the variables that are set but were never
-// read.
+// warnUnsupported records a warning about the variables that were set but never read.
 func (r *envReader) warnUnsupported() {
 	var left []string
 	for _, name := range slices.Sorted(maps.Keys(r.vars)) {
@@ -111,7 +110,7 @@ func (r *envReader) warnUnsupported() {
 	}
 }
 
-// readEnum reads a variable whose value must be one of words, ignoring case.
+// readEnum reads a variable whose value must be one of the given words, ignoring case.
 func (r *envReader) readEnum(fallback, name string, words ...string) string {
 	value := strings.ToLower(r.get(name))
 	if value == "" || slices.Contains(words, value) {
@@ -124,7 +123,8 @@ func (r *envReader) readEnum(fallback, name string, words ...string) string {
 	return fallback
 }
 
-// readInt reads an integer between least and the specification's maximum of 2^31-1.
+// readInt reads an integer between the given minimum and the specification's maximum of
+// 2^31-1.
 func (r *envReader) readInt(fallback, least int, name string) int {
 	value := r.get(name)
 	if value == "" {
@@ -221,9 +221,9 @@ func (r *envReader) checkFiles(x Exporter) error {
 	return nil
 }
 
-// exportURL returns the URL to which a signal is sent. The signal's path is appended to a
-// general endpoint, whereas a per-signal endpoint is used unchanged. A gRPC endpoint may
-// omit the scheme, and its path is ignored.
+// exportURL returns the URL to which a signal is sent. If the endpoint is shared by all
+// signals, the signal's path is appended. A per-signal endpoint is used unchanged. A gRPC
+// endpoint may omit the scheme, and its path is ignored.
 func exportURL(endpoint string, grpc, insecure, own bool, signal string) (string, error) {
 	if grpc && !strings.Contains(endpoint, "://") {
 		scheme := "https://"

@@ -10,8 +10,8 @@ import (
 )
 
 // Journal wraps a ports.Journal and records a span when a connection closes. A span is
-// recorded if the connection is sampled or ended abnormally. It is built from the close
-// record, so no span is kept in memory while the connection is open.
+// recorded only if the connection was sampled or ended abnormally. The span is built from
+// the close record, so nothing is kept in memory for it while the connection is open.
 type Journal struct {
 	telemetry *Telemetry
 	next      ports.Journal // nil if the session journal is disabled
@@ -28,11 +28,12 @@ func (t *Telemetry) Journal(j ports.Journal) ports.Journal {
 	return &Journal{t, j}
 }
 
-// untracedAccount is the placeholder account for a connection that has neither a trace
-// context nor a journal entry.
+// untracedAccount is the placeholder ports.JournalHandle for a connection that has neither
+// a trace context nor a journal entry.
 type untracedAccount struct{}
 
-// tracedAccount is the account for a connection whose client supplied a trace context.
+// tracedAccount is the ports.JournalHandle for a connection whose client supplied a trace
+// context.
 type tracedAccount struct {
 	parent  trace.Context
 	account ports.JournalHandle
@@ -58,8 +59,8 @@ func (j *Journal) Open(o ports.OpenRecord, done func(error)) ports.JournalHandle
 	return account
 }
 
-// restore forwards a request to restore an account to the wrapped journal. It returns the
-// existing account, so the connection still produces only one span.
+// restore asks the wrapped journal to restore a connection's entry. It returns the existing
+// handle, so the connection still produces only one span.
 func (j *Journal) restore(o ports.OpenRecord, done func(error)) ports.JournalHandle {
 	own := o.Restores
 	if s, ok := own.(*tracedAccount); ok {

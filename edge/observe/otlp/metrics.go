@@ -13,7 +13,8 @@ import (
 )
 
 // convertMetrics converts Prometheus metrics to OTLP, keeping their names and labels. The
-// process start time, began, is used for counters that have no creation time.
+// began argument is the process start time, which is used for counters that have no
+// creation time.
 func convertMetrics(families []*dto.MetricFamily, began, now time.Time) []*otlpv1.Metric {
 	s := &scrape{began: nanos(began), now: nanos(now)}
 	var all []*otlpv1.Metric

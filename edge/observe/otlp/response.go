@@ -20,9 +20,10 @@ import (
 // cannot suspend exports until the next restart.
 const maxThrottle = time.Hour
 
-// readResponse interprets an OTLP/HTTP response. The specification makes 429, 502, 503 and
-// 504 retryable and all other errors final. It defines only 200 as success, but
-// OpenTelemetry's exporters accept any 2xx, and backends rely on that.
+// readResponse interprets an OTLP/HTTP response. According to the specification, statuses
+// 429, 502, 503 and 504 are retryable and all other errors are permanent. The specification
+// defines only 200 as success, but OpenTelemetry's exporters accept any 2xx status, and
+// backends rely on that.
 func readResponse(response *http.Response, body []byte) (*otlpv1.ExportResponse, error) {
 	kind, _, _ := mime.ParseMediaType(response.Header.Get("Content-Type"))
 	if response.StatusCode/100 == 2 {
@@ -45,7 +46,8 @@ func isProtobuf(kind string) bool {
 }
 
 // readSuccess reads the body of a 2xx response. Some backends respond with JSON or plain
-// text although the request was protobuf. A web page means that the endpoint is wrong.
+// text even though the request used protobuf. An HTML response means that the endpoint is
+// wrong.
 func readSuccess(kind string, body []byte) (*otlpv1.ExportResponse, error) {
 	response := new(otlpv1.ExportResponse)
 	switch {
@@ -63,7 +65,7 @@ func readSuccess(kind string, body []byte) (*otlpv1.ExportResponse, error) {
 func parsePartialSuccess(body []byte) *otlpv1.PartialSuccess {
 	var response struct {
 		PartialSuccess *struct {
-			RejectedSpans, RejectedDataPoints json.Number // 64-bit integers are numbers or strings
+			RejectedSpans, RejectedDataPoints json.Number // JSON encodes 64-bit integers as numbers or strings
 			ErrorMessage                      string
 		}
 	}
@@ -101,8 +103,8 @@ func clampThrottle(seconds int64, nanos int32) time.Duration {
 	return time.Duration(seconds)*time.Second + time.Duration(max(nanos, 0))
 }
 
-// retryableCodes are the gRPC codes that the specification makes retryable.
-// RESOURCE_EXHAUSTED is retryable only with a RetryInfo.
+// retryableCodes lists the gRPC codes that are retryable according to the specification.
+// RESOURCE_EXHAUSTED is retryable only if the error includes a RetryInfo.
 var retryableCodes = map[connect.Code]bool{
 	connect.CodeCanceled: true, connect.CodeDeadlineExceeded: true, connect.CodeAborted: true,
 	connect.CodeOutOfRange: true, connect.CodeUnavailable: true, connect.CodeDataLoss: true,

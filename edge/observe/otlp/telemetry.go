@@ -118,7 +118,7 @@ func (t *Telemetry) Run(ctx context.Context) {
 }
 
 // metricsLoop exports all metrics once per Config.Interval. A failed request is not
-// retried, because the next request includes its counts.
+// retried, because the next request includes the missed counts.
 func (t *Telemetry) metricsLoop(ctx context.Context) {
 	c := &client{exporter: t.cfg.Metrics, method: "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export"}
 	defer c.close()
@@ -162,8 +162,8 @@ func (t *Telemetry) sendMetrics(ctx context.Context, c *client, exported baselin
 }
 
 // send sends a request and passes the result to Deps.Recorder and Deps.Report. If the
-// collector accepted the request, rejected is the number of spans or data points that it
-// discarded.
+// collector accepted the request, send returns the number of spans or data points that the
+// collector discarded.
 func (t *Telemetry) send(ctx context.Context, s Signal, c *client, request proto.Message) (rejected int64, err error) {
 	answer, err := c.send(ctx, request)
 	if err != nil && context.Cause(ctx) == context.Canceled {

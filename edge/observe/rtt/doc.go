@@ -1,7 +1,7 @@
 // Package rtt measures the round-trip time of pings to clients, grouped by tenant and
 // network.
 //
-// A round trip lasts from when the node creates a ping until it reads the pong. The ping
+// A round trip starts when the node creates a ping and ends when it reads the pong. The ping
 // carries its own timestamp, so connections do not need to store one.
 //
 // A client's network is the /16 prefix of its IPv4 address or the /32 prefix of its IPv6

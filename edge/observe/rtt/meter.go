@@ -12,10 +12,11 @@ import (
 	"hawser/proto/latency"
 )
 
-// Other is the label for clients that do not fit into a named group. It replaces the
-// network once 47 network groups are in use. It also replaces the tenant once 16 per-tenant
-// overflow groups are in use. A group is released when its last client leaves, so large
-// networks tend to get their own groups over time.
+// Other is the label value for clients that do not fit into a named group. Once 47 network
+// groups are in use, new clients go into an overflow group for their tenant, whose network
+// is Other. Once 16 overflow groups are in use, the tenant is also replaced by Other. A
+// group is released when its last client leaves, so large networks tend to get their own
+// groups over time.
 const Other = "(other)"
 
 // Layout of Meter.groups. Index 0 is the catch-all group. It is followed by the per-tenant
@@ -126,7 +127,7 @@ func (m *Meter) Ping() *outbox.Frame {
 	return outbox.NewFrame(frame.Append(nil, frame.Ping, binary.BigEndian.AppendUint64(nil, uint64(time.Since(m.began)))))
 }
 
-// Pong records the round-trip time of a frame created by Ping. It ignores payloads that are
+// Pong records the round-trip time of a frame created by Ping. It ignores a payload that is
 // not a plausible timestamp.
 func (m *Meter) Pong(group uint16, payload []byte) {
 	if len(payload) != 8 {
@@ -138,8 +139,8 @@ func (m *Meter) Pong(group uint16, payload []byte) {
 	}
 }
 
-// Report returns the round trips of each network group and the number of new clients, both
-// since the previous call. Overflow groups are not included.
+// Report returns the round trips of each network group and the number of new clients. Both
+// results cover the time since the previous call. Overflow groups are not included.
 func (m *Meter) Report() (trips []*clusterv1.RoundTrips, opened uint32) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

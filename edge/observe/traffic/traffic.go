@@ -47,14 +47,15 @@ type History struct {
 	fine, coarse []*clusterv1.TrafficStep // guarded by mu; a step in fine is immutable
 }
 
-// Run calls totals at the end of each step and records the result, until ctx is done.
+// Run calls the totals callback at the end of each step and records the result. It returns
+// when ctx is done.
 func (h *History) Run(ctx context.Context, totals func() Totals) {
 	for at := range ticks.Each(ctx, Fine) {
 		h.recordStep(at, totals())
 	}
 }
 
-// recordStep records the step that ends at the step boundary nearest to at.
+// recordStep records the step that ends at the boundary nearest to the given time.
 func (h *History) recordStep(at time.Time, now Totals) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -100,7 +101,7 @@ func mergeSteps(a, b *clusterv1.TrafficStep) *clusterv1.TrafficStep {
 	return both
 }
 
-// Add adds the values in other to step.
+// Add adds the values of the second step to the first.
 func Add(step, other *clusterv1.TrafficStep) {
 	step.Connections += other.Connections
 	step.Opened += other.Opened
@@ -126,7 +127,8 @@ func Add(step, other *clusterv1.TrafficStep) {
 	}
 }
 
-// appendBounded appends a step, discarding the oldest if steps already has most elements.
+// appendBounded appends a step. If the slice already has the maximum number of elements,
+// the oldest step is discarded.
 func appendBounded(steps []*clusterv1.TrafficStep, step *clusterv1.TrafficStep, most int) []*clusterv1.TrafficStep {
 	if len(steps) == most {
 		copy(steps, steps[1:])
@@ -135,8 +137,9 @@ func appendBounded(steps []*clusterv1.TrafficStep, step *clusterv1.TrafficStep, 
 	return append(steps, step)
 }
 
-// Steps returns the steps of the given length that began after the given Unix time in
-// seconds, oldest first. The caller must not modify them.
+// Steps returns the steps of the given length, oldest first. It includes only steps that
+// began after the given time, which is a Unix time in seconds. The caller must not modify
+// the steps.
 func (h *History) Steps(length time.Duration, after int64) []*clusterv1.TrafficStep {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -11,7 +11,8 @@ import (
 )
 
 // MaxHeld is the maximum number of refused sockets that are held open until their request
-// arrives. It is also the burst size of the rate limit for holding sockets.
+// arrives. It is also the burst size of the rate limiter that applies to holding such
+// sockets.
 const MaxHeld = 2000
 
 // Recorder counts refusals. Its methods must be cheap, safe for concurrent use, and
@@ -38,7 +39,7 @@ type Admission struct {
 
 	proxyLogged sync.Once
 
-	lastShed  atomic.Int64 // time of the last capacity refusal, measured from created; 0 if none
+	lastShed  atomic.Int64 // time of the last capacity refusal, relative to a.created; 0 if none
 	responses atomic.Uint64
 	draining  atomic.Bool
 	policy    atomic.Pointer[originPolicy]
@@ -67,7 +68,7 @@ type Config struct {
 func New(c Config, r Recorder, log *slog.Logger) *Admission {
 	a := &Admission{files: ConnsWithin(c.Files), proxyFrom: c.ProxyFrom, forwardedFrom: c.ForwardedFrom, paths: c.Paths, recorder: r, log: log,
 		created: time.Now(), origins: &originLog{log: log}, perIP: make(map[netip.Addr]int)}
-	a.heldFiles = a.files + (c.Files-a.files)/4 // held sockets may use a quarter of the reserve
+	a.heldFiles = a.files + (c.Files-a.files)/4 // held sockets may use a quarter of the reserved descriptors
 	a.loginByHeader = mayIdentifyUser(c.PassHeaders)
 	a.Set(c.Limits)
 	return a
@@ -94,8 +95,8 @@ func (a *Admission) Set(l Limits) {
 }
 
 // countIn counts a new socket, or returns the reason for refusing it. The caller must later
-// pass counted to Leave. If remote is invalid, as it is for a proxy, the per-IP limit is
-// applied once the client's address is known.
+// pass the returned address to Leave. For a socket from a proxy, remote is invalid, and the
+// per-IP limit is applied once the client's address is known.
 //
 // The kernel always assigns the lowest free descriptor, so the descriptor's number shows
 // how many files the process has open. The highest descriptors are reserved for NATS, admin
@@ -119,8 +120,8 @@ func (a *Admission) countIn(remote netip.Addr, descriptor int) (counted netip.Ad
 }
 
 // countAddr increments the per-IP count of remote and returns the address to pass to Leave.
-// Without a per-IP limit it returns an invalid address, so the counts stay correct if a
-// limit is set while the socket is open. The caller must hold a.mu.
+// If there is no per-IP limit, it returns an invalid address. This keeps the counts correct
+// even if a limit is set while the socket is open. The caller must hold a.mu.
 func (a *Admission) countAddr(remote netip.Addr) netip.Addr {
 	if a.limits.MaxConnsPerIP == 0 || !remote.IsValid() {
 		return netip.Addr{}
@@ -129,12 +130,12 @@ func (a *Admission) countAddr(remote netip.Addr) netip.Addr {
 	return remote
 }
 
-// hold reports whether a refused socket may stay open until its request arrives, which
-// allows a response in the format that the client understands. If it returns true, the
-// caller must call Release.
+// hold reports whether a refused socket may stay open until its request arrives. Waiting
+// for the request lets the server respond in a format that the client understands. If hold
+// returns true, the caller must call Release.
 //
-// Reading a request has a cost, so holding is rate limited too. Otherwise refused clients
-// could bypass the accept rate.
+// Reading a request has a cost, so holding sockets is also rate limited. Otherwise refused
+// clients could bypass the accept rate.
 func (a *Admission) hold(descriptor int) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()

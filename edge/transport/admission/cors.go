@@ -53,15 +53,16 @@ func (a *Admission) setCORS(h http.Header, r *http.Request) bool {
 	return true
 }
 
-// isEmbedded reports whether another site caused the request with an element such as <img>
-// or a link. Browsers send such a request without Origin, and possibly with cookies.
+// isEmbedded reports whether the request was triggered by an element on another site, such
+// as an <img> or a link. Browsers send such a request without an Origin header, but may
+// include cookies.
 func isEmbedded(r *http.Request) bool {
 	return r.Header.Get("Origin") == "" && r.Header.Get("Sec-Fetch-Site") == "cross-site"
 }
 
-// allowsCredentials reports whether an allowed origin may send cookies. This excludes
-// origins that match only "*". It also excludes origins without a host, because any site
-// can produce such an origin.
+// allowsCredentials reports whether an allowed origin may send cookies. Origins that match
+// only "*" may not. Neither may origins without a host, because any site can produce such
+// an origin.
 func (p *originPolicy) allowsCredentials(header string) bool {
 	o, _ := origin.Parse(header)
 	for i, rule := range p.rules {

@@ -6,8 +6,8 @@
 // validate the HTTP request. If either step fails, [Admission.Refuse] builds the response.
 //
 // A refusal is usually an HTTP error. Browsers hide the HTTP response of a failed handshake
-// from scripts, so for some refusals a browser gets a WebSocket that sends the reason and
-// closes.
+// from scripts. For some refusals, the server therefore completes a browser's handshake,
+// sends the reason over the WebSocket, and closes it.
 //
 // The engines own the sockets. This package starts no goroutines, and only
 // [Admission.RefuseImmediately] reads from a socket.
@@ -19,16 +19,17 @@
 //
 //   - A quarter of the process's open file limit, but at most 1000 descriptors, is reserved
 //     for other uses. Further clients are refused with "full".
-//   - Up to 2000 refused sockets are held open until their request arrives, at a rate of at
-//     most edge.accept_rate per second. Other refused sockets get an immediate response.
+//   - Up to 2000 refused sockets are held open until their request arrives. At most
+//     edge.accept_rate new sockets are held per second. Other refused sockets get an
+//     immediate response.
 //   - Short requests, such as event stream commands, may exceed the connection limit by
 //     2000. They may exceed the per-IP limit by the value of that limit plus 16.
-//   - Up to 20 rejected origins are logged per hour, followed by one notice that logging is
-//     paused.
+//   - Up to 20 rejected origins are logged per hour. After that, one notice is logged to
+//     indicate that logging is paused.
 //
 // # Invariants
 //
-//   - Each socket that Enter or EnterRelayed counts gets exactly one call to Leave. Each
-//     socket that Enter holds gets exactly one call to Release.
+//   - Leave is called exactly once for each socket counted by Enter or EnterRelayed. Release
+//     is called exactly once for each socket that Enter holds open.
 //   - Text from clients is truncated and escaped before it is logged.
 package admission

@@ -15,10 +15,10 @@ type Entry struct {
 	Remote    netip.Addr // the counted address, to be passed to Leave
 	Proxied   bool       // a PROXY header is expected; see ApplyProxyHeader
 	Forwarded bool       // the client's address is in X-Forwarded-For; see Route
-	Counted   bool       // the socket counts as a connection, as opposed to being held
+	Counted   bool       // the socket counts as a connection; false if it is only held open for a refusal
 	viaProxy  bool       // the peer is a configured proxy
 	from      netip.Addr // the best known client address, for logging
-	refusal   *Refusal   // if set, it is sent once the request has arrived
+	refusal   *Refusal   // if set, the refusal to send once the request has arrived
 }
 
 // NodeUnavailable reports whether the socket was refused because the node is full or draining.

@@ -19,8 +19,8 @@ func (n networks) has(a netip.Addr) bool {
 }
 
 // clientOf returns the client's address from X-Forwarded-For. It uses the last address that
-// is not a trusted proxy, because the client can forge earlier entries. The result is
-// invalid if the header has no usable address.
+// does not belong to a trusted proxy, because the client can forge earlier entries. The
+// result is invalid if the header has no usable address.
 func (a *Admission) clientOf(h http.Header) (client netip.Addr) {
 	for _, line := range slices.Backward(h.Values(forwardedFor)) {
 		for more := true; more; {

@@ -27,8 +27,8 @@ type Limits struct {
 	// is empty, only pages on the same host may connect.
 	Origins []string
 	// Open indicates that the listener is on loopback and clients need no token. To prevent
-	// DNS rebinding, the Host header must then name the local machine, unless a rule
-	// explicitly allows the page's host.
+	// DNS rebinding, the Host header must then name the local machine, unless a rule in
+	// Origins explicitly allows the page's host.
 	Open bool
 }
 

@@ -10,9 +10,9 @@ import (
 )
 
 // Link holds the admission state of an HTTP/2 or HTTP/3 connection, which can carry many
-// WebSockets and event streams. Each of those counts as one connection. The link itself
-// counts only while it has none, so a page with one WebSocket uses one slot, as it does
-// over HTTP/1.1.
+// WebSockets and event streams. Each WebSocket or event stream counts as one connection.
+// The link itself is counted only while it carries none of them. A page with one WebSocket
+// therefore uses one slot, the same as over HTTP/1.1.
 type Link struct {
 	// Immutable after NewLink.
 	admission *Admission
@@ -21,12 +21,12 @@ type Link struct {
 	viaProxy  bool
 
 	mu      sync.Mutex
-	in      Entry // guarded by mu, except for refusal; Counted is set while the link itself counts
+	in      Entry // guarded by mu, except for its refusal field; Counted is set while the link itself is counted
 	streams int   // guarded by mu
 	closed  bool  // guarded by mu
 }
 
-// NewLink returns a Link that takes over the admission slot of in.
+// NewLink returns a Link that takes over the admission slot of the given Entry.
 func (a *Admission) NewLink(in Entry) *Link {
 	l := &Link{admission: a, client: in.from, forwarded: in.Forwarded, viaProxy: in.viaProxy, in: in}
 	if l.forwarded {
@@ -49,7 +49,7 @@ func (l *Link) Client(r *http.Request) netip.Addr {
 
 // Check returns a refusal if the link exceeded a limit when it was opened, and nil
 // otherwise. Event stream commands and health checks are allowed even on such a link.
-// Because the link never becomes usable, every response on it asks the client to close it.
+// Because the link never becomes usable, every response asks the client to close the link.
 func (l *Link) Check(w http.ResponseWriter, r *http.Request) *Refusal {
 	if l.in.refusal == nil {
 		return nil
@@ -84,8 +84,8 @@ func (l *Link) Enter(client netip.Addr) (remote netip.Addr, refusal *Refusal) {
 	return remote, nil
 }
 
-// Exit records the end of a WebSocket. After the last WebSocket ends, the link counts as a
-// connection again.
+// Exit records the end of a WebSocket. After the last WebSocket ends, the link itself is
+// counted as a connection again.
 func (l *Link) Exit() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -27,10 +27,10 @@ func newOriginPolicy(l Limits) *originPolicy {
 	return p
 }
 
-// allow checks the Origin header of a handshake (RFC 6455 §10.2). The check protects
+// allow checks the Origin header of a handshake (RFC 6455 §10.2). The check only protects
 // browser users from other sites' pages, so requests without an Origin header are allowed.
 //
-// On an open listener, it also checks the Host header. A host name that is not local
+// If Limits.Open is set, it also checks the Host header. A host name that is not local
 // indicates DNS rebinding, in which another site's name resolves to the loopback address.
 func (p *originPolicy) allow(header, host string) bool {
 	if header == "" {
@@ -46,9 +46,9 @@ func (p *originPolicy) allow(header, host string) bool {
 	})
 }
 
-// allowFetch is like allow for plain HTTP requests. Browsers omit the Origin header from
-// same-origin GET requests, so an open listener checks the Host header even if Origin is
-// missing.
+// allowFetch is like allow, but for plain HTTP requests. Browsers omit the Origin header
+// from same-origin GET requests. If Limits.Open is set, the Host header is therefore
+// checked even if Origin is missing.
 func (p *originPolicy) allowFetch(header, host string) bool {
 	if header == "" && p.open && !p.named {
 		return origin.LocalHost(host)

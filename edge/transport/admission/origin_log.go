@@ -67,8 +67,8 @@ func (p *originPolicy) String() string {
 	return "pages on the same host"
 }
 
-// printable makes client-supplied text safe for a log or a terminal. It truncates s, and
-// quotes it if it contains a double quote or anything other than visible ASCII.
+// printable makes client-supplied text safe for a log or a terminal. It truncates s. It
+// also quotes the result if s contains a double quote or anything other than visible ASCII.
 func printable(s string) string {
 	s = s[:min(len(s), maxLoggedBytes)]
 	if strings.IndexFunc(s, func(r rune) bool { return r <= ' ' || r > '~' || r == '"' }) < 0 {

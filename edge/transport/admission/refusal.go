@@ -33,7 +33,7 @@ func NewRefusal(status int, reason, sentence string, retryAfter int) *Refusal {
 	return &Refusal{Status: status, Reason: reason, Message: sentence, RetryAfter: retryAfter}
 }
 
-// withCloseCode sets the close code that reports r to browsers, and returns r.
+// withCloseCode sets the close code that browsers receive for this refusal. It returns r.
 func (r *Refusal) withCloseCode(code cause.Code) *Refusal {
 	r.Close = code
 	return r
@@ -126,12 +126,12 @@ func (r *Refusal) delay() time.Duration {
 	return cmp.Or(r.wait, time.Duration(r.RetryAfter)*time.Second)
 }
 
-// disconnectFrames returns the frames that report r to a browser. They tell the client to
-// reconnect unless the path is invalid.
+// disconnectFrames returns the frames that report r to a browser. They instruct the client
+// to reconnect unless the path is invalid.
 //
-// This includes a rejected origin, even though code 4403 normally means that the client
-// should stop. A page that was redirected to a node's own host name must be able to return
-// to its original URL.
+// The client reconnects even if its origin was rejected, although code 4403 normally means
+// that it should stop. This lets a page return to its original URL after being redirected
+// to a node's own host name.
 func (r *Refusal) disconnectFrames(protocol codec.Protocol) []byte {
 	return message.DisconnectFrames(protocol, &clientv1.Disconnect{Code: uint32(r.Close), Reason: r.Reason, Reconnect: r.Close != cause.BadRequest,
 		RetryAfterMs: uint32(r.delay().Milliseconds()), Url: r.url}, r.Reason+": "+r.Message)

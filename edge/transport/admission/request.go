@@ -135,8 +135,8 @@ func (a *Admission) checkHandshake(r *http.Request) (Request, *Refusal) {
 }
 
 // isEarly reports whether a proxy received the request as TLS early data, which can be
-// replayed (RFC 8470). The header is trusted from any client, because it only imposes
-// restrictions.
+// replayed (RFC 8470). The Early-Data header is trusted from any client, because setting it
+// can only restrict the request.
 func isEarly(r *http.Request) bool { return r.Header.Get("Early-Data") == "1" }
 
 // ReadPath extracts the tenant from a path of the form /ws/TENANT. The path may continue
@@ -232,8 +232,8 @@ func (r *Request) Accept() []byte {
 	return append(b, "\r\n\r\n"...)
 }
 
-// SelectHeaders returns the named headers of r, using the spelling in names for the keys.
-// It returns nil if r has none of them.
+// SelectHeaders returns the given headers of r. The keys of the result are spelled as in
+// the names argument. It returns nil if r has none of the headers.
 func SelectHeaders(r *http.Request, names []string) (chosen map[string]string) {
 	for _, name := range names {
 		values := r.Header.Values(name)

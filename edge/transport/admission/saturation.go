@@ -8,8 +8,8 @@ import (
 )
 
 // saturationHold is how long a node counts as saturated after refusing a client for lack of
-// capacity. It is longer than the heartbeat and agent check intervals, so that both observe
-// the saturation.
+// capacity. It is longer than the intervals of the heartbeat and of HAProxy's agent check,
+// so that both observe the saturation.
 const saturationHold = 2 * time.Second
 
 // Saturated reports whether the node is at its connection limit, or has recently refused a
@@ -23,8 +23,8 @@ func (a *Admission) Saturated(now time.Time) bool {
 	return a.limits.MaxConns > 0 && a.conns >= a.limits.MaxConns
 }
 
-// recordShedding updates the state behind Saturated and Responses if r is a capacity
-// refusal.
+// recordShedding updates the state that Saturated and Responses report. It does nothing
+// unless r is a refusal for lack of capacity.
 func (a *Admission) recordShedding(r *Refusal) {
 	if r.Reason == RefuseFull.Reason || r.Reason == RefuseRate.Reason {
 		a.lastShed.Store(max(1, int64(time.Since(a.created))))
@@ -37,8 +37,9 @@ func (a *Admission) recordShedding(r *Refusal) {
 func (a *Admission) Responses() uint64 { return a.responses.Load() }
 
 // bypassesLimits reports whether a request is served even though its socket was refused.
-// Event stream commands always are. Health checks are served unless the node is draining,
-// because their result depends on whether another node has capacity.
+// Event stream commands are always served. Health checks are served too, because their
+// result depends on whether another node has capacity. A draining node refuses health
+// checks.
 func bypassesLimits(r *http.Request, refusal *Refusal) bool {
 	return isCommand(r) || r.URL.Path == WebSocketPath+names.Reserved && refusal != RefuseDraining
 }

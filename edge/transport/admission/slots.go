@@ -5,17 +5,17 @@ import "time"
 // MaxSlotWait is the longest retry delay that Slots assigns.
 const MaxSlotWait = 60 * time.Second
 
-// Slots assigns a retry time to each client that the accept rate limit refuses. The times
-// are spaced at the accept rate, so the clients of a failed node return gradually instead
-// of all at once.
+// Slots assigns a retry time to each client that exceeds the accept rate limit. The times
+// are spaced to match the accept rate, so the clients of a failed node return gradually
+// instead of all at once.
 //
 // The zero value is ready to use. Slots is not safe for concurrent use. It takes the
 // current time as an argument, so the simulator can use it too.
 type Slots struct{ last time.Time } // the most recently assigned time
 
 // Next returns the retry delay for the next client. perSecond must be at least 1. When the
-// delay reaches MaxSlotWait, the schedule wraps around, so a large crowd is spread evenly
-// over that interval.
+// delay reaches MaxSlotWait, the schedule wraps around, so a large number of clients is
+// spread evenly over that interval.
 func (s *Slots) Next(now time.Time, perSecond int) time.Duration {
 	if s.last.Before(now) || s.last.Sub(now) >= MaxSlotWait {
 		s.last = now

@@ -17,14 +17,15 @@ const (
 // sends commands.
 const StreamQuery = "stream"
 
-// wantsStream reports whether a request is for an event stream. An Upgrade header that does not
-// list websocket is ignored (RFC 9110 §7.8): Java's HttpClient and curl --http2 offer h2c.
+// wantsStream reports whether a request is for an event stream. An Upgrade header that does
+// not list websocket is ignored (RFC 9110 §7.8). This matters because Java's HttpClient and
+// curl --http2 offer an upgrade to h2c.
 func wantsStream(r *http.Request) bool {
 	name, found := strings.CutPrefix(r.URL.Path, WebSocketPath)
 	switch {
 	case !found, name == names.Reserved, offersWebSocket(r):
 		return false
-	case r.Method == http.MethodGet: // a request with a key is a handshake whose Upgrade header a proxy removed
+	case r.Method == http.MethodGet: // Sec-WebSocket-Key indicates a handshake, even if a proxy removed the Upgrade header
 		return StreamType(r) != "" || r.URL.Query().Has("channel") && r.Header.Get("Sec-Websocket-Key") == ""
 	}
 	return r.Method == http.MethodPost || r.Method == http.MethodOptions

@@ -21,8 +21,8 @@ const (
 	retrySpread = 2 * time.Second
 )
 
-// AppendRetry appends the line that tells an EventSource to wait at least floor before it
-// reconnects.
+// AppendRetry appends the line that sets the delay before an EventSource reconnects. The
+// floor argument is the minimum delay.
 func AppendRetry(b []byte, floor time.Duration) []byte {
 	return fmt.Appendf(b, "retry: %d\n", (floor + minRetry + rand.N(retrySpread)).Milliseconds())
 }
@@ -90,8 +90,8 @@ var arrivedBuffers = sync.Pool{New: func() any { return new([arrivedBytes]byte) 
 
 // RefuseImmediately returns the response for a plain TCP socket that Enter neither counted
 // nor held. It does not wait for the request, but uses the request if it has already
-// arrived. That is usually the case under heavy load, so most EventSource clients still get
-// a response that makes them reconnect.
+// arrived. Under heavy load, the request has usually arrived, so most EventSource clients
+// still get a response that makes them reconnect.
 func (a *Admission) RefuseImmediately(in Entry, descriptor int) []byte {
 	buf := arrivedBuffers.Get().(*[arrivedBytes]byte)
 	defer arrivedBuffers.Put(buf)

@@ -15,7 +15,7 @@
 // an account, which is any value that identifies the connection to the caller.
 //
 // Kernel events arrive through a ring buffer that is polled periodically. A Watch call and
-// an event can arrive in either order, and are matched if they occur within matchWindow of
+// an event can arrive in either order. They are matched if they occur within matchWindow of
 // each other. Closing a socket therefore never waits, and open connections use no memory in
 // this package.
 //

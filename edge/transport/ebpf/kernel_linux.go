@@ -27,8 +27,8 @@ type kernel struct {
 	record  ringbuf.Record
 }
 
-// openKernel loads and attaches the programs for connections on a local port. room is the
-// size of the ring buffer in bytes.
+// openKernel loads and attaches the programs for connections on the given local port. The
+// room argument is the size of the ring buffer in bytes.
 func openKernel(port uint16, room uint32) (k *kernel, err error) {
 	k = new(kernel)
 	defer func() {
@@ -81,7 +81,8 @@ func (k *kernel) attach(programs map[string]*ebpf.ProgramSpec, types *btf.Cache)
 	return nil
 }
 
-// explainError adds the missing requirement to a permission or compatibility error.
+// explainError adds a description of the missing requirement to a permission or
+// compatibility error.
 func explainError(err error) error {
 	switch {
 	case errors.Is(err, os.ErrPermission):
@@ -99,11 +100,11 @@ func (k *kernel) limitations() string {
 	return ""
 }
 
-// past is an expired deadline, which makes reads non-blocking.
+// past is an expired deadline. Setting it makes reads non-blocking.
 var past = time.Unix(1, 0)
 
-// read fills buf with events from the ring buffer and returns their number. It does not
-// block.
+// read fills buf with events from the ring buffer and returns the number of events read. It
+// does not block.
 func (k *kernel) read(buf []event) (n int) {
 	k.reader.SetDeadline(past)
 	for n < len(buf) && k.reader.ReadInto(&k.record) == nil {

@@ -79,9 +79,9 @@ func (p *Probe) Limitations() string { return p.kernel.limitations() }
 // was full.
 func (p *Probe) Lost() uint64 { return p.missed.Load() + p.overflow.Load() }
 
-// Watch registers a closing socket by its cookie, so that a failure can be reported for
-// account. It may be called before the socket is closed or shortly afterward. It never
-// waits for the kernel.
+// Watch registers a closing socket by its cookie. If the socket fails, the given account is
+// passed to Config.OnFailure. Watch may be called before the socket is closed or shortly
+// afterward. It never waits for the kernel.
 func (p *Probe) Watch(socket uint64, account any) {
 	p.mu.Lock()
 	first := len(p.table.sockets) == 0

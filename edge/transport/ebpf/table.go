@@ -16,7 +16,8 @@ type event struct {
 	how    cause.Break
 }
 
-// match holds the account and the failure of a socket. Either may still be missing.
+// match pairs a socket's failure with the account that was passed to Watch. Either may
+// still be missing.
 type match struct {
 	account any // nil if Watch has not been called
 	how     cause.Break
@@ -28,8 +29,8 @@ type expiry struct {
 	due    time.Time
 }
 
-// table matches failures to accounts by socket cookie. They may arrive in either order. The
-// zero value is ready to use.
+// table matches failures to accounts by socket cookie. A failure may arrive before or after
+// its account. The zero value is ready to use.
 type table struct {
 	sockets  map[uint64]match
 	expiries []expiry // one per socket, earliest first
@@ -63,8 +64,8 @@ func (t *table) put(socket uint64, w match, known bool, now time.Time) bool {
 	return true
 }
 
-// removeExpired removes up to batchSize expired sockets and appends the failed ones to
-// list. more is true if the caller should call it again.
+// removeExpired removes up to batchSize expired sockets and appends those that failed to
+// list. The boolean result is true if the caller should call removeExpired again.
 func (t *table) removeExpired(now time.Time, list []match) (broken []match, more bool) {
 	for range batchSize {
 		if len(t.expiries) == 0 {
@@ -85,8 +86,8 @@ func (t *table) removeExpired(now time.Time, list []match) (broken []match, more
 }
 
 // rootCause combines two consecutive failures of one socket. The first failure is usually
-// the cause. The exception is a reset that the kernel sent for an unspecified reason, which
-// the following socket error explains.
+// the cause. However, if the kernel sent a reset for an unspecified reason, the socket
+// error that follows gives the cause.
 func rootCause(first, second cause.Break) cause.Break {
 	switch {
 	case first == cause.BreakNone, first == cause.BreakAborted && second == cause.BreakDestroyed:

@@ -20,8 +20,8 @@ import (
 // connections.
 //
 // gws expects to run a blocking read loop on its own goroutine. The assembler runs that
-// loop as a coroutine (iter.Pull), which yields to the caller when it has read all bytes of
-// the message.
+// loop as a coroutine (iter.Pull). The coroutine yields to the caller after reading all
+// bytes of the message.
 type assembler struct {
 	net   capture
 	next  func() (struct{}, bool)
@@ -66,7 +66,7 @@ func (f *assembler) run(message []byte, sink func(text bool, payload []byte)) ca
 	return 0
 }
 
-// capture is a net.Conn that absorbs the 101 response that gws writes when an assembler is
+// capture is a net.Conn that absorbs the 101 response written by gws when an assembler is
 // created.
 type capture struct {
 	net.Conn
@@ -125,8 +125,8 @@ func (assemblerEvents) OnClose(ws *gws.Conn, err error) {
 }
 
 // assemblerHeader returns the handshake headers that gws requires before it starts reading.
-// They always offer compression. The guard rejects compressed frames on connections that
-// did not negotiate it.
+// The headers always offer compression. If a connection did not negotiate compression, its
+// frame.Guard rejects compressed frames.
 func assemblerHeader() http.Header {
 	return http.Header{"Connection": {"Upgrade"}, "Upgrade": {"websocket"}, "Sec-Websocket-Version": {"13"},
 		"Sec-Websocket-Key": {"AAAAAAAAAAAAAAAAAAAAAA=="}, "Sec-Websocket-Extensions": {DeflateExtension}}

@@ -12,8 +12,7 @@ import (
 type Conn interface {
 	// Message delivers a complete data message. payload is valid only during the call.
 	Message(text bool, payload []byte)
-	// Receive delivers the first message in place of Message if a Peek has already decoded
-	// it.
+	// Receive is called instead of Message if a Peek has already decoded the first message.
 	Receive(commands []*clientv1.ClientMessage, payloadBytes int)
 	// Ping and Pong deliver control frames. payload is valid only during the call.
 	Ping(payload []byte)

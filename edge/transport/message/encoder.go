@@ -13,10 +13,10 @@ import (
 
 // Encoder builds the server's WebSocket frames. It is stateless.
 type Encoder struct {
-	// CompressMinBytes is the minimum size of a message to compress for connections that
-	// negotiated compression. Compressing smaller messages costs more than it saves, and
-	// RFC 7692 §6 allows sending them uncompressed. If it is 0, every message that gets
-	// shorter is compressed.
+	// CompressMinBytes is the size below which messages are sent uncompressed, even on
+	// connections that negotiated compression. Compressing small messages costs more than
+	// it saves, and RFC 7692 §6 allows sending them uncompressed. If the value is 0, a
+	// message is compressed whenever that makes it shorter.
 	CompressMinBytes int
 }
 
@@ -35,9 +35,9 @@ func (e Encoder) Message(w ports.Wire, m *clientv1.ServerMessage) *outbox.Frame 
 	}
 	payload := encode((*scratch)[:0], w.Protocol, m)
 	var b []byte
-	// The connected message is never compressed, because it contains the resume token. Its
-	// compressed length could reveal the token to an attacker who controls other parts of
-	// the message (CRIME).
+	// The "connected" message is never compressed, because it contains the resume token.
+	// Its compressed length could reveal the token to an attacker who controls other parts
+	// of the message (the CRIME attack).
 	if w.Deflate && len(payload) >= e.CompressMinBytes && m.GetConnected() == nil {
 		b = CompressedFrame(op, payload)
 	}
@@ -51,8 +51,8 @@ func (e Encoder) Message(w ports.Wire, m *clientv1.ServerMessage) *outbox.Frame 
 	return outbox.NewFrame(b)
 }
 
-// scratchPool holds buffers for encoding payloads. They let each frame be allocated once at
-// its exact size, which matters because frames may wait in an outbox.
+// scratchPool holds temporary buffers for encoding payloads. Each frame can then be
+// allocated once at its exact size, which matters because frames may wait in an outbox.
 var scratchPool = sync.Pool{New: func() any { return new([]byte) }}
 
 const maxScratchBytes = 64 << 10

@@ -17,8 +17,9 @@ import (
 const DeflateExtension = "permessage-deflate; server_no_context_takeover; client_no_context_takeover"
 
 // OffersDeflate reports whether the client made an acceptable permessage-deflate offer.
-// Multiple offers are alternatives (RFC 7692 §5.1). A comma inside a quoted value
-// invalidates its offer, but no valid parameter of this extension contains a comma.
+// Multiple offers are alternatives (RFC 7692 §5.1). An offer with a comma inside a quoted
+// value is treated as invalid. This is harmless, because no valid parameter of this
+// extension contains a comma.
 func OffersDeflate(h http.Header) bool {
 	for _, line := range h.Values("Sec-Websocket-Extensions") {
 		for offer := range strings.SplitSeq(line, ",") {

@@ -9,8 +9,8 @@ import (
 )
 
 // MaxPeekBytes is the size of the largest first message that a Peek inspects. It leaves
-// room for a connect message with a token at the default limit of 16 KiB and a resume
-// token.
+// room for a connect message that carries both a resume token and a 16 KiB token, which is
+// the default limit.
 const MaxPeekBytes = 24 << 10
 
 // First classifies a client's first message.
@@ -31,8 +31,8 @@ type Decoded struct {
 }
 
 // Peek inspects a client's first message without consuming it. The resume token in a
-// connect message determines the session's home node. A Peek has its own guard, so the
-// Reader that later receives the bytes validates them from the start.
+// connect message determines the session's home node. A Peek uses a separate frame.Guard,
+// so the Reader that later receives the bytes validates them from the start.
 type Peek struct {
 	guard   frame.Guard
 	Seen    []byte   // all bytes received so far
@@ -43,8 +43,8 @@ type Peek struct {
 func NewPeek(l frame.Limits) *Peek { return &Peek{guard: frame.NewGuard(l)} }
 
 // Feed appends b to p.Seen and classifies the first message. For FirstConnect, it also
-// returns the resume token. A compressed message is decompressed within the limits of
-// assemblers.
+// returns the resume token. A compressed message is decompressed by the given Assemblers,
+// subject to their size limit.
 func (p *Peek) Feed(b []byte, protocol codec.Protocol, assemblers *Assemblers) (resumeToken string, first First) {
 	_, violation := p.guard.Scan(b)
 	p.Seen = append(p.Seen, b...)

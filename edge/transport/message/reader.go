@@ -9,7 +9,7 @@ import (
 	"hawser/proto/cause"
 )
 
-// MaxDiscardBytes is the number of bytes that the server reads and discards after a
+// MaxDiscardBytes is the maximum number of bytes that the server reads and discards after a
 // protocol violation. Discarding input lets the client receive the close frame instead of a
 // TCP reset.
 const MaxDiscardBytes = 1 << 20
@@ -38,9 +38,9 @@ func (in *Reader) Init(l frame.Limits) { in.guard = frame.NewGuard(l) }
 // Release frees any buffered input. Call it when the connection has ended.
 func (in *Reader) Release() { in.rest = nil }
 
-// Failed reports whether the client has violated the protocol, after which all input is
-// discarded. It becomes true before Conn.Violate is called. It may be called from any
-// goroutine.
+// Failed reports whether the client has violated the protocol. After a violation, all input
+// is discarded. The result becomes true before Conn.Fail is called. Failed may be called
+// from any goroutine.
 func (in *Reader) Failed() bool { return in.failed.Load() }
 
 // Discard counts ignored input. It returns false once the total exceeds MaxDiscardBytes.
@@ -49,8 +49,9 @@ func (in *Reader) Discard(bytes int) bool {
 	return in.discarded <= MaxDiscardBytes
 }
 
-// FeedEarly is like Feed for the bytes that arrived before the connection was opened. If
-// first is not nil, it is the decoded form of the message at the start of early.
+// FeedEarly is like Feed, but processes the bytes that arrived before the connection was
+// opened. If a Peek has already decoded the message at the start of those bytes, pass its
+// result as the *Decoded argument. Otherwise pass nil.
 func (in *Reader) FeedEarly(early []byte, first *Decoded, h Host, conn Conn) bool {
 	if first != nil {
 		in.guard.Scan(early[:first.frame]) // cannot fail, because the Peek has validated these bytes
@@ -91,8 +92,8 @@ func (in *Reader) fail(conn Conn, code cause.Code) {
 	conn.Fail(code)
 }
 
-// bufferPartial stores an incomplete frame. Memory use depends on the bytes received, never
-// on the length in the frame's header.
+// bufferPartial stores an incomplete frame. Memory use depends on the number of bytes
+// received, never on the length declared in the frame's header.
 func (in *Reader) bufferPartial(left []byte) {
 	switch {
 	case len(left) == 0 && (in.rest == nil || in.rest.message == nil):
@@ -104,7 +105,7 @@ func (in *Reader) bufferPartial(left []byte) {
 	case len(in.rest.tail) == 0:
 		in.rest.tail = bytes.Clone(left)
 	case len(left) == len(in.rest.tail): // no frame was consumed, so the buffer is unchanged
-	default: // left is a suffix of the buffer
+	default: // the remaining bytes are a suffix of the buffer
 		in.rest.tail = in.rest.tail[:copy(in.rest.tail, left)]
 	}
 }

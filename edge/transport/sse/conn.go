@@ -26,11 +26,11 @@ type streamConn struct {
 	secret   string // authenticates commands; empty if the stream is read-only
 	control  *http.ResponseController
 	started  chan struct{} // closed once the engine has read the initial commands
-	done     chan struct{} // closed by Close; out is not written to afterward
+	done     chan struct{} // closed by Close; nothing is written to c.out afterward
 	closing  sync.Once
 	replies  sync.WaitGroup // goroutines started by sendAfter; they exit when done is closed
 
-	usesSecret atomic.Bool // set once a command includes the secret; all later commands must too
+	usesSecret atomic.Bool // set once a command includes the secret; later commands must also include it
 
 	mu       sync.Mutex
 	out      *output   // guarded by mu
@@ -40,7 +40,7 @@ type streamConn struct {
 
 const (
 	commandWait = 5 * time.Second // how long the engine may take to read commands
-	endWait     = time.Second     // time allowed to finish the response; clients report a truncated one as an error
+	endWait     = time.Second     // time allowed to finish the response; clients treat truncation as an error
 )
 
 // open writes the first event, which contains the stream's name and secret. For a GET
@@ -62,8 +62,8 @@ func (c *streamConn) open(name string) {
 	c.out.flush() // the next write returns the error
 }
 
-// command passes commands to the engine as one client message. If commands is empty, it
-// closes the connection normally.
+// command passes the commands to the engine as one client message. If there are no
+// commands, it closes the connection normally.
 func (c *streamConn) command(commands []byte) error {
 	if len(commands) == 0 {
 		return c.send(frame.Close, frame.AppendClosePayload(nil, cause.ClientClosed, ""))
@@ -82,9 +82,9 @@ func (c *streamConn) send(op frame.Opcode, payload []byte) error {
 	return nil
 }
 
-// sendAfter implements sender. It sends asynchronously, because it is called from Write,
-// when the engine may not be reading. If the engine does not accept the frame in time, the
-// event stream is closed.
+// sendAfter implements sender. It sends asynchronously, because it is called from Write and
+// the engine may not be reading at that point. If the engine does not accept the frame in
+// time, the event stream is closed.
 func (c *streamConn) sendAfter(delay time.Duration, op frame.Opcode, payload []byte) {
 	c.replies.Go(func() {
 		select {

@@ -7,8 +7,8 @@
 // is identified by a secret (see secret.go).
 //
 // Clients such as EventSource and curl open a read-only event stream with GET. They cannot
-// handle the protocol's subscription logic, so a follower runs that logic for them on the
-// server.
+// handle the protocol's subscription logic, so a server-side helper (the follower type)
+// runs that logic for them.
 //
 // # Limits
 //

@@ -29,8 +29,8 @@ func (s *Server) follow(w http.ResponseWriter, r *http.Request, tenant string) {
 		refuseFilter.Respond(w)
 		return
 	}
-	// Polyfills, and pages that reopen a stream themselves, send the last event ID as a
-	// query parameter. The header takes precedence, because an EventSource keeps its
+	// Polyfills send the last event ID as a query parameter, and so do pages that reopen a
+	// stream themselves. The header takes precedence, because an EventSource keeps its
 	// original URL and sends newer IDs in the header.
 	lastID := cmp.Or(r.Header.Get("Last-Event-ID"), query.Get("lastEventId"), query.Get("lastEventID"))
 	if final, found := readFinalCause(lastID); found {
@@ -41,7 +41,7 @@ func (s *Server) follow(w http.ResponseWriter, r *http.Request, tenant string) {
 	s.serve(w, r, tenant, f.firstCommands(), f)
 }
 
-// readOptions reads the parameters recover and filter, which apply to every channel.
+// readOptions reads the "recover" and "filter" parameters, which apply to every channel.
 func readOptions(query url.Values) (options *clientv1.Subscribe, ok bool) {
 	filter := cmp.Or(query.Get("filter"), "null")
 	if !json.Valid([]byte(filter)) {

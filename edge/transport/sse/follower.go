@@ -136,9 +136,9 @@ func (f *follower) handleText(payload []byte, out *output, engine sender) {
 	}
 }
 
-// isGap reports whether m indicates that the client may have missed publications. opened is
-// true if status 200 has been sent, after which the client assumes that it is subscribed to
-// all of its channels.
+// isGap reports whether m indicates that the client may have missed publications. The
+// opened argument is true if status 200 has been sent. From that point on, the client
+// assumes that it is subscribed to all of its channels.
 func (f *follower) isGap(m *clientv1.ServerMessage, opened bool) bool {
 	s := m.GetSubscribed()
 	lostOnTheWay, late := m.GetId() == 0 && s.GetGrant() == "", m.GetId() != 0 && opened
@@ -173,8 +173,8 @@ func (f *follower) record(m *clientv1.ServerMessage, engine sender) {
 	}
 }
 
-// recordError handles the failure of the subscribe command for the channel with index i, or
-// of connect if i is negative.
+// recordError handles a failed subscribe command for the channel with index i. A negative i
+// means that the connect command failed.
 func (f *follower) recordError(i int, e *clientv1.Error, engine sender) {
 	temporary := e.GetTemporary() || e.GetCode() >= 500 && e.GetCode() < 600
 	switch {
@@ -195,9 +195,9 @@ func (f *follower) recordError(i int, e *clientv1.Error, engine sender) {
 	}
 }
 
-// handleClose writes the server's close frame as the last event, or as an HTTP error if the
-// status has not been sent and retrying would not help. data is the frame's code and reason
-// as JSON.
+// handleClose writes the server's close frame as the last event. If the status has not been
+// sent yet and retrying would not help, it sends an HTTP error instead. data holds the
+// frame's code and reason as JSON.
 func (f *follower) handleClose(code cause.Code, data []byte, out *output) {
 	switch why := cause.Of(code); {
 	case !f.connected && f.refusal != nil:

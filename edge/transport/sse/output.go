@@ -18,9 +18,9 @@ const (
 	eventClose  = "close"
 )
 
-// output writes the HTTP response of an event stream. It buffers events until start or
-// refuse sets the status. It is not safe for concurrent use. Write errors are returned by
-// flush.
+// output writes the HTTP response of an event stream. It buffers events until the start or
+// refuse method sets the status. It is not safe for concurrent use. Write errors are
+// returned by flush.
 type output struct {
 	w       http.ResponseWriter
 	control *http.ResponseController
@@ -113,8 +113,8 @@ func appendAsLine(b, data []byte) []byte {
 	return b
 }
 
-// writeRetry tells an EventSource to wait at least floor before it reconnects. An event must
-// follow.
+// writeRetry sets the delay before an EventSource reconnects. The floor argument is the
+// minimum delay. The caller must write an event afterward.
 func (o *output) writeRetry(floor time.Duration) {
 	if !o.lines {
 		o.write(admission.AppendRetry(nil, floor))

@@ -13,9 +13,9 @@ import (
 // channel, such as chat=k3x9.41&news=. Channels without a position are included too. The ID
 // is therefore never empty, which distinguishes a reconnecting client from a new one.
 
-// finalMark is appended to the ID of a close event, followed by the close code, if the
-// client must not reconnect. An EventSource reconnects anyway, and the mark causes that
-// request to be refused.
+// finalMark marks the ID of a close event if the client must not reconnect. It is appended
+// to the ID and followed by the close code. An EventSource reconnects anyway, but the
+// server sees the marker in the last event ID and refuses the request.
 const finalMark = "&!="
 
 // readPositions returns the positions in an event ID. It ignores malformed entries.

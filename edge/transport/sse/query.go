@@ -18,8 +18,9 @@ var (
 	unsupportedOptions = []string{"history", "since", "presence"}
 )
 
-// checkQuery rejects invalid channels, and parameters that are probably mistakes. It ignores other
-// unknown parameters, because polyfills, proxies and cache busters add their own.
+// checkQuery rejects invalid channel names. It also rejects parameters that are probably
+// mistakes. It ignores other unknown parameters, because polyfills, proxies and cache
+// busters add their own.
 func checkQuery(query url.Values) *admission.Refusal {
 	reject := func(format string, args ...any) *admission.Refusal {
 		return admission.NewRefusal(400, "bad_request", fmt.Sprintf(format, args...), 0)
@@ -60,8 +61,8 @@ func foldName(name string) string {
 	}, strings.ToLower(name))
 }
 
-// isWithinOneEdit reports whether a and b differ by at most one inserted, removed or replaced
-// byte, or by a swap of two neighbors.
+// isWithinOneEdit reports whether a and b differ by at most one edit. An edit inserts,
+// removes or replaces a byte, or swaps two adjacent bytes.
 func isWithinOneEdit(a, b string) bool {
 	for a != "" && b != "" && a[0] == b[0] {
 		a, b = a[1:], b[1:]

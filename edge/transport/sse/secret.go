@@ -13,11 +13,11 @@ import (
 )
 
 // An event stream's name appears in URLs and therefore in access logs, so commands are
-// authenticated with a separate secret. A request with commands starts its body with the
-// line "secret=SECRET". A header would not work with nodes from release 0.1, which forward
+// authenticated with a separate secret. The body of a command request starts with the line
+// "secret=SECRET". A header would not work with nodes from release 1f2dc874, which forward
 // only the body and do not allow additional headers in CORS requests.
 //
-// SDKs from release 0.1 send only the name. Their commands are accepted unless
+// SDKs from release 1f2dc874 send only the name. Their commands are accepted unless
 // Config.RequireSecret is set or an earlier command on the stream included the secret.
 const (
 	secretPrefix = "secret="
@@ -26,15 +26,14 @@ const (
 	maxSecretLine = 64
 )
 
-// Proof describes how a request with commands was authenticated. It is used as a metric
-// label.
+// Proof describes how a command request was authenticated. It is used as a metric label.
 type Proof string
 
 // The values of Proof.
 const (
 	ProofSecret   Proof = "secret"   // accepted with the stream's secret
 	ProofName     Proof = "name"     // accepted with only the stream's name
-	ProofRejected Proof = "rejected" // the secret was wrong, or it was missing and required
+	ProofRejected Proof = "rejected" // the secret was wrong, or a required secret was missing
 )
 
 // Proofs lists all values of Proof.
@@ -51,8 +50,8 @@ func cutSecret(body []byte) (secret, commands []byte, found bool) {
 }
 
 // authorize returns the commands in body if the sender may use the stream. The only error
-// that it returns is ErrNoStream, because nodes from release 0.1 treat any other error as
-// success.
+// that it returns is ErrNoStream, because nodes from release 1f2dc874 treat any other error
+// as success.
 func (s *Server) authorize(c *streamConn, body []byte) ([]byte, error) {
 	secret, commands, found := cutSecret(body)
 	switch {
@@ -77,7 +76,7 @@ func (s *Server) authorize(c *streamConn, body []byte) ([]byte, error) {
 }
 
 // newName returns a name of the form NODE.RANDOM for the stream that r opens. If r has a
-// bearer token, digests of the token and the client's address are appended, so that any
+// bearer token, digests of the token and of the client's address are appended, so that any
 // node can check them with matchesOpener. A client cannot strip the digests, because the
 // full name identifies the stream.
 func newName(node string, r *http.Request) string {

@@ -36,8 +36,8 @@ type Forwarder interface {
 
 // Engine serves the connection of an event stream.
 type Engine interface {
-	// Serve starts serving a connection whose HTTP request admission has already counted.
-	// On success, the engine owns nc.
+	// Serve starts serving a connection. Admission control has already counted the
+	// connection's HTTP request. On success, the engine owns nc.
 	Serve(nc net.Conn, r admission.Request, client netip.Addr) error
 }
 
@@ -153,7 +153,7 @@ func (s *Server) serveCommands(w http.ResponseWriter, r *http.Request, tenant, n
 		w.WriteHeader(http.StatusNoContent)
 	case !errors.Is(err, ErrNoStream):
 		refuseBusy.Respond(w)
-	case s.config.RequireSecret && !hasSecret: // infer the reason, because the stream's node does not report it
+	case s.config.RequireSecret && !hasSecret: // infer the reason, because the node serving the stream does not report it
 		refuseNoSecret.Respond(w)
 	default:
 		refuseNoStream.Respond(w)

@@ -2,9 +2,9 @@
 // reads that hold no buffer while they wait, and non-blocking writes. It works on bytes,
 // and has no concept of WebSocket frames or connection limits.
 //
-// The fast paths need the underlying TCP socket, which [Plain] finds even inside a wrapper
-// such as a connection between nodes. TLS connections fall back to blocking reads and
-// writes.
+// The fast paths need the underlying TCP socket, which [Plain] can find even if it is
+// wrapped, for example in a connection between nodes. TLS connections fall back to blocking
+// reads and writes.
 //
 // # How a connection ended
 //

@@ -30,8 +30,8 @@ func ConnCookie(c net.Conn) (name uint64) {
 	return name
 }
 
-// withDescriptor calls use with the descriptor of c. It returns false if c has no open TCP
-// socket.
+// withDescriptor passes the descriptor of c to the use callback. It returns false if c has
+// no open TCP socket.
 func withDescriptor(c net.Conn, use func(fd int)) bool {
 	if secure, ok := c.(interface{ NetConn() net.Conn }); ok {
 		c = secure.NetConn()
@@ -54,9 +54,10 @@ type kernelState struct {
 	probed   bool          // probes are unanswered
 }
 
-// classify gives the error priority over the kernel state, because the error describes the
-// moment of failure. A failed connection may still have no error. The kernel reports an
-// error only once, possibly to another goroutine, and only after the end of the stream.
+// classify determines how a connection ended. The error takes priority over the kernel
+// state, because the error describes the moment of failure. However, err can be nil even if
+// the connection has failed. The kernel reports an error only once, and another goroutine
+// may have received it. The kernel also reports the end of the stream before any error.
 func classify(err error, s kernelState) cause.End {
 	errno := s.pending
 	errors.As(err, &errno)

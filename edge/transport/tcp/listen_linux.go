@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// socketOptions returns a net.ListenConfig.Control function that sets the options that
-// accepted sockets inherit.
+// socketOptions returns a function for net.ListenConfig.Control. The function sets the
+// socket options, which accepted sockets then inherit.
 func socketOptions(userTimeout time.Duration) func(network, address string, raw syscall.RawConn) error {
 	return func(_, _ string, raw syscall.RawConn) error {
 		var err error

@@ -27,9 +27,9 @@ func rawReader(nc net.Conn) (syscall.RawConn, bool) {
 	return raw, err == nil
 }
 
-// ReadLoop reads from src and calls use with each chunk until either one returns an error.
-// It returns that error, which is io.EOF if the peer closed its side. The chunk is valid
-// only until use returns.
+// ReadLoop reads from src and passes each chunk to the use callback, until a read or the
+// callback returns an error. It returns that error, which is io.EOF if the peer closed its
+// side. A chunk is valid only until the callback returns.
 func ReadLoop(src net.Conn, use func([]byte) error) error {
 	if raw, ok := rawReader(src); ok {
 		return readLoopRaw(raw, use)
@@ -77,7 +77,8 @@ func readLoopRaw(raw syscall.RawConn, use func([]byte) error) error {
 	}
 }
 
-// readPooled reads into a buffer from readPool. got is nil if no data is available.
+// readPooled reads into a buffer from readPool. It returns a nil buffer if no data is
+// available.
 func readPooled(fd int) (got *readBuffer, n int, err error) {
 	got = readPool.Get().(*readBuffer)
 	for {

@@ -16,8 +16,8 @@ func LimitReceiveBuffer(nc net.Conn) {
 	}
 }
 
-// socketOf returns the TCP socket underlying nc for setting options, or nil if there is
-// none. Unlike Plain, it also works for TLS connections between nodes.
+// socketOf returns the TCP socket underlying nc, or nil if there is none. Use it to set
+// socket options. Unlike Plain, it also works for TLS connections between nodes.
 func socketOf(nc net.Conn) *net.TCPConn {
 	if c, ok := nc.(interface{ Socket() *net.TCPConn }); ok {
 		return c.Socket()

@@ -50,13 +50,13 @@ var writevPool = sync.Pool{New: func() any {
 }}
 
 // writev calls sendmsg with RawSyscall, which bypasses the Go scheduler. With an ordinary
-// system call, the runtime would poll every 20 µs for threads that the kernel has preempted
-// in the call, and take their processors away. That overhead is about a tenth of the cost
-// of a delivery.
+// system call, the runtime would check every 20 µs whether the kernel had preempted a
+// thread during the call, and would reassign that thread's processor. That overhead is
+// about a tenth of the cost of a delivery.
 //
 // A raw system call must never block, because it would stall the whole process at the next
-// garbage collection. MSG_DONTWAIT guarantees this even if the descriptor is in blocking
-// mode, which os.File.Fd can cause through a duplicate.
+// garbage collection. MSG_DONTWAIT prevents blocking even if the descriptor is in blocking
+// mode. Calling os.File.Fd on a duplicate can put the descriptor in that mode.
 func (c *writevCall) writev(fd uintptr) {
 	for {
 		n, _, errno := syscall.RawSyscall(unix.SYS_SENDMSG, fd, uintptr(unsafe.Pointer(&c.msg)), unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL)

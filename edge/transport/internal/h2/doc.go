@@ -16,8 +16,8 @@
 //	time to the first request  Config.HeaderTimeout   the connection is closed
 //
 // HTTP/2 allows no other frames on a connection while a header block is incomplete. A
-// client that stalls in a later request therefore uses the memory of one header block and
-// blocks only its own streams.
+// client that stalls while sending the headers of a later request therefore holds at most one
+// header block in memory and blocks only its own streams.
 //
 // # Goroutines
 //

@@ -43,7 +43,8 @@ type Endpoints interface {
 // linkKey is the context key for a request's Link.
 type linkKey struct{}
 
-// NewContext returns a context that carries l. Handler requires it in every request.
+// NewContext returns a context that carries l. Handler requires such a context in every
+// request.
 func (l Link) NewContext(ctx context.Context) context.Context {
 	return context.WithValue(ctx, linkKey{}, &l)
 }
@@ -59,8 +60,9 @@ type Handler struct {
 	inFlight atomic.Int64 // number of requests in progress
 }
 
-// NewHandler returns a Handler that passes WebSockets to e and all other requests to pages.
-// A request gets status 431 if its headers would exceed maxHeaderBytes in HTTP/1.1.
+// NewHandler returns a Handler that passes WebSockets to e and all other requests to the
+// pages handler. A request gets status 431 if its headers, formatted as HTTP/1.1, would
+// exceed maxHeaderBytes.
 func NewHandler(e Engine, pages http.Handler, maxHeaderBytes int) *Handler {
 	return &Handler{engine: e, pages: pages, maxHeaderBytes: maxHeaderBytes}
 }

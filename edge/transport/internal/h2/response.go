@@ -7,14 +7,14 @@ import (
 )
 
 // response is an http.ResponseWriter that is safe to use after its handler has returned.
-// The writer from net/http panics in that case, but the engine may close a connection from
-// another goroutine at any time.
+// The writer from net/http panics in that case. The wrapper is needed because the engine
+// may close a connection from another goroutine at any time.
 type response struct {
 	http.ResponseWriter
 	control *http.ResponseController
 
 	writing sync.Mutex // held during each write
-	closed  bool       // guarded by writing
+	closed  bool       // guarded by the writing mutex
 
 	mu       sync.Mutex // held while setting a deadline, which never blocks
 	finished bool       // guarded by mu
@@ -63,9 +63,9 @@ func (r *response) SetReadDeadline(t time.Time) error {
 	return r.set(func() error { return r.control.SetReadDeadline(t) })
 }
 
-// SetWriteDeadline supports http.ResponseController. A deadline in the past resets the
-// stream only if a write is in progress. Otherwise it just prevents further writes, whereas
-// net/http would always reset the stream.
+// SetWriteDeadline supports http.ResponseController. In net/http, a deadline in the past
+// always resets the stream. Here, it resets the stream only if a write is in progress.
+// Otherwise it just prevents further writes.
 func (r *response) SetWriteDeadline(t time.Time) error {
 	if !t.IsZero() && t.Before(time.Now()) && r.writing.TryLock() {
 		r.closed = true

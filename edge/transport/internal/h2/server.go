@@ -34,9 +34,9 @@ const (
 	// streams, in every HTTP version.
 	ReadTimeout  = 10 * time.Second
 	WriteTimeout = 30 * time.Second
-	// decodeFactor multiplies Config.MaxHeaderBytes to give the header limit for net/http.
-	// The higher limit lets Handler respond with status 431. If a single field exceeds the
-	// limit of net/http, the whole connection is closed.
+	// decodeFactor is multiplied by Config.MaxHeaderBytes to give the header limit for
+	// net/http. The higher limit lets Handler respond with status 431. If a single field
+	// exceeds the limit of net/http, the whole connection is closed.
 	decodeFactor = 4
 )
 

@@ -32,8 +32,8 @@ const (
 // Gate applies admission control to QUIC connections. Its methods must be safe for
 // concurrent use and must not block.
 type Gate interface {
-	// Enter is called for the first packet of a connection, and returns a nil Link to
-	// refuse it. Otherwise onClose is called when the connection ends, even if its
+	// Enter is called for the first packet of a connection. It returns a nil Link to refuse
+	// the connection. Otherwise onClose is called when the connection ends, even if the
 	// handshake fails.
 	Enter(from netip.Addr) (counted *admission.Link, onClose func())
 	// Secured counts a completed TLS handshake.

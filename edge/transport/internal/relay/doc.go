@@ -9,12 +9,12 @@
 //     as seen by the home node.
 //   - A [Trunk] is a connection between two nodes that carries many clients. Each client
 //     occupies one [Line] of the trunk.
-//   - A dedicated connection carries a single client. It is used if the home node runs a
-//     release before 0.2, or if the client's handshake is too large for a trunk frame.
+//   - A dedicated connection carries a single client. It is used if the home node runs
+//     release 0.1.0, or if the client's handshake is too large for a trunk frame.
 //
 // The entry node sends a RelayOpen message, and the home node responds with a RelayAnswer.
-// No client data is forwarded before the home node accepts. If the request fails, the entry
-// node can therefore still serve the client itself.
+// No client data is forwarded before the home node accepts. The entry node can therefore
+// still serve the client itself if the request fails.
 //
 // Home reaches the socket engines only through the [Engine] interface. The goroutine engine
 // relays a client by calling [Entry.Relay]. The poll engine keeps relayed sockets in its epoll
@@ -30,8 +30,8 @@
 //	credit  has no body; the length is added to the line's send window
 //	end     closes the sender's half of the line; an optional byte gives the reason
 //
-// Flow control is per line, so a slow client never blocks its trunk. A handler that cannot
-// forward data buffers it, up to [Window] bytes. If a peer exceeds the window or sends a
+// Flow control is per line, so a slow client never blocks its trunk. If a handler cannot
+// forward data, it buffers up to [Window] bytes. If a peer exceeds the window or sends a
 // malformed frame, the trunk is closed.
 //
 // # Goroutines

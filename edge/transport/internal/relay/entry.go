@@ -26,8 +26,8 @@ type EntryDeps struct {
 	Dialer   Dialer // nil disables relaying
 	Recorder Recorder
 	Logger   *slog.Logger
-	// Release frees a client's admission slot. Entry calls it once for each client socket that
-	// it has taken over, after closing the socket.
+	// Release frees a client's admission slot. Entry calls it once for each client socket
+	// that Entry has taken over, after closing the socket.
 	Release func(remote netip.Addr)
 }
 
@@ -153,7 +153,8 @@ func (e *Entry) openContext() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(e.ctx, e.config.OpenTimeout)
 }
 
-// dial connects to the node open.To and returns the connection if that node accepts the request.
+// dial connects to the node named by open.To and returns the connection if that node
+// accepts the request.
 func (e *Entry) dial(addr string, open *clusterv1.RelayOpen) (net.Conn, error) {
 	ctx, cancel := e.openContext()
 	defer cancel()

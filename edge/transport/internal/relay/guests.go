@@ -15,7 +15,7 @@ type Guests struct {
 
 	mu      sync.Mutex
 	all     map[*guest]struct{} // guarded by mu
-	byEntry map[string]int      // guarded by mu; number of guests per entry node
+	byEntry map[string]int      // guarded by mu; number of relayed connections per entry node
 }
 
 // NewGuests returns an empty set.
@@ -23,8 +23,9 @@ func NewGuests(r Recorder) *Guests {
 	return &Guests{recorder: r, all: make(map[*guest]struct{}), byEntry: make(map[string]int)}
 }
 
-// Add registers a connection that the given entry node relays. The caller must use the returned
-// Conn in place of c, because its SocketEnded method removes the registration.
+// Add registers a connection that the given entry node relays. The caller must use the
+// returned Conn in place of c, because the SocketEnded method of that Conn removes the
+// registration.
 func (s *Guests) Add(c message.Conn, entryNode string) message.Conn {
 	g := &guest{c, entryNode, s}
 	s.mu.Lock()
@@ -35,14 +36,15 @@ func (s *Guests) Add(c message.Conn, entryNode string) message.Conn {
 	return g
 }
 
-// CountByEntry returns the number of guests for each entry node.
+// CountByEntry returns the number of relayed connections from each entry node.
 func (s *Guests) CountByEntry() map[string]int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return maps.Clone(s.byEntry)
 }
 
-// Each calls visit for every guest. It holds the lock, so visit must not call methods of s.
+// Each calls visit for every relayed connection. It holds the lock, so visit must not call
+// methods of s.
 func (s *Guests) Each(visit func(c message.Conn, entryNode string)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -27,8 +27,9 @@ type Engine interface {
 	Release()
 	// Adopt serves an admitted client on a dedicated connection. On success, the engine owns nc.
 	Adopt(nc net.Conn, c Client) error
-	// Attach starts the connection actor for an admitted client whose I/O the caller handles. It
-	// calls bind with the new connection before anything can use t.
+	// Attach starts the connection actor for an admitted client. The caller handles the
+	// client's I/O. Attach passes the new connection to the bind callback before anything
+	// can use t.
 	Attach(t ports.Transport, c Client, bind func(message.Conn))
 }
 

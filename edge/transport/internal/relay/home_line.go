@@ -16,9 +16,9 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// lineSocket is the home node's end of a client that is relayed over a trunk. It has no
-// socket or goroutine of its own. All of its work happens on the trunk's goroutines, except
-// for the ports.Transport methods and the close timer.
+// lineSocket is the home node's end of a relay over a trunk. It needs neither a socket nor
+// a goroutine. All of its work happens on the trunk's goroutines, except for the
+// ports.Transport methods and the close timer.
 type lineSocket struct {
 	// Immutable after acceptLine.
 	home *Home

@@ -9,8 +9,8 @@ type LineHandler interface {
 	// HandleData is called with the body of one data frame. The handler may modify b but
 	// must not retain it. It must eventually call Line.Consume for these bytes.
 	HandleData(b []byte)
-	// HandleWritable is called when the line can accept data again after Available or Write
-	// ran out of space.
+	// HandleWritable is called when the line can accept data again, after a call to
+	// Available or Write found too little space.
 	HandleWritable()
 	// HandleEnd is called once, when the peer closes its half of the line or the trunk
 	// closes. The handler must eventually call Line.Close.
@@ -35,15 +35,15 @@ type Line struct {
 	peerReason atomic.Uint32 // the peer's end reason plus 1, or 0 if there is none
 
 	uncredited atomic.Int32 // bytes received but not yet credited back to the peer
-	consumed   atomic.Int32 // the part of uncredited that the handler has consumed
+	consumed   atomic.Int32 // the uncredited bytes that the handler has consumed
 }
 
 // SetHandler sets the handler of a line that the peer opened.
 func (l *Line) SetHandler(h LineHandler) { l.handler = h }
 
-// Available returns the number of bytes that Write would accept now, up to want. If the
-// line is open and the result is zero, HandleWritable is called when space becomes
-// available.
+// Available returns the number of bytes that Write would accept now, capped at the want
+// argument. If the line is open and the result is zero, HandleWritable is called when space
+// becomes available.
 func (l *Line) Available(want int) int {
 	l.trunk.mu.Lock()
 	defer l.trunk.mu.Unlock()

@@ -12,15 +12,16 @@ import (
 const (
 	// Window is the number of bytes that may be in flight on a line in each direction.
 	Window = 64 << 10
-	// MaxFrame is the maximum size of a frame body. It also limits the request that opens a
-	// line.
+	// MaxFrame is the maximum size of a frame body. It also limits the size of the request
+	// that opens a line.
 	MaxFrame = 16 << 10
 
 	headerBytes = 8
 	// readBufferBytes leaves space to complete a frame that started at the end of the
 	// previous read.
 	readBufferBytes = 2 * (headerBytes + MaxFrame)
-	// maxQueued is the size of the trunk's send queue at which lines stop accepting writes.
+	// maxQueued limits the trunk's send queue. When the queue holds this many bytes, lines
+	// stop accepting writes.
 	maxQueued = 256 << 10
 	// maxIdleBufferBytes is the largest send buffer that an idle trunk retains.
 	maxIdleBufferBytes = 16 << 10
@@ -52,15 +53,15 @@ type Trunk struct {
 	lastID  uint32           // guarded by mu; ID of the last line that this side opened
 	out     []byte           // guarded by mu; frames waiting to be written
 	waiting []*Line          // guarded by mu; lines that found the send queue full
-	retired bool             // guarded by mu; the trunk closes after its last line
+	retired bool             // guarded by mu; the trunk closes when its last line closes
 	ended   bool             // guarded by mu
 }
 
 // NewTrunk returns a Trunk that uses conn. Call Run to start it. The trunk is closed if a
-// write to the peer blocks for longer than stall.
+// write to the peer blocks for longer than the stall timeout.
 //
-// The accept function is called for each line that the peer opens, and must first call
-// SetHandler or Close on the line. It is nil on the entry node.
+// The accept callback is called for each line that the peer opens. It must call SetHandler
+// or Close on the line before doing anything else. On the entry node, the callback is nil.
 func NewTrunk(conn net.Conn, stall time.Duration, accept func(l *Line, first []byte)) *Trunk {
 	t := &Trunk{conn: conn, accept: accept, stall: stall, lines: make(map[uint32]*Line)}
 	t.queued.L = &t.mu
@@ -101,8 +102,9 @@ func (t *Trunk) closeUnused() {
 	}
 }
 
-// Open opens a line and sends first as its request, which must not exceed MaxFrame bytes.
-// It returns nil if the trunk is closed, is retired or has run out of line IDs.
+// Open opens a line and sends the given bytes as its request. The request must not exceed
+// MaxFrame bytes. Open returns nil if the trunk is closed, is retired or has run out of
+// line IDs.
 func (t *Trunk) Open(h LineHandler, first []byte) *Line {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -163,8 +165,9 @@ func (t *Trunk) writeLoop() {
 	}
 }
 
-// nextBatch waits for queued frames and returns them, along with the lines to notify. It
-// reuses sent as the next send buffer. It returns nil once the trunk has closed.
+// nextBatch waits for queued frames and returns them, along with the lines to notify. The
+// previous batch, passed in the sent argument, is reused as the next send buffer. nextBatch
+// returns nil once the trunk has closed.
 func (t *Trunk) nextBatch(sent []byte) (b []byte, waiting []*Line) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

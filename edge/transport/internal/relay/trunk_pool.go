@@ -15,8 +15,8 @@ const (
 	// maxTrunks limits the number of trunks to one node. A single goroutine reads each trunk, so
 	// an Entry opens one trunk per CPU up to this limit.
 	maxTrunks = 4
-	// trunkRetryInterval is how long to wait before offering a trunk again to a node that does not
-	// support trunks. The node may have been upgraded in the meantime.
+	// trunkRetryInterval is how long to wait before trying again to open a trunk to a node
+	// that did not support trunks. The node may have been upgraded in the meantime.
 	trunkRetryInterval = time.Minute
 	// maxTrunkAge is the age at which a trunk stops accepting new clients. Opening its
 	// replacement makes both nodes verify each other's certificates again.
@@ -133,8 +133,8 @@ func (e *Entry) removeTrunk(key TrunkKey, t *Trunk) {
 	}
 }
 
-// RetireTrunk stops assigning new clients to t. Existing clients keep using the trunk, which
-// closes after its last line does.
+// RetireTrunk stops assigning new clients to t. Existing clients keep using the trunk,
+// which closes when its last line closes.
 func (e *Entry) RetireTrunk(key TrunkKey, t *Trunk) {
 	e.removeTrunk(key, t)
 	t.Retire()

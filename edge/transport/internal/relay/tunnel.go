@@ -70,8 +70,8 @@ func (e *Entry) Tunnels() int {
 	return len(e.tunnels.open) + e.tunnels.polled
 }
 
-// Goroutines returns the number of long-lived goroutines that the tunnels use. A tunnel uses two
-// on a dedicated connection, one on a trunk, and none in an epoll loop.
+// Goroutines returns the number of long-lived goroutines that the tunnels use. A tunnel
+// uses two goroutines on a dedicated connection, one on a trunk, and none in an epoll loop.
 func (e *Entry) Goroutines() (n int) {
 	e.tunnels.mu.Lock()
 	defer e.tunnels.mu.Unlock()

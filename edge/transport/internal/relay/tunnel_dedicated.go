@@ -12,11 +12,11 @@ import (
 )
 
 // dedicatedTunnel copies bytes between a client and a dedicated connection to its home
-// node, without parsing them. Each direction has one goroutine, which holds no buffer while
-// it waits on plain TCP.
+// node, without parsing them. Each direction uses one goroutine. On plain TCP, that
+// goroutine holds no buffer while it waits for data.
 //
-// It does not use splice(2), because that would tie up a pipe (two descriptors and their
-// pages) for each direction, and most connections are idle.
+// The tunnel does not use splice(2), because that would tie up a pipe (two descriptors and
+// their pages) for each direction, even though most connections are idle.
 type dedicatedTunnel struct {
 	// Immutable.
 	entry        *Entry
@@ -44,9 +44,9 @@ func (t *dedicatedTunnel) run(remote netip.Addr) {
 	t.entry.release(remote)
 }
 
-// pump copies bytes from src to dst. When src reaches EOF, it half-closes dst and gives the
-// opposite direction CloseTimeout to finish. Any error closes both connections, which makes
-// the client reconnect.
+// pump copies bytes from src to dst. When src reaches EOF, pump half-closes dst, and the
+// opposite direction must then finish within CloseTimeout. Any error closes both
+// connections, which makes the client reconnect.
 func (t *dedicatedTunnel) pump(dst, src net.Conn) {
 	err := tcp.ReadLoop(src, func(b []byte) error { return t.write(dst, b) })
 	half, ok := dst.(interface{ CloseWrite() error })

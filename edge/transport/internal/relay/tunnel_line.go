@@ -11,8 +11,8 @@ import (
 	"hawser/edge/transport/tcp"
 )
 
-// lineTunnel is the entry node's end of a client that the goroutine engine relays over a
-// trunk. One goroutine reads from the client. A second goroutine runs while there is data
+// lineTunnel is the entry node's end of a relay over a trunk, as used by the goroutine
+// engine. One goroutine reads from the client. A second goroutine runs while there is data
 // for the client, because writes to a TLS connection can block.
 type lineTunnel struct {
 	// Immutable after requestLine.
@@ -216,7 +216,8 @@ func (t *lineTunnel) writeLoop() {
 }
 
 // nextBatch removes and returns the buffered data. If there is none, it marks writeLoop as
-// stopped, and last reports whether the home node has finished sending.
+// stopped. In that case, the boolean result reports whether the home node has finished
+// sending.
 func (t *lineTunnel) nextBatch() (b []byte, last bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -225,8 +226,8 @@ func (t *lineTunnel) nextBatch() (b []byte, last bool) {
 	return b, len(b) == 0 && t.homeEOF
 }
 
-// halfClose closes the sending half of the client's connection and gives the client
-// CloseTimeout to close its own half.
+// halfClose closes the sending half of the client's connection. The client must then close
+// its own half within CloseTimeout.
 func (t *lineTunnel) halfClose() {
 	t.doneOnce.Do(func() { close(t.done) })
 	half, ok := t.client.(interface{ CloseWrite() error })
