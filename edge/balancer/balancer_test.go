@@ -20,7 +20,7 @@ func TestMain(m *testing.M) { os.Exit(testkit.Run(m)) }
 
 var errNATS = errors.New("NATS does not answer")
 
-// part has two: one that works, and one that does not.
+// part implements Node.Part with one healthy component and one unhealthy component.
 func part(name string) (known bool, err error) {
 	switch name {
 	case "shard/0":
@@ -31,13 +31,14 @@ func part(name string) (known bool, err error) {
 	return false, nil
 }
 
-// open serves a status that the test sets, and returns its address.
+// open starts a server. It returns the status, which the test can change, and the server's
+// address.
 func open(t *testing.T) (status *atomic.Pointer[Status], address string) {
 	t.Helper()
 	return openWithin(t, writeTimeout)
 }
 
-// openWithin is open with another limit for answers that end.
+// openWithin is like open, but sets the write timeout for non-streaming responses.
 func openWithin(t *testing.T, limit time.Duration) (status *atomic.Pointer[Status], address string) {
 	t.Helper()
 	status = new(atomic.Pointer[Status])
@@ -49,7 +50,7 @@ func openWithin(t *testing.T, limit time.Duration) (status *atomic.Pointer[Statu
 		t.Fatal(err)
 	}
 	served := make(chan error, 1)
-	go func() { served <- s.Serve(ln) }() // joined below
+	go func() { served <- s.Serve(ln) }() // the cleanup function waits for this goroutine
 	t.Cleanup(func() {
 		if err := errors.Join(s.Close(), <-served); err != nil {
 			t.Error(err)
@@ -97,7 +98,7 @@ func TestAgentLine(t *testing.T) {
 	}
 }
 
-// client is one of HTTP/1.1 or of HTTP/2 without TLS.
+// client returns a client for HTTP/1.1 or unencrypted HTTP/2.
 func client(t *testing.T, h2 bool) *http.Client {
 	transport := &http.Transport{Protocols: new(http.Protocols)}
 	transport.Protocols.SetHTTP1(!h2)
@@ -168,17 +169,17 @@ func TestParts(t *testing.T) {
 	}
 }
 
-// TestStreams asks as often at a time as one connection may, about the node and its
-// parts.
+// TestStreams sends the maximum number of concurrent requests on one connection, querying
+// both the node and its components.
 func TestStreams(t *testing.T) {
 	dials := atomic.Int32{}
-	_, address := openWithin(t, time.Minute) // as long as the client waits, for a busy machine
+	_, address := openWithin(t, time.Minute) // matches the client's timeout, in case the machine is busy
 	c := client(t, true)
 	c.Transport.(*http.Transport).DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		dials.Add(1)
 		return new(net.Dialer).DialContext(ctx, network, addr)
 	}
-	ask(t, c, "HEALTH", address) // so that there is a connection
+	ask(t, c, "HEALTH", address) // opens the connection
 	var all sync.WaitGroup
 	for i := range maxStreams {
 		all.Go(func() {

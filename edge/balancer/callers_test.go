@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// TestCallers: a balancer is known while it asks, and for a while after; not more of them than
-// there is room for.
+// TestCallers verifies that a load balancer is listed while it is connected and for some
+// time afterward. It also verifies that the list is bounded.
 func TestCallers(t *testing.T) {
 	s := &Server{callers: callers{all: map[netip.Addr]*caller{}}}
 	now, first, second := time.Now(), netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")

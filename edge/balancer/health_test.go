@@ -45,7 +45,8 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// TestWatch: changes come by themselves, also after the time that other answers have.
+// TestWatch verifies that status changes are pushed to the client, even after the write
+// timeout for ordinary responses has passed.
 func TestWatch(t *testing.T) {
 	testkit.SkipIfShort(t)
 	status, address := openWithin(t, watchInterval/4)
@@ -70,10 +71,11 @@ func TestWatch(t *testing.T) {
 		}
 	}
 	cancel()
-	_, _ = node.Close(), unknown.Close() // canceled
+	_, _ = node.Close(), unknown.Close() // the streams are already canceled
 }
 
-// TestOnlyGRPC: JSON would get an answer that no schema has.
+// TestOnlyGRPC verifies that JSON requests are rejected, because the response would not
+// match the health service's schema.
 func TestOnlyGRPC(t *testing.T) {
 	_, address := open(t)
 	for _, h2 := range []bool{false, true} {

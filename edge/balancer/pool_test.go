@@ -21,7 +21,8 @@ import (
 
 type xdsStream = connect.BidiStreamForClient[xdsv1.DiscoveryRequest, xdsv1.DiscoveryResponse]
 
-// openCounting serves a healthy node, and counts the drops at each limit.
+// openCounting starts a server for a healthy node and counts the drops caused by each
+// limit.
 func openCounting(t *testing.T) (address string, drops map[Limit]*atomic.Int32) {
 	t.Helper()
 	drops = map[Limit]*atomic.Int32{LimitConnections: {}, LimitXDS: {}}
@@ -33,7 +34,7 @@ func openCounting(t *testing.T) (address string, drops map[Limit]*atomic.Int32) 
 		t.Fatal(err)
 	}
 	served := make(chan error, 1)
-	go func() { served <- s.Serve(ln) }() // joined below
+	go func() { served <- s.Serve(ln) }() // the cleanup function waits for this goroutine
 	t.Cleanup(func() {
 		if err := errors.Join(s.Close(), <-served); err != nil {
 			t.Error(err)
@@ -61,12 +62,13 @@ func openXDS(t *testing.T, c *http.Client, address string) *xdsStream {
 }
 
 func requestResource(stream *xdsStream, kind string) error {
-	_ = stream.Send(&xdsv1.DiscoveryRequest{TypeUrl: "type.googleapis.com/envoy.config." + kind}) // Receive has the error
+	_ = stream.Send(&xdsv1.DiscoveryRequest{TypeUrl: "type.googleapis.com/envoy.config." + kind}) // Receive returns any error
 	_, err := stream.Receive()
 	return err
 }
 
-// TestChecksAreNotStarved fills the port with xDS clients and idle connections.
+// TestChecksAreNotStarved verifies that health checks still work when the port is full of
+// xDS clients and idle connections.
 func TestChecksAreNotStarved(t *testing.T) {
 	testkit.SkipIfShort(t)
 	address, drops := openCounting(t)
@@ -91,7 +93,7 @@ func TestChecksAreNotStarved(t *testing.T) {
 	}
 }
 
-// TestSilentStreams checks that one connection cannot exclude other xDS clients.
+// TestSilentStreams verifies that one connection cannot lock out other xDS clients.
 func TestSilentStreams(t *testing.T) {
 	address, drops := openCounting(t)
 	greedy := client(t, true)

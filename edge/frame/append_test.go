@@ -10,7 +10,7 @@ import (
 	"hawser/proto/cause"
 )
 
-// sizes are the edges of the three length encodings, in bytes.
+// sizes lists payload sizes in bytes at the boundaries of the three length encodings.
 var sizes = []int{0, 1, 125, 126, 127, 65535, 65536, 70000}
 
 func TestAppendAndNext(t *testing.T) {
@@ -44,7 +44,8 @@ func TestAppendAndNext(t *testing.T) {
 	}
 }
 
-// TestNextWaitsForTheHeader cuts every header everywhere.
+// TestNextWaitsForTheHeader verifies that Next detects an incomplete header, wherever the
+// header is truncated.
 func TestNextWaitsForTheHeader(t *testing.T) {
 	for _, n := range sizes {
 		b := AppendMasked(nil, Text, make([]byte, n), key)
@@ -60,7 +61,7 @@ func TestNextWaitsForTheHeader(t *testing.T) {
 	}
 }
 
-// TestNextHugeLength: unguarded bytes must not give a negative size.
+// TestNextHugeLength verifies that unvalidated input cannot produce a negative size.
 func TestNextHugeLength(t *testing.T) {
 	for _, b := range [][]byte{
 		{0x82, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1, 2, 3, 4},
@@ -90,7 +91,7 @@ func TestAppendClose(t *testing.T) {
 	tests := []struct {
 		name, reason string
 		code         cause.Code
-		want         string // payload
+		want         string // expected payload
 	}{
 		{"short", "bye", cause.Shutdown, "\x03\xf4bye"},
 		{"no reason", "", cause.Kicked, "\x11\x3a"},

@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-// The benchmarks report ns per frame or MB/s of the good path of one Guard.
+// The benchmarks report the time per frame or the throughput of one Guard on valid input.
 
-// benchmarkScan scans a stream of frames again and again.
+// benchmarkScan scans a stream of frames repeatedly.
 func benchmarkScan(b *testing.B, frames int, stream []byte) {
 	g := NewGuard(Limits{MaxMessageBytes: 1 << 20})
 	b.SetBytes(int64(len(stream)))
@@ -20,7 +20,7 @@ func benchmarkScan(b *testing.B, frames int, stream []byte) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/float64(frames), "ns/frame")
 }
 
-// repeat builds n equal masked frames.
+// repeat returns n identical masked frames.
 func repeat(n int, op Opcode, payload string) []byte {
 	var b []byte
 	for range n {
@@ -51,7 +51,7 @@ func BenchmarkScan(b *testing.B) {
 	}
 }
 
-// BenchmarkNext finds the frames of a read of 64 short ones.
+// BenchmarkNext measures finding the frames in a buffer that holds 64 short frames.
 func BenchmarkNext(b *testing.B) {
 	stream := repeat(64, Text, strings.Repeat("x", 64))
 	b.ReportAllocs()

@@ -14,7 +14,8 @@ import (
 
 var seedFlag = flag.Uint64("seed", 0, "replay TestGuardAgainstReference with this seed; 0 picks one")
 
-// judge runs a Guard over a stream in random splits and returns what it said.
+// judge runs a Guard over a stream that is split at random positions, and returns the
+// result.
 func judge(l Limits, stream []byte, rng *rand.Rand) verdict {
 	g := NewGuard(l)
 	ok := 0
@@ -30,7 +31,8 @@ func judge(l Limits, stream []byte, rng *rand.Rand) verdict {
 	return verdict{ok: ok, rule: g.broken, closed: closed, code: code, pause: g.AtBoundary()}
 }
 
-// compare fails when Guard and reference disagree on a stream.
+// compare fails the test if the Guard and the reference implementation disagree about a
+// stream.
 func compare(t *testing.T, l Limits, stream []byte, rng *rand.Rand) {
 	t.Helper()
 	before := bytes.Clone(stream)
@@ -43,7 +45,8 @@ func compare(t *testing.T, l Limits, stream []byte, rng *rand.Rand) {
 	}
 }
 
-// fuzzLimits picks limits from one byte, so that the fuzzer can reach all.
+// fuzzLimits derives the limits from one byte, so that the fuzzer can reach every
+// combination.
 func fuzzLimits(b byte) Limits {
 	l := Limits{Role: Role(b & 1), AllowCompressed: b&2 != 0, MaxFragments: 1 + int(b>>2&3)}
 	switch b >> 4 & 3 {
@@ -57,7 +60,7 @@ func fuzzLimits(b byte) Limits {
 	return l
 }
 
-// FuzzGuard feeds any bytes to the Guard and the reference.
+// FuzzGuard compares the Guard with the reference implementation on arbitrary input.
 func FuzzGuard(f *testing.F) {
 	for _, tc := range broken {
 		f.Add(byte(0), uint64(1), tc.stream)
@@ -68,8 +71,8 @@ func FuzzGuard(f *testing.F) {
 	})
 }
 
-// TestGuardAgainstReference does the same with streams that are mostly legal,
-// which random bytes hardly ever are: one in two has one thing wrong.
+// TestGuardAgainstReference is like FuzzGuard, but uses mostly valid streams, which random
+// bytes rarely produce. Half of the streams contain one error.
 func TestGuardAgainstReference(t *testing.T) {
 	seed := *seedFlag
 	if seed == 0 {
@@ -92,8 +95,8 @@ func TestGuardAgainstReference(t *testing.T) {
 	}
 }
 
-// walk finds the frames of a stream of whole ones with Next, as an engine does
-// after Scan.
+// walk uses Next to find each frame in a stream of complete frames. An engine does the same
+// after calling Scan.
 func walk(t *testing.T, stream []byte) {
 	t.Helper()
 	for p := stream; len(p) > 0; {
@@ -105,7 +108,7 @@ func walk(t *testing.T, stream []byte) {
 	}
 }
 
-// randomStream builds up to 12 legal frames within generous limits.
+// randomStream builds up to 12 frames that are valid under generous limits.
 func randomStream(rng *rand.Rand, l Limits) []byte {
 	var b []byte
 	open := false
@@ -138,7 +141,7 @@ func randomStream(rng *rand.Rand, l Limits) []byte {
 	return b
 }
 
-// appendRandom adds a frame with a random payload.
+// appendRandom appends a frame with a random payload.
 func appendRandom(b []byte, rng *rand.Rand, role Role, first byte) []byte {
 	at := len(b)
 	payload := randomText(rng)
@@ -153,7 +156,7 @@ func appendRandom(b []byte, rng *rand.Rand, role Role, first byte) []byte {
 	return b
 }
 
-// appendSide adds a frame as the peer of role sends it.
+// appendSide appends a frame in the form that a Guard with the given role expects.
 func appendSide(b []byte, role Role, op Opcode, payload []byte) []byte {
 	if role == Server {
 		return AppendMasked(b, op, payload, key)
@@ -161,7 +164,8 @@ func appendSide(b []byte, role Role, op Opcode, payload []byte) []byte {
 	return Append(b, op, payload)
 }
 
-// randomText has characters of every length, the edges of each among them.
+// randomText returns text with UTF-8 characters of every length, including the boundary
+// values for each length.
 func randomText(rng *rand.Rand) []byte {
 	const letters = "az\x00\x7f\u0080\u07ff\u0800\ud7ff\ue000\uffff\U00010000\U0010ffff日本語"
 	runes := []rune(letters)
@@ -172,8 +176,8 @@ func randomText(rng *rand.Rand) []byte {
 	return b
 }
 
-// FuzzText compares the incremental check with the standard library, at every
-// split of the text in two.
+// FuzzText compares the incremental UTF-8 validator with the standard library. It splits
+// the text in two at every position.
 func FuzzText(f *testing.F) {
 	for _, s := range []string{"", "plain ascii, long enough for a word", "κόσμε", "\xed\xa0\x80", "\xf4\x90\x80\x80", "\xe2\x82", "\xc0\xaf", "\xf0\x80\x80\x80", "\xf8"} {
 		f.Add([]byte(s), uint32(0x3d21fa37))
@@ -201,8 +205,8 @@ func FuzzText(f *testing.F) {
 	})
 }
 
-// TestTextShort asks for every text of two bytes, and every one of up to four
-// bytes whose first two begin a longer character.
+// TestTextShort checks every two-byte text. It also checks texts of up to four bytes whose
+// first two bytes start a longer character.
 func TestTextShort(t *testing.T) {
 	var text [4]byte
 	for i := range 1 << 16 {
@@ -221,7 +225,8 @@ func TestTextShort(t *testing.T) {
 	}
 }
 
-// checkText compares one unmasked text with the reference.
+// checkText compares the result for one unmasked text with that of the reference
+// implementation.
 func checkText(t *testing.T, text []byte) {
 	t.Helper()
 	var s textState
@@ -235,7 +240,8 @@ func checkText(t *testing.T, text []byte) {
 	}
 }
 
-// FuzzNext: no bytes make a size that is negative or smaller than the header.
+// FuzzNext verifies that no input produces a size that is negative or smaller than the
+// header.
 func FuzzNext(f *testing.F) {
 	f.Add([]byte{0x82, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1, 2, 3, 4})
 	f.Add(AppendMasked(nil, Text, []byte("x"), key))

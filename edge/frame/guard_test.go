@@ -10,25 +10,25 @@ import (
 	"hawser/proto/cause"
 )
 
-// Raw frames for the tests. key is not zero, so that a Guard which forgets to
-// unmask fails.
+// key is the masking key for the test frames. It is not zero, so the tests fail if a Guard
+// does not unmask.
 var key = [4]byte{0x37, 0xfa, 0x21, 0x3d} // RFC 6455 §5.7
 
-// client builds one masked frame with any first byte.
+// client builds one masked frame with the given first byte.
 func client(first byte, payload string) []byte {
 	b := AppendMasked(nil, Binary, []byte(payload), key)
 	b[0] = first
 	return b
 }
 
-// join concatenates.
+// join concatenates byte slices.
 func join(parts ...[]byte) []byte { return bytes.Join(parts, nil) }
 
-// small are limits that a short test can pass.
+// small holds limits that are low enough for a short test to exceed.
 var small = Limits{MaxMessageBytes: 300, MaxFrameBytes: 200, MaxFragments: 4}
 
-// broken has a stream for every rule. ok counts the bytes before the one that
-// breaks it.
+// broken lists a stream that violates each rule. The ok field is the number of bytes before
+// the offending byte.
 var broken = []struct {
 	name   string
 	limits Limits
@@ -75,7 +75,8 @@ var broken = []struct {
 
 var compressed = Limits{AllowCompressed: true}
 
-// TestGuardRefuses breaks every rule, with the stream whole and byte by byte.
+// TestGuardRefuses violates every rule. It scans each stream both in one piece and one byte
+// at a time.
 func TestGuardRefuses(t *testing.T) {
 	var covered [rules]bool
 	for _, tc := range broken {
@@ -103,7 +104,7 @@ func TestGuardRefuses(t *testing.T) {
 	}
 }
 
-// feed scans a stream in steps and stops at the first byte not taken.
+// feed scans a stream in chunks of the given size and stops at the first rejected byte.
 func feed(g *Guard, stream []byte, step int) (ok int, v *Violation) {
 	for ok < len(stream) {
 		p := stream[ok:min(len(stream), ok+step)]
@@ -196,7 +197,7 @@ func TestGuardCloseSeen(t *testing.T) {
 	}
 }
 
-// TestGuardCloseCodes asks for every code there is.
+// TestGuardCloseCodes checks every possible close code.
 func TestGuardCloseCodes(t *testing.T) {
 	for code := range 1 << 16 {
 		g := NewGuard(small)
@@ -207,7 +208,8 @@ func TestGuardCloseCodes(t *testing.T) {
 	}
 }
 
-// TestGuardIsSmall keeps the promise of Guard's comment: connections embed it.
+// TestGuardIsSmall verifies the documented size of Guard, which matters because connections
+// embed it.
 func TestGuardIsSmall(t *testing.T) {
 	typ := reflect.TypeFor[Guard]()
 	if got := typ.Size(); got > 48 {
@@ -222,7 +224,7 @@ func TestGuardIsSmall(t *testing.T) {
 	}
 }
 
-// TestZeroGuard lets nothing through that could cost memory.
+// TestZeroGuard verifies that the zero Guard rejects data frames, which could use memory.
 func TestZeroGuard(t *testing.T) {
 	var g Guard
 	if ok, v := g.Scan(client(0x82, "x")); ok != 0 || v == nil {
@@ -246,7 +248,7 @@ func TestScanDoesNotAllocate(t *testing.T) {
 func TestLimitsValidate(t *testing.T) {
 	tests := []struct {
 		limits Limits
-		want   string // in the error
+		want   string // expected substring of the error
 	}{
 		{Limits{}, ""},
 		{Limits{Role: Client, MaxMessageBytes: math.MaxInt32, MaxFrameBytes: math.MaxInt32, MaxFragments: math.MaxInt32}, ""},
@@ -273,7 +275,7 @@ func TestLimitsValidate(t *testing.T) {
 	}
 }
 
-// mustPanic fails when f returns.
+// mustPanic fails the test if f does not panic.
 func mustPanic(t *testing.T, f func()) {
 	t.Helper()
 	defer func() {
@@ -284,7 +286,7 @@ func mustPanic(t *testing.T, f func()) {
 	f()
 }
 
-// TestViolations checks that every row can go into a close frame.
+// TestViolations verifies that every violation can be sent in a close frame.
 func TestViolations(t *testing.T) {
 	for r := noViolation + 1; r < rules; r++ {
 		v := &violations[r]

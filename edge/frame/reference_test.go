@@ -6,28 +6,28 @@ import (
 	"hawser/proto/cause"
 )
 
-// The reference is the slow, obvious reading of RFC 6455: it has the whole
-// stream at hand, parses one frame after the other, unmasks into new memory
-// and checks texts with the standard library. The Guard must agree with it on
-// every stream, however the stream is split.
+// The reference implementation is a slow, straightforward reading of RFC 6455. It receives
+// the whole stream, parses one frame at a time, unmasks into new memory, and validates text
+// with the standard library. The Guard must agree with it on every stream, regardless of
+// how the stream is split.
 
-// verdict is what a Guard must say after a whole stream.
+// verdict is the expected result of scanning a whole stream.
 type verdict struct {
-	ok     int  // bytes to hand on
-	rule   rule // broken, or obeyed
+	ok     int  // number of bytes accepted
+	rule   rule // the violated rule, or noViolation
 	closed bool
 	code   cause.Code
-	pause  bool // AtBoundary
+	pause  bool // result of AtBoundary
 }
 
-// refMessage is the open message.
+// refMessage is the message that is currently being read.
 type refMessage struct {
 	open, plainText bool
 	payload         []byte
 	frames          int
 }
 
-// reference judges a stream.
+// reference returns the expected result for a stream.
 func reference(l Limits, b []byte) verdict {
 	l = l.withDefaults()
 	var m refMessage
@@ -37,14 +37,14 @@ func reference(l Limits, b []byte) verdict {
 		if bad.rule != noViolation {
 			return verdict{ok: at + bad.at, rule: bad.rule}
 		}
-		if f == nil { // the header is not whole
+		if f == nil { // the header is incomplete
 			return verdict{ok: len(b)}
 		}
 		start := at + f.size
 		end := min(len(b), start+f.length)
 		payload := refUnmask(b[start:end], f.key)
 		if bad := refPayload(f, &m, payload, end-start == f.length); bad.rule != noViolation {
-			if bad.at < 0 { // an empty payload: the last header byte tells
+			if bad.at < 0 { // the payload is empty, so the violation is at the last header byte
 				return verdict{ok: start - 1, rule: bad.rule}
 			}
 			return verdict{ok: start + bad.at, rule: bad.rule}
@@ -60,22 +60,22 @@ func reference(l Limits, b []byte) verdict {
 	return verdict{ok: at, pause: !m.open}
 }
 
-// refFrame is one header.
+// refFrame is a parsed frame header.
 type refFrame struct {
 	fin, rsv1 bool
 	op        Opcode
-	size      int // of the header
-	length    int // of the payload
+	size      int // header size in bytes
+	length    int // payload length in bytes
 	key       [4]byte
 }
 
-// refBad is a rule broken at a byte of a header or payload.
+// refBad is a violated rule and the position of the offending byte in a header or payload.
 type refBad struct {
 	at   int
 	rule rule
 }
 
-// refHeader reads a header; nil when b ends inside it.
+// refHeader parses a header. It returns nil if b ends within the header.
 func refHeader(l Limits, m refMessage, b []byte) (*refFrame, refBad) {
 	f := &refFrame{fin: b[0]>>7 == 1, rsv1: b[0]>>6&1 == 1, op: Opcode(b[0] & 15)}
 	data := f.op == Text || f.op == Binary
@@ -113,7 +113,7 @@ func refHeader(l Limits, m refMessage, b []byte) (*refFrame, refBad) {
 	return refLength(l, m, f, b, hasMask, control)
 }
 
-// refLength reads the length and key of a header.
+// refLength parses the length and masking key of a header.
 func refLength(l Limits, m refMessage, f *refFrame, b []byte, hasMask, control bool) (*refFrame, refBad) {
 	wide := map[byte]int{126: 2, 127: 8}[b[1]&127]
 	if wide == 8 && len(b) > 2 && b[2] >= 0x80 {
@@ -149,7 +149,7 @@ func refLength(l Limits, m refMessage, f *refFrame, b []byte, hasMask, control b
 	return f, refBad{}
 }
 
-// refUnmask copies p unmasked.
+// refUnmask returns an unmasked copy of p.
 func refUnmask(p []byte, key [4]byte) []byte {
 	out := make([]byte, len(p))
 	for i := range p {
@@ -158,8 +158,8 @@ func refUnmask(p []byte, key [4]byte) []byte {
 	return out
 }
 
-// refPayload judges what has come of a payload and adds it to the message. A
-// negative index in refBad.at is the last byte of the header.
+// refPayload validates the received part of a payload and adds it to the message. A
+// negative index in refBad.at refers to the last byte of the header.
 func refPayload(f *refFrame, m *refMessage, p []byte, whole bool) refBad {
 	switch f.op {
 	case Ping, Pong:
@@ -189,8 +189,8 @@ func refPayload(f *refFrame, m *refMessage, p []byte, whole bool) refBad {
 	return refBad{}
 }
 
-// refText judges a text of which all but the last bytes were fine before.
-// shift turns an index of the text into one of the payload, which has n bytes.
+// refText validates a text whose earlier bytes have already been validated. Adding shift
+// converts an index in the text to an index in the payload, which is n bytes long.
 func refText(text []byte, shift, n int, whole bool) refBad {
 	at, open := firstImpossible(text)
 	switch {
@@ -202,10 +202,10 @@ func refText(text []byte, shift, n int, whole bool) refBad {
 	return refBad{}
 }
 
-// firstImpossible returns the index of the first byte at which no valid text
-// can begin with text[:index+1], or -1, and whether text ends inside a
-// character. It leans on utf8.FullRune, which calls a prefix full exactly when
-// no more bytes could make it valid or it is valid.
+// firstImpossible returns the first index at which text[:index+1] is not a prefix of any
+// valid text, or -1 if there is none. It also reports whether the text ends within a
+// character. It relies on utf8.FullRune, which returns true exactly when a prefix is valid
+// or cannot be made valid by more bytes.
 func firstImpossible(text []byte) (at int, open bool) {
 	for i := 0; i < len(text); {
 		r, size := utf8.DecodeRune(text[i:])
@@ -223,7 +223,7 @@ func firstImpossible(text []byte) (at int, open bool) {
 	return -1, false
 }
 
-// refCode is the status code of a close payload.
+// refCode returns the status code in a close payload.
 func refCode(p []byte) cause.Code {
 	if len(p) < 2 {
 		return cause.NoStatus
@@ -231,7 +231,8 @@ func refCode(p []byte) cause.Code {
 	return cause.Code(int(p[0])*256 + int(p[1]))
 }
 
-// refValidCode is the IANA WebSocket Close Code registry, spelled out.
+// refValidCode reports whether code is valid according to the IANA WebSocket Close Code
+// registry.
 func refValidCode(code int) bool {
 	switch code {
 	case 1000, 1001, 1002, 1003, 1007, 1008, 1009, 1010, 1011, 1012, 1013, 1014:

@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// TestAcceptFailedLine: out of files, accept fails again at once.
+// TestAcceptFailedLine verifies that accept errors are logged with a rate limit. When the
+// process is out of file descriptors, accept fails again immediately.
 func TestAcceptFailedLine(t *testing.T) {
 	var text bytes.Buffer
 	e := &core{log: slog.New(slog.NewTextHandler(&text, nil))}

@@ -17,8 +17,8 @@ import (
 	"hawser/tests/wsconform"
 )
 
-// TestHealthAtLimits checks that a full or rate-limited node serves health checks, and that
-// only refused clients make it saturated.
+// TestHealthAtLimits verifies that a full or rate-limited node still serves health checks.
+// Refused clients must make the node saturated, but health checks must not.
 func TestHealthAtLimits(t *testing.T) {
 	for name, limits := range map[string]admission.Limits{"full": {MaxConns: 1}, "rate": {AcceptRate: 1, AcceptBurst: 1}} {
 		for _, engine := range []string{"auto", "goroutine"} {
@@ -45,7 +45,7 @@ func TestHealthAtLimits(t *testing.T) {
 	}
 }
 
-// keepsURLs reports AttachParams.KeepsURL of each connection.
+// keepsURLs is a Sessions that reports the AttachParams.KeepsURL value of each connection.
 type keepsURLs struct {
 	Sessions
 	got chan bool
@@ -56,8 +56,8 @@ func (k keepsURLs) Attach(p actors.AttachParams, bind func(message.Conn)) {
 	k.Sessions.Attach(p, bind)
 }
 
-// TestProxiedClientKeepsURL checks that a client behind a proxy is not redirected, and that the
-// node to which it is relayed knows about the proxy.
+// TestProxiedClientKeepsURL verifies that a client behind a proxy is not redirected. If the
+// client is relayed, its home node must be notified of the proxy.
 func TestProxiedClientKeepsURL(t *testing.T) {
 	testkit.SkipIfShort(t)
 	for _, engine := range []string{"auto", "goroutine"} {

@@ -20,10 +20,10 @@ import (
 	"hawser/tests/wsconform"
 )
 
-// offer is what a browser sends.
+// offer is the compression offer that browsers send.
 const offer = "permessage-deflate; client_max_window_bits"
 
-// compressing turns the extension on.
+// compressing enables permessage-deflate.
 func compressing(c *Config) { c.Compression = true }
 
 func TestDeflate_Negotiation(t *testing.T) {
@@ -56,7 +56,7 @@ func TestDeflate_Negotiation(t *testing.T) {
 	}
 }
 
-// The cases of Autobahn that compress, over the real engines.
+// TestDeflate_Conformance runs the Autobahn compression cases against both engines.
 func TestDeflate_Conformance(t *testing.T) {
 	eachEngine(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{echo: true, edge: compressing})
@@ -82,8 +82,8 @@ func TestDeflate_Conformance(t *testing.T) {
 	})
 }
 
-// What a client can do wrong with compression, each with its code, and the
-// connection beside it lives on.
+// TestDeflate_Hostile verifies that each kind of invalid compressed input closes the
+// connection with the correct code and does not affect other connections.
 func TestDeflate_Hostile(t *testing.T) {
 	eachEngine(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{edge: compressing})
@@ -107,8 +107,8 @@ func TestDeflate_Hostile(t *testing.T) {
 	})
 }
 
-// RSV1 breaks the protocol for whoever has not agreed on the extension, also
-// where others have.
+// TestDeflate_NotAgreed verifies that the RSV1 bit is a protocol error on a connection that
+// did not negotiate compression, even if other connections did.
 func TestDeflate_NotAgreed(t *testing.T) {
 	eachEngine(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{edge: compressing})
@@ -125,8 +125,8 @@ func TestDeflate_NotAgreed(t *testing.T) {
 	})
 }
 
-// Messages of many sizes, compressed in one frame and in fragments and not at
-// all, come back as they were.
+// TestDeflate_RoundTrips verifies that messages of many sizes come back unchanged. The
+// messages are sent uncompressed, compressed in one frame, and compressed in fragments.
 func TestDeflate_RoundTrips(t *testing.T) {
 	const seed = 7692
 	eachEngine(t, func(t *testing.T, engine string) {
@@ -154,8 +154,8 @@ func TestDeflate_RoundTrips(t *testing.T) {
 	})
 }
 
-// Subscribers with and without compression, of both protocols, get the same
-// publications in the same order.
+// TestDeflate_MixedSubscribers verifies that all subscribers receive the same publications
+// in the same order, regardless of their protocol and compression setting.
 func TestDeflate_MixedSubscribers(t *testing.T) {
 	eachEngine(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{edge: compressing, actors: func(c *actors.Config) { c.OutboxBytes = 16 << 20 }})
@@ -189,7 +189,7 @@ func TestDeflate_MixedSubscribers(t *testing.T) {
 	})
 }
 
-// text is n bytes that compress to about a third.
+// text returns n bytes of text that compress to about a third of their size.
 func text(rng *rand.Rand, n int) string {
 	var b strings.Builder
 	for b.Len() < n {
@@ -198,7 +198,8 @@ func text(rng *rand.Rand, n int) string {
 	return b.String()[:n]
 }
 
-// packed is a masked text frame, compressed by another implementation.
+// packed returns a masked text frame that is compressed with an independent deflate
+// implementation.
 func packed(message string) []byte {
 	var b bytes.Buffer
 	w, _ := flate.NewWriter(&b, flate.BestSpeed)
@@ -209,7 +210,7 @@ func packed(message string) []byte {
 	return f
 }
 
-// fragmented cuts a masked frame in random fragments.
+// fragmented splits a masked frame into fragments of random sizes.
 func fragmented(rng *rand.Rand, whole []byte) []byte {
 	h, _ := frame.Next(whole)
 	payload := bytes.Clone(whole[h.Offset:])

@@ -13,8 +13,8 @@ import (
 	"hawser/tests/wsconform"
 )
 
-// TestEarlyData: a handshake that came as TLS early data may be a copy. It has no effect
-// until a message comes, which a copy cannot have.
+// TestEarlyData verifies that a handshake sent as TLS early data has no effect until a
+// message arrives. The handshake may be a replay, and a replay cannot send a message.
 func TestEarlyData(t *testing.T) {
 	testkit.SkipIfShort(t)
 	eachWay(t, func(t *testing.T, engine string) {

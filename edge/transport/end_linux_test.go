@@ -9,7 +9,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestEndedBy ends a connection in each way that a client can see or do.
+// TestEndedBy ends a connection in every way that a client can cause or observe, and
+// verifies the recorded cause.
 func TestEndedBy(t *testing.T) {
 	testkit.SkipIfShort(t)
 	ways := []struct {

@@ -16,7 +16,7 @@ import (
 
 const appOrigin = "https://app.example.org"
 
-// fetch sends a request from a page of appOrigin, and reads the whole response.
+// fetch sends a request as a page from appOrigin would, and reads the whole response.
 func (r *rig) fetch(t *testing.T, method, target string, header ...string) (*http.Response, string) {
 	t.Helper()
 	response := r.request(t, method, target, "", append([]string{"Accept", admission.TypeEvents, "Origin", appOrigin}, header...)...)
@@ -28,7 +28,8 @@ func (r *rig) fetch(t *testing.T, method, target string, header ...string) (*htt
 	return response, string(body)
 }
 
-// TestEventSourcePermanentRefusals: the status stops an EventSource from reconnecting.
+// TestEventSourcePermanentRefusals verifies that permanent refusals use an HTTP error
+// status, which stops an EventSource from reconnecting.
 func TestEventSourcePermanentRefusals(t *testing.T) {
 	eachWay(t, func(t *testing.T, way string) {
 		r := newRig(t, way, rigOptions{edge: func(c *Config) { c.Limits.Origins = []string{appOrigin} }, actors: func(c *actors.Config) {
@@ -63,8 +64,9 @@ func TestEventSourcePermanentRefusals(t *testing.T) {
 	})
 }
 
-// TestEventStreamLimits: a stream counts once. At a limit, open streams still accept commands,
-// an EventSource is told to reconnect, and other clients get the status.
+// TestEventStreamLimits verifies that an event stream counts as one connection, and that
+// open streams still accept commands when a limit is reached. At the limit, a new
+// EventSource is instructed to reconnect, and other new clients get an error status.
 func TestEventStreamLimits(t *testing.T) {
 	testkit.SkipIfShort(t)
 	eachWay(t, func(t *testing.T, way string) {
@@ -78,7 +80,7 @@ func TestEventStreamLimits(t *testing.T) {
 				first := r.listen(t, "POST", "/ws/demo", admission.TypeLines, connectCommand)
 				second := r.listen(t, "GET", "/ws/demo?channel=chat", admission.TypeEvents, "")
 				first.want("connected")
-				for range 25 { // more than the allowance, if commands were not counted out
+				for range 25 { // would exceed the allowance if finished commands were still counted
 					if status := first.command(pingCommand); status != http.StatusNoContent {
 						t.Fatalf("a command at the limit: got %d, want 204", status)
 					}
@@ -106,7 +108,8 @@ func TestEventStreamLimits(t *testing.T) {
 	})
 }
 
-// TestEventSourceOfOtherSoftware covers requests that differ from those of a browser.
+// TestEventSourceOfOtherSoftware verifies that event streams work with requests from
+// non-browser clients.
 func TestEventSourceOfOtherSoftware(t *testing.T) {
 	eachEngine(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{edge: func(c *Config) { c.Limits.Origins = []string{appOrigin} }})

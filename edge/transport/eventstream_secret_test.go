@@ -17,7 +17,7 @@ const (
 	pingCommand    = `{"ping":{}}`
 )
 
-// post sends a request with commands as it is, and returns the status.
+// post sends a command request with exactly the given body and returns the status.
 func (r *rig) post(t *testing.T, name, body string, header ...string) int {
 	t.Helper()
 	response := r.request(t, "POST", "/ws/demo?stream="+name, body, header...)
@@ -25,15 +25,16 @@ func (r *rig) post(t *testing.T, name, body string, header ...string) int {
 	return response.StatusCode
 }
 
-// forwardTo passes commands on to the node of a stream, as NATS does.
+// forwardTo forwards commands to the node that serves an event stream. It stands in for
+// NATS.
 type forwardTo struct{ *Server }
 
 func (f forwardTo) Command(_ context.Context, _, tenant, name string, body []byte) error {
 	return f.Server.Command(tenant, name, body)
 }
 
-// TestEventStreamSecret: the URL of a stream does not let anyone else send commands, through
-// the stream's node or through another one.
+// TestEventStreamSecret verifies that the URL of an event stream is not enough to send
+// commands to it, either directly or through another node.
 func TestEventStreamSecret(t *testing.T) {
 	testkit.SkipIfShort(t)
 	for _, required := range []bool{false, true} {
@@ -82,8 +83,9 @@ func TestEventStreamSecret(t *testing.T) {
 	}
 }
 
-// TestEventStreamWithoutSecretIsBound: if a stream was opened with a bearer token, a command
-// without the secret needs that token or the same address.
+// TestEventStreamWithoutSecretIsBound verifies the rule for streams that were opened with a
+// bearer token. A command without the secret must carry the same token or come from the
+// same address.
 func TestEventStreamWithoutSecretIsBound(t *testing.T) {
 	r := newRig(t, "goroutine", rigOptions{edge: func(c *Config) { c.ForwardedFrom = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")} }})
 	l := r.listen(t, "POST", "/ws/demo", admission.TypeLines, connectCommand, "Authorization", "Bearer ann", "X-Forwarded-For", "192.0.2.1")

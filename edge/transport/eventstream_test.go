@@ -23,12 +23,12 @@ type listener struct {
 	r      *rig
 	answer *http.Response
 	lines  *bufio.Scanner
-	id     string // of the stream
-	secret string // of the stream; empty for a GET
-	last   string // id of the last event
+	id     string // the stream's name
+	secret string // the stream's secret; empty for a GET request
+	last   string // ID of the last event
 }
 
-// listen opens a stream by a request, and reads its name.
+// listen opens an event stream and reads the stream's name from the first event.
 func (r *rig) listen(t *testing.T, method, target, accept, body string, header ...string) *listener {
 	t.Helper()
 	answer := r.request(t, method, target, body, append(header, "Accept", accept)...)
@@ -62,7 +62,8 @@ func (r *rig) request(t *testing.T, method, target, body string, header ...strin
 	return answer
 }
 
-// next is the next event, with its name in front when it has one; "" at the end.
+// next returns the next event, prefixed with the event's name if it has one. It returns ""
+// at the end of the stream.
 func (l *listener) next() string {
 	name := ""
 	for l.lines.Scan() {
@@ -87,7 +88,8 @@ func (l *listener) want(text string) {
 	}
 }
 
-// wantEnd wants no more events, and the end of a whole answer: browsers report any other.
+// wantEnd verifies that no more events arrive and that the response ends cleanly. Browsers
+// report a truncated response as an error.
 func (l *listener) wantEnd() {
 	l.t.Helper()
 	if got, err := l.next(), l.lines.Err(); got != "" || err != nil {
@@ -95,7 +97,7 @@ func (l *listener) wantEnd() {
 	}
 }
 
-// command sends commands, and returns the status.
+// command sends commands to the stream and returns the HTTP status.
 func (l *listener) command(text string) int {
 	l.t.Helper()
 	answer := l.r.request(l.t, "POST", "/ws/demo?stream="+l.id, "secret="+l.secret+"\n"+text)
@@ -103,7 +105,8 @@ func (l *listener) command(text string) int {
 	return answer.StatusCode
 }
 
-// TestEventStream is a whole conversation without a WebSocket, in both forms.
+// TestEventStream runs a complete session over an event stream, in both the SSE and NDJSON
+// formats.
 func TestEventStream(t *testing.T) {
 	eachEngine(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{})
@@ -114,7 +117,7 @@ func TestEventStream(t *testing.T) {
 			if status := l.command(`{"id":3,"publish":{"channel":"chat","data":{"a":` + "\n\r" + `1}}}`); status != http.StatusNoContent {
 				t.Fatalf("got %d, want 204", status)
 			}
-			both := l.next() + l.next() // in any order
+			both := l.next() + l.next() // the two events may arrive in either order
 			if !strings.Contains(both, `"publication":{"channel":"chat","data":{"a":  1}}`) || !strings.Contains(both, `"id":3,"published"`) {
 				t.Errorf("got %s, want the publication and the answer", both)
 			}
@@ -141,7 +144,8 @@ func TestEventStream(t *testing.T) {
 	})
 }
 
-// TestEventStreamEnds: the client is told why, and the answer ends.
+// TestEventStreamEnds verifies that the client receives the close reason before the
+// response ends.
 func TestEventStreamEnds(t *testing.T) {
 	eachEngine(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{})
@@ -171,7 +175,8 @@ func TestEventStreamEnds(t *testing.T) {
 	})
 }
 
-// TestEventStreamPings: a silent stream has a sign of life for balancers, and lives.
+// TestEventStreamPings verifies that an idle event stream stays open and sends heartbeats
+// for load balancers.
 func TestEventStreamPings(t *testing.T) {
 	eachEngine(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{actors: func(c *actors.Config) { c.PingInterval, c.PongTimeout = 50e6, 20e6 }})
@@ -188,7 +193,7 @@ func TestEventStreamPings(t *testing.T) {
 	})
 }
 
-// TestFollow is what curl does.
+// TestFollow verifies that a plain GET request, such as one from curl, can follow channels.
 func TestFollow(t *testing.T) {
 	eachEngine(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{})
@@ -239,7 +244,7 @@ func TestEventStreamRefusals(t *testing.T) {
 	})
 }
 
-// elsewhereStreams is another node.
+// elsewhereStreams is a fake sse.Forwarder that represents another node.
 type elsewhereStreams struct{ node, tenant, id, commands string }
 
 func (s *elsewhereStreams) Command(_ context.Context, node, tenant, id string, commands []byte) error {
@@ -250,7 +255,8 @@ func (s *elsewhereStreams) Command(_ context.Context, node, tenant, id string, c
 	return nil
 }
 
-// TestEventStreamOfAnotherNode: the name of a stream says which node has it.
+// TestEventStreamOfAnotherNode verifies that commands are forwarded to the node identified
+// by the stream's name.
 func TestEventStreamOfAnotherNode(t *testing.T) {
 	other := new(elsewhereStreams)
 	r := newRig(t, "goroutine", rigOptions{edge: func(c *Config) { c.NodeID = "node-1" }, deps: func(d *Deps) { d.Streams = other }})

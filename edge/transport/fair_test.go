@@ -13,8 +13,9 @@ import (
 	"hawser/tests/testkit"
 )
 
-// Clients that send frames without pause, and within every rate, keep neither the
-// others nor their own deadlines waiting.
+// TestFlood_OthersGoOn verifies that clients that send frames continuously, without
+// exceeding any rate limit, do not delay other clients. Their own deadlines must also
+// expire on time.
 func TestFlood_OthersGoOn(t *testing.T) {
 	testkit.SkipIfShort(t)
 	eachEngine(t, func(t *testing.T, engine string) {
@@ -31,7 +32,7 @@ func TestFlood_OthersGoOn(t *testing.T) {
 			pongs = frame.AppendMasked(pongs, frame.Pong, nil, [4]byte{})
 		}
 		var floods, begun sync.WaitGroup
-		for range 4 { // some for each loop
+		for range 4 { // enough to reach each loop
 			conn, err := r.raw("/ws/demo", codec.JSON)
 			if err != nil {
 				t.Fatal(err)

@@ -7,7 +7,8 @@ import (
 	"hawser/edge/transport/admission"
 )
 
-// TestGoroutines: a Server says how many its clients need.
+// TestGoroutines verifies that Server.Goroutines matches the number of goroutines that the
+// clients actually use.
 func TestGoroutines(t *testing.T) {
 	eachEngine(t, func(t *testing.T, engine string) {
 		const clients = 20
@@ -18,15 +19,16 @@ func TestGoroutines(t *testing.T) {
 			for range clients {
 				connect()
 			}
-			// One more or less for each client would be as many as there are clients. Others, of
-			// the runtime too, come and go.
+			// A miscount of one goroutine per client would make the total wrong by the
+			// number of clients. Smaller differences are tolerated, because unrelated
+			// goroutines start and exit during the test.
 			r.until(what, func() bool {
 				off := runtime.NumGoroutine() - all - ours*clients - (r.server.Goroutines() - told)
 				return 2*max(off, -off) < clients
 			})
 		}
 		grown("what WebSockets need", 0, func() { r.connected(t) })
-		// The client of this test has two goroutines for each answer.
+		// The test's HTTP client uses two goroutines for each response.
 		grown("what event streams need", 2, func() {
 			r.listen(t, "POST", "/ws/demo", admission.TypeEvents, `[{"id":1,"connect":{}}]`).want(`"connected":{`)
 		})

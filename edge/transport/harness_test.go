@@ -37,11 +37,12 @@ import (
 	"hawser/tests/wsconform"
 )
 
-// patience is how long a condition may take before a test fails. It is not a
-// measurement: it only ends tests that hang.
+// patience is how long a test waits for a condition before failing. It only serves to end
+// tests that hang.
 const patience = 20 * time.Second
 
-// counts is a Recorder of both rooms that tests can ask.
+// counts records the metrics of the transport and the actors, so that tests can inspect
+// them.
 type counts struct {
 	mu       sync.Mutex
 	opened   int
@@ -54,11 +55,11 @@ type counts struct {
 	dropped  map[ports.DropReason]int
 	commands int
 	placed   map[Decision]int
-	relayed  map[RelaySide]int // up
-	passes   int               // writes of relayed bytes
+	relayed  map[RelaySide]int // number of open relays
+	passes   int               // number of writes of relayed data
 	secured  map[bool]int      // TLS handshakes, by whether they resumed a session
 	proofs   map[sse.Proof]int
-	early    int // WebSocket handshakes that came as TLS early data
+	early    int // WebSocket handshakes that arrived as TLS early data
 }
 
 func newCounts() *counts {
@@ -108,8 +109,8 @@ func (c *counts) relays(side RelaySide) (n int)    { c.with(func() { n = c.relay
 func (c *counts) closedAs(code cause.Code) (n int) { c.with(func() { n = c.closed[code] }); return n }
 func (c *counts) endedBy(end cause.End) (n int)    { c.with(func() { n = c.ended[end] }); return n }
 
-// settled reports whether each connection that was opened is counted as closed. A
-// connection gives its place back first, and is counted a moment later.
+// settled reports whether every opened connection has been counted as closed. A connection
+// frees its admission slot shortly before it is counted as closed.
 func (c *counts) settled() (all bool) {
 	c.with(func() {
 		closed := 0
@@ -128,7 +129,7 @@ func (c *counts) shaken(resumed bool) (n int)      { c.with(func() { n = c.secur
 func (c *counts) hurried() (n int)                 { c.with(func() { n = c.early }); return n }
 func (c *counts) drops(r ports.DropReason) (n int) { c.with(func() { n = c.dropped[r] }); return n }
 
-// memoryBroker delivers publications to the System of the same process.
+// memoryBroker delivers publications to an actors.System in the same process.
 type memoryBroker struct{ system *actors.System }
 
 func (b *memoryBroker) Subscribe(_, _ string, ready func(*clientv1.Position, error)) {
@@ -177,33 +178,33 @@ type wall struct{}
 
 func (wall) Now() time.Time { return time.Now() }
 
-// rig is a Server with its actors on a real listener.
+// rig is a test fixture that runs a Server and its actors on a real listener.
 type rig struct {
 	t        *testing.T
 	server   *Server
-	system   *actors.System // nil for an echo rig
+	system   *actors.System // nil if rigOptions.echo is set
 	counts   *counts
 	addr     string
 	notReady atomic.Bool
-	secure   string // where HTTP/3 is, without the bridge; else empty
-	links    int    // connections of HTTP/2, which count while they have no WebSocket
+	secure   string // HTTP/3 address that bypasses the bridge; empty without HTTP/3
+	links    int    // HTTP/2 connections, which are counted while they carry no WebSocket
 }
 
-// sockets is how many clients have one.
+// sockets returns the number of open client sockets, excluding the bridge's connections.
 func (r *rig) sockets() int { return max(r.server.Sockets()-r.links, 0) }
 
-// rigOptions change the defaults of a rig.
+// rigOptions overrides the default settings of a rig.
 type rigOptions struct {
 	edge   func(*Config)
 	actors func(*actors.Config)
-	echo   bool // data frames come back instead of reaching actors
+	echo   bool // echo data frames instead of passing them to actors
 	deps   func(*Deps)
-	relay  net.Listener // of ServeRelay; nil: none
-	older  bool         // of a pair: home knows no shared connections
-	second bool         // another rig, that ends later, counts what is left behind
+	relay  net.Listener // listener for ServeRelay; nil disables it
+	older  bool         // in a pair, the home node does not support trunks
+	second bool         // skip the leak check, because another rig runs it later
 }
 
-// ready is Deps.Ready of its server.
+// ready is used as the server's Deps.Ready.
 func (r *rig) ready() error {
 	if r.notReady.Load() {
 		return io.ErrClosedPipe
@@ -327,7 +328,7 @@ func (r *rig) tick(ctx context.Context) {
 	}
 }
 
-// until waits for a condition.
+// until waits for a condition to become true.
 func (r *rig) until(what string, holds func() bool) {
 	r.t.Helper()
 	ticker := time.NewTicker(2 * time.Millisecond)
@@ -348,7 +349,7 @@ func openDescriptors() int {
 	return len(entries)
 }
 
-// echoSessions sends every data message back, for the conformance suite.
+// echoSessions echoes every data message. The conformance suite requires this.
 type echoSessions struct{}
 
 func (echoSessions) Attach(p actors.AttachParams, bind func(message.Conn)) {
@@ -380,7 +381,7 @@ func (p *echoConn) Message(text bool, payload []byte) {
 	}
 	p.put(frame.Append(nil, op, payload))
 }
-func (p *echoConn) Receive([]*clientv1.ClientMessage, int) {} // only with a Placer
+func (p *echoConn) Receive([]*clientv1.ClientMessage, int) {} // called only if there is a Placer
 func (p *echoConn) Ping(payload []byte)                    { p.put(frame.Append(nil, frame.Pong, payload)) }
 func (p *echoConn) Pong([]byte)                            {}
 func (p *echoConn) Fail(code cause.Code) {
@@ -390,7 +391,7 @@ func (p *echoConn) Fail(code cause.Code) {
 func (p *echoConn) SocketEnded(cause.Code, cause.End, uint64) { p.out.Abandon() }
 func (p *echoConn) Outbox() *outbox.Outbox                    { return &p.out }
 
-// raw opens a connection whose handshake is done.
+// raw opens a connection and completes the WebSocket handshake.
 func (r *rig) raw(target string, protocol codec.Protocol) (net.Conn, error) {
 	conn, err := net.Dial("tcp", r.addr)
 	if err != nil {
@@ -400,7 +401,7 @@ func (r *rig) raw(target string, protocol codec.Protocol) (net.Conn, error) {
 	return wsconform.Handshake(conn, target, "Sec-WebSocket-Protocol: "+protocol.Subprotocol())
 }
 
-// offer is raw with an offer of extensions.
+// offer is like raw, but offers the given extensions in the handshake.
 func (r *rig) offer(target string, protocol codec.Protocol, extensions string) (net.Conn, string, error) {
 	conn, err := net.Dial("tcp", r.addr)
 	if err != nil {
@@ -410,16 +411,17 @@ func (r *rig) offer(target string, protocol codec.Protocol, extensions string) (
 	return wsconform.HandshakeOffer(conn, target, extensions, "Sec-WebSocket-Protocol: "+protocol.Subprotocol())
 }
 
-// testClient speaks a protocol, frame by frame: JSON where not said otherwise.
+// testClient is a client that reads and writes individual frames. It uses the JSON protocol
+// by default.
 type testClient struct {
 	t        *testing.T
-	socket   *net.TCPConn // of dial: what conn reads and writes
+	socket   *net.TCPConn // the socket underlying conn; set by dial
 	conn     net.Conn
 	br       *bufio.Reader
 	todo     []*clientv1.ServerMessage
 	protocol codec.Protocol
-	deflate  bool // agreed on
-	inflated int  // frames that came compressed
+	deflate  bool // compression was negotiated
+	inflated int  // number of compressed frames received
 }
 
 func (r *rig) dial(t *testing.T) *testClient {
@@ -437,8 +439,8 @@ func (r *rig) dial(t *testing.T) *testClient {
 	return &testClient{t: t, socket: socket.(*net.TCPConn), conn: conn, br: bufio.NewReaderSize(conn, 64<<10)}
 }
 
-// compressed is a connected client of a protocol with compression; plain one
-// without.
+// compressed returns a connected client that uses protocol p with compression. The plain
+// method does the same without compression.
 func (r *rig) compressed(t *testing.T, p codec.Protocol) *testClient {
 	return r.connect(t, p, "permessage-deflate")
 }
@@ -459,7 +461,7 @@ func (r *rig) connect(t *testing.T, p codec.Protocol, extensions string) *testCl
 	return c
 }
 
-// connected is dial and the connect command.
+// connected opens a connection and sends the connect command.
 func (r *rig) connected(t *testing.T) *testClient {
 	t.Helper()
 	c := r.dial(t)
@@ -475,7 +477,7 @@ func (c *testClient) send(text string) {
 	c.write(frame.AppendMasked(nil, frame.Text, []byte(text), [4]byte{1, 2, 3, 4}))
 }
 
-// command sends m in the client's protocol.
+// command sends m using the client's protocol.
 func (c *testClient) command(m *clientv1.ClientMessage) {
 	c.t.Helper()
 	c.write(frame.AppendMasked(nil, c.opcode(), codec.AppendClient(nil, c.protocol, m), [4]byte{1, 2, 3, 4}))
@@ -495,7 +497,7 @@ func (c *testClient) opcode() frame.Opcode {
 	return frame.Binary
 }
 
-// frame reads one frame; pings are answered and skipped.
+// frame reads one frame. It responds to pings and skips them.
 func (c *testClient) frame() (frame.Opcode, []byte, error) {
 	for {
 		head := make([]byte, 2, 10)
@@ -552,7 +554,7 @@ func (c *testClient) next() *clientv1.ServerMessage {
 	return m
 }
 
-// closeCode reads to the close frame and answers it.
+// closeCode reads until the close frame arrives, responds to it, and returns its code.
 func (c *testClient) closeCode() cause.Code {
 	c.t.Helper()
 	for {
@@ -567,7 +569,7 @@ func (c *testClient) closeCode() cause.Code {
 	}
 }
 
-// get sends a raw request and returns the answer's status and header.
+// get sends a raw request and returns the response with its status and headers.
 func (r *rig) get(request string) *http.Response {
 	r.t.Helper()
 	conn, err := net.Dial("tcp", r.addr)

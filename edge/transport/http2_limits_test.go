@@ -22,7 +22,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestHeaderLimit: the limit is the same in every version of HTTP, and the next request works.
+// TestHeaderLimit verifies that the header size limit is the same in every HTTP version,
+// and that a rejected request does not affect the next one.
 func TestHeaderLimit(t *testing.T) {
 	eachWay(t, func(t *testing.T, way string) {
 		r := newRig(t, way, rigOptions{edge: func(c *Config) { c.MaxHeaderBytes = 4096 }})
@@ -49,7 +50,7 @@ func TestHeaderTimeout_HTTP2(t *testing.T) {
 	const settings, unfinishedHeaders = "\x00\x00\x00\x04\x00\x00\x00\x00\x00", "\x00\x00\x01\x01\x00\x00\x00\x00\x01\x82"
 	io.WriteString(conn, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"+settings+unfinishedHeaders)
 	got, err := io.ReadAll(conn)
-	const goAway = "\x00\x00\x08\x07\x00\x00\x00\x00\x00" // is what the much longer idle timeout sends
+	const goAway = "\x00\x00\x08\x07\x00\x00\x00\x00\x00" // sent by the idle timeout, which is much longer
 	if errors.Is(err, os.ErrDeadlineExceeded) || strings.Contains(string(got), goAway) {
 		t.Errorf("got %q, %v, want the connection closed by the header timeout", got, err)
 	}
@@ -70,13 +71,13 @@ func TestHeaderTimeout_HTTP3(t *testing.T) {
 		t.Fatal(err)
 	}
 	stream.SetDeadline(time.Now().Add(patience))
-	stream.Write([]byte{0x01, 0x20, 0x00}) // the first byte of a HEADERS frame of 32 bytes
+	stream.Write([]byte{0x01, 0x20, 0x00}) // the first byte of a 32-byte HEADERS frame
 	if _, err := io.ReadAll(stream); !errors.As(err, new(*quic.StreamError)) {
 		t.Errorf("got %v, want the stream reset", err)
 	}
 }
 
-// handshakes reports the handshake of each connection.
+// handshakes is a Sessions that reports the handshake of each connection.
 type handshakes struct {
 	Sessions
 	seen chan ports.Handshake
@@ -87,7 +88,8 @@ func (h handshakes) Attach(p actors.AttachParams, bind func(message.Conn)) {
 	h.Sessions.Attach(p, bind)
 }
 
-// TestPassHeaders: the application gets Host, which net/http keeps apart from other headers.
+// TestPassHeaders verifies that the backend can receive the Host header, which net/http
+// stores separately from the other headers.
 func TestPassHeaders(t *testing.T) {
 	eachWay(t, func(t *testing.T, way string) {
 		seen := make(chan ports.Handshake, 1)

@@ -26,23 +26,24 @@ import (
 	"hawser/tests/wsconform"
 )
 
-// overHTTP2 is a way to the goroutine engine, which tests ask for as for an engine.
+// overHTTP2 can be passed in place of an engine name. It selects the goroutine engine over
+// HTTP/2.
 const overHTTP2 = "http2"
 
-// eachWay is eachEngine, and over HTTP/2 and HTTP/3.
+// eachWay is like eachEngine, but also runs f over HTTP/2 and HTTP/3.
 func eachWay(t *testing.T, f func(t *testing.T, engine string)) {
 	eachEngine(t, f)
 	eachStream(t, f)
 }
 
-// eachStream is for the ways in which many clients share a connection.
+// eachStream runs f over HTTP/2 and HTTP/3, where many clients share one connection.
 func eachStream(t *testing.T, f func(t *testing.T, way string)) {
 	for _, way := range []string{overHTTP2, overHTTP3} {
 		t.Run(way, func(t *testing.T) { f(t, way) })
 	}
 }
 
-// offerHTTP2 has a server speak HTTP/2.
+// offerHTTP2 configures a server to support HTTP/2.
 func offerHTTP2(t *testing.T, c *Config) {
 	t.Helper()
 	files := peertest.NewCA(t).Files(t, "edge")
@@ -53,8 +54,9 @@ func offerHTTP2(t *testing.T, c *Config) {
 	c.Engine, c.TLS = "goroutine", &tls.Config{Certificates: []tls.Certificate{pair}, NextProtos: []string{h2.Protocol, "http/1.1"}}
 }
 
-// bridge takes clients of HTTP/1.1 to a server over one connection of HTTP/2, each
-// WebSocket as a stream. It is what lets all tests speak it.
+// bridge is a proxy that carries HTTP/1.1 clients to a server over a single HTTP/2 or
+// HTTP/3 connection, with one stream per WebSocket. It lets every test run over those
+// protocols.
 type bridge struct {
 	t     *testing.T
 	host  string
@@ -62,10 +64,11 @@ type bridge struct {
 
 	mu     sync.Mutex
 	conn   io.Closer         // guarded by mu
-	server http.RoundTripper // guarded by mu; over conn
+	server http.RoundTripper // guarded by mu; uses conn
 }
 
-// connect makes the connection, in place of one that the server ended as it was idle.
+// connect opens the connection to the server. It is also used to replace a connection that
+// the server closed as idle.
 func (b *bridge) connect() error {
 	if b.http3 {
 		return b.connectHTTP3()
@@ -79,14 +82,15 @@ func (b *bridge) connect() error {
 	}
 	var taken atomic.Bool
 	transport := &http.Transport{ForceAttemptHTTP2: true,
-		HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: 64 << 10}, // a slow client is found soon
+		HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: 64 << 10}, // a small buffer, so that a slow client is detected quickly
 		DialTLSContext: func(context.Context, string, string) (net.Conn, error) {
 			if taken.Swap(true) {
 				return nil, errConnEnded
 			}
 			return secure, nil
 		}}
-	// OPTIONS * starts HTTP/2 on the connection. net/http answers it without the handler.
+	// An OPTIONS * request starts HTTP/2 on the connection. net/http responds to it without
+	// calling the handler.
 	answer, err := transport.RoundTrip(&http.Request{Method: http.MethodOptions, URL: &url.URL{Scheme: "https", Host: b.host, Path: "*"}, Header: http.Header{}})
 	if err != nil {
 		return errors.Join(err, secure.Close())
@@ -102,7 +106,8 @@ var errConnEnded = errors.New("the connection of the bridge has ended")
 // extendedConnect sends CONNECT requests as WebSocket handshakes (RFC 8441).
 type extendedConnect struct{ *http.Transport }
 
-// RoundTrip adds :protocol after net/http has checked the headers, as it refuses that name.
+// RoundTrip adds the :protocol pseudo-header after net/http has validated the headers,
+// because net/http would reject that name.
 func (e extendedConnect) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Method == http.MethodConnect {
 		add := sync.OnceFunc(func() { r.Header[":protocol"] = []string{"websocket"} })
@@ -111,8 +116,9 @@ func (e extendedConnect) RoundTrip(r *http.Request) (*http.Response, error) {
 	return e.Transport.RoundTrip(r)
 }
 
-// order tells the race detector that what a client did before it asked comes before what the
-// server does then. It sees that by itself for TCP, and not for UDP.
+// order shows the race detector that a client's actions before a request happen before the
+// server's handling of that request. The detector infers this ordering for TCP, but not for
+// UDP.
 type order struct{ sync.Mutex }
 
 func (o *order) follow() {
@@ -122,7 +128,7 @@ func (o *order) follow() {
 
 var requests order
 
-// ask sends a request.
+// ask sends a request. If the connection has ended, it reconnects and retries once.
 func (b *bridge) ask(r *http.Request) (*http.Response, error) {
 	requests.follow()
 	for again := true; ; again = false {
@@ -136,7 +142,7 @@ func (b *bridge) ask(r *http.Request) (*http.Response, error) {
 	}
 }
 
-// startBridge returns the address for clients.
+// startBridge starts a bridge to addr and returns the address that clients should dial.
 func startBridge(t *testing.T, addr string) string { return (&bridge{t: t, host: addr}).start() }
 
 func (b *bridge) start() string {
@@ -155,7 +161,7 @@ func (b *bridge) start() string {
 		defer b.mu.Unlock()
 		b.conn.Close()
 	})
-	go func() { // until ln is closed
+	go func() { // exits when ln is closed
 		for {
 			nc, err := ln.Accept()
 			if err != nil {
@@ -167,7 +173,7 @@ func (b *bridge) start() string {
 	return ln.Addr().String()
 }
 
-// carry serves one client until it has gone.
+// carry serves one client until it disconnects.
 func (b *bridge) carry(nc net.Conn) {
 	defer nc.Close()
 	nc.(*net.TCPConn).SetWriteBuffer(64 << 10)
@@ -210,14 +216,14 @@ func (b *bridge) carry(nc net.Conn) {
 	}
 	io.Copy(nc, answer.Body)
 	nc.(*net.TCPConn).CloseWrite()
-	nc.SetReadDeadline(time.Now()) // the transport reads it still, and Close waits for that
+	nc.SetReadDeadline(time.Now()) // the transport is still reading, and Close waits for that read
 	answer.Body.Close()
 	nc.SetReadDeadline(time.Now().Add(patience))
-	io.Copy(io.Discard, nc) // unread bytes would reset the connection, and take the answer with it
+	io.Copy(io.Discard, nc) // unread bytes would cause a reset, which could destroy the response
 }
 
-// TestStreams_Limits: each WebSocket in a connection counts, and the connection itself only
-// without one.
+// TestStreams_Limits verifies that each WebSocket on a shared connection counts against the
+// limits. The connection itself counts only while it carries no WebSocket.
 func TestStreams_Limits(t *testing.T) {
 	eachStream(t, func(t *testing.T, way string) {
 		for _, tt := range []struct {
@@ -248,8 +254,8 @@ func testStreamLimits(t *testing.T, way string, limits admission.Limits, want *a
 	r.until("the connection alone counts", func() bool { return r.system.Conns() == 0 && r.server.Sockets() <= 1 })
 }
 
-// TestHTTP2_Requests: event streams count for their address as WebSockets do, and a
-// connection beyond the limit gets no page.
+// TestHTTP2_Requests verifies that event streams count against the per-IP limit in the same
+// way as WebSockets. A connection that exceeds the limit cannot fetch pages either.
 func TestHTTP2_Requests(t *testing.T) {
 	r := newRig(t, "goroutine", rigOptions{edge: func(c *Config) {
 		offerHTTP2(t, c)
@@ -272,7 +278,8 @@ func TestHTTP2_Requests(t *testing.T) {
 	}
 }
 
-// TestStreams_Page: what a page cannot read of a refusal comes as a WebSocket.
+// TestStreams_Page verifies that a browser receives a refusal over a WebSocket, because a
+// page cannot read the HTTP response.
 func TestStreams_Page(t *testing.T) { eachStream(t, testStreamPage) }
 
 func testStreamPage(t *testing.T, way string) {

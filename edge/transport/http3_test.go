@@ -21,10 +21,11 @@ import (
 	"hawser/tests/testkit"
 )
 
-// overHTTP3 is another way to the goroutine engine.
+// overHTTP3 can be passed in place of an engine name. It selects the goroutine engine over
+// HTTP/3.
 const overHTTP3 = "http3"
 
-// servePackets returns the loop of a server that also listens by UDP at addr.
+// servePackets opens a UDP socket at addr and returns a function that serves HTTP/3 on it.
 func servePackets(t *testing.T, s *Server, addr string) func() {
 	t.Helper()
 	pc, err := net.ListenPacket("udp", addr)
@@ -44,7 +45,7 @@ type quicLink struct{ *quic.Conn }
 // Close implements io.Closer.
 func (l quicLink) Close() error { return l.CloseWithError(0, "") }
 
-// connectHTTP3 is connect.
+// connectHTTP3 is the HTTP/3 version of connect.
 func (b *bridge) connectHTTP3() error {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
@@ -58,9 +59,10 @@ func (b *bridge) connectHTTP3() error {
 	return nil
 }
 
-// packets passes those of one client on to a server, and keeps all answers until answers()
-// holds. It keeps what the client has sent by then. Others could send that again: it needs no
-// keys of the handshake, and none of it is for the number that the server gives a connection.
+// packets is a UDP proxy between one client and a server. It holds back the server's
+// packets until the answers callback returns true, and records what the client has sent up
+// to that point. An attacker could replay those packets, because they depend on neither the
+// handshake keys nor the connection ID that the server assigns.
 type packets struct {
 	listen  net.PacketConn
 	server  net.Conn
@@ -68,7 +70,7 @@ type packets struct {
 
 	mu     sync.Mutex
 	client net.Addr // guarded by mu
-	begun  bool     // guarded by mu; the client has had an answer
+	begun  bool     // guarded by mu; the client has received a response
 	early  [][]byte // guarded by mu
 }
 
@@ -119,7 +121,7 @@ func (p *packets) back() {
 			return
 		}
 		if kept = append(kept, b[:n]); !p.answers() {
-			continue // QUIC sends again what is not acknowledged
+			continue // QUIC retransmits unacknowledged packets
 		}
 		p.mu.Lock()
 		to := p.client
@@ -132,8 +134,8 @@ func (p *packets) back() {
 	}
 }
 
-// quicClient comes back with what it has of the connection before: a ticket, and a token that
-// its address is its own.
+// quicClient is a client that reconnects using the state from its previous connection. That
+// state consists of a session ticket and an address validation token.
 type quicClient struct {
 	quic.TokenStore
 	tls    *tls.Config
@@ -151,13 +153,14 @@ func (c *quicClient) Put(key string, token *quic.ClientToken) {
 	c.tokens.Add(1)
 }
 
-// appendHandshake appends the HEADERS frame of a WebSocket handshake and a DATA frame. The
-// client of quic-go cannot send them as early data, because it waits for the server's SETTINGS.
+// appendHandshake appends the HEADERS frame of a WebSocket handshake, followed by a DATA
+// frame. The quic-go client cannot send these frames as early data, because it waits for
+// the server's SETTINGS frame.
 func appendHandshake(b, data []byte) []byte {
 	section := []byte{0, 0} // RFC 9204 §4.5.1: no dynamic table
 	for _, field := range [][2]string{{":method", "CONNECT"}, {":protocol", "websocket"}, {":scheme", "https"}, {":authority", "hawser.test"}, {":path", "/ws/demo"},
 		{"sec-websocket-version", "13"}, {"sec-websocket-protocol", "hawser.v1.json"}} {
-		if n := byte(len(field[0])); n < 7 { // §4.5.6: a literal name, whose length has a prefix of 3 bits
+		if n := byte(len(field[0])); n < 7 { // §4.5.6: a literal name, whose length uses a 3-bit prefix
 			section = append(section, 0x20|n)
 		} else {
 			section = append(section, 0x27, n-7)
@@ -168,7 +171,8 @@ func appendHandshake(b, data []byte) []byte {
 	return append(quicvarint.Append(append(b, 0x00), uint64(len(data))), data...)
 }
 
-// connect has a session until it can come back, and the server has counted it.
+// connect opens a session. It waits until the client has a ticket and a token for
+// reconnecting, and until the server has counted the handshake.
 func (c *quicClient) connect(r *rig, addr string) {
 	t := r.t
 	t.Helper()
@@ -199,8 +203,9 @@ func (c *quicClient) connect(r *rig, addr string) {
 	})
 }
 
-// TestHTTP3_EarlyData: a client that comes back may send all at once. It begins when the
-// handshake is done, and so a copy of what it sent never does.
+// TestHTTP3_EarlyData verifies that a returning client may send its handshake and first
+// message as early data. The session starts only when the TLS handshake completes, so a
+// replay never starts a session.
 func TestHTTP3_EarlyData(t *testing.T) {
 	testkit.SkipIfShort(t)
 	r := newRig(t, overHTTP3, rigOptions{edge: func(c *Config) { c.HeaderTimeout = time.Second }})
@@ -230,8 +235,8 @@ func TestHTTP3_EarlyData(t *testing.T) {
 	})
 }
 
-// TestHTTP3_Refused: a node that is full answers a new connection without cryptography, and
-// passes over what is no QUIC.
+// TestHTTP3_Refused verifies that a full node refuses a new connection before doing any
+// cryptography, and that it ignores packets that are not QUIC.
 func TestHTTP3_Refused(t *testing.T) {
 	r := newRig(t, overHTTP3, rigOptions{edge: func(c *Config) { c.Limits = admission.Limits{MaxConns: 1} }})
 	stranger, err := net.Dial("udp", r.secure)
@@ -246,5 +251,5 @@ func TestHTTP3_Refused(t *testing.T) {
 	if _, err := quic.DialAddr(ctx, r.secure, newQUICClient().tls, nil); !errors.As(err, &refused) || refused.ErrorCode != quic.ConnectionRefused {
 		t.Errorf("got %v, want the connection refused", err)
 	}
-	r.connected(t) // in the connection that there is
+	r.connected(t) // uses the existing connection
 }

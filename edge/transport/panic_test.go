@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// TestPanicIsLoggedWithItsStack: whoever reads the line has to find the defect.
+// TestPanicIsLoggedWithItsStack verifies that a logged panic includes the stack trace,
+// which is needed to find the bug.
 func TestPanicIsLoggedWithItsStack(t *testing.T) {
 	var log bytes.Buffer
 	e := &core{log: slog.New(slog.NewTextHandler(&log, nil))}

@@ -26,20 +26,21 @@ import (
 	"hawser/tests/wsconform"
 )
 
-// eachPeek runs f with each engine; clients with a resume token live on home.
+// eachPeek runs f with each engine and HTTP version. Clients that send a resume token are
+// placed on the home node.
 func eachPeek(t *testing.T, o rigOptions, f func(t *testing.T, p *pair)) {
 	eachWay(t, func(t *testing.T, engine string) {
 		f(t, newPair(t, engine, func(string) *peer.Files { return nil }, o))
 	})
 }
 
-// masked is one frame of a client.
+// masked returns a single client frame.
 func masked(op frame.Opcode, payload string) []byte {
 	return frame.AppendMasked(nil, op, []byte(payload), [4]byte{1, 2, 3, 4})
 }
 
-// Where a connection is served depends on its first message, however that
-// comes; whatever it is, no byte of it is lost.
+// TestPeek verifies that the first message determines where a connection is served,
+// regardless of how the message arrives. No bytes may be lost in the process.
 func TestPeek(t *testing.T) {
 	ping := masked(frame.Text, `{"id":2,"ping":{}}`)
 	fragmented := append([]byte(nil), masked(frame.Text, resuming[:5])...)
@@ -87,8 +88,8 @@ func split(b []byte) (pieces [][]byte) {
 	return pieces
 }
 
-// A first message that is wrong is judged by a session here, and closed with
-// the code that it deserves.
+// TestPeek_BadInput verifies that an invalid first message is handled by a local session,
+// which closes the connection with the correct code.
 func TestPeek_BadInput(t *testing.T) {
 	testkit.SkipIfShort(t)
 	eachPeek(t, rigOptions{edge: quickClose}, func(t *testing.T, p *pair) {
@@ -115,7 +116,8 @@ func TestPeek_BadInput(t *testing.T) {
 	})
 }
 
-// A compressed connect is looked into within the limits of a message.
+// TestPeek_Compressed verifies that a compressed connect message is inspected, subject to
+// the message size limit.
 func TestPeek_Compressed(t *testing.T) {
 	testkit.SkipIfShort(t)
 	eachPeek(t, rigOptions{edge: func(c *Config) { c.Compression = true; quickClose(c) }}, func(t *testing.T, p *pair) {
@@ -143,8 +145,8 @@ func TestPeek_Compressed(t *testing.T) {
 	})
 }
 
-// Who says nothing is a session here after PeekTimeout, and has no more time to
-// connect than anybody else.
+// TestPeek_Silent verifies that a client that sends nothing is served locally after
+// PeekTimeout. The wait must not extend the client's connect timeout.
 func TestPeek_Silent(t *testing.T) {
 	eachPeek(t, rigOptions{edge: func(c *Config) { c.PeekTimeout = 40 * time.Millisecond },
 		actors: func(c *actors.Config) { c.ConnectTimeout = 40 * time.Millisecond }}, func(t *testing.T, p *pair) {
@@ -158,7 +160,8 @@ func TestPeek_Silent(t *testing.T) {
 	})
 }
 
-// Who goes before it has said anything leaves nothing behind.
+// TestPeek_Gone verifies that nothing leaks if a client disconnects before its first
+// message.
 func TestPeek_Gone(t *testing.T) {
 	eachPeek(t, rigOptions{}, func(t *testing.T, p *pair) {
 		for _, sent := range []string{"", "\x81"} {
@@ -167,11 +170,11 @@ func TestPeek_Gone(t *testing.T) {
 			c.conn.Close()
 		}
 		p.entry.until("both are gone", func() bool { return p.entry.sockets() == 0 })
-		p.entry.dial(t) // in its peek when the rig ends
+		p.entry.dial(t) // still waiting for its first message when the rig shuts down
 	})
 }
 
-// A node that is alone does not look.
+// TestPeek_Alone verifies that a single node does not wait for the first message.
 func TestPeek_Alone(t *testing.T) {
 	eachPeek(t, rigOptions{}, func(t *testing.T, p *pair) {
 		p.placer.alone.Store(true)
@@ -279,8 +282,8 @@ func TestPlaceRequest(t *testing.T) {
 	})
 }
 
-// The home is told the address that a balancer spoke for, and all that the
-// handshake settled.
+// TestRelay_TellsHome verifies that the home node receives the client address reported by a
+// load balancer, along with everything negotiated in the handshake.
 func TestRelay_TellsHome(t *testing.T) {
 	eachEngine(t, func(t *testing.T, engine string) {
 		stub := peertest.Open(t, peertest.Config("home", nil), peer.Deps{})
@@ -315,7 +318,7 @@ func TestRelay_TellsHome(t *testing.T) {
 	})
 }
 
-// What asks to be taken home and must not be.
+// TestRelay_HomeRefuses verifies that the home node rejects invalid relay requests.
 func TestRelay_HomeRefuses(t *testing.T) {
 	eachEngine(t, func(t *testing.T, engine string) {
 		p := newPair(t, engine, func(string) *peer.Files { return nil }, rigOptions{})

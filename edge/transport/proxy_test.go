@@ -18,7 +18,7 @@ import (
 	"hawser/tests/wsconform"
 )
 
-// proxyHeader is a PROXY header for a client in IPv4.
+// proxyHeader returns a PROXY header for an IPv4 client.
 func proxyHeader(client ...byte) []byte {
 	b := append([]byte("\r\n\r\n\x00\r\nQUIT\n\x21\x11\x00\x0c"), client...)
 	return append(b, 127, 0, 0, 1, 0x10, 0, 0x1f, 0x90)
@@ -26,8 +26,9 @@ func proxyHeader(client ...byte) []byte {
 
 var proxyV4 = proxyHeader(203, 0, 113, 9)
 
-// Behind a trusted balancer, limits count clients and not the balancer; who
-// claims to be a client without being trusted gets nowhere.
+// TestProxyProtocol verifies that limits apply to the clients behind a trusted load
+// balancer, not to the load balancer itself. A PROXY header from an untrusted address is
+// rejected.
 func TestProxyProtocol(t *testing.T) {
 	testkit.SkipIfShort(t)
 	eachEngine(t, func(t *testing.T, engine string) {
@@ -39,7 +40,7 @@ func TestProxyProtocol(t *testing.T) {
 			}
 			t.Cleanup(func() { conn.Close() })
 			conn.SetDeadline(time.Now().Add(patience))
-			for i := range prefix { // byte by byte: a header may be cut anywhere
+			for i := range prefix { // write one byte at a time, because a header may be split anywhere
 				conn.Write(prefix[i : i+1])
 			}
 			fmt.Fprint(conn, request)
@@ -52,7 +53,7 @@ func TestProxyProtocol(t *testing.T) {
 		trusted := func(c *Config) {
 			c.ProxyFrom = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 			c.Limits.MaxConnsPerIP = 1
-			c.CloseTimeout = 200 * time.Millisecond // until a refused client that stays is cut
+			c.CloseTimeout = 200 * time.Millisecond // time until a refused client is disconnected
 		}
 		t.Run("trusted", func(t *testing.T) {
 			r := newRig(t, engine, rigOptions{edge: trusted})
@@ -87,7 +88,7 @@ func TestProxyProtocol(t *testing.T) {
 	})
 }
 
-// attached tells the address that each session comes with.
+// attached is a Sessions that reports the remote address of each session.
 type attached struct {
 	Sessions
 	remotes chan string
@@ -98,8 +99,8 @@ func (a attached) Attach(p actors.AttachParams, bind func(message.Conn)) {
 	a.Sessions.Attach(p, bind)
 }
 
-// TestForwardedFor: behind an HTTP proxy, limits and sessions have the client's address, and
-// no client can invent one.
+// TestForwardedFor verifies that limits and sessions use the client's address behind an
+// HTTP proxy, and that a client cannot forge its address.
 func TestForwardedFor(t *testing.T) {
 	const most = 2
 	play := func(t *testing.T, engine, from string, steps []struct {
@@ -109,7 +110,7 @@ func TestForwardedFor(t *testing.T) {
 		r := newRig(t, engine, rigOptions{
 			edge: func(c *Config) {
 				c.ForwardedFrom, c.Limits.MaxConnsPerIP = []netip.Prefix{netip.MustParsePrefix(from)}, most
-				c.CloseTimeout = 200 * time.Millisecond // until a refused client that stays is cut
+				c.CloseTimeout = 200 * time.Millisecond // time until a refused client is disconnected
 			},
 			deps: func(d *Deps) { d.Sessions = attached{d.Sessions, remotes} },
 		})
@@ -142,7 +143,7 @@ func TestForwardedFor(t *testing.T) {
 	})
 }
 
-// TestForwardedFor_Stream: as TestForwardedFor, for a client without WebSocket.
+// TestForwardedFor_Stream is like TestForwardedFor, but for an event stream.
 func TestForwardedFor_Stream(t *testing.T) {
 	eachWay(t, func(t *testing.T, engine string) {
 		remotes := make(chan string, 1)

@@ -2,6 +2,6 @@
 
 package transport
 
-// conformanceBytes is the largest message of the conformance suite:
-// Autobahn's.
+// conformanceBytes is the size of the largest message in the conformance suite. It is the
+// size that Autobahn uses.
 const conformanceBytes = 16 << 20

@@ -2,6 +2,6 @@
 
 package transport
 
-// conformanceBytes is the largest message of the conformance suite. The race
-// detector makes 16 MiB slow without looking at anything new.
+// conformanceBytes is the size of the largest message in the conformance suite. Under the
+// race detector, 16 MiB messages would be slow and would not cover any additional code.
 const conformanceBytes = 1 << 20

@@ -20,10 +20,11 @@ import (
 	"hawser/tests/testkit"
 )
 
-// page is the handshake of a browser.
+// page is a handshake request from a browser.
 const page = "GET /ws/demo HTTP/1.1\n" + upgradeHead + "Sec-WebSocket-Protocol: hawser.v1.json\nOrigin: https://app.example.org\n\n"
 
-// ask sends a handshake, and returns the answer with what follows it.
+// ask sends a handshake request. It returns the response and a client for reading any
+// frames that follow.
 func (r *rig) ask(request string) (*http.Response, *testClient) {
 	r.t.Helper()
 	conn, err := net.Dial("tcp", r.addr)
@@ -41,11 +42,11 @@ func (r *rig) ask(request string) (*http.Response, *testClient) {
 	return resp, &testClient{t: r.t, conn: conn, br: br}
 }
 
-// farewell wants c to hear a disconnect message and a close frame, and then
-// nothing.
+// farewell verifies that c receives a disconnect message, a close frame, and nothing else.
+// It returns the disconnect message.
 func (c *testClient) farewell() *clientv1.Disconnect {
 	c.t.Helper()
-	c.send(`[{"id":1,"connect":{}},{"id":2,"publish":{"channel":"x","data":1}}]`) // as SDKs do once the socket is open
+	c.send(`[{"id":1,"connect":{}},{"id":2,"publish":{"channel":"x","data":1}}]`) // SDKs send commands as soon as the socket is open
 	d := c.next().GetDisconnect()
 	if d == nil {
 		c.t.Fatal("got another message than disconnect")
@@ -60,9 +61,9 @@ func (c *testClient) farewell() *clientv1.Disconnect {
 	return d
 }
 
-// TestPageIsTold: a browser hides an HTTP answer from its page, so the page is
-// told over the WebSocket; a program gets the HTTP answer as before. Neither
-// becomes a connection.
+// TestPageIsTold verifies that a browser receives a refusal over the WebSocket, because
+// browsers hide the HTTP response from pages. Other clients get an HTTP error. In neither
+// case is a connection created.
 func TestPageIsTold(t *testing.T) {
 	testkit.SkipIfShort(t)
 	eachEngine(t, func(t *testing.T, engine string) {
@@ -110,12 +111,12 @@ func TestPageIsTold(t *testing.T) {
 	})
 }
 
-// TestSDKIsTold: a client in Go that sends an Origin is told as a page is, and
-// stays away for as long as the server wants.
+// TestSDKIsTold verifies that a Go SDK client that sends an Origin header is refused in the
+// same way as a browser. The client must wait for the delay that the server requests.
 func TestSDKIsTold(t *testing.T) {
 	r := newRig(t, "poll", rigOptions{edge: func(c *Config) { c.Limits = admission.Limits{MaxConnsPerIP: 1} }})
 	r.connected(t)
-	lost := make(chan *client.DisconnectError, 1) // the first; never closed
+	lost := make(chan *client.DisconnectError, 1) // receives the first error; never closed
 	c, err := client.New(client.Config{URL: "ws://" + r.addr + "/ws/demo", Header: http.Header{"Origin": {"http://" + r.addr}},
 		OnState: func(_ context.Context, change client.StateChange) {
 			if change.Err != nil {
@@ -131,7 +132,7 @@ func TestSDKIsTold(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	defer c.Close(ctx)
-	go c.Connect(ctx) // ends with ctx, or with Close
+	go c.Connect(ctx) // exits when ctx is done or Close is called
 	select {
 	case got := <-lost:
 		if got.Code != cause.Overload || !strings.HasPrefix(got.Reason, "per_ip") || got.RetryAfter != 30*time.Second || got.Advice != cause.Retry {
@@ -142,8 +143,9 @@ func TestSDKIsTold(t *testing.T) {
 	}
 }
 
-// TestHeldRefusals: sockets that wait to be told why are few, do not count as
-// connections, and have an end.
+// TestHeldRefusals verifies the handling of refused sockets that are held open for their
+// response. They are limited in number, do not count as connections, and eventually time
+// out.
 func TestHeldRefusals(t *testing.T) {
 	testkit.SkipIfShort(t)
 	eachEngine(t, func(t *testing.T, engine string) {
@@ -156,7 +158,7 @@ func TestHeldRefusals(t *testing.T) {
 		for range admission.MaxHeld - 1 {
 			a.Enter(netip.MustParseAddr("127.0.0.1"), 0)
 		}
-		silent, err := net.Dial("tcp", r.addr) // takes the last place, for as long as a request may take
+		silent, err := net.Dial("tcp", r.addr) // occupies the last slot until the header timeout
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -184,11 +186,11 @@ func TestHeldRefusals(t *testing.T) {
 	})
 }
 
-// TestFull: descriptors run out for clients before they do for the rest of the
-// process.
+// TestFull verifies that clients are refused before the process runs out of file
+// descriptors.
 func TestFull(t *testing.T) {
 	eachEngine(t, func(t *testing.T, engine string) {
-		r := newRig(t, engine, rigOptions{edge: func(c *Config) { c.Files = 1 }}) // every descriptor is above it
+		r := newRig(t, engine, rigOptions{edge: func(c *Config) { c.Files = 1 }}) // every descriptor exceeds this limit
 		if resp, _ := r.ask(page); resp.StatusCode != http.StatusServiceUnavailable || r.counts.refusedAs(admission.RefuseFull) != 1 {
 			t.Errorf("got %s, want 503 full", resp.Status)
 		}
@@ -200,15 +202,16 @@ func TestFull(t *testing.T) {
 	}
 }
 
-// alone is a Placer of a cluster of one.
+// alone is a Placer for a single-node cluster.
 type alone struct{}
 
 func (alone) Alone() bool                           { return true }
 func (alone) Place(string, string) Placement        { return Placement{Here: true, Node: "n1"} }
 func (alone) PlaceSession(string, string) Placement { return Placement{Here: true, Node: "n1"} }
 
-// TestPlainHTTP: what is no WebSocket is served over HTTP/1.0 too, which nginx
-// speaks unless told otherwise, and balancers in their checks.
+// TestPlainHTTP verifies that requests other than WebSocket handshakes also work over
+// HTTP/1.0. nginx uses that version by default, and load balancers use it for health
+// checks.
 func TestPlainHTTP(t *testing.T) {
 	eachEngine(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{edge: func(c *Config) {

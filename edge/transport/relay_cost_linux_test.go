@@ -19,13 +19,15 @@ import (
 	"hawser/proto/codec"
 )
 
-// crowd makes TestRelay_Cost measure. The results are in deploy/manual/reference/benchmarks.md.
+// crowd enables TestRelay_Cost and sets its number of clients. The results are in
+// deploy/manual/reference/benchmarks.md.
 var crowd = flag.Int("crowd", 0, "clients of which TestRelay_Cost measures what relaying them costs; 0 skips it")
 
-// crowdEnv names the node and the first message of TestRelay_CostClients.
+// crowdEnv is the environment variable that passes the node's address and the first message
+// to TestRelay_CostClients.
 const crowdEnv = "HAWSER_TEST_CROWD"
 
-// cost is what some clients take of both nodes together.
+// cost holds the resources that a set of clients uses on both nodes combined.
 type cost struct {
 	cpu                 time.Duration
 	memory, descriptors float64
@@ -33,7 +35,7 @@ type cost struct {
 
 func costNow() cost {
 	runtime.GC()
-	runtime.GC() // what pools hold goes with the second
+	runtime.GC() // the second collection frees the contents of the pools
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	var r syscall.Rusage
@@ -41,8 +43,8 @@ func costNow() cost {
 	return cost{time.Duration(r.Utime.Nano() + r.Stime.Nano()), float64(m.HeapAlloc + m.StackInuse), float64(openDescriptors())}
 }
 
-// TestRelay_Cost compares relayed clients with direct ones, on shared
-// connections and on one for each, as nodes before 0.2 have them.
+// TestRelay_Cost compares the cost of relayed clients with that of direct clients. It
+// measures relaying over trunks and over dedicated connections, which release 0.1.0 uses.
 func TestRelay_Cost(t *testing.T) {
 	if *crowd == 0 {
 		t.Skip("takes a quiet machine: run it with -crowd 2000 -v")
@@ -61,7 +63,7 @@ func TestRelay_Cost(t *testing.T) {
 			if way.name == "direct" {
 				node, first = p.home, `{"id":1,"connect":{}}`
 			} else {
-				p.relayed(t) // opens what is shared
+				p.relayed(t) // opens a trunk
 			}
 			opened, before := p.home.system.Conns(), costNow()
 			startCrowd(t, node.addr, first)
@@ -84,7 +86,7 @@ func TestRelay_Cost(t *testing.T) {
 	}
 }
 
-// writes is how often the clients of a node were sent something.
+// writes returns the number of times that the given node sent data to its clients.
 func (p *pair) writes(node *rig) int {
 	node.counts.mu.Lock()
 	defer node.counts.mu.Unlock()
@@ -94,7 +96,7 @@ func (p *pair) writes(node *rig) int {
 	return node.counts.passes
 }
 
-// startCrowd starts the clients in a process of their own, until the test ends.
+// startCrowd starts the clients in a separate process, which runs until the test ends.
 func startCrowd(t *testing.T, addr, first string) {
 	t.Helper()
 	cmd := exec.Command(os.Args[0], "-test.run", "TestRelay_CostClients$", "-crowd", fmt.Sprint(*crowd))
@@ -109,7 +111,7 @@ func startCrowd(t *testing.T, addr, first string) {
 	t.Cleanup(func() { life.Close(); cmd.Wait() })
 }
 
-// TestRelay_CostClients is the process of startCrowd.
+// TestRelay_CostClients is the helper process that startCrowd runs.
 func TestRelay_CostClients(t *testing.T) {
 	addr, first, found := strings.Cut(os.Getenv(crowdEnv), " ")
 	if !found {

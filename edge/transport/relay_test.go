@@ -28,7 +28,7 @@ import (
 	"hawser/tests/wsconform"
 )
 
-// oracle is a Placer: whoever shows a resume token lives elsewhere.
+// oracle is a Placer that places every client with a resume token on another node.
 type oracle struct {
 	alone     atomic.Bool
 	elsewhere Placement
@@ -50,16 +50,16 @@ func (o *oracle) PlaceSession(tenant, session string) Placement {
 	return o.Place(tenant, session)
 }
 
-// pair is two nodes: clients connect to entry, and those with a resume token
-// live on home.
+// pair is a fixture with two nodes. Clients connect to the entry node, and clients with a
+// resume token are placed on the home node.
 type pair struct {
 	entry, home *rig
 	placer      *oracle
 	homePort    *peer.Port
 }
 
-// eachRelay runs f with each engine, and streams between nodes as plain TCP
-// and in TLS. Over HTTP/3 a client is served as over HTTP/2.
+// eachRelay runs f with each engine, using both plain TCP and TLS between the nodes. It
+// skips HTTP/3, whose clients are served in the same way as HTTP/2 clients.
 func eachRelay(t *testing.T, f func(t *testing.T, engine string, files func(string) *peer.Files)) {
 	eachEngine(t, func(t *testing.T, engine string) {
 		t.Run("plaintext", func(t *testing.T) { f(t, engine, func(string) *peer.Files { return nil }) })
@@ -71,7 +71,7 @@ func eachRelay(t *testing.T, f func(t *testing.T, engine string, files func(stri
 	t.Run(overHTTP2, func(t *testing.T) { f(t, overHTTP2, func(string) *peer.Files { return nil }) })
 }
 
-// newPair has the same options for both nodes.
+// newPair starts two nodes with the same options.
 func newPair(t *testing.T, engine string, files func(string) *peer.Files, o rigOptions) *pair {
 	t.Helper()
 	homePort := peertest.Open(t, peertest.Config("home", files("home")), peer.Deps{})
@@ -104,7 +104,7 @@ func newPair(t *testing.T, engine string, files func(string) *peer.Files, o rigO
 	return p
 }
 
-// olderHome answers as nodes before 0.2: they know no shared connections.
+// olderHome is a listener that imitates release 0.1.0, which does not support trunks.
 type olderHome struct{ net.Listener }
 
 // Accept implements net.Listener.
@@ -130,7 +130,7 @@ func (l olderHome) Accept() (net.Conn, error) {
 	}
 }
 
-// replayed is a connection of which something was read before.
+// replayed is a connection that first returns the bytes that were already read from it.
 type replayed struct {
 	net.Conn
 	all io.Reader
@@ -139,12 +139,13 @@ type replayed struct {
 // Read implements net.Conn.
 func (r *replayed) Read(b []byte) (int, error) { return r.all.Read(b) }
 
-// PlainTCP is asked for when all of that was read again.
+// PlainTCP returns the underlying socket. It is called only after the replayed bytes have
+// been read.
 func (r *replayed) PlainTCP() *net.TCPConn { return tcp.Plain(r.Conn) }
 
 const resuming = `{"id":1,"connect":{"resume_token":"x"}}`
 
-// relayed is a connected client of home that has dialed entry.
+// relayed returns a client that has connected to the home node through the entry node.
 func (p *pair) relayed(t *testing.T) *testClient {
 	t.Helper()
 	c := p.entry.dial(t)
@@ -159,7 +160,7 @@ func TestRelay_Serves(t *testing.T) {
 	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
 		p := newPair(t, engine, files, rigOptions{})
 		c := p.relayed(t)
-		other := p.home.connected(t) // its own client, on the same channel
+		other := p.home.connected(t) // a direct client of the home node, on the same channel
 		for _, c := range []*testClient{c, other} {
 			c.send(`{"id":2,"subscribe":{"channel":"news"}}`)
 			if m := c.next(); m.GetSubscribed() == nil {
@@ -191,7 +192,8 @@ func TestRelay_Serves(t *testing.T) {
 	})
 }
 
-// Nodes before 0.2 take each client on a connection of its own, and open one.
+// TestRelay_Upgrade verifies that each client gets a dedicated connection if the home node
+// runs release 0.1.0.
 func TestRelay_Upgrade(t *testing.T) {
 	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
 		p := newPair(t, engine, files, rigOptions{older: true, edge: quickClose})
@@ -214,7 +216,7 @@ func TestRelay_Upgrade(t *testing.T) {
 	})
 }
 
-// publication is next past answers.
+// publication returns the next publication, skipping all other messages.
 func (c *testClient) publication() *clientv1.Publication {
 	c.t.Helper()
 	for {
@@ -224,7 +226,8 @@ func (c *testClient) publication() *clientv1.Publication {
 	}
 }
 
-// TestRelay_Conformance plays the case list on home, through the entry.
+// TestRelay_Conformance runs the conformance cases against the home node, through the entry
+// node.
 func TestRelay_Conformance(t *testing.T) {
 	testkit.SkipIfShort(t)
 	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
@@ -240,8 +243,8 @@ func TestRelay_Conformance(t *testing.T) {
 	})
 }
 
-// echoing is a connection through the entry whose connect message has been
-// echoed by home.
+// echoing returns a relayed connection whose connect message has been echoed by the home
+// node.
 func (p *pair) echoing() (net.Conn, error) {
 	conn, err := p.entry.raw("/ws/echo", codec.JSON)
 	if err != nil {
@@ -254,8 +257,8 @@ func (p *pair) echoing() (net.Conn, error) {
 	return conn, err
 }
 
-// TestRelay_Hostile sends every hostile stream to home, before and after the
-// client was relayed.
+// TestRelay_Hostile sends every malformed byte stream toward the home node, both before and
+// after the client is relayed.
 func TestRelay_Hostile(t *testing.T) {
 	testkit.SkipIfShort(t)
 	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
@@ -275,12 +278,13 @@ func TestRelay_Hostile(t *testing.T) {
 	})
 }
 
-// A relayed client that stops reading is seen by home, as slow.
+// TestRelay_SlowConsumer verifies that the home node treats a relayed client that stops
+// reading as a slow consumer.
 func TestRelay_SlowConsumer(t *testing.T) {
 	testkit.SkipIfShort(t)
 	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
 		p := newPair(t, engine, files, rigOptions{
-			edge:   func(c *Config) { c.CloseTimeout, c.RelayStall = 200*time.Millisecond, time.Hour }, // home must find out
+			edge:   func(c *Config) { c.CloseTimeout, c.RelayStall = 200*time.Millisecond, time.Hour }, // the home node must detect the stall first
 			actors: func(c *actors.Config) { c.OutboxBytes, c.Shards = 64<<10, 1 },
 		})
 		slow, good := p.relayed(t), p.relayed(t)
@@ -298,13 +302,13 @@ func TestRelay_SlowConsumer(t *testing.T) {
 				t.Fatal("a client that reads nothing is still up after 64 MB")
 			}
 		}
-		io.Copy(io.Discard, slow.conn) // to its end
+		io.Copy(io.Discard, slow.conn) // read until the connection ends
 		p.entry.until("the entry has let go of it", func() bool { return p.entry.server.Sockets() == 1 })
 	})
 }
 
-// A relayed client that takes nothing is cut by the entry, where home would wait
-// for it longer.
+// TestRelay_Stall verifies that the entry node disconnects a relayed client that stops
+// reading, even if the home node would wait longer.
 func TestRelay_Stall(t *testing.T) {
 	testkit.SkipIfShort(t)
 	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
@@ -326,8 +330,8 @@ func TestRelay_Stall(t *testing.T) {
 	})
 }
 
-// quickClose is for tests with clients that hear the end of TCP and keep
-// their own side open.
+// quickClose shortens CloseTimeout. It is for tests whose clients keep their side of the
+// connection open after receiving a FIN.
 func quickClose(c *Config) { c.CloseTimeout = 200 * time.Millisecond }
 
 func TestRelay_Ends(t *testing.T) {
@@ -375,7 +379,8 @@ func TestRelay_Ends(t *testing.T) {
 	})
 }
 
-// When home goes, its clients hear it at once, through the entry.
+// TestRelay_HomeGoes verifies that relayed clients are disconnected immediately when their
+// home node shuts down.
 func TestRelay_HomeGoes(t *testing.T) {
 	testkit.SkipIfShort(t)
 	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
@@ -389,13 +394,14 @@ func TestRelay_HomeGoes(t *testing.T) {
 	})
 }
 
-// When the entry goes, home counts the client out.
+// TestRelay_EntryGoes verifies that the home node closes a relayed connection when the
+// entry node shuts down.
 func TestRelay_EntryGoes(t *testing.T) {
 	testkit.SkipIfShort(t)
 	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
 		p := newPair(t, engine, files, rigOptions{})
 		c := p.relayed(t)
-		p.entry.server.Stop() // that alone cuts nobody
+		p.entry.server.Stop() // Stop alone does not disconnect any client
 		c.send(`{"id":9,"ping":{}}`)
 		if m := c.next(); m.GetPong() == nil {
 			t.Errorf("got %v, want pong", m)
@@ -417,8 +423,8 @@ func closeNow(t *testing.T, r *rig) {
 	}
 }
 
-// What home does not take is served by the entry, with all that the client has
-// said already.
+// TestRelay_FallsBack verifies that the entry node serves a client that the home node does
+// not accept. Data that the client has already sent must not be lost.
 func TestRelay_FallsBack(t *testing.T) {
 	testkit.SkipIfShort(t)
 	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
@@ -460,8 +466,9 @@ func TestRelay_FallsBack(t *testing.T) {
 	})
 }
 
-// A home that takes the stream and never answers costs RelayTimeout; a node
-// that stops meanwhile does not wait for it.
+// TestRelay_SilentHome verifies that a client is delayed by only RelayTimeout if the home
+// node accepts the connection but never responds. An entry node that shuts down in the
+// meantime does not wait for the timeout.
 func TestRelay_SilentHome(t *testing.T) {
 	testkit.SkipIfShort(t)
 	eachEngine(t, func(t *testing.T, engine string) {
@@ -485,7 +492,8 @@ func TestRelay_SilentHome(t *testing.T) {
 	})
 }
 
-// A shared connection in which no answer comes gets no more clients.
+// TestRelay_SilentLine verifies that no more clients are assigned to a trunk after a
+// request on it times out.
 func TestRelay_SilentLine(t *testing.T) {
 	testkit.SkipIfShort(t)
 	eachEngine(t, func(t *testing.T, engine string) {
@@ -506,7 +514,7 @@ func TestRelay_SilentLine(t *testing.T) {
 	})
 }
 
-// agreeing is a home that lets connections be shared.
+// agreeing is a listener that accepts every trunk request.
 type agreeing struct{ net.Listener }
 
 // Accept implements net.Listener.
@@ -518,7 +526,7 @@ func (l agreeing) Accept() (net.Conn, error) {
 	return c, err
 }
 
-// sink takes what is sent and never answers.
+// sink reads everything that is sent to l and never responds.
 func sink(t *testing.T, l net.Listener) {
 	var streams sync.WaitGroup
 	streams.Go(func() {
@@ -536,8 +544,8 @@ func sink(t *testing.T, l net.Listener) {
 	t.Cleanup(func() { l.Close(); streams.Wait() })
 }
 
-// TestRelay_Crowd leaves nothing behind: newRig counts goroutines and
-// descriptors when all are gone.
+// TestRelay_Crowd verifies that relaying many clients leaks nothing. The cleanup in newRig
+// checks the numbers of goroutines and descriptors after all clients have disconnected.
 func TestRelay_Crowd(t *testing.T) {
 	testkit.SkipIfShort(t)
 	const conns = 200
@@ -552,12 +560,12 @@ func TestRelay_Crowd(t *testing.T) {
 		if p.home.system.Conns() != conns || p.home.counts.relays(RelayHome) != conns || p.entry.counts.relays(RelayEntry) != conns {
 			t.Errorf("%d connections, %d relays: want %d", p.home.system.Conns(), p.home.counts.relays(RelayHome), conns)
 		}
-		want := conns / 10 // for what they share
+		want := conns / 10 // allowance for the trunks
 		if engine != "poll" {
 			want += conns
 		}
-		if engine != overHTTP2 { // the clients have some there
-			p.home.until(fmt.Sprintf("%d goroutines at most for %d relayed clients", want, conns), // those of handshakes end a moment later
+		if engine != overHTTP2 { // over HTTP/2, the test's clients also use goroutines
+			p.home.until(fmt.Sprintf("%d goroutines at most for %d relayed clients", want, conns), // handshake goroutines exit slightly later
 				func() bool { return runtime.NumGoroutine()-goroutines <= want })
 		}
 		if n := p.homePort.Stats().Accepted[peer.Relay]; int(n) > conns/10 {

@@ -15,8 +15,9 @@ import (
 
 var splitSeed = flag.Uint64("split-seed", 0, "replay TestRandomSplits with this seed; 0 takes a new one")
 
-// Any message, fragmented anyhow, with control frames in between and TCP
-// segments cut anywhere, comes back whole.
+// TestRandomSplits verifies that random messages are echoed intact. The messages are
+// fragmented at random, interleaved with control frames, and split into arbitrary TCP
+// segments.
 func TestRandomSplits(t *testing.T) {
 	seed := *splitSeed
 	if seed == 0 {
@@ -57,8 +58,8 @@ func TestRandomSplits(t *testing.T) {
 	})
 }
 
-// appendFragmented appends message in random fragments with pings in between,
-// and returns the pongs that they ask for.
+// appendFragmented appends the message as random fragments with pings between them. It also
+// returns the pongs that the server should send.
 func appendFragmented(b []byte, op frame.Opcode, message []byte, random *rand.Rand) (_, pongs []byte) {
 	for first := true; ; first = false {
 		n := len(message)
@@ -74,7 +75,7 @@ func appendFragmented(b []byte, op frame.Opcode, message []byte, random *rand.Ra
 		}
 		b = frame.AppendMasked(b, fragment, part, [4]byte{byte(random.Uint32()), 2, 3, 4})
 		if !last {
-			b[start] &^= 0x80 // FIN
+			b[start] &^= 0x80 // clear the FIN bit
 		}
 		if random.IntN(4) == 0 && !last {
 			payload := fmt.Appendf(nil, "%d", random.IntN(1000))
@@ -87,7 +88,8 @@ func appendFragmented(b []byte, op frame.Opcode, message []byte, random *rand.Ra
 	}
 }
 
-// exchange writes sent in random pieces while it reads length bytes.
+// exchange writes the given bytes in random pieces while it concurrently reads a response
+// of the given length.
 func exchange(t *testing.T, conn net.Conn, sent []byte, length int, random *rand.Rand) []byte {
 	t.Helper()
 	pieces := rand.New(rand.NewPCG(random.Uint64(), 1))
@@ -126,7 +128,8 @@ func firstDifference(a, b []byte) int {
 	return min(len(a), len(b))
 }
 
-// The poll engine has no goroutine per connection; the other has one.
+// TestGoroutinesPerConnection verifies that the poll engine uses no goroutine per
+// connection, and that the goroutine engine uses one.
 func TestGoroutinesPerConnection(t *testing.T) {
 	const conns = 300
 	for engine, want := range map[string]int{"poll": 0, "goroutine": 1} {
@@ -141,7 +144,8 @@ func TestGoroutinesPerConnection(t *testing.T) {
 			for range conns {
 				r.connected(t)
 			}
-			// Handshake goroutines end a moment after the client has its answer.
+			// A handshake goroutine exits shortly after its client has received the
+			// response.
 			r.until(fmt.Sprintf("%d goroutines per connection", want), func() bool {
 				per := float64(runtime.NumGoroutine()-before) / conns
 				return per > float64(want)-0.1 && per < float64(want)+0.1

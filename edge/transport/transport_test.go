@@ -29,7 +29,7 @@ import (
 	"hawser/tests/wsconform"
 )
 
-// engines are run through the same tests.
+// engines lists the engines. All of them run the same tests.
 var engines = []string{"goroutine", "poll"}
 
 // eachEngine runs f once per engine.
@@ -105,7 +105,8 @@ func TestHandshake_Accepts(t *testing.T) {
 	})
 }
 
-// A client that never ends its header is cut off, and costs nobody else.
+// TestHandshake_Slowloris verifies that a client that never finishes its request headers is
+// disconnected and does not block other clients.
 func TestHandshake_Slowloris(t *testing.T) {
 	eachEngine(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{edge: func(c *Config) { c.HeaderTimeout = 150 * time.Millisecond }})
@@ -115,7 +116,7 @@ func TestHandshake_Slowloris(t *testing.T) {
 		}
 		defer conn.Close()
 		fmt.Fprint(conn, "GET /ws/demo HTTP/1.1\r\nHost: x\r\nX-Slow: ")
-		r.connected(t) // meanwhile others connect
+		r.connected(t) // other clients can connect in the meantime
 		conn.SetDeadline(time.Now().Add(patience))
 		resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 		if err != nil || resp.StatusCode != http.StatusRequestTimeout {
@@ -179,7 +180,7 @@ func TestHealthSocket(t *testing.T) {
 	})
 }
 
-// The Autobahn case list, over the real engine.
+// TestConformance runs the Autobahn cases against both engines.
 func TestConformance(t *testing.T) {
 	testkit.SkipIfShort(t)
 	eachEngine(t, func(t *testing.T, engine string) {
@@ -198,12 +199,14 @@ func TestConformance(t *testing.T) {
 	})
 }
 
-// carriedBytes is the largest message for conformCarried: many times what waits anywhere on its way.
+// carriedBytes is the size of the largest message in conformCarried. It is many times
+// larger than any buffer along the way.
 const carriedBytes = 1 << 20
 
-// conformCarried plays the case list where something carries the bytes of a client to an engine
-// that TestConformance looks at. Each case that sends much (9.*) is there with text and with
-// binary messages, which are the same to a carrier: only those of one kind are played.
+// conformCarried runs the conformance cases through an intermediate layer, such as a relay.
+// TestConformance already covers the engine behind that layer. The large-message cases
+// (9.*) come in text and binary variants, which the layer treats identically, so only the
+// variant with the given opcode is run.
 func conformCarried(t *testing.T, dial wsconform.Dial, much frame.Opcode) {
 	t.Helper()
 	suite := wsconform.Suite{Dial: dial, Limits: wsconform.Limits{MaxMessageBytes: carriedBytes}}
@@ -213,7 +216,7 @@ func conformCarried(t *testing.T, dial wsconform.Dial, much frame.Opcode) {
 	}
 	report := suite.PlayAll(slices.DeleteFunc(wsconform.Cases(), func(c wsconform.Case) bool {
 		group, limits := strings.CutPrefix(c.ID, "9.")
-		return limits && (group[0]%2 == 1) != (much == frame.Text) // 9.1.* are text, 9.2.* binary, and so on
+		return limits && (group[0]%2 == 1) != (much == frame.Text) // 9.1.* are text, 9.2.* are binary, and so on
 	}))
 	for _, r := range report {
 		if r.Behaviour == wsconform.NonStrict || r.Behaviour == wsconform.Failed {
@@ -223,7 +226,8 @@ func conformCarried(t *testing.T, dial wsconform.Dial, much frame.Opcode) {
 	t.Log(report.Summary())
 }
 
-// Every hostile stream gets its code, and the node serves on.
+// TestHostile verifies that every malformed byte stream is closed with the correct code,
+// and that the node keeps serving other clients.
 func TestHostile(t *testing.T) {
 	testkit.SkipIfShort(t)
 	eachWay(t, func(t *testing.T, engine string) {
@@ -279,7 +283,8 @@ func TestMessages_BadInput(t *testing.T) {
 	})
 }
 
-// What a client that goes away leaves behind is counted with the right cause.
+// TestClose_Causes verifies that the correct cause is recorded for each way in which a
+// client can disconnect.
 func TestClose_Causes(t *testing.T) {
 	eachWay(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{})
@@ -320,7 +325,8 @@ func TestClose_Causes(t *testing.T) {
 	})
 }
 
-// A flood of control frames or commands ends its own connection only.
+// TestRateLimit verifies that a flood of control frames or commands closes only the
+// offending connection.
 func TestRateLimit(t *testing.T) {
 	eachWay(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{actors: func(c *actors.Config) { c.RateMessages, c.RateBurst = 10, 10 }})
@@ -343,8 +349,8 @@ func TestRateLimit(t *testing.T) {
 	})
 }
 
-// A client that stops reading is closed as slow; its neighbours on the same
-// channel get every message, in order.
+// TestSlowConsumer verifies that a client that stops reading is disconnected as a slow
+// consumer. Other subscribers of the channel must receive every message in order.
 func TestSlowConsumer(t *testing.T) {
 	testkit.SkipIfShort(t)
 	eachWay(t, func(t *testing.T, engine string) {
@@ -376,8 +382,9 @@ func TestSlowConsumer(t *testing.T) {
 	})
 }
 
-// A client that stops reading a channel that may lose publications stays up,
-// and then reads the newest, in order; its neighbours get every one.
+// TestSlowConsumer_DropsOldest verifies that a slow client stays connected if its channel
+// allows dropping publications. When the client resumes reading, it receives the newest
+// publications in order. Other subscribers receive every publication.
 func TestSlowConsumer_DropsOldest(t *testing.T) {
 	testkit.SkipIfShort(t)
 	eachWay(t, func(t *testing.T, engine string) {
@@ -415,7 +422,8 @@ func TestSlowConsumer_DropsOldest(t *testing.T) {
 	})
 }
 
-// Messages published back to back leave in few writes.
+// TestFanOut_Coalesces verifies that messages published in quick succession are sent in
+// only a few writes.
 func TestFanOut_Coalesces(t *testing.T) {
 	eachWay(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{actors: func(c *actors.Config) { c.Shards = 1 }})
@@ -439,7 +447,7 @@ func TestFanOut_Coalesces(t *testing.T) {
 	})
 }
 
-// A peer that vanished without a packet is found by the ping.
+// TestHalfOpen verifies that pings detect a peer that disappears without sending a packet.
 func TestHalfOpen(t *testing.T) {
 	testkit.SkipIfShort(t)
 	eachEngine(t, func(t *testing.T, engine string) {
@@ -449,7 +457,7 @@ func TestHalfOpen(t *testing.T) {
 				c.PingInterval, c.PongTimeout, c.ConnectTimeout = 100*time.Millisecond, 50*time.Millisecond, 100*time.Millisecond
 			},
 		})
-		r.connected(t) // and then neither reads nor writes
+		r.connected(t) // the client then neither reads nor writes
 		r.until("pong timeout", func() bool { return r.counts.closedAs(cause.PongTimeout) == 1 })
 		c := r.dial(t)
 		if got := c.closeCode(); got != cause.ConnectTimeout {
@@ -458,8 +466,8 @@ func TestHalfOpen(t *testing.T) {
 	})
 }
 
-// Frames that arrive with the handshake are not lost, and frames may be cut
-// anywhere.
+// TestEarlyAndDribble verifies that frames sent together with the handshake are not lost,
+// and that frames may be split at any position.
 func TestEarlyAndDribble(t *testing.T) {
 	eachWay(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{})
@@ -496,7 +504,8 @@ func TestStop_RefusesAndKeeps(t *testing.T) {
 		if conn, err := net.Dial("tcp", r.addr); err == nil {
 			conn.SetDeadline(time.Now().Add(patience))
 			if _, err := conn.Read(make([]byte, 1)); err == nil {
-				// The listener may have had it in its queue: then it gets 503.
+				// The connection may already have been in the accept queue, in which case
+				// it gets status 503.
 				t.Log("answered while stopping")
 			}
 			conn.Close()
@@ -508,8 +517,8 @@ func TestStop_RefusesAndKeeps(t *testing.T) {
 	})
 }
 
-// A drain tells every client when to come back, closes with 1012, and leaves
-// nothing behind; frames that wait go out first.
+// TestDrain verifies that a drain sends each client a reconnect delay, closes its
+// connection with code 1012, and leaks nothing. Queued frames must be sent first.
 func TestDrain(t *testing.T) {
 	eachWay(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{})
@@ -545,7 +554,7 @@ func TestDrain(t *testing.T) {
 	})
 }
 
-// TLS in process goes through the goroutine engine.
+// TestTLS verifies that the goroutine engine is used when the node terminates TLS.
 func TestTLS(t *testing.T) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -598,7 +607,7 @@ func TestTLS(t *testing.T) {
 	for resumed, kind := range map[bool]string{false: "full", true: "resumed"} {
 		r.until("one handshake was "+kind, func() bool { return r.counts.shaken(resumed) == 1 })
 	}
-	plain, err := net.Dial("tcp", r.addr) // a client that forgot TLS costs nothing
+	plain, err := net.Dial("tcp", r.addr) // a client that does not use TLS must do no harm
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -620,8 +629,8 @@ func TestFallback_ServesPages(t *testing.T) {
 	})
 }
 
-// A limit per address that begins while a socket is up must not be loosened
-// when that socket goes.
+// TestAdmission_LimitBeginsLater sets a per-IP limit while a socket is open, and verifies
+// that closing that socket does not loosen the limit.
 func TestAdmission_LimitBeginsLater(t *testing.T) {
 	eachEngine(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{})

@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// A TCP health check or a port probe connects and closes without sending anything.
+// TestUnusedSocketIsNoRefusal verifies that a socket that closes without sending anything
+// is not counted as a refusal. TCP health checks and port probes behave this way.
 func TestUnusedSocketIsNoRefusal(t *testing.T) {
 	eachEngine(t, func(t *testing.T, engine string) {
 		for _, proxies := range [][]netip.Prefix{nil, {netip.MustParsePrefix("127.0.0.0/8")}} {

@@ -27,8 +27,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// node is the port for balancers of a node. Here it is also what gRPC clients call, as it
-// answers grpc.health.v1.
+// node is a node's load balancer port. In these tests, it is also the target of the gRPC
+// calls, because it serves grpc.health.v1.
 type node struct {
 	*balancer.Server
 	at     netip.AddrPort
@@ -45,12 +45,12 @@ func startNode(t *testing.T, address string) *node {
 		return err == nil
 	})
 	n.at = netip.MustParseAddrPort(ln.Addr().String())
-	go func() { n.served <- n.Serve(ln) }() // joined by stop
+	go func() { n.served <- n.Serve(ln) }() // the stop method waits for this goroutine
 	t.Cleanup(func() { n.stop(t) })
 	return n
 }
 
-// stop may be called again.
+// stop stops the node. It is safe to call more than once.
 func (n *node) stop(t *testing.T) {
 	if n.served == nil {
 		return
@@ -61,7 +61,7 @@ func (n *node) stop(t *testing.T) {
 	n.served = nil
 }
 
-// client is a grpcclient that calls.
+// client is a grpcclient process running in call mode.
 type client struct {
 	t    *testing.T
 	keys io.Writer
@@ -71,11 +71,12 @@ type client struct {
 func build(t *testing.T) (program string) {
 	t.Helper()
 	program = filepath.Join(t.TempDir(), "grpcclient")
-	// Some 200 packages are compiled for this program alone: with nothing optimized, in three quarters of the time.
+	// About 200 packages are compiled only for this program. Disabling optimization cuts
+	// the build time by a quarter.
 	const quick = "/...=-N -l -dwarf=false"
 	command := exec.Command("go", "build", "-modfile=testdata/grpcclient.mod", "-ldflags=-s -w", "-gcflags=github.com/envoyproxy"+quick,
 		"-gcflags=google.golang.org/grpc"+quick, "-o", program, "grpcclient.go")
-	command.Env = append(os.Environ(), "CGO_ENABLED=0") // as without the race detector: what it imports takes minutes to compile
+	command.Env = append(os.Environ(), "CGO_ENABLED=0") // reuses the non-race build cache; compiling the imports takes minutes
 	if out, err := command.CombinedOutput(); err != nil {
 		t.Fatalf("%v:\n%s", err, out)
 	}
@@ -84,7 +85,7 @@ func build(t *testing.T) (program string) {
 
 func startClient(t *testing.T, program string, at netip.AddrPort) *client {
 	t.Helper()
-	command := exec.Command(program, "call", at.String()) // ends with its input
+	command := exec.Command(program, "call", at.String()) // exits when its input is closed
 	log := new(bytes.Buffer)
 	command.Stderr = log
 	in, err := command.StdinPipe()
@@ -107,7 +108,7 @@ func startClient(t *testing.T, program string, at netip.AddrPort) *client {
 	return &client{t, in, bufio.NewReader(out)}
 }
 
-// call returns the node that answers for a key.
+// call returns the address of the node that responds for the given key.
 func (c *client) call(key string) (at string) {
 	c.t.Helper()
 	if _, err := fmt.Fprintln(c.keys, key); err != nil {
@@ -120,7 +121,7 @@ func (c *client) call(key string) (at string) {
 	return strings.TrimSpace(at)
 }
 
-// world is a ring, with nodes that serve.
+// world holds a placement ring and its running nodes.
 type world struct {
 	state *clusterv1.State
 	nodes map[string]*node
@@ -147,8 +148,8 @@ func TestGRPC(t *testing.T) {
 	t.Run("files", func(t *testing.T) { testFiles(t, program) })
 }
 
-// testRing: grpc-go leads each key where the ring has it, after each change, and goes on
-// while no node tells it anything.
+// testRing verifies that grpc-go routes each key according to the ring after every change.
+// Routing must continue while no node is sending xDS updates.
 func testRing(t *testing.T, program string) {
 	w := &world{new(clusterv1.State), map[string]*node{}}
 	for _, id := range []string{"n1", "n2", "n3"} {
@@ -169,7 +170,7 @@ func testRing(t *testing.T, program string) {
 					others++
 				}
 			}
-			return others <= keys/100 // a point may be a neighbour's, as gRPC rounds weights
+			return others <= keys/100 // gRPC rounds weights, so a few points may go to a neighbor
 		})
 	}
 	agree("three nodes")
@@ -191,7 +192,7 @@ func testRing(t *testing.T, program string) {
 	agree("another start")
 }
 
-// testSchema has Envoy's own types check all resources.
+// testSchema validates all resources with Envoy's own types.
 func testSchema(t *testing.T, program string) {
 	at := netip.MustParseAddrPort("[fd00::1]:8080")
 	for name, tt := range map[string]struct {
@@ -224,7 +225,7 @@ func testSchema(t *testing.T, program string) {
 	}
 }
 
-// testFiles has them check the files that hawser front writes.
+// testFiles uses Envoy's types to validate the files that "hawser front" writes.
 func testFiles(t *testing.T, program string) {
 	for _, name := range []string{"envoy.yaml", "envoy-xds.yaml"} {
 		var file any

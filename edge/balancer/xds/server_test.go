@@ -27,7 +27,7 @@ func none(error) {}
 
 type conn = connect.BidiStreamForClient[request, response]
 
-// open serves s, and returns a function that opens streams to it.
+// open starts serving s and returns a function that opens a stream to it.
 func open(t *testing.T, s *Server) (dial func() *conn) {
 	t.Helper()
 	h2 := new(http.Protocols)
@@ -46,7 +46,7 @@ func open(t *testing.T, s *Server) (dial func() *conn) {
 	}
 }
 
-// ofNodes is a ring of n nodes.
+// ofNodes returns a ring with n nodes.
 func ofNodes(n int) (r Ring) {
 	for i := range n {
 		at := netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), 8080)
@@ -65,7 +65,7 @@ func say(t *testing.T, c *conn, r *request) {
 	}
 }
 
-// hear returns the next answer, which must have these nodes.
+// hear returns the next response, which must contain the given number of nodes.
 func hear(t *testing.T, c *conn, nodes int) *response {
 	t.Helper()
 	got, err := c.Receive()
@@ -82,11 +82,12 @@ func hear(t *testing.T, c *conn, nodes int) *response {
 	return got
 }
 
-// TestSilentClient: one that says nothing gets no second answer, and then only the last.
+// TestSilentClient verifies that a client receives no further response until it
+// acknowledges the previous one. It then receives only the latest state.
 func TestSilentClient(t *testing.T) {
 	s := NewServer(ready, none)
 	c := open(t, s)()
-	say(t, c, &request{ResourceNames: []string{"clients"}}) // before there is a ring
+	say(t, c, &request{ResourceNames: []string{"clients"}}) // sent before the ring is set
 	s.Set(ofNodes(1))
 	first := hear(t, c, 1)
 	for n := range 5 {
@@ -96,12 +97,13 @@ func TestSilentClient(t *testing.T) {
 	say(t, c, &request{ResourceNames: []string{"clients"}, ResponseNonce: first.GetNonce(), VersionInfo: first.GetVersionInfo()})
 	last := hear(t, c, 6)
 	say(t, c, &request{ResourceNames: []string{"clients"}, ResponseNonce: last.GetNonce(), VersionInfo: last.GetVersionInfo()})
-	s.Set(ofNodes(6)) // the same
+	s.Set(ofNodes(6)) // unchanged, so no response is sent
 	s.Set(ofNodes(7))
 	hear(t, c, 7)
 }
 
-// TestRefusal: each refused version is told of once, and the end of it.
+// TestRefusal verifies that each rejected version is reported once, and that the recovery
+// is reported too.
 func TestRefusal(t *testing.T) {
 	var told []string
 	s := NewServer(ready, func(err error) { told = append(told, fmt.Sprint(err)) })
@@ -118,12 +120,12 @@ func TestRefusal(t *testing.T) {
 	s.Set(ofNodes(2))
 	var taken []*response
 	for _, c := range clients {
-		taken = append(taken, hear(t, c, 2)) // by now its refusal was read
+		taken = append(taken, hear(t, c, 2)) // the server has read the rejection by now
 	}
 	for i, c := range clients {
 		say(t, c, &request{ResourceNames: []string{"clients"}, ResponseNonce: taken[i].GetNonce(), VersionInfo: taken[i].GetVersionInfo()})
 	}
-	s.Set(ofNodes(3)) // its answer comes after the word on the last
+	s.Set(ofNodes(3)) // this response is sent only after the previous one is acknowledged
 	for _, c := range clients {
 		hear(t, c, 3)
 	}
@@ -149,13 +151,13 @@ func TestLimits(t *testing.T) {
 	testkit.Eventually(t, "the stream is gone", func() bool { return s.clients.Load() == 0 })
 	s.clients.Add(MaxClients)
 	late := dial()
-	_ = late.Send(new(request)) // the answer says why
+	_ = late.Send(new(request)) // Receive returns the error
 	if _, err := late.Receive(); connect.CodeOf(err) != connect.CodeResourceExhausted {
 		t.Errorf("too many clients: got %v", err)
 	}
 }
 
-// TestEndpointsFollowClusters checks that Envoy can finish warming a changed cluster.
+// TestEndpointsFollowClusters verifies that Envoy can finish warming a changed cluster.
 func TestEndpointsFollowClusters(t *testing.T) {
 	s := NewServer(ready, none)
 	s.Set(ofNodes(1))
@@ -213,7 +215,8 @@ func TestCircuitBreakers(t *testing.T) {
 	}
 }
 
-// TestUnready: a node that may have an old ring sends its clients away.
+// TestUnready verifies that a node ends its xDS streams while it is not ready, because its
+// ring may be stale.
 func TestUnready(t *testing.T) {
 	testkit.SkipIfShort(t)
 	var unready atomic.Bool
@@ -230,7 +233,7 @@ func TestUnready(t *testing.T) {
 	hear(t, old, 1)
 	unready.Store(true)
 	late := dial()
-	_ = late.Send(new(request)) // the answer says why
+	_ = late.Send(new(request)) // Receive returns the error
 	for name, c := range map[string]*conn{"old": old, "late": late} {
 		if _, err := c.Receive(); connect.CodeOf(err) != connect.CodeUnavailable || !strings.Contains(err.Error(), "alone") {
 			t.Errorf("%s: got %v", name, err)

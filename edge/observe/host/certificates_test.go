@@ -14,8 +14,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestCertificateEnds: a warning a day from 30 days on, and one line when there is
-// a new one.
+// TestCertificateEnds verifies that a warning is logged once a day, starting 30 days before
+// expiry. One more message is logged when the certificate is replaced.
 func TestCertificateEnds(t *testing.T) {
 	testkit.SkipIfShort(t)
 	testkit.Bubble(t, testCertificateEnds)
@@ -64,12 +64,12 @@ func testCertificateEnds(t *testing.T) {
 	if err := os.Remove(file); err != nil {
 		t.Fatal(err)
 	}
-	pass(330, 0, "") // the one that was read stays in use
+	pass(330, 0, "") // the previously loaded certificate stays in use
 	pass(35, 31, "the certificate expired on 2001-12-04")
 }
 
-// TestAuthorities: a list of authorities is good while one of them is, a chain only
-// while all are.
+// TestAuthorities verifies that a CA bundle is valid while any of its certificates is
+// valid, whereas a chain requires all of them to be valid.
 func TestAuthorities(t *testing.T) {
 	now := time.Now()
 	var both []byte

@@ -16,7 +16,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// tickForever leaks as a ticker loop does whose end was forgotten.
+// tickForever simulates a leak caused by a ticker loop that is never stopped.
 //
 //go:noinline
 func tickForever(all, begun *sync.WaitGroup, done chan struct{}) {
@@ -34,7 +34,8 @@ func tickForever(all, begun *sync.WaitGroup, done chan struct{}) {
 	})
 }
 
-// writeForever leaks as a write without a deadline does, to a client that does not read.
+// writeForever simulates a leak caused by a write that has no deadline and whose peer does
+// not read.
 //
 //go:noinline
 func writeForever(all, begun *sync.WaitGroup, done chan struct{}) {
@@ -52,13 +53,14 @@ func writeForever(all, begun *sync.WaitGroup, done chan struct{}) {
 	}()
 }
 
-// serve is what a part of the node needs for its clients.
+// serve starts a goroutine that stands for the expected per-client work of a component.
 //
 //go:noinline
 func serve(all *sync.WaitGroup, done chan struct{}) { all.Go(func() { <-done }) }
 
-// TestBudget: goroutines that pile up are named by the code that leaks them, and recorded; those
-// of clients are not. It is over when they have ended.
+// TestBudget verifies that leaked goroutines are attributed to the function that started
+// them, and that a trace is recorded. Expected per-client goroutines are not reported. The
+// problem clears when the leaked goroutines exit.
 func TestBudget(t *testing.T) {
 	const clients, leaks = 5000, 1200
 	var all sync.WaitGroup
@@ -83,7 +85,7 @@ func TestBudget(t *testing.T) {
 	if count(excessChecks); log.Len() > 0 || b.Troubles() != nil {
 		t.Fatalf("got %s, want nothing while all are expected", &log)
 	}
-	var begun sync.WaitGroup // one that has yet to begin is not in its function
+	var begun sync.WaitGroup // a goroutine that has not started yet is not attributed to its function
 	for range leaks {
 		tickForever(&all, &begun, leaking)
 		writeForever(&all, &begun, leaking)
@@ -120,7 +122,8 @@ func TestBudget(t *testing.T) {
 	}
 }
 
-// TestRecordings: the oldest make room, and one that is too large is not kept.
+// TestRecordings verifies that the oldest traces are deleted and that an oversized trace is
+// discarded.
 func TestRecordings(t *testing.T) {
 	r := recorder{dir: t.TempDir(), duration: time.Millisecond}
 	now := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
@@ -143,7 +146,7 @@ func TestRecordings(t *testing.T) {
 	}
 }
 
-// TestReadHolders reads what runtime/pprof writes.
+// TestReadHolders verifies the parsing of a goroutine profile from runtime/pprof.
 func TestReadHolders(t *testing.T) {
 	const profile = `goroutine profile: total 12
 5 @ 0x1 0x2

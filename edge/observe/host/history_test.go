@@ -16,7 +16,7 @@ type historyStory struct {
 	now       time.Time
 	faults    []history.Fault
 	connected bool
-	server    string // the node that serves the stream
+	server    string // the node that can use the stream
 }
 
 func newHistoryStory(t *testing.T) *historyStory {
@@ -42,7 +42,7 @@ func TestHistoryOutageOnAllNodesIsNoIsolation(t *testing.T) {
 	s.wantAfter(electionTime, false, false)
 	s.wantAfter(time.Second, true, false)
 	s.wantAfter(time.Minute, true, false)
-	s.server = "n2" // it recovers a moment earlier
+	s.server = "n2" // n2 recovers slightly earlier than this node
 	s.wantAfter(4*time.Second, true, false)
 	s.faults = nil
 	s.wantAfter(historyInterval, false, false)

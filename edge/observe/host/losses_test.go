@@ -16,7 +16,8 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// TestLossWatch: a group is told of once, and has a line when it is over.
+// TestLossWatch verifies that a group of losses is announced once, and that a message is
+// logged when the losses stop.
 func TestLossWatch(t *testing.T) {
 	var text bytes.Buffer
 	var told []string
@@ -41,7 +42,7 @@ func TestLossWatch(t *testing.T) {
 		t.Errorf("got %q of too few", told)
 	}
 	lose(1, "203.0.113.1")
-	failed = errors.New("the journal is being read") // what came before still counts
+	failed = errors.New("the journal is being read") // losses read before the error still count
 	w.check(t.Context(), now)
 	lose(lossThreshold, "203.0.113.1")
 	w.check(t.Context(), now)

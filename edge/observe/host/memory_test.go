@@ -12,17 +12,17 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestTrim: what a burst left in a sync.Pool is given back some time later, though nothing
-// allocates any more.
+// TestTrim verifies that memory left in a sync.Pool after a burst is eventually released,
+// even if the program allocates nothing more.
 func TestTrim(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection on the way would begin to empty the pool
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // an automatic collection would start emptying the pool
 	testkit.Bubble(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var loop sync.WaitGroup
 		loop.Go(func() { TrimMemory(ctx) })
 		defer loop.Wait()
 		defer cancel()
-		synctest.Wait() // it knows the heap without the burst
+		synctest.Wait() // let TrimMemory sample the heap before the burst
 		before := readHeap()
 		var buffers sync.Pool
 		for range 8 {

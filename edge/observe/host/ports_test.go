@@ -14,7 +14,7 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// TestPortProbe has n2 probe a real listener of n1.
+// TestPortProbe verifies that n2 can probe a real listener of n1.
 func TestPortProbe(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -8,15 +8,16 @@ import (
 )
 
 var (
-	// expression is that of a rule, on the lines below expr.
+	// expression matches the expr value of a rule.
 	expression = regexp.MustCompile(`(?m)^ +expr: (?:>-\n((?: {10,}.*\n)+)|(.*)\n)`)
-	// selector is a series of ours with what it asks of its labels.
+	// selector matches a hawser metric name and its label matchers.
 	selector = regexp.MustCompile(`(hawser_\w+)(?:\{([^}]*)\})?`)
 	matcher  = regexp.MustCompile(`(\w+)=~?"([^"]*)"`)
 )
 
-// TestAlarmsSeeTheFirstEvent: increase() of a series that begins at 1 is 0, so
-// every series that an alarm is about has to be there from the start.
+// TestAlarmsSeeTheFirstEvent verifies that every series used by an alert exists from
+// startup. If a series first appears with the value 1, increase() returns 0 and the alert
+// misses the event.
 func TestAlarmsSeeTheFirstEvent(t *testing.T) {
 	rules, err := os.ReadFile("../../../deploy/prometheus/hawser.rules.yml")
 	if err != nil {
@@ -38,8 +39,8 @@ func TestAlarmsSeeTheFirstEvent(t *testing.T) {
 	}
 }
 
-// alternatives are the label values that a selector names, one by one; "" for
-// any.
+// alternatives returns each label value that a selector names. An empty string stands for
+// any value.
 func alternatives(selector string) (all []string) {
 	for _, m := range matcher.FindAllStringSubmatch(selector, -1) {
 		for value := range strings.SplitSeq(m[2], "|") {

@@ -101,7 +101,7 @@ func New(r prometheus.Registerer) *Metrics {
 		opened:            f.counter("actors", "opened_total", "Number of client connections opened after a successful handshake."),
 		lifetime:          f.histogram("actors", "lifetime_seconds", "Lifetime of closed client connections, in seconds.", prometheus.ExponentialBuckets(0.1, 4, 12)),
 		commands:          f.counters("actors", "commands_total", "Number of commands received from clients, by command type.", "kind"),
-		commandErrors:     f.counters("actors", "command_errors_total", "Number of client commands that failed, by error code. Error codes defined by the backend are counted under the label value \"app\".", "code"),
+		commandErrors:     f.counters("actors", "command_errors_total", "Number of client commands that failed, by error code. Error codes defined by the backend are counted together with the label code=app.", "code"),
 		publications:      f.counter("actors", "publications_total", "Number of publications fanned out to subscribers. A publication counts once for each shard that has subscribers."),
 		fanout:            f.histogram("actors", "fanout_connections", "Number of connections to which a publication was delivered, observed once per shard.", prometheus.ExponentialBuckets(1, 4, 10)),
 		deliveries:        f.counter("actors", "deliveries_total", "Number of publications queued for delivery, counted once per receiving connection."),
@@ -166,7 +166,7 @@ func New(r prometheus.Registerer) *Metrics {
 	}
 	secured := f.counters("edge", "tls_handshakes_total", "Number of TLS handshakes completed with clients, by kind: full, or resumed with a session ticket.", "kind")
 	m.tlsHandshakes = map[bool]prometheus.Counter{false: secured.WithLabelValues("full"), true: secured.WithLabelValues("resumed")}
-	early := f.counters("edge", "early_data_total", "Number of handshakes that a load balancer received as TLS early data, by result. The result \"taken\" means accepted. The result \"refused\" means rejected with status 425 because the handshake included commands.", "kind")
+	early := f.counters("edge", "early_data_total", "Number of handshakes that a load balancer received as TLS early data, by result. Accepted handshakes have the label kind=taken. Handshakes that included commands are rejected with status 425 and have the label kind=refused.", "kind")
 	m.early = map[bool]prometheus.Counter{false: early.WithLabelValues("refused"), true: early.WithLabelValues("taken")}
 	proofs := f.counters("edge", "stream_commands_total", "Number of command requests for event streams (SSE), by result: accepted with the stream's secret, accepted with only its name, or rejected because the secret was wrong or missing.", "kind")
 	m.proofs = make(map[sse.Proof]prometheus.Counter, len(sse.Proofs))

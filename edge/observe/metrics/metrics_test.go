@@ -33,16 +33,17 @@ var rewrite = flag.Bool("rewrite", false, "write the table of metrics.md")
 // metric is one row of metrics.md.
 type metric struct{ name, kind, labels, help string }
 
-// described is a Registerer that notes what is registered: a counter with a
-// label shows nothing at a scrape before it has counted.
+// described is a Registerer that records the registered metrics. It is needed because a
+// labeled counter does not appear in a scrape until it has been used.
 type described map[string]metric
 
 var _ prometheus.Registerer = described{}
 
-// desc reads the text of a prometheus.Desc, which has no other way out.
+// desc parses the string form of a prometheus.Desc, which does not export its fields.
 var desc = regexp.MustCompile(`^Desc\{fqName: "((?:hawser|conn)_.*?)", help: "(.*?)", (?:unit: ".*?", )?constLabels: \{\}, variableLabels: \{(.*?)\}\}$`)
 
-// Register implements prometheus.Registerer. What is not ours is passed over.
+// Register implements prometheus.Registerer. It ignores metrics that are not defined by
+// hawser.
 func (d described) Register(c prometheus.Collector) error {
 	kind := ""
 	switch c.(type) {
@@ -51,10 +52,10 @@ func (d described) Register(c prometheus.Collector) error {
 	case prometheus.Counter, *prometheus.CounterVec:
 		kind = "counter"
 	default:
-		return nil // a scrape shows it
+		return nil // this collector's metrics are found by scraping
 	}
 	all := make(chan *prometheus.Desc)
-	go func() { // joined by the range below
+	go func() { // the range loop below waits for this goroutine
 		defer close(all)
 		c.Describe(all)
 	}()
@@ -69,14 +70,15 @@ func (d described) Register(c prometheus.Collector) error {
 // MustRegister implements prometheus.Registerer.
 func (d described) MustRegister(all ...prometheus.Collector) {
 	for _, c := range all {
-		_ = d.Register(c) // always nil
+		_ = d.Register(c) // always returns nil
 	}
 }
 
 // Unregister implements prometheus.Registerer.
 func (d described) Unregister(prometheus.Collector) bool { return false }
 
-// scrape adds what a running node shows: the gauges of edge/node.
+// scrape adds the metrics that a running node exposes, which include the gauges of
+// edge/node.
 func (d described) scrape(t *testing.T) {
 	t.Helper()
 	lines := bufio.NewScanner(strings.NewReader(readMetrics(t)))
@@ -97,11 +99,11 @@ func (d described) scrape(t *testing.T) {
 
 var labelName = regexp.MustCompile(`(\w+)="`)
 
-// labelsOf are the names of the labels of a sample.
+// labelsOf returns the label names of a sample.
 func labelsOf(sample string) string {
 	var all []string
 	for _, m := range labelName.FindAllStringSubmatch(sample, -1) {
-		if m[1] != "le" { // of a histogram's buckets
+		if m[1] != "le" { // the label of a histogram's buckets
 			all = append(all, m[1])
 		}
 	}
@@ -154,7 +156,8 @@ func get(t *testing.T, url string) string {
 	return string(body)
 }
 
-// TestDocument keeps metrics.md complete, and each row in the house's form.
+// TestDocument verifies that metrics.md lists every metric, and that each metric follows
+// the naming conventions.
 func TestDocument(t *testing.T) {
 	all := described{}
 	metrics.New(all)
@@ -165,8 +168,9 @@ func TestDocument(t *testing.T) {
 	compare(t, "../../../deploy/manual/reference/metrics.md", all)
 }
 
-// checkForm is STYLE's: hawser_<room>_<noun>_<unit>[_total], base units, and
-// no label that grows with the number of clients.
+// checkForm verifies the naming conventions. Names have the form
+// hawser_<component>_<noun>_<unit>[_total] and use base units. No label may have a set of
+// values that grows with the number of clients.
 func checkForm(t *testing.T, m metric) {
 	t.Helper()
 	if (m.kind == "counter") != strings.HasSuffix(m.name, "_total") {
@@ -220,16 +224,16 @@ func table(all described) string {
 	return b.String()
 }
 
-// TestCounts calls each recorder once and reads the numbers back.
+// TestCounts calls each recorder method once and verifies the resulting values.
 func TestCounts(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	m := metrics.New(registry)
 	m.Opened()
 	m.Closed(cause.Kicked, cause.EndOperator, time.Second, "")
-	m.Closed(cause.Code(4999), cause.EndClose, time.Second, "") // a client's own code
+	m.Closed(cause.Code(4999), cause.EndClose, time.Second, "") // a code defined by the client
 	m.Command("subscribe")
 	m.CommandError(404)
-	m.CommandError(1234) // an application's
+	m.CommandError(1234) // a code defined by the backend
 	m.Delivered(3, 300)
 	m.Dropped(ports.DropSlow, 2)
 	m.Recovered(ports.RecoveredHot)
@@ -253,7 +257,7 @@ func TestCounts(t *testing.T) {
 		"hawser_actors_closed_total kicked":         1,
 		"hawser_actors_closed_total client_closed":  1,
 		"hawser_actors_ended_total operator":        1,
-		"hawser_actors_closed_total replaced":       0, // there from the start: a rate needs a first value
+		"hawser_actors_closed_total replaced":       0, // exists from startup, because rate() needs an initial sample
 		"hawser_actors_lifetime_seconds":            2,
 		"hawser_actors_commands_total subscribe":    1,
 		"hawser_actors_command_errors_total 404":    1,
@@ -290,8 +294,8 @@ func TestCounts(t *testing.T) {
 	}
 }
 
-// gather reads every sample by its name and the values of its labels; a
-// histogram is its number of observations.
+// gather returns every sample, keyed by its name and label values. For a histogram, the
+// value is the number of observations.
 func gather(t *testing.T, registry *prometheus.Registry) map[string]float64 {
 	t.Helper()
 	families, err := registry.Gather()

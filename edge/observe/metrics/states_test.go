@@ -9,8 +9,8 @@ import (
 	"hawser/actors/session"
 )
 
-// BenchmarkEntered is what a connection costs each time that it changes its state: some
-// four times in its life.
+// BenchmarkEntered measures the cost of one state transition. A connection makes about four
+// transitions in its lifetime.
 func BenchmarkEntered(b *testing.B) {
 	m := New(prometheus.NewRegistry())
 	b.ReportAllocs()
@@ -19,7 +19,8 @@ func BenchmarkEntered(b *testing.B) {
 	}
 }
 
-// TestStates follows one connection, and another that is lost before it is connected.
+// TestStates verifies the state metrics for a normal connection and for one that is lost
+// while connecting.
 func TestStates(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	m := New(registry)
@@ -44,7 +45,7 @@ func TestStates(t *testing.T) {
 	for name, want := range map[string]float64{
 		"conn_state_transition_total DISCONNECTED CONNECTING": 2,
 		"conn_state_transition_total CONNECTING CONNECTED":    1,
-		"conn_state_transition_total CONNECTED DISCONNECTING": 0, // there from the start: a rate needs a first value
+		"conn_state_transition_total CONNECTED DISCONNECTING": 0, // exists from startup, because rate() needs an initial sample
 		"conn_active_count CONNECTING":                        0,
 		"conn_active_count CONNECTED":                         1,
 		"conn_state_duration_seconds CONNECTING":              2,

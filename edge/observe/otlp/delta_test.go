@@ -11,8 +11,8 @@ import (
 	otlpv1 "hawser/proto/otlp/v1"
 )
 
-// TestDelta checks that consecutive exports add up to the totals, also after an export
-// that failed and after the reset of a series.
+// TestDelta verifies that consecutive exports add up to the totals, even after a failed
+// export or a series reset.
 func TestDelta(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	counter := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "a_total"}, []string{"kind"})

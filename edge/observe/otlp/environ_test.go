@@ -32,8 +32,8 @@ func TestReadEnviron(t *testing.T) {
 	}
 }
 
-// TestReadEnviron_Notes has what an operator is told, and which of the two signals is
-// left.
+// TestReadEnviron_Notes verifies the warnings for invalid settings, and checks which
+// signals remain enabled.
 func TestReadEnviron_Notes(t *testing.T) {
 	const endpoint = "OTEL_EXPORTER_OTLP_ENDPOINT=http://127.0.0.1:4318"
 	for _, c := range []struct {
@@ -63,7 +63,8 @@ func TestReadEnviron_Notes(t *testing.T) {
 	}
 }
 
-// TestReadEnviron_Spelling has values that the specification allows: words in any case, and 0.
+// TestReadEnviron_Spelling verifies that keywords are case-insensitive and that 0 is
+// accepted where the specification allows it.
 func TestReadEnviron_Spelling(t *testing.T) {
 	c, notes := ReadEnviron(strings.Fields(`OTEL_EXPORTER_OTLP_ENDPOINT=127.0.0.1:4317 OTEL_EXPORTER_OTLP_PROTOCOL=gRPC
 		OTEL_EXPORTER_OTLP_INSECURE=True OTEL_EXPORTER_OTLP_COMPRESSION=GZIP OTEL_EXPORTER_OTLP_TIMEOUT=0 OTEL_SDK_DISABLED=FALSE
@@ -75,7 +76,7 @@ func TestReadEnviron_Spelling(t *testing.T) {
 	}
 }
 
-// TestReadEnviron_Fallback checks that an invalid value for one signal counts as not set.
+// TestReadEnviron_Fallback verifies that an invalid per-signal value is treated as unset.
 func TestReadEnviron_Fallback(t *testing.T) {
 	c, notes := ReadEnviron(strings.Fields(`OTEL_EXPORTER_OTLP_ENDPOINT=http://127.0.0.1:4318 OTEL_EXPORTER_OTLP_COMPRESSION=gzip
 		OTEL_EXPORTER_OTLP_TRACES_COMPRESSION=zstd OTEL_EXPORTER_OTLP_TIMEOUT=250 OTEL_EXPORTER_OTLP_TRACES_TIMEOUT=-1 OTEL_EXPORTER_OTLP_INSECURE=yes`))
@@ -84,8 +85,8 @@ func TestReadEnviron_Fallback(t *testing.T) {
 	}
 }
 
-// TestVariables keeps the documentation complete. What is read only to say that it is not
-// supported is not there.
+// TestVariables verifies that Variables documents every supported variable. Variables that
+// are read only to warn that they are unsupported are not listed.
 func TestVariables(t *testing.T) {
 	r := envReader{vars: map[string]string{}, read: map[string]bool{}}
 	r.readAll()
@@ -118,7 +119,7 @@ func TestSampler(t *testing.T) {
 		{Sampler{Ratio: 0}, trace.Context{}, false},
 		{Sampler{Ratio: 0, Parent: true}, above(1, true), true},
 		{Sampler{Ratio: 1, Parent: true}, above(1, false), false},
-		{Sampler{Ratio: 0.5}, above(0x7f, false), true}, // by the id alone
+		{Sampler{Ratio: 0.5}, above(0x7f, false), true}, // decided by the trace ID alone
 		{Sampler{Ratio: 0.5}, above(0x80, true), false},
 	} {
 		place := c.s.sample(c.above)

@@ -18,7 +18,8 @@ import (
 	otlpv1 "hawser/proto/otlp/v1"
 )
 
-// TestSpans_Responses sends three spans and counts how many the response accepts.
+// TestSpans_Responses sends three spans and verifies how many are counted as accepted for
+// each kind of response.
 func TestSpans_Responses(t *testing.T) {
 	partial := func(rejected int64) string {
 		body, _ := proto.Marshal(&otlpv1.ExportResponse{PartialSuccess: &otlpv1.PartialSuccess{Rejected: rejected, ErrorMessage: "too old"}})
@@ -72,7 +73,8 @@ func TestParseRetryAfter(t *testing.T) {
 	}
 }
 
-// TestThrottle checks that neither signal sends during a pause, not even when the node stops.
+// TestThrottle verifies that neither signal is sent during a delay requested by the
+// collector, even when the node stops.
 func TestThrottle(t *testing.T) {
 	c := newCollector(t)
 	var requests atomic.Int64

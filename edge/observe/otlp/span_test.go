@@ -15,7 +15,7 @@ const (
 	callerState = "vendor=a,ot=th:8"
 )
 
-// nextHop is a broker and a router that keeps the trace context of the last call.
+// nextHop is a fake broker and router that records the trace context of the last call.
 type nextHop struct {
 	ports.Broker
 	ports.Router
@@ -38,7 +38,8 @@ func (n *nextHop) Call(c ports.Call) bool {
 	return true
 }
 
-// newTracer returns a Telemetry that follows its callers and samples nothing by itself.
+// newTracer returns a Telemetry that follows the caller's sampling decision and never
+// starts a trace.
 func newTracer() *Telemetry {
 	return New(Config{Traces: Exporter{URL: "http://127.0.0.1:4318"}, Sampler: Sampler{Parent: true}, Queue: 8, Batch: 8}, // nothing is sent before Run
 		Deps{Lost: func(cause.Code) bool { return true }})
@@ -84,8 +85,8 @@ func TestTraceContextIsKept(t *testing.T) {
 	}
 }
 
-// TestLostConnectionSpan checks that a lost connection always has a span, which joins the
-// client's trace only if the client samples that trace.
+// TestLostConnectionSpan verifies that a span is always recorded for a lost connection. The
+// span joins the client's trace only if that trace is sampled.
 func TestLostConnectionSpan(t *testing.T) {
 	for flags, joins := range map[string]bool{"-01": true, "-00": false} {
 		s, caller := newTracer(), trace.Parse(trace.Join(callerIDs+flags, callerState))

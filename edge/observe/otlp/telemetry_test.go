@@ -25,13 +25,15 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(testkit.Run(m)) }
 
-// collector takes what a Telemetry sends, and answers as a test wants.
+// collector is a fake OTLP collector. It records the requests, and tests control its
+// responses.
 type collector struct {
 	*httptest.Server
 	metrics chan *otlpv1.ExportMetricsRequest
 	spans   chan *otlpv1.ExportTraceRequest
 	header  chan http.Header
-	// refuse answers a request of OTLP/HTTP in place of the collector; false: it does not.
+	// refuse lets a test respond to an OTLP/HTTP request. If it returns false, the
+	// collector responds normally.
 	refuse func(w http.ResponseWriter) bool
 }
 
@@ -80,7 +82,7 @@ func post[M proto.Message](c *collector, w http.ResponseWriter, r *http.Request,
 	w.Header().Set("Content-Type", "application/x-protobuf")
 }
 
-// counted is a Recorder, and has the errors that were reported.
+// counted is a Recorder that also collects the reported errors.
 type counted struct {
 	mu       sync.Mutex
 	lost     map[Loss]int
@@ -102,7 +104,7 @@ func (c *counted) SpansLost(why Loss, n int) {
 	c.lost[why] += n
 }
 
-// sending is a Telemetry that runs until the test ends or stop is called.
+// sending returns a Telemetry that runs until the test ends or stop is called.
 func sending(t *testing.T, environ string, registry *prometheus.Registry) (s *Telemetry, r *counted, stop func()) {
 	t.Helper()
 	cfg, notes := ReadEnviron(strings.Fields(environ))
@@ -119,7 +121,7 @@ func sending(t *testing.T, environ string, registry *prometheus.Registry) (s *Te
 	return s, r, stop
 }
 
-// attributes are the texts among them.
+// attributes returns the string values of the given attributes.
 func attributes(all []*otlpv1.KeyValue) map[string]string {
 	m := map[string]string{}
 	for _, a := range all {
@@ -172,11 +174,12 @@ func TestMetrics(t *testing.T) {
 	}
 }
 
-// TestSpans_Away keeps spans while the collector is away, up to the limit.
+// TestSpans_Away verifies that spans are queued, up to the limit, while the collector is
+// unavailable.
 func TestSpans_Away(t *testing.T) {
 	testkit.SkipIfShort(t)
 	c := newCollector(t)
-	var away sync.Mutex // held while it is
+	var away sync.Mutex // locked while the collector is unavailable
 	away.Lock()
 	c.refuse = func(w http.ResponseWriter) bool {
 		if away.TryLock() {
@@ -191,7 +194,7 @@ func TestSpans_Away(t *testing.T) {
 	if err := <-r.reported; err == nil || !strings.Contains(err.Error(), "503") {
 		t.Fatalf("got %v, want its answer", err)
 	}
-	for range 3 { // the first is under way
+	for range 3 { // the first span is already being sent
 		s.startSpan("", "later", otlpv1.Span_KIND_SERVER).end(nil)
 	}
 	away.Unlock()
@@ -206,7 +209,7 @@ func TestSpans_Away(t *testing.T) {
 	}
 }
 
-// TestSpans_Refused gives spans up that no attempt would bring to the collector.
+// TestSpans_Refused verifies that spans are dropped if retrying cannot succeed.
 func TestSpans_Refused(t *testing.T) {
 	for name, refuse := range map[string]func(http.ResponseWriter){
 		"a web page":    func(w http.ResponseWriter) { io.WriteString(w, "<html>Welcome") },
@@ -233,7 +236,7 @@ func TestSpans_Refused(t *testing.T) {
 	}
 }
 
-// TestSpans_Accepted: any 2xx means that the collector has the spans.
+// TestSpans_Accepted verifies that any 2xx status counts as success.
 func TestSpans_Accepted(t *testing.T) {
 	c := newCollector(t)
 	c.refuse = func(w http.ResponseWriter) bool { w.WriteHeader(http.StatusAccepted); return true }
@@ -245,7 +248,8 @@ func TestSpans_Accepted(t *testing.T) {
 	}
 }
 
-// TestReport_Query: what is reported is logged, and so has no key of the endpoint's query.
+// TestReport_Query verifies that reported errors omit the endpoint's query. The errors are
+// logged, and the query may contain an API key.
 func TestReport_Query(t *testing.T) {
 	c := newCollector(t)
 	c.refuse = func(http.ResponseWriter) bool { panic(http.ErrAbortHandler) } // breaks the connection
@@ -256,7 +260,8 @@ func TestReport_Query(t *testing.T) {
 	}
 }
 
-// TestStop sends what is left, and gives up soon where the collector hangs.
+// TestStop verifies that the remaining spans are sent at shutdown, and that shutdown does
+// not wait long for an unresponsive collector.
 func TestStop(t *testing.T) {
 	testkit.SkipIfShort(t)
 	c := newCollector(t)
@@ -279,20 +284,21 @@ func TestStop(t *testing.T) {
 	}
 }
 
-// BenchmarkUnsampled is what nearly each publication of a client pays for traces.
+// BenchmarkUnsampled measures the tracing overhead for an unsampled client publication,
+// which is the common case.
 func BenchmarkUnsampled(b *testing.B) {
 	cfg, _ := ReadEnviron([]string{"OTEL_EXPORTER_OTLP_ENDPOINT=http://127.0.0.1:4318"}) // nothing is sent before Run
 	s := New(cfg, Deps{})
 	b.ReportAllocs()
 	for b.Loop() {
 		if x := s.startSpan("", "publish", otlpv1.Span_KIND_PRODUCER); x.telemetry != nil {
-			continue // one in a thousand
+			continue // one in a thousand is sampled
 		}
 	}
 }
 
-// BenchmarkJournal is what a connection pays for traces: nearly each, and one that is lost, the
-// bytes for the collector included.
+// BenchmarkJournal measures the tracing overhead for a connection that closes normally and
+// for one that is lost. The lost case includes encoding the span for the collector.
 func BenchmarkJournal(b *testing.B) {
 	cfg, _ := ReadEnviron([]string{"OTEL_EXPORTER_OTLP_ENDPOINT=http://127.0.0.1:4318"}) // nothing is sent before Run
 	for name, lost := range map[string]bool{"closed": false, "lost": true} {

@@ -9,17 +9,18 @@ import (
 	"hawser/edge/frame"
 )
 
-// payloadOf is what a client sends back.
+// payloadOf returns the payload that a client would echo in its pong.
 func payloadOf(m *Meter) []byte {
 	b := m.Ping().Bytes()
 	h, size := frame.Next(b)
 	return b[h.Offset:size]
 }
 
-// TestRoundTrips: an answer counts for its group, in the next report and no other.
+// TestRoundTrips verifies that a pong is recorded for its group and appears only in the
+// next report.
 func TestRoundTrips(t *testing.T) {
 	m := New()
-	m.began = m.began.Add(-time.Second) // so that the clock shows something
+	m.began = m.began.Add(-time.Second) // ensures that the timestamps are not zero
 	a, b := m.Enter("acme", "203.0.113.9:443"), m.Enter("acme", "[2001:db8:1::1]:443")
 	m.Pong(a, payloadOf(m))
 	m.Pong(a, payloadOf(m))
@@ -44,8 +45,8 @@ func TestRoundTrips(t *testing.T) {
 	}
 }
 
-// TestGroupsAreBounded: clients beyond have the network or the tenant in common with
-// others, and large networks get a name as small ones go.
+// TestGroupsAreBounded verifies that clients share overflow groups once all named groups
+// are in use. When small networks leave, large networks must get their own groups.
 func TestGroupsAreBounded(t *testing.T) {
 	m := New()
 	var all []uint16
@@ -78,7 +79,7 @@ func TestGroupsAreBounded(t *testing.T) {
 	}
 }
 
-// TestAddresses: what has no network is counted, and not compared.
+// TestAddresses verifies how addresses map to networks. An invalid address maps to Other.
 func TestAddresses(t *testing.T) {
 	for remote, want := range map[string]string{
 		"203.0.113.9": "203.0.0.0/16", "::ffff:203.0.113.9": "203.0.0.0/16", "[fe80::1%eth0]:80": "fe80::/32",

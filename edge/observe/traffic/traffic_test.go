@@ -8,12 +8,13 @@ import (
 	"hawser/proto/cause"
 )
 
-// TestSteps: readings become steps of both lengths, each counted once, within the limits.
+// TestSteps verifies that each sample is counted once in the steps of both lengths, and
+// that the number of steps is bounded.
 func TestSteps(t *testing.T) {
-	h, began := new(History), time.Unix(1_800_000_000, 0) // a multiple of both lengths
+	h, began := new(History), time.Unix(1_800_000_000, 0) // a multiple of both step lengths
 	const readings = 2 * fineKept
 	for i := 1; i <= readings; i++ {
-		at := began.Add(time.Duration(i)*Fine + 3*time.Millisecond) // timers are late
+		at := began.Add(time.Duration(i)*Fine + 3*time.Millisecond) // timers fire slightly late
 		h.recordStep(at, Totals{Connections: uint64(i), Opened: uint64(2 * i), Closed: map[cause.Code]uint64{cause.Moved: uint64(i)},
 			Trips: uint64(i), TripTime: time.Duration(i) * time.Millisecond})
 	}
@@ -40,8 +41,8 @@ func TestSteps(t *testing.T) {
 	}
 }
 
-// TestEveryCounterIsCarried checks that no counter is forgotten between the totals and the sum
-// of two steps.
+// TestEveryCounterIsCarried verifies that every counter in Totals is copied into a step and
+// included in the sum of two steps.
 func TestEveryCounterIsCarried(t *testing.T) {
 	totals := Totals{TripTime: time.Microsecond}
 	fields := reflect.ValueOf(&totals).Elem()

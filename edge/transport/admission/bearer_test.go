@@ -2,8 +2,9 @@ package admission
 
 import "testing"
 
-// TestBearer: browsers send the login of a protected site along, which is no
-// token.
+// TestBearer verifies the parsing of the Authorization header. Browsers send the
+// credentials of a password-protected site in that header, and those must not be treated as
+// a token.
 func TestBearer(t *testing.T) {
 	for header, want := range map[string]string{
 		"": "", "Bearer a.b.c": "a.b.c", "bearer  a.b.c ": "a.b.c", "a.b.c": "a.b.c", "Bearer": "", "Basic YW5uOnB3": "", "Digest username=\"ann\"": "",

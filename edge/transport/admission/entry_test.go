@@ -13,8 +13,8 @@ type uncounted struct{}
 
 func (uncounted) Refused(*Refusal) {}
 
-// TestRefusedLine: a debug line has the address and the reason; without one, the
-// address is not asked for.
+// TestRefusedLine verifies that the debug log entry for a refusal contains the address and
+// the reason. If debug logging is off, the address must not be looked up.
 func TestRefusedLine(t *testing.T) {
 	for _, level := range []slog.Level{slog.LevelDebug, slog.LevelInfo} {
 		var text bytes.Buffer
@@ -28,8 +28,8 @@ func TestRefusedLine(t *testing.T) {
 	}
 }
 
-// TestLimitPerAddressBegins while sockets are up that were not counted: their end frees no
-// place of one that was.
+// TestLimitPerAddressBegins sets a per-IP limit while uncounted sockets are open. It
+// verifies that closing those sockets does not free the slot of a counted socket.
 func TestLimitPerAddressBegins(t *testing.T) {
 	a := New(Config{Limits: Limits{MaxConnsPerIP: 1}}, uncounted{}, slog.New(slog.DiscardHandler))
 	from := netip.MustParseAddr("192.0.2.1")

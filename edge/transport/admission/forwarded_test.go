@@ -42,7 +42,8 @@ func TestClientOf(t *testing.T) {
 	}
 }
 
-// TestForwardedLine: a refusal names the client, and not the proxy in front.
+// TestForwardedLine verifies that a refusal is logged with the client's address, not the
+// proxy's.
 func TestForwardedLine(t *testing.T) {
 	var text bytes.Buffer
 	proxy := netip.MustParseAddr("10.1.2.3")

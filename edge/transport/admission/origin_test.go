@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// TestPages: on an open listener a foreign page stays out, also one whose name
-// leads to this machine.
+// TestPages verifies that pages from other sites are rejected when Limits.Open is set, even
+// if their host name resolves to this machine.
 func TestPages(t *testing.T) {
 	dev := Limits{Open: true, Origins: []string{"loopback", "file://", "null"}}
 	for _, tt := range []struct {
@@ -57,8 +57,9 @@ func TestPages(t *testing.T) {
 	}
 }
 
-// TestRefusedPageIsLogged: once, with the setting, and whatever strangers send
-// neither fills the log nor reaches a terminal.
+// TestRefusedPageIsLogged verifies that a rejected origin is logged once, with the setting
+// to change. Client input must neither flood the log nor send control characters to a
+// terminal.
 func TestRefusedPageIsLogged(t *testing.T) {
 	var text bytes.Buffer
 	l := &originLog{log: slog.New(slog.NewTextHandler(&text, nil))}

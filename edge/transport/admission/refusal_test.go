@@ -9,7 +9,7 @@ import (
 	"hawser/proto/codec"
 )
 
-// TestRefusals checks what the table promises.
+// TestRefusals verifies that every entry in Refusals is well formed.
 func TestRefusals(t *testing.T) {
 	for _, r := range Refusals {
 		if r.Close != 0 && (!slices.ContainsFunc(cause.Table[:], func(c cause.Cause) bool { return c.Code == r.Close }) || len(r.Reason+r.Message) > 121) {

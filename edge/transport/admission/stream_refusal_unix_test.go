@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestRefuseAtOnce: during a flood, an EventSource whose request has arrived is still told to
-// reconnect, and no socket is waited for.
+// TestRefuseAtOnce verifies that RefuseImmediately never waits for a socket. An EventSource
+// whose request has already arrived must still be instructed to reconnect.
 func TestRefuseAtOnce(t *testing.T) {
 	a := New(Config{}, uncounted{}, nil)
 	for request, want := range map[string]string{

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestWantsStream: a look at a URL, as monitoring takes, opens nothing.
+// TestWantsStream verifies which requests are for an event stream. A simple request from a
+// monitoring tool must not open one.
 func TestWantsStream(t *testing.T) {
 	for _, c := range []struct {
 		method, accept, upgrade string

@@ -20,14 +20,14 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(testkit.Run(m)) }
 
-// way is one way to break a connection.
+// way describes one way to end a connection.
 type way struct {
 	name string
 	want cause.Break
 	do   func(t *testing.T, node, client *net.TCPConn)
 }
 
-// ways has those without a break first.
+// ways lists the test cases. The cases that are not failures come first.
 var ways = []way{
 	{"the client closes", cause.BreakNone, func(_ *testing.T, _, client *net.TCPConn) { client.Close() }},
 	{"the node closes", cause.BreakNone, func(_ *testing.T, node, _ *net.TCPConn) { node.Close() }},
@@ -36,7 +36,7 @@ var ways = []way{
 		client.Close()
 	}},
 	{"the client resets after the node's close", cause.BreakResetLater, func(t *testing.T, node, client *net.TCPConn) {
-		testkit.Vanish(t, client) // else the FIN is acknowledged, and the node's socket is gone
+		testkit.Vanish(t, client) // otherwise the FIN is acknowledged and the node's socket is freed
 		node.Close()
 		client.SetLinger(0)
 		client.Close()
@@ -67,7 +67,8 @@ var ways = []way{
 	}},
 }
 
-// TestKernel breaks connections in each way, and finds it in the ring.
+// TestKernel breaks connections in various ways and verifies that each failure appears in
+// the ring buffer.
 func TestKernel(t *testing.T) {
 	testkit.SkipIfShort(t)
 	ln := listen(t)
@@ -88,10 +89,10 @@ func TestKernel(t *testing.T) {
 		name := tcp.ConnCookie(node)
 		t.Run(w.name, func(t *testing.T) {
 			w.do(t, node, client)
-			sockets[i] = name // it was not skipped
+			sockets[i] = name // reached only if the subtest was not skipped
 		})
 	}
-	for i := len(ways) - 1; i >= 0; i-- { // when those have broken that break, the others have not
+	for i := len(ways) - 1; i >= 0; i-- { // check the failures first, so that any unexpected events have arrived by the end
 		w := ways[i]
 		if sockets[i] == 0 {
 			continue
@@ -112,7 +113,7 @@ func TestKernel(t *testing.T) {
 	}
 }
 
-// TestRingFull counts the events that have no room.
+// TestRingFull verifies that events are counted as lost when the ring buffer is full.
 func TestRingFull(t *testing.T) {
 	ln := listen(t)
 	k := load(t, ln, uint32(os.Getpagesize()))
@@ -130,11 +131,12 @@ func TestRingFull(t *testing.T) {
 	}
 }
 
-// TestProbe tells the account of a socket what broke it, and counts it.
+// TestProbe verifies that a socket's failure is counted and is reported with the socket's
+// account.
 func TestProbe(t *testing.T) {
 	testkit.SkipIfShort(t)
 	ln := listen(t)
-	load(t, ln, uint32(os.Getpagesize())) // skips where it cannot
+	load(t, ln, uint32(os.Getpagesize())) // skips the test if eBPF is unavailable
 	var told, counted atomic.Int32
 	p, err := Open(Config{Port: portOf(ln),
 		Count: func(how cause.Break) {
@@ -159,7 +161,7 @@ func TestProbe(t *testing.T) {
 	}
 }
 
-// BenchmarkOpen is what the start of a node takes longer.
+// BenchmarkOpen measures the time that the probe adds to a node's startup.
 func BenchmarkOpen(b *testing.B) {
 	ln := listen(b)
 	load(b, ln, ringBytes)
@@ -173,8 +175,8 @@ func BenchmarkOpen(b *testing.B) {
 	}
 }
 
-// BenchmarkBreak is what the programs cost the kernel: for a connection that is reset, and
-// for one that closes in order.
+// BenchmarkBreak measures the kernel time that the programs use, both for a connection that
+// is reset and for one that closes normally.
 func BenchmarkBreak(b *testing.B) {
 	ln := listen(b)
 	k := load(b, ln, ringBytes)
@@ -201,7 +203,7 @@ func BenchmarkBreak(b *testing.B) {
 	})
 }
 
-// report has the mean time of a run of all programs, and the runs for a connection.
+// report reports the mean run time of the programs and the number of runs per connection.
 func report(b *testing.B, k *kernel) {
 	b.Helper()
 	var runs, spent float64
@@ -235,7 +237,8 @@ func load(t testing.TB, ln net.Listener, room uint32) *kernel {
 	return k
 }
 
-// reset has a client reset its connection, and returns the name of the node's socket.
+// reset opens a connection and resets it from the client's side. It returns the cookie of
+// the node's socket.
 func reset(t testing.TB, ln net.Listener) uint64 {
 	t.Helper()
 	node, client := pair(t, ln)
@@ -285,7 +288,7 @@ func onSocket(t *testing.T, c *net.TCPConn, use func(fd int) error) {
 	}
 }
 
-// unread is how many bytes wait for the node.
+// unread returns the number of bytes that are waiting to be read from c.
 func unread(t *testing.T, c *net.TCPConn) (n int) {
 	t.Helper()
 	onSocket(t, c, func(fd int) (err error) { n, err = unix.IoctlGetInt(fd, unix.TIOCINQ); return err })

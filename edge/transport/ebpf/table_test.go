@@ -8,7 +8,8 @@ import (
 	"hawser/proto/cause"
 )
 
-// TestTable joins breaks and accounts in either order, and lets go of both in time.
+// TestTable verifies that failures and accounts are matched in either order, and that both
+// are removed when they expire.
 func TestTable(t *testing.T) {
 	var joined table
 	now := time.Unix(1000, 0)
@@ -35,7 +36,8 @@ func TestTable(t *testing.T) {
 	}
 }
 
-// TestTable_Full: beyond maxSockets nothing is taken, but what is known goes on.
+// TestTable_Full verifies that a full table rejects new sockets but still updates the
+// existing ones.
 func TestTable_Full(t *testing.T) {
 	var full table
 	now := time.Unix(1000, 0)
@@ -62,7 +64,8 @@ func TestTable_Full(t *testing.T) {
 	}
 }
 
-// TestDecisive: the first break counts, unless the second explains it.
+// TestDecisive verifies that rootCause returns the first failure, unless the second failure
+// explains the first.
 func TestDecisive(t *testing.T) {
 	for _, c := range []struct{ first, second, want cause.Break }{
 		{cause.BreakNone, cause.BreakReset, cause.BreakReset},

@@ -50,7 +50,7 @@ func TestOffersDeflate(t *testing.T) {
 	}
 }
 
-// What the 101 says, in both engines.
+// TestEncoder_Compresses verifies which messages the Encoder compresses.
 func TestEncoder_Compresses(t *testing.T) {
 	publication := func(n int) *clientv1.ServerMessage {
 		return &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Publication{
@@ -87,8 +87,8 @@ func TestEncoder_Compresses(t *testing.T) {
 	}
 }
 
-// BenchmarkDeflate is the cost of compressing one message, once for all who
-// get it.
+// BenchmarkDeflate measures the cost of compressing one message. That cost is paid once for
+// all recipients.
 func BenchmarkDeflate(b *testing.B) {
 	for _, size := range []int{600, 2000, 16_000, 60_000} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
@@ -103,7 +103,7 @@ func BenchmarkDeflate(b *testing.B) {
 	}
 }
 
-// text is n bytes that compress to about a third.
+// text returns n bytes of text that compress to about a third of their size.
 func text(rng *rand.Rand, n int) string {
 	var b strings.Builder
 	for b.Len() < n {
@@ -112,7 +112,7 @@ func text(rng *rand.Rand, n int) string {
 	return b.String()[:n]
 }
 
-// sent is what a frame puts on the wire.
+// sent returns the bytes that are written to the socket for f.
 func sent(t *testing.T, f *outbox.Frame) []byte {
 	t.Helper()
 	var out outbox.Outbox
@@ -126,7 +126,7 @@ func sent(t *testing.T, f *outbox.Frame) []byte {
 	return w
 }
 
-// collector keeps what it is given.
+// collector is an outbox.Writer that stores everything written to it.
 type collector []byte
 
 // WriteBatch implements outbox.Writer.

@@ -8,8 +8,9 @@ import (
 	"hawser/proto/codec"
 )
 
-// FuzzPeek: whatever a client sends, and however it is cut, a peek keeps all
-// of it, comes to the same end, and does not wait for more than it may keep.
+// FuzzPeek verifies that a Peek retains all of its input and reaches the same result
+// regardless of how the input is split. A Peek must never wait for more bytes than it may
+// buffer.
 func FuzzPeek(f *testing.F) {
 	f.Add(frame.AppendMasked(nil, frame.Text, []byte(`{"id":1,"connect":{"resume_token":"x"}}`), [4]byte{1, 2, 3, 4}), 1, true)
 	f.Add(frame.AppendMasked(nil, frame.Binary, []byte("\x01\x02\x0a\x00"), [4]byte{1, 2, 3, 4}), 3, false)
@@ -39,7 +40,8 @@ func FuzzPeek(f *testing.F) {
 			pieceToken, last = pieces.Feed(b[taken:taken+n], protocol, assemblers)
 			taken += n
 		}
-		// In one piece, what is wrong behind a good connect is seen as well.
+		// When the input arrives in one piece, the Peek also sees invalid bytes that follow
+		// a valid connect message.
 		if last != g && !(last == FirstConnect && g == FirstOther) || g == FirstConnect && token != pieceToken {
 			t.Fatalf("whole: %d %q; in pieces: %d %q", g, token, last, pieceToken)
 		}

@@ -9,7 +9,7 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// counter is the Host and the Conn of a Reader, and counts messages.
+// counter implements both Host and Conn for a Reader. It counts the messages.
 type counter struct{ messages int }
 
 func (c *counter) Message(bool, []byte)                      { c.messages++ }
@@ -24,7 +24,8 @@ func (c *counter) Closed(cause.Code)                         {}
 func (c *counter) CountRead(int)                             {}
 func (c *counter) Assemblers() *Assemblers                   { return nil }
 
-// BenchmarkReader is the cost of reading one small message, which allocates nothing.
+// BenchmarkReader measures the cost of reading one small message, which should not
+// allocate.
 func BenchmarkReader(b *testing.B) {
 	var in Reader
 	in.Init(frame.Limits{})
@@ -33,7 +34,7 @@ func BenchmarkReader(b *testing.B) {
 	buf := make([]byte, len(sent))
 	b.ReportAllocs()
 	for b.Loop() {
-		copy(buf, sent) // Take has removed the mask
+		copy(buf, sent) // restore the frame, because Feed unmasks it in place
 		if !in.Feed(buf, &c, &c) || in.Failed() {
 			b.Fatal("the reader gave up")
 		}

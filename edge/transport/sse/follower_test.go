@@ -12,7 +12,8 @@ import (
 	"hawser/proto/cause"
 )
 
-// story is a follower with its response and the frames that it sent to the engine.
+// story is a test fixture that holds a follower, its HTTP response and the frames that it
+// sent to the engine.
 type story struct {
 	*follower
 	response *httptest.ResponseRecorder
@@ -50,7 +51,7 @@ func TestFollowerChoosesStatus(t *testing.T) {
 		name   string
 		frames []string
 		close  cause.Code
-		want   int // 0: not decided yet
+		want   int // 0 if the status is not determined yet
 	}{
 		{"no response yet", []string{connected, subscribedA}, 0, 0},
 		{"subscribed", []string{connected, subscribedA, `{"id":2,"subscribed":{"channel":"b"}}`}, 0, 200},

@@ -21,13 +21,13 @@ import (
 	"hawser/tests/testkit"
 )
 
-// page is an answer that is kept.
+// page is a response recorder that supports deadlines.
 type page struct{ *httptest.ResponseRecorder }
 
 func (page) SetReadDeadline(time.Time) error  { return nil }
 func (page) SetWriteDeadline(time.Time) error { return nil }
 
-// slowEngine takes its time to serve a connection.
+// slowEngine is an Engine that is slow to start serving a connection.
 type slowEngine struct {
 	conn  net.Conn
 	ready chan struct{}
@@ -41,7 +41,8 @@ func (e *slowEngine) Serve(nc net.Conn, _ admission.Request, _ netip.Addr) error
 	return nil
 }
 
-// TestCommandsComeInOrder: a client may say more as soon as it has the name of its stream.
+// TestCommandsComeInOrder verifies that commands stay in order if a client sends more of
+// them as soon as it receives the stream's name.
 func TestCommandsComeInOrder(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		e := &slowEngine{ready: make(chan struct{})}
@@ -51,7 +52,7 @@ func TestCommandsComeInOrder(t *testing.T) {
 		w := page{httptest.NewRecorder()}
 		r := httptest.NewRequestWithContext(ctx, http.MethodPost, "/ws/demo", nil)
 		r.Header.Set("Accept", admission.TypeLines)
-		go s.serve(w, r, "demo", []byte("first"), nil) // ends with ctx
+		go s.serve(w, r, "demo", []byte("first"), nil) // exits when ctx is done
 		synctest.Wait()
 		var opened struct{ Stream string }
 		if err := json.Unmarshal(w.Body.Bytes(), &opened); err != nil {
@@ -77,7 +78,8 @@ func TestCommandsComeInOrder(t *testing.T) {
 	})
 }
 
-// TestBodyErrors: only a body that is too large is reported as too large.
+// TestBodyErrors verifies that other errors in reading the request body are not reported as
+// "too large".
 func TestBodyErrors(t *testing.T) {
 	s := New(Config{Node: "n1", MaxMessageBytes: 128}, Deps{})
 	for want, body := range map[int]io.Reader{

@@ -28,7 +28,7 @@ func TestListenDrops(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for range 100 { // nothing accepts, so the queue is full after two connections
+	for range 100 { // Accept is never called, so the queue is full after two connections
 		if conn, err := net.DialTimeout("tcp", l.Addr().String(), 50*time.Millisecond); err == nil {
 			defer conn.Close()
 		}

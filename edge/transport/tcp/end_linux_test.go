@@ -13,7 +13,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestOf ends real connections in each way, as the node has them.
+// TestOf ends real connections in various ways and verifies how each is classified on the
+// node's side.
 func TestOf(t *testing.T) {
 	for _, c := range []struct {
 		name  string
@@ -76,7 +77,7 @@ func TestOf(t *testing.T) {
 	}
 }
 
-// TestJudge has what no test can do to a socket.
+// TestJudge covers the kernel states that a test cannot produce on a real socket.
 func TestJudge(t *testing.T) {
 	for _, c := range []struct {
 		err  error
@@ -87,7 +88,7 @@ func TestJudge(t *testing.T) {
 		{&net.OpError{Op: "read", Err: os.NewSyscallError("read", unix.EHOSTUNREACH)}, kernelState{closed: true, unacked: true}, cause.EndUnreachable},
 		{unix.EPIPE, kernelState{closed: true}, cause.EndFIN},
 		{nil, kernelState{closed: true, pending: unix.ETIMEDOUT, probed: true}, cause.EndKeepalive},
-		// Systems without TCP_INFO.
+		// These cases apply to systems without TCP_INFO.
 		{io.EOF, kernelState{}, cause.EndFIN},
 		{io.ErrUnexpectedEOF, kernelState{}, cause.EndFIN},
 		{unix.ETIMEDOUT, kernelState{}, cause.EndUnacked},
@@ -103,7 +104,8 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-// pair is a connection by loopback. MPTCP, Go's default, has no user timeout.
+// pair returns both ends of a loopback connection. It disables multipath TCP, which is Go's
+// default but does not support a user timeout.
 func pair(t testing.TB) (node, client *net.TCPConn) {
 	t.Helper()
 	var listen net.ListenConfig
@@ -163,7 +165,7 @@ func control(t *testing.T, c *net.TCPConn, use func(fd int) error) {
 	}
 }
 
-// BenchmarkOf is what the end of a connection costs.
+// BenchmarkOf measures the cost of classifying how a connection ended.
 func BenchmarkOf(b *testing.B) {
 	node, _ := pair(b)
 	raw, err := node.SyscallConn()

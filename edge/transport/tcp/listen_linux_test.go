@@ -9,7 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// What accepted sockets inherit from the listener, as the kernel sees it.
+// TestListenConfig_Inherited queries the kernel to verify that accepted sockets inherit the
+// listener's options.
 func TestListenConfig_Inherited(t *testing.T) {
 	ln, err := ListenConfig(35*time.Second).Listen(context.Background(), "tcp", "127.0.0.1:0")
 	if err != nil {

@@ -8,8 +8,9 @@ import (
 	"time"
 )
 
-// TestLendReads_BlockingMode: reads end at their deadline when a duplicate of the descriptor
-// has put the socket into blocking mode, as os.File.Fd does.
+// TestLendReads_BlockingMode verifies that reads honor their deadline even if the socket is
+// in blocking mode. Calling os.File.Fd on a duplicate descriptor can put the socket in that
+// mode.
 func TestLendReads_BlockingMode(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

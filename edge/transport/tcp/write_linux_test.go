@@ -9,7 +9,7 @@ import (
 )
 
 // socketPair returns the descriptors of two connected sockets. Both are in blocking mode,
-// as others may leave them.
+// because other code may leave a socket in that mode.
 func socketPair(t *testing.T) (near, far int) {
 	t.Helper()
 	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
@@ -20,8 +20,8 @@ func socketPair(t *testing.T) (near, far int) {
 	return pair[0], pair[1]
 }
 
-// TestWritev: one buffer and several go out in order, a full socket takes a part and does
-// not block, and one whose other side has gone returns the error.
+// TestWritev verifies that buffers are written in order. A full socket must accept a
+// partial write without blocking, and a socket whose peer has closed must return an error.
 func TestWritev(t *testing.T) {
 	for name, bufs := range map[string][][]byte{
 		"one":     {bytes.Repeat([]byte("abc"), 1000)},
@@ -62,7 +62,8 @@ func TestWritev(t *testing.T) {
 	}
 }
 
-// BenchmarkWritev has a delivery's system call, to a socket that is read.
+// BenchmarkWritev measures the system call for one delivery, on a socket whose peer keeps
+// reading.
 func BenchmarkWritev(b *testing.B) {
 	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
 	if err != nil {

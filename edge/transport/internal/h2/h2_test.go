@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// TestRestored: no program that this one starts finds another GODEBUG than this one did.
+// TestRestored verifies that GODEBUG is restored, so that child processes do not inherit
+// the change.
 func TestRestored(t *testing.T) {
 	if got := os.Getenv("GODEBUG"); strings.Contains(got, "http2xconnect") {
 		t.Errorf("got GODEBUG=%s", got)

@@ -13,10 +13,11 @@ import (
 	"time"
 )
 
-// patience ends tests that hang.
+// patience is the timeout for tests that hang.
 const patience = 20 * time.Second
 
-// end is a LineUser that keeps what comes, and takes it when it is told to.
+// end is a LineHandler that records the data that it receives. If lazy is set, it does not
+// call Line.Consume.
 type end struct {
 	t    *testing.T
 	line *Line
@@ -51,7 +52,7 @@ func (e *end) HandleData(b []byte) {
 func (e *end) HandleWritable() { e.change(func() { e.ready++ }) }
 func (e *end) HandleEnd()      { e.change(func() { e.ended = true }) }
 
-// until waits for a condition.
+// until waits for a condition to become true.
 func (e *end) until(what string, holds func() bool) {
 	e.t.Helper()
 	late := time.AfterFunc(patience, func() { panic("not " + what + " after " + patience.String()) })
@@ -63,7 +64,7 @@ func (e *end) until(what string, holds func() bool) {
 	}
 }
 
-// write sends all of b, as room comes.
+// write sends all of b, waiting for space as necessary.
 func (e *end) write(b []byte) {
 	for len(b) > 0 {
 		e.mu.Lock()
@@ -76,12 +77,12 @@ func (e *end) write(b []byte) {
 	}
 }
 
-// pair is a trunk with both its sides; boarded gets home's ends of what entry
-// opens.
+// pair holds both sides of a trunk. The boarded channel receives the home node's end of
+// each line that the entry node opens.
 type pair struct {
 	entry, home *Trunk
 	boarded     chan *end
-	down        chan struct{} // closed when both have ended
+	down        chan struct{} // closed when both sides have stopped
 }
 
 func newPair(t *testing.T, lazy bool) *pair {
@@ -121,7 +122,7 @@ func tcpPair(t *testing.T) (a, b net.Conn) {
 	return a, b
 }
 
-// open begins a line, and returns both its ends.
+// open opens a line and returns both of its ends.
 func (p *pair) open(t *testing.T) (near, far *end) {
 	t.Helper()
 	near = newEnd(t)
@@ -137,7 +138,8 @@ func (p *pair) open(t *testing.T) (near, far *end) {
 	return near, far
 }
 
-// Everything arrives, in order, in both directions of many lines.
+// TestTrunk_Carries verifies that all data arrives in order, in both directions and on many
+// lines.
 func TestTrunk_Carries(t *testing.T) {
 	p := newPair(t, false)
 	var lines sync.WaitGroup
@@ -167,7 +169,8 @@ func TestTrunk_Carries(t *testing.T) {
 	lines.Wait()
 }
 
-// A user that takes nothing gets a window and no more, and the others go on.
+// TestTrunk_SlowUser verifies that a handler that consumes nothing receives at most one
+// window of data and does not block other lines.
 func TestTrunk_SlowUser(t *testing.T) {
 	p := newPair(t, true)
 	near, far := p.open(t)
@@ -189,7 +192,8 @@ func TestTrunk_SlowUser(t *testing.T) {
 	}
 }
 
-// With the connection its lines end, each once; a retired trunk ends with its last.
+// TestTrunk_Ends verifies that each line ends exactly once when the connection closes. It
+// also verifies that a retired trunk closes with its last line.
 func TestTrunk_Ends(t *testing.T) {
 	p := newPair(t, false)
 	one, far := p.open(t)
@@ -215,7 +219,8 @@ func TestTrunk_Ends(t *testing.T) {
 	}
 }
 
-// A peer that sends something else loses the connection, and nothing panics.
+// TestTrunk_Hostile verifies that malformed frames close the connection and do not cause a
+// panic.
 func TestTrunk_Hostile(t *testing.T) {
 	head := func(k frameKind, length int, line uint32, body string) []byte {
 		b := binary.BigEndian.AppendUint32(nil, uint32(k)<<24|uint32(length))
@@ -242,7 +247,7 @@ func TestTrunk_Hostile(t *testing.T) {
 			}
 		})
 	}
-	t.Run("strangers", func(t *testing.T) { // lines that are not there cost nothing
+	t.Run("strangers", func(t *testing.T) { // frames for unknown lines are ignored
 		p := newPair(t, false)
 		near, far := p.open(t)
 		p.entry.mu.Lock()
