@@ -3,7 +3,7 @@
 //
 // Three packages hold the decision logic and perform no I/O:
 //
-//   - ring defines the replicated state and computes the placement ring from it.
+//   - ring defines the replicated state and computes the placement ring from that state.
 //   - home decides which node serves a session, and when a session moves.
 //   - health scores the health of nodes and detects failures.
 //
@@ -16,8 +16,8 @@
 //   - peer implements the mutually authenticated TCP port between nodes.
 //   - fabric carries publications, requests and history over NATS. Only fabric and its
 //     subpackages import NATS.
-//   - presence tracks the sessions that are subscribed to each channel, and the number of
-//     sessions of each user.
+//   - presence tracks which sessions are subscribed to each channel and how many sessions
+//     each user has.
 //   - zones spreads JetStream replicas across failure domains.
 //   - tickets shares TLS session ticket keys between nodes.
 //   - admin serves the admin API and the web console, and includes a Go client.

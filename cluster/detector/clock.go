@@ -14,7 +14,7 @@ const maxClockTrip = time.Second
 
 // clockOffset is the offset of this node's clock from the leader's clock, measured with a
 // heartbeat. The leader's own clock may be wrong, so the leader collects the offsets of all
-// nodes and sends them the median as the reference.
+// nodes and distributes the median as the reference.
 type clockOffset struct {
 	ahead time.Duration // how far this node's clock is ahead of the leader's
 	of    string        // ID of that leader; empty before the first acknowledgment
@@ -36,9 +36,9 @@ func (c *Monitor) compareClock(ack *clusterv1.HeartbeatAck, middle time.Time, tr
 }
 
 // medianClockOffset returns how far the median of all clocks is ahead of the leader's
-// clock, in microseconds, or nil if it is unknown. For an even number of nodes, it averages
-// the two middle values. In a two-node cluster, neither clock is therefore assumed to be
-// correct.
+// clock, in microseconds. It returns nil if the offset is unknown. For an even number of
+// nodes, it averages the two middle values. In a two-node cluster, neither clock is
+// therefore assumed to be correct.
 func (c *Monitor) medianClockOffset(fleet []health.Status) *int64 {
 	var all []int64
 	for _, s := range fleet {

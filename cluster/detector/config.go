@@ -24,8 +24,8 @@ type Config struct {
 	NodeID string
 	// EchoInterval is the interval between echoes after a slow round trip. While latency is
 	// normal, the interval is seven times as long (see health.Echoes). The default of 30ms
-	// gives 666 samples per 20-second window. The jitter detector needs 500, so it does not
-	// work above 40ms.
+	// gives 666 samples per 20-second window. The jitter detector needs 500 samples, so it
+	// does not work with an interval above 40ms.
 	//
 	// Zero disables echoes. A node that is alone in its cluster never sends echoes.
 	EchoInterval time.Duration

@@ -13,7 +13,7 @@ import (
 )
 
 // A vote is based on three probes, so that a single lost packet or a brief pause of the
-// suspect does not cause an eviction.
+// suspected node does not cause an eviction.
 const (
 	voteProbes  = 3
 	voteSpacing = 300 * time.Millisecond // also the timeout of each probe
@@ -26,7 +26,8 @@ const maxVotes = 16
 // errBusy is reported if another health or freeze proposal is in progress.
 var errBusy = errors.New("detector: another command is in progress")
 
-// confirm asks all voters about a suspect and evicts it if a majority cannot reach it.
+// confirm asks all voters to probe a suspected node. It evicts the node if a majority of
+// them cannot reach it.
 func (c *Monitor) confirm(p Placement, e health.Confirm) {
 	outcome, down, voters := c.collectVotes(p, e)
 	if outcome == health.Dead {
@@ -40,8 +41,9 @@ func (c *Monitor) confirm(p Placement, e health.Confirm) {
 }
 
 // collectVotes collects votes until the outcome is clear or ConfirmTimeout elapses. The
-// suspect is dead if a majority of all voters cannot reach it. Otherwise it is alive if at
-// least one voter can. down is the number of voters that cannot reach it.
+// suspected node is dead if a majority of all voters cannot reach it. Failing that, the
+// node is alive if at least one voter can reach it. The down result is the number of voters
+// that cannot reach the node.
 func (c *Monitor) collectVotes(p Placement, e health.Confirm) (outcome health.Outcome, down, voters int) {
 	ctx, cancel := context.WithTimeout(c.ctx, c.cfg.ConfirmTimeout)
 	defer cancel()
@@ -65,8 +67,8 @@ func (c *Monitor) collectVotes(p Placement, e health.Confirm) (outcome health.Ou
 				down++
 			}
 		case <-ctx.Done():
-			// Pending requests are canceled with ctx and send their results to the buffered
-			// channel.
+			// Pending requests are canceled along with ctx. They send their results to the
+			// buffered channel, so they do not block.
 		}
 		if down >= majority || up > len(ids)-majority {
 			break
@@ -101,7 +103,7 @@ func (c *Monitor) requestVote(ctx context.Context, voter string, request *cluste
 	return vote
 }
 
-// evict proposes marking the suspect as down.
+// evict proposes a command that marks the suspected node as down.
 func (c *Monitor) evict(p Placement, e health.Confirm, down, voters int) health.Outcome {
 	c.mu.Lock()
 	may := c.detector != nil && c.detector.MayEvict(time.Now(), e.Node, e.Incarnation)
@@ -149,10 +151,10 @@ func sendVote(vote *clusterv1.Confirmed, reply func([]byte)) {
 	}
 }
 
-// vote determines whether this voter can reach a suspect. The suspect is reachable if it
-// responds to one of three probes, or if its heartbeats are still arriving after the
-// probes. Heartbeats are checked last, because the last heartbeat of a node that has just
-// died can still look fresh at the start. vote returns nil if ctx is done first.
+// vote determines whether this voter can reach a suspected node. The node is reachable if
+// it responds to one of three probes, or if its heartbeats are still arriving after the
+// probes. Heartbeats are checked last, because the final heartbeat of a node that has just
+// died can still look fresh when the vote starts. vote returns nil if ctx is done first.
 func (c *Monitor) vote(ctx context.Context, request *clusterv1.Confirm) *clusterv1.Confirmed {
 	t := target{request.GetSuspect(), request.GetPeerAddr(), request.GetIncarnation()}
 	vote := &clusterv1.Confirmed{Voter: c.cfg.NodeID, Incarnation: t.incarnation}

@@ -55,25 +55,27 @@ type Deps struct {
 	// sequence number, ring version, ring hash, probe results and round-trip times.
 	Self func() *clusterv1.Heartbeat
 	// Register registers this node again after an eviction. It must use a higher
-	// incarnation, which Self must report from then on. It can register with health 250 to
-	// ramp up slowly. Register may block until ctx is done, and is retried if it fails. If
-	// it is nil, the node stays evicted until it is restarted.
+	// incarnation, which Self must report from then on. It may register the node with a
+	// health of 250 so that the load ramps up slowly. Register may block until ctx is done.
+	// It is retried if it fails. If Register is nil, the node stays evicted until it is
+	// restarted.
 	Register func(ctx context.Context) error
-	// OnEvicted is called if the ring marks this running node as DOWN, which means that its
-	// sessions are now placed elsewhere. It is called once per incarnation.
+	// OnEvicted is called if the ring marks this node as DOWN while the node is running.
+	// The node's sessions are then placed elsewhere. OnEvicted is called once per
+	// incarnation.
 	OnEvicted func(reason string)
-	// OnReplaced is called if the ring has a later incarnation of this node, which means
-	// that another process has taken over the ID. It is called at most once.
+	// OnReplaced is called if the ring contains a later incarnation of this node, which
+	// means that another process has taken over the ID. OnReplaced is called at most once.
 	OnReplaced func(incarnation uint64)
 	// OnBehind is called if the leader has a newer or different ring.
 	OnBehind func(ack *clusterv1.HeartbeatAck)
 	// OnLoads is called with each load report from the leader.
 	OnLoads func(l *clusterv1.Loads)
-	// OnClock is called after a heartbeat is acknowledged. ahead is the offset of this
-	// node's clock from the median of all nodes' clocks.
+	// OnClock is called after a heartbeat is acknowledged. The ahead parameter is the
+	// offset of this node's clock from the median of all nodes' clocks.
 	OnClock func(ahead time.Duration)
-	// Now returns the wall-clock time that is compared with other nodes. The default is
-	// time.Now.
+	// Now returns the wall-clock time that is compared with the clocks of other nodes. The
+	// default is time.Now.
 	Now func() time.Time
 	// OnEvent is called with each event that is of interest to operators.
 	OnEvent func(e Event)

@@ -1,16 +1,16 @@
 // Package detector implements failure detection and health monitoring for a cluster. Every
 // node sends heartbeats and probes a few other nodes. The voters pass the results to
 // cluster/health, and the leader turns the resulting decisions into commands for the
-// placement ring. It lowers the health of an unhealthy node, and marks a node as DOWN if a
-// majority of the voters cannot reach it.
+// placement ring. The leader lowers the health value of unhealthy nodes. If a majority of
+// the voters cannot reach a node, the leader marks that node as DOWN.
 //
 // # Terms
 //
 //   - Heartbeat: a status report that a node sends to the voters every second as a NATS
-//     request. The leader responds with an acknowledgment that contains its ring version.
+//     request. The leader's acknowledgment contains the leader's ring version.
 //   - Echo: a message that a node sends to itself through NATS to measure the round-trip
-//     time. A node sends about 5 per second, or 33 per second for a while after a slow
-//     round trip. Heartbeats carry the results to the jitter detector.
+//     time. A node normally sends about 5 echoes per second. After a slow round trip, it
+//     temporarily sends 33 per second. Heartbeats carry the results to the jitter detector.
 //   - Successors: the nodes that follow a node in ID order. Each node probes its successors
 //     every second.
 //   - Vote: a voter's response to a Confirm request, based on three probes sent 300 ms
@@ -37,8 +37,8 @@
 //     confirmations and one health or freeze proposal.
 //   - rejoinLoop registers the node again after an eviction.
 //
-// One mutex guards the health detector and all state that message handlers write. It is
-// never held during a call to Gossip, Prober, Placement or a callback.
+// One mutex guards the health detector and all state that message handlers write. The
+// mutex is never held during a call to Gossip, Prober, Placement or a callback.
 //
 // # Limits
 //
@@ -53,7 +53,7 @@
 // # Safety rules
 //
 // A voter does not evict nodes while it is disconnected from NATS or shortly after it was
-// paused (see health.Gate). If more than a third of the nodes stop responding at once, the
+// paused (see health.Gate). If more than a third of the nodes stop responding together, the
 // leader freezes the ring instead of evicting them. A node does not register again if
 // another process has taken over its ID.
 //

@@ -8,8 +8,8 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// echoLoop sends echoes until Close. It skips them if this node is alone in the cluster or
-// the health policy disables jitter detection.
+// echoLoop sends echoes until Close is called. It sends none if this node is alone in the
+// cluster or the health policy disables jitter detection.
 func (c *Monitor) echoLoop() {
 	if c.cfg.EchoInterval == 0 {
 		return
@@ -46,7 +46,7 @@ func (c *Monitor) echoesEnabled() bool {
 	return len(state.GetNodes()) > 1 && health.PolicyOf(state.GetHealth()).Jitter && c.deps.Gossip.Connected()
 }
 
-// nextEchoDelay records how late the echo timer fired, and returns the delay until the next
+// nextEchoDelay records how late the echo timer fired and returns the delay until the next
 // echo.
 func (c *Monitor) nextEchoDelay(now time.Time, late time.Duration) time.Duration {
 	c.mu.Lock()
@@ -58,7 +58,7 @@ func (c *Monitor) nextEchoDelay(now time.Time, late time.Duration) time.Duration
 // handleEcho records the round-trip time of a returned echo.
 func (c *Monitor) handleEcho(_ string, data []byte, _ func([]byte)) {
 	if len(data) != 16 || binary.BigEndian.Uint64(data) != c.nonce {
-		return // sent by another process with this node's ID; the fabric's canary reports that
+		return // sent by another process with this node's ID; package fabric reports the duplicate
 	}
 	trip := time.Since(c.start) - time.Duration(binary.BigEndian.Uint64(data[8:]))
 	c.mu.Lock()

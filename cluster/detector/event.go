@@ -14,7 +14,7 @@ type Kind string
 // and all others by the leader.
 const (
 	Suspect   = Kind(health.Suspected) // a node's heartbeats are missing
-	Refuted   = Kind(health.Refuted)   // a suspect turned out to be alive
+	Refuted   = Kind(health.Refuted)   // a suspected node turned out to be alive
 	Duplicate = Kind(health.Duplicate) // two processes use the same node ID
 	Jitters   = Kind(health.Jitters)   // a release increases the round-trip times of clients
 	Steady    = Kind(health.Steady)    // a release is no longer slower than the others
@@ -25,7 +25,7 @@ const (
 	Evicted   = Kind("evicted")        // this node was evicted while it was running
 	Replaced  = Kind("replaced")       // this node was replaced by a later incarnation
 	Rejoined  = Kind("rejoined")       // this node is back in the ring
-	Losses    = Kind("losses")         // many clients disconnected for the same cause
+	Losses    = Kind("losses")         // many clients disconnected for the same reason
 )
 
 // Event is a cluster event that is reported to operators.
@@ -36,8 +36,8 @@ type Event struct {
 	Reason string    `json:"reason,omitempty"`
 }
 
-// levels maps event kinds to log levels. Other kinds are logged at Info. That includes
-// Suspect, because the failure is not confirmed yet.
+// levels maps event kinds to log levels. Kinds that are not listed are logged at Info.
+// Suspect is one of them, because the failure is not confirmed yet.
 var levels = map[Kind]slog.Level{
 	Duplicate: slog.LevelError,
 	Jitters:   slog.LevelWarn,

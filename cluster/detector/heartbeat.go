@@ -12,14 +12,14 @@ import (
 
 // Size limits of a heartbeat.
 const (
-	maxRoundTrips = 64 // see feed.proto; the default EchoInterval produces 33 per second
+	maxRoundTrips = 64 // see feed.proto; the default EchoInterval produces 33 round trips per second
 	maxPeers      = 64
 	maxTroubles   = 16
 	maxGroups     = 64 // client groups whose round trips are compared
 	maxRelease    = 64 // length of the release name, in bytes
 )
 
-// beatLoop sends a heartbeat every interval, with ±10% jitter, until Close.
+// beatLoop sends a heartbeat once per interval, with ±10% jitter, until Close is called.
 func (c *Monitor) beatLoop() {
 	for seq := uint64(1); ; seq++ {
 		next := time.Now().Add(c.withJitter(c.policy().Heartbeat))
@@ -34,7 +34,8 @@ func (c *Monitor) beatLoop() {
 	}
 }
 
-// sendHeartbeat sends one heartbeat and waits for the acknowledgment until the time next.
+// sendHeartbeat sends one heartbeat and waits for the acknowledgment. It stops waiting when
+// the next heartbeat is due.
 func (c *Monitor) sendHeartbeat(b *clusterv1.Heartbeat, next time.Time) {
 	view := c.deps.View()
 	b.Version, b.RingHash = view.State.GetVersion(), view.State.GetRingHash()
@@ -66,7 +67,7 @@ func (c *Monitor) sendHeartbeat(b *clusterv1.Heartbeat, next time.Time) {
 	c.handleAck(ack)
 }
 
-// handleAck records the current leader, and calls OnBehind if the leader has a newer ring.
+// handleAck records the current leader and calls OnBehind if the leader has a newer ring.
 func (c *Monitor) handleAck(ack *clusterv1.HeartbeatAck) {
 	c.count.acks.Add(1)
 	c.mu.Lock()

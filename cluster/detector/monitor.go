@@ -20,7 +20,7 @@ type Monitor struct {
 	cfg   Config
 	deps  Deps
 	log   *conditions.Log
-	stop  func()    // releases log
+	stop  func()    // releases the resources of the log field
 	nonce uint64    // distinguishes this process's echoes from those of another process with the same ID
 	start time.Time // reference time for the timestamps in echoes
 	stops []func()  // functions that stop the subscriptions common to all nodes
@@ -34,8 +34,8 @@ type Monitor struct {
 	votes         chan struct{}  // semaphore that limits concurrent votes; never closed
 	outlierSignal chan struct{}  // capacity 1; wakes echoLoop after a slow round trip; never closed
 
-	proposalFailure *conditions.Condition // this node is the leader and its commands are failing
-	rejoinFailure   *conditions.Condition // this node was evicted and cannot register again
+	proposalFailure *conditions.Condition // active if this node is the leader and its commands are failing
+	rejoinFailure   *conditions.Condition // active if this node was evicted and cannot register again
 
 	ownIncarnation atomic.Uint64 // incarnation in the last heartbeat; 0 before the first
 	count          counters
@@ -114,9 +114,9 @@ func (c *Monitor) stopListening() {
 	}
 }
 
-// Close stops the Monitor and waits for its goroutines to exit. The node stops sending
-// heartbeats, so it should leave the ring first. ctx limits the wait in case the Prober or
-// Placement blocks.
+// Close stops the Monitor and waits for its goroutines to exit. Close also stops the
+// heartbeats, so the node should leave the ring first. ctx limits the wait in case the
+// Prober or Placement blocks.
 func (c *Monitor) Close(ctx context.Context) error {
 	c.stopListening()
 	c.stop()
@@ -172,8 +172,9 @@ func (c *Monitor) Blocked() string {
 // leader.
 const leaderLife = 5 * time.Second
 
-// Leader returns the node that last acknowledged a heartbeat, if that was within the last 5
-// seconds. Nodes that are not voters use it to find the leader.
+// Leader returns the node that last acknowledged a heartbeat, provided that the
+// acknowledgment is less than 5 seconds old. Nodes that are not voters use this method to
+// find the leader.
 func (c *Monitor) Leader() (id string, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -196,5 +197,5 @@ func (c *Monitor) withJitter(d time.Duration) time.Duration {
 	return d + time.Duration((c.deps.Rand.Float64()-0.5)*0.2*float64(d))
 }
 
-// sleepUntil waits until the time at. It returns false if ctx is done first.
+// sleepUntil waits until the given time. It returns false if ctx is done first.
 func sleepUntil(ctx context.Context, at time.Time) bool { return ticks.Sleep(ctx, time.Until(at)) }

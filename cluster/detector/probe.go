@@ -20,7 +20,8 @@ type target struct {
 	incarnation uint64
 }
 
-// probeLoop probes the successors every ProbeInterval until Close.
+// probeLoop probes this node's successors (the next nodes in ID order) every ProbeInterval
+// until Close is called.
 func (c *Monitor) probeLoop() {
 	for {
 		next := time.Now().Add(c.withJitter(c.cfg.ProbeInterval))
@@ -32,7 +33,7 @@ func (c *Monitor) probeLoop() {
 }
 
 // probeSuccessors probes the successors and saves the results for the next heartbeat. It
-// also passes them to this node's own health detector.
+// also passes the results to this node's health detector.
 func (c *Monitor) probeSuccessors() {
 	targets := successors(c.deps.View(), c.cfg.NodeID, c.cfg.Successors)
 	seen := make([]*clusterv1.PeerSeen, len(targets))
@@ -62,8 +63,8 @@ func (c *Monitor) recordProbe(p health.Probe) {
 // probe sends one probe. A response from a later incarnation counts as success, because the
 // node is alive.
 //
-// This node is always considered reachable and is not probed. Otherwise a busy voter whose
-// own heartbeats are late would keep a connection to itself open.
+// The local node is always considered reachable and is never probed. Otherwise a busy voter
+// whose own heartbeats arrive late would keep a connection open to itself.
 func (c *Monitor) probe(ctx context.Context, t target, timeout time.Duration) (result health.Probe, rtt time.Duration) {
 	result = health.Probe{By: c.cfg.NodeID, Node: t.node, Incarnation: t.incarnation}
 	if t.node == c.cfg.NodeID {
@@ -81,8 +82,8 @@ func (c *Monitor) probe(ctx context.Context, t target, timeout time.Duration) (r
 	return result, rtt
 }
 
-// isRefused reports whether err indicates that the machine is up but the process is not
-// running.
+// isRefused reports whether err indicates that the machine is reachable but the process is
+// not running.
 func isRefused(err error) bool {
 	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET)
 }

@@ -7,9 +7,9 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Backoff before an evicted node registers again. The delay doubles with each eviction
-// within rejoinWindow of the previous one, because a flapping node moves sessions every
-// time.
+// Backoff before an evicted node registers again. The delay doubles with each eviction that
+// follows the previous one within rejoinWindow, because every eviction of a flapping node
+// moves sessions.
 const (
 	minRejoinDelay = time.Second
 	maxRejoinDelay = 5 * time.Minute
@@ -18,8 +18,8 @@ const (
 )
 
 // replacedAfter is how long the ring must show a later incarnation before this node
-// concludes that another process has its ID. For a short time, that incarnation may come
-// from this process's own registration.
+// concludes that another process has taken its ID. The delay is needed because the later
+// incarnation may come from this process's own recent registration.
 const replacedAfter = 5 * time.Second
 
 // selfWatch holds watchLoop's state for this node's own record.
@@ -53,7 +53,7 @@ func (c *Monitor) watchSelf(w *selfWatch, now time.Time) {
 	w.later = time.Time{}
 }
 
-// isEvicted reports whether record marks the incarnation own as DOWN.
+// isEvicted reports whether record marks the given incarnation as DOWN.
 func isEvicted(record *clusterv1.Node, own uint64) bool {
 	return record.GetIncarnation() == own && record.GetState() == clusterv1.NodeState_NODE_STATE_DOWN
 }
@@ -72,7 +72,7 @@ func (c *Monitor) watchReplaced(w *selfWatch, theirs, own uint64, now time.Time)
 	}
 }
 
-// rejoinLoop registers this node again after each eviction, until Close.
+// rejoinLoop registers this node again after each eviction, until Close is called.
 func (c *Monitor) rejoinLoop() {
 	var last time.Time
 	wait := minRejoinDelay
@@ -97,8 +97,8 @@ func (c *Monitor) rejoinLoop() {
 	}
 }
 
-// rejoin retries the registration until it succeeds or the Monitor is closed. It waits
-// while NATS is disconnected, because the node would only be evicted again.
+// rejoin retries the registration until it succeeds or the Monitor is closed. No attempt is
+// made while NATS is disconnected, because the node would just be evicted again.
 func (c *Monitor) rejoin() {
 	for c.isStillEvicted() {
 		if c.deps.Gossip.Connected() {

@@ -14,7 +14,7 @@ type Stats struct {
 	HeartbeatsSent     uint64 // heartbeats sent by this node
 	HeartbeatsAcked    uint64 // heartbeats that a leader acknowledged
 	HeartbeatsReceived uint64 // heartbeats that this voter accepted from any node
-	HeartbeatsIgnored  uint64 // heartbeats that were malformed, or from another cluster, a non-member or a duplicate process
+	HeartbeatsIgnored  uint64 // heartbeats that were malformed or came from another cluster, a non-member or a duplicate process
 	EchoesDropped      uint64 // round trips dropped because a heartbeat was full
 	Votes              uint64 // votes cast by this voter
 	VotesRefused       uint64 // vote requests dropped because of maxVotes

@@ -11,8 +11,9 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// tick is the interval at which the health detector runs, and so the maximum delay that
-// polling adds to detection. A gap of several ticks indicates that this process was paused.
+// tick is the interval at which the health detector runs. It is therefore also the maximum
+// delay that polling adds to failure detection. A gap of several ticks indicates that this
+// process was paused.
 const tick = 200 * time.Millisecond
 
 // proposeTimeout is the timeout for one command.
@@ -27,7 +28,7 @@ type role struct {
 	self    selfWatch
 }
 
-// watchLoop performs this node's duties as a member, voter or leader until Close.
+// watchLoop performs this node's duties as a member, voter or leader until Close is called.
 func (c *Monitor) watchLoop() {
 	var r role
 	defer func() { c.stopVoting(&r) }()
@@ -156,7 +157,7 @@ func (c *Monitor) proposeHealth(p Placement, e health.SetHealth) {
 	})
 }
 
-// refund returns the budget of a failed health change to the health detector.
+// refund gives the budget for a failed health change back to the health detector.
 func (c *Monitor) refund(e health.SetHealth) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -179,9 +180,9 @@ func (c *Monitor) proposeFrozen(p Placement, e health.SetFrozen) {
 	})
 }
 
-// proposeOne proposes a command in the background and calls done with the result. If
-// another proposal is in progress, it fails with errBusy, and the health detector requests
-// the change again later.
+// proposeOne proposes a command in the background and passes the result to the done
+// callback. If another proposal is in progress, the result is errBusy. The health detector
+// then requests the change again later.
 func (c *Monitor) proposeOne(p Placement, command *clusterv1.Command, done func(failed error)) {
 	c.mu.Lock()
 	busy := c.proposing

@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-// Limits on how much weight health scoring may remove. They shift load gradually, so that
-// there is time to see whether the other nodes can handle it. The values are estimates and
-// not derived from measurements.
+// Limits on how much weight health scoring may remove. The limits make load shift
+// gradually, so that there is time to see whether the other nodes can handle it. The values
+// are estimates and are not based on measurements.
 const (
 	budgetWindow = time.Minute
 	budgetShare  = 0.20 // fraction of the total effective weight per budgetWindow
-	shedShare    = 3    // at most one node in this many is reduced, but one is always allowed
+	shedShare    = 3    // at most 1/shedShare of the nodes may be reduced, but one node is always allowed
 )
 
 // Candidate describes a node's current health in the ring and its target health.
@@ -46,10 +46,10 @@ type reduction struct {
 	amount uint64
 }
 
-// Plan selects the health changes to apply now. It includes all increases. It then adds
-// reductions, worst score first, until the rate limit or the limit on reduced nodes is
-// reached. The last node with any weight is never reduced. The candidates may be in any
-// order.
+// Plan selects the health changes to apply now. All increases are selected. Reductions are
+// then added, starting with the worst score, until they reach the rate limit or the limit
+// on the number of reduced nodes. The last node with any weight is never reduced. The
+// candidates may be in any order.
 func (b *Budget) Plan(now time.Time, candidates []Candidate) []Change {
 	b.spent = slices.DeleteFunc(b.spent, func(s reduction) bool { return now.Sub(s.at) > budgetWindow })
 	sorted := slices.SortedFunc(slices.Values(candidates), func(x, y Candidate) int {
@@ -83,8 +83,8 @@ func (b *Budget) Plan(now time.Time, candidates []Candidate) []Change {
 	return changes
 }
 
-// Refund returns the budget that was spent by the call to Plan at the given time. Call it
-// if the changes were not applied.
+// Refund gives back the budget that Plan spent at the given time. Call it if the planned
+// changes were not applied.
 func (b *Budget) Refund(at time.Time) {
 	b.spent = slices.DeleteFunc(b.spent, func(s reduction) bool { return s.at.Equal(at) })
 }
@@ -116,7 +116,7 @@ func (b *Budget) newAllowance(all []Candidate) allowance {
 	return p
 }
 
-// reduce returns the lowest health that the budget allows for c, and charges the reduction
+// reduce returns the lowest health that the budget allows for c. It charges the reduction
 // to the budget.
 func (p *allowance) reduce(c Candidate) (health uint32) {
 	health = c.Current

@@ -29,8 +29,8 @@ type TickInput struct {
 }
 
 // Detector tracks the health of all nodes from one voter's point of view. Every voter runs
-// a Detector, so that a new leader can act immediately, but Tick returns effects only on
-// the leader. The time passed to its methods must never decrease.
+// a Detector so that a new leader can act immediately. However, Tick returns effects only
+// on the leader. The times passed to a Detector's methods must never decrease.
 type Detector struct {
 	members    map[string]*member
 	releases   *Releases
@@ -52,9 +52,9 @@ func NewDetector(now time.Time) *Detector {
 	return &Detector{members: make(map[string]*member), releases: NewReleases(now), gate: NewGate(now), policy: DefaultPolicy()}
 }
 
-// RecordHeartbeat records a heartbeat, which the caller must not modify afterward. It returns false if
-// the heartbeat was ignored because it came from an unmonitored node, an earlier
-// incarnation, or a second process with the same node ID.
+// RecordHeartbeat records a heartbeat. The caller must not modify b afterward.
+// RecordHeartbeat ignores the heartbeat and returns false if it came from an unmonitored
+// node, an earlier incarnation or a second process with the same node ID.
 func (d *Detector) RecordHeartbeat(now time.Time, b *clusterv1.Heartbeat) bool {
 	for _, p := range b.GetPeers() {
 		d.recordSighting(now, b.GetNode(), p.GetNode(), p.GetReachable())
@@ -136,15 +136,16 @@ func (d *Detector) RecordProbe(now time.Time, p Probe) {
 }
 
 // MayEvict reports whether a node may still be evicted after a majority of voters has
-// confirmed its failure. The node may have recovered in the meantime, or so many nodes may
-// be suspect that the ring should be frozen instead.
+// confirmed its failure. The result is false if the node has recovered in the meantime. It
+// is also false if so many nodes are suspected of failure that the ring should be frozen
+// instead.
 //
-// When it counts suspects, MayEvict includes two kinds of nodes that do not trigger a
-// freeze:
+// When MayEvict counts the suspected nodes, it includes two kinds of nodes that do not
+// trigger a freeze:
 //
 //   - Nodes whose heartbeats have only just stopped. Nodes that fail together become
-//     suspect up to one interval apart, and the first of them must not be treated as an
-//     isolated failure.
+//     suspect up to one heartbeat interval apart, and the first of them must not be treated
+//     as an isolated failure.
 //   - Nodes that may have been evicted just before this voter started monitoring.
 func (d *Detector) MayEvict(now time.Time, node string, incarnation uint64) bool {
 	m := d.members[node]
@@ -163,9 +164,10 @@ func (d *Detector) MayEvict(now time.Time, node string, incarnation uint64) bool
 	return d.isAcknowledged(m) || !many
 }
 
-// mayHaveBeenEvicted reports whether a node registered again within the last FreezeWindow
-// and before this voter had settled. The node's record no longer shows whether an eviction
-// came before that registration.
+// mayHaveBeenEvicted reports whether a node may have been evicted without this voter
+// noticing. That is possible if the node registered again within the last FreezeWindow,
+// before this voter had settled (see SettleTime). The node's record does not show whether
+// an eviction preceded that registration.
 func (d *Detector) mayHaveBeenEvicted(now time.Time, r *clusterv1.Node) bool {
 	since := time.UnixMilli(r.GetStateSinceMs())
 	return r.GetIncarnation() > 1 && now.Sub(since) < FreezeWindow && since.Before(d.gate.lastDisturbed.Add(SettleTime))
@@ -223,7 +225,7 @@ func (d *Detector) syncMembers(now time.Time, records []*clusterv1.Node) {
 	for _, r := range records {
 		if r.GetState() == clusterv1.NodeState_NODE_STATE_DOWN {
 			// Use the eviction time from the ring. This voter may never have suspected the
-			// node, or may have done so many seconds before the eviction.
+			// node, or may have suspected it many seconds before the eviction.
 			d.gate.RecordSuspect(time.UnixMilli(r.GetStateSinceMs()), r.GetId())
 		}
 		if !isWatched(r) {
@@ -287,9 +289,9 @@ func (d *Detector) leaderEffects(now time.Time, s TickInput) []Effect {
 	return effects
 }
 
-// tooManySuspects reports whether the suspects, together with the nodes in maybe, exceed
-// the number of nodes that may be evicted. It does not count suspects that an operator has
-// acknowledged (see isAcknowledged).
+// tooManySuspects reports whether more nodes are suspected of failure than may be evicted.
+// The nodes in the maybe list count as suspected. Nodes whose failure an operator has
+// acknowledged do not count (see isAcknowledged).
 func (d *Detector) tooManySuspects(maybe []string) (why string, yes bool) {
 	suspects := maybe
 	for id, m := range d.members {
@@ -303,16 +305,16 @@ func (d *Detector) tooManySuspects(maybe []string) (why string, yes bool) {
 	return d.gate.TooMany(d.policy.FreezeShare, suspects, len(d.members), func(node string) bool { return d.members[node] != nil })
 }
 
-// isAcknowledged reports whether the ring was still frozen after m had been suspect for
-// FreezeWindow. The leader never unfreezes the ring while there are suspects. If the ring
-// is no longer frozen, an operator must have unfrozen it so that the failed nodes are
-// evicted.
+// isAcknowledged reports whether an operator has acknowledged the failure of m. It returns
+// true if the ring was still frozen after m had been suspect for FreezeWindow. The leader
+// never unfreezes the ring while any node is suspect. So if the ring is no longer frozen,
+// an operator must have unfrozen it to let the failed nodes be evicted.
 func (d *Detector) isAcknowledged(m *member) bool {
 	return d.lastFrozen.Sub(m.suspectAt) > FreezeWindow
 }
 
-// unfreezeIfStable lifts an automatic freeze once there are no suspects and no node has
-// become suspect for FreezeWindow.
+// unfreezeIfStable lifts an automatic freeze once no node is suspect and there has been no
+// new suspicion for FreezeWindow.
 func (d *Detector) unfreezeIfStable(now time.Time, s TickInput) []Effect {
 	if !strings.HasPrefix(s.Frozen, AutoReason) || !d.verdict.Evict || !d.verdict.Calm {
 		return nil
@@ -346,7 +348,7 @@ func (d *Detector) requestProbes(now time.Time) (effects []Effect) {
 	return effects
 }
 
-// requestConfirmations returns a Confirm for each suspect that is due for a vote.
+// requestConfirmations returns a Confirm for each suspected node that is due for a vote.
 func (d *Detector) requestConfirmations(now time.Time) (effects []Effect) {
 	asking := 0
 	for _, m := range d.members {
@@ -398,11 +400,11 @@ func (d *Detector) planHealthChanges(now time.Time) []Effect {
 	return []Effect{set}
 }
 
-// Refund returns the budget that was spent on a SetHealth effect that could not be applied.
+// Refund gives back the budget that was spent on e. Call it if e could not be applied.
 func (d *Detector) Refund(e SetHealth) { d.budget.Refund(e.At) }
 
-// HasFreshHeartbeat reports whether the given incarnation of a node, or a later incarnation, has sent a
-// heartbeat and has not missed one since.
+// HasFreshHeartbeat reports whether a node has sent a heartbeat and has not missed one
+// since. Only the given incarnation and later incarnations count.
 func (d *Detector) HasFreshHeartbeat(now time.Time, node string, incarnation uint64) bool {
 	m := d.members[node]
 	return m != nil && m.beat != nil && m.beat.GetIncarnation() >= incarnation && m.suspicion.Missed(now, d.policy.Heartbeat) < 1

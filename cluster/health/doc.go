@@ -5,14 +5,14 @@
 //
 // # Terms
 //
-//   - Raw score: a node's health at one instant, from 0 to 1. The score is the moving
-//     average of the raw scores.
+//   - Raw score: a node's health at one instant, from 0 to 1. The node's score is
+//     the moving average of its raw scores.
 //   - Level: the health value stored in the placement ring, which is 0, 250, 500, 750 or
 //     1000 permille.
 //   - Deadband: the margin by which a score must cross the boundary between two levels
 //     before the level changes.
-//   - Dwell time: the minimum time at a level before the level can rise. Flap damping
-//     doubles it.
+//   - Dwell time: the minimum time at a level before the level can rise. This time
+//     doubles if the level flaps.
 //   - Suspect: a node that has missed heartbeats and may have failed.
 //   - Disturbance: a period in which this voter was paused or disconnected from NATS, and
 //     so could not receive heartbeats.
@@ -22,7 +22,7 @@
 //   - Retry: raising a cap without new evidence, so that the node gets clients and can be
 //     measured again.
 //   - Release: the hawser version that a node runs, or a release name set by the operator.
-//   - Outlier: a round trip so slow that a window of similar round trips would be abnormal.
+//   - Outlier: a round trip that is slow enough to make a window abnormal if it recurs.
 //
 // # Structure
 //
@@ -35,8 +35,8 @@
 //
 // This package never evicts a node. It requests a confirmation, and cluster/detector
 // collects the votes. No confirmation is requested while the voter's own problems could
-// explain the missing heartbeats (see Gate). Health scoring never reduces the weight of the
-// last node, or of more than a third of the nodes.
+// explain the missing heartbeats (see Gate). Health scoring reduces the weight of at most a
+// third of the nodes, and never affects the last node that accepts sessions.
 //
 // # Concurrency
 //

@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// calmEchoes is the number of samples that one measurement represents while there are
+	// calmEchoes is the number of times that each measurement is reported while there are
 	// no outliers.
 	calmEchoes = 7
 	// outlierPeriod is how long sampling stays at the full rate after an outlier. It covers
@@ -16,20 +16,21 @@ const (
 	// usualShare is the weight of one sample in the moving average of round-trip times. The
 	// average adapts over minutes, so a short burst barely changes it.
 	usualShare = 1.0 / 4096
-	// lateShare is the factor that converts timer lateness into round-trip delay. An echo
-	// has to wait for a CPU more than once.
+	// lateShare is the factor that converts a timer's delay into the expected round-trip
+	// delay. It is above 1 because an echo has to wait for a CPU more than once.
 	lateShare = 2
 )
 
-// Echoes controls how often a node measures its round-trip time through NATS, and prepares
-// the samples for its heartbeats. While latency is normal, the node measures rarely and
-// reports each measurement several times, so every window has the same number of samples.
-// After an outlier, it measures at the full rate for a while.
+// Echoes controls how often a node measures its round-trip time through NATS. It also
+// prepares the samples for the node's heartbeats. While latency is normal, the node
+// measures rarely and reports each measurement several times, so every window has the same
+// number of samples. After an outlier, the node measures at the full rate for a while.
 //
 // CPU load delays echoes even on a healthy node, and it delays timers by a similar amount.
 // Echoes therefore subtracts the largest timer delay from the longest round trip, the
 // second largest from the second longest, and so on. Normal round trips are not adjusted.
-// Otherwise a node with a long network path would appear to get worse when its load drops.
+// If they were, a node with a long network path would appear to get worse when its load
+// drops.
 type Echoes struct {
 	every       time.Duration
 	trips       []uint32 // round-trip times not yet reported, in microseconds
@@ -39,8 +40,8 @@ type Echoes struct {
 	lastOutlier time.Time
 }
 
-// NewEchoes returns an Echoes whose full sampling rate is one measurement per interval
-// every.
+// NewEchoes returns a new Echoes. The every parameter is the interval between measurements
+// at the full sampling rate.
 func NewEchoes(every time.Duration) Echoes { return Echoes{every: every} }
 
 // NextDelay returns the time to wait before sending the next echo.
@@ -64,8 +65,7 @@ func (e *Echoes) RecordLateness(now time.Time, by time.Duration) {
 }
 
 // Add records a round-trip time. It returns true if the sample is an outlier that switches
-// sampling to the full rate, in which case the caller should send the next echo
-// immediately.
+// sampling to the full rate. The caller should then send the next echo immediately.
 func (e *Echoes) Add(now time.Time, trip time.Duration) (alarm bool) {
 	// Round trips below this limit cannot make a window abnormal (see Jitter).
 	if limit := jitterTrip * (e.average + jitterFloor.Seconds()); e.count > 0 && (trip-e.maxLocalDelay()).Seconds() >= limit {
@@ -108,8 +108,8 @@ func (e *Echoes) appendWeighted(list []uint32, now time.Time, d time.Duration) [
 // Len returns the number of samples that are waiting to be reported.
 func (e *Echoes) Len() int { return len(e.trips) }
 
-// Flush returns the round-trip times recorded since the previous call, longest first, with
-// local scheduling delays subtracted.
+// Flush returns the round-trip times recorded since the previous call, longest first. Local
+// scheduling delays are subtracted from the times.
 func (e *Echoes) Flush() []uint32 {
 	trips, late := e.trips, slices.Clone(e.late)
 	e.trips = nil

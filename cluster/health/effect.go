@@ -17,19 +17,19 @@ type ProbeRequest struct {
 	Incarnation uint64
 }
 
-// Confirm requests a vote on whether a suspect has failed. The caller passes the result to
-// Detector.RecordOutcome.
+// Confirm requests a vote on whether a suspected node has failed. The caller passes the
+// result to Detector.RecordOutcome.
 type Confirm struct {
 	Node, Addr  string
 	Incarnation uint64
 	Why         string
 }
 
-// SetHealth requests new health values in the ring. It is returned at most once every 2
-// seconds. If the change cannot be applied, the caller must pass the effect to
+// SetHealth requests new health values in the ring. Tick returns this effect at most once
+// every 2 seconds. If the change cannot be applied, the caller must pass the effect to
 // Detector.Refund.
 type SetHealth struct {
-	At    time.Time // time of the request; identifies it in Refund
+	At    time.Time // time of the request; Refund uses it to identify the request
 	Nodes []*clusterv1.NodeHealth
 }
 
@@ -58,7 +58,7 @@ type NoticeKind string
 // The kinds of notices.
 const (
 	Suspected NoticeKind = "suspect"   // a node became suspect
-	Refuted   NoticeKind = "refuted"   // a suspect responded to probes or resumed its heartbeats
+	Refuted   NoticeKind = "refuted"   // a suspected node responded to probes or resumed its heartbeats
 	Duplicate NoticeKind = "duplicate" // two processes use the same node ID
 	Jitters   NoticeKind = "jitter"    // a release increases the round-trip times of clients
 	Steady    NoticeKind = "steady"    // a release is no longer slower, or can no longer be compared
@@ -69,13 +69,13 @@ type Outcome int
 
 // The possible outcomes of a vote.
 const (
-	// Unsure means that too few voters responded or that the leader changed. The vote will
-	// be retried.
+	// Inconclusive means that too few voters responded or that the leader changed. The vote
+	// will be retried.
 	Inconclusive Outcome = iota
-	// Alive means that a voter can reach the node and there is no majority for its
-	// eviction.
+	// Alive means that at least one voter can reach the node and no majority supports
+	// evicting the node.
 	Alive
-	// Dead means that a majority of voters cannot reach the node and that it was evicted.
+	// Dead means that the node was evicted because a majority of voters cannot reach it.
 	Dead
 )
 

@@ -8,22 +8,24 @@ import (
 
 // Timing and thresholds of the Gate.
 const (
-	// SettleTime is how long a voter must run without a disturbance before it may request
-	// an eviction. It is long enough to receive several heartbeats from every live node.
+	// SettleTime is how long a voter must run without a pause or a NATS outage before it
+	// may request an eviction. This is long enough to receive several heartbeats from every
+	// live node.
 	SettleTime = 5 * time.Second
 	// electionTime is how long a new leader waits for the previous leader's last decision
-	// to arrive. It can be short because voters monitor the nodes before they are elected.
-	// It must be short so that a failed leader is also evicted within 5 seconds.
+	// to arrive. A short wait is enough, because voters already monitor the nodes before an
+	// election. The wait must be short so that a failed leader, like any other node, is
+	// evicted within 5 seconds.
 	electionTime = 500 * time.Millisecond
 	// FreezeWindow is the period within which failures of several nodes count as one
 	// incident.
 	FreezeWindow = 30 * time.Second
-	// freezeLeast is the number of suspects that never triggers a freeze. In a small
-	// cluster, one or two nodes already exceed a third.
+	// freezeLeast is the largest number of suspected nodes that never triggers a freeze. It
+	// is needed because in a small cluster, one or two nodes are already more than a third.
 	freezeLeast = 2
 	// pauseLimit is the longest normal gap between two steps. A longer gap means that this
-	// voter was paused, for example by SIGSTOP, a frozen VM or CPU starvation. Checking the
-	// local node first follows Lifeguard (arXiv:1707.00788).
+	// voter was paused, for example by SIGSTOP, a frozen VM or CPU starvation. The idea of
+	// checking the local node first comes from Lifeguard (arXiv:1707.00788).
 	pauseLimit = time.Second
 )
 
@@ -37,9 +39,9 @@ type VoterStatus struct {
 
 // Verdict describes which actions a Gate currently allows.
 type Verdict struct {
-	Disturbed bool   // this voter may have missed heartbeats, so silence must be ignored
-	Evict     bool   // suspects may be voted on and evicted
-	Calm      bool   // no node has become suspect for FreezeWindow
+	Disturbed bool   // this voter may have missed heartbeats, so their absence must be ignored
+	Evict     bool   // suspected nodes may be voted on and evicted
+	Calm      bool   // there has been no new suspicion for FreezeWindow
 	Why       string // the reason why Evict is false
 }
 
@@ -58,11 +60,11 @@ type suspectEvent struct {
 	at   time.Time
 }
 
-// NewGate returns a Gate for a voter that starts monitoring at now.
+// NewGate returns a Gate for a voter that starts monitoring at the given time.
 func NewGate(now time.Time) Gate { return Gate{lastDisturbed: now, last: now} }
 
-// RecordSuspect records when a node became suspect or was evicted, replacing any earlier record for
-// that node.
+// RecordSuspect records when a node became suspect or was evicted. It replaces any earlier
+// record for that node.
 func (g *Gate) RecordSuspect(at time.Time, node string) {
 	g.events = slices.DeleteFunc(g.events, func(r suspectEvent) bool { return r.node == node })
 	g.events = append(g.events, suspectEvent{node, at})
@@ -98,12 +100,13 @@ func (g *Gate) blockedReason(now time.Time, v VoterStatus) string {
 	return ""
 }
 
-// TooMany reports whether too many nodes have failed to evict them safely. It counts the
-// current suspects and the nodes that became suspect or were evicted within FreezeWindow.
-// The result is true if that count exceeds both two and the given share of all nodes.
+// TooMany reports whether so many nodes have failed that evicting them is unsafe. It counts
+// the nodes that are suspect now, plus the nodes that became suspect or were evicted within
+// FreezeWindow. The result is true if the count is greater than two and exceeds the given
+// share of all nodes.
 //
-// watched is the number of monitored nodes, including suspects. isWatched reports whether a
-// node is included in that number.
+// The watched parameter is the number of monitored nodes, including suspected nodes. The
+// isWatched function reports whether a node is included in that number.
 func (g *Gate) TooMany(share float64, suspects []string, watched int, isWatched func(node string) bool) (why string, yes bool) {
 	all, n := watched, len(suspects)
 	for _, r := range g.events {

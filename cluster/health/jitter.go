@@ -18,7 +18,7 @@ const (
 	baselineSize   = 7 // non-overlapping windows in the baseline (140 seconds)
 	jitterFloor    = 2 * time.Millisecond
 	jitterSigmas   = 1.5
-	jitterTrip     = 1.8 // a window is abnormal at this multiple of the threshold
+	jitterTrip     = 1.8 // a window is abnormal if its p99 reaches this multiple of the threshold
 	jitterWindows  = 2   // consecutive windows required to change the cap
 	jitterHalf     = 500
 	jitterForget   = 10 * time.Minute // after this long, abnormal latency becomes the new baseline
@@ -30,7 +30,7 @@ const (
 type JitterReading struct {
 	P99       time.Duration
 	Threshold time.Duration // 0 until the baseline has been learned
-	Samples   int           // Sample count of the latest window, even if it was too small to evaluate.
+	Samples   int           // Samples in the latest window, even if there were too few to evaluate.
 	Abnormal  bool
 }
 
@@ -67,8 +67,8 @@ func (j *Jitter) Add(now time.Time, micros []uint32) {
 	}
 }
 
-// Step advances the detector to now and evaluates the window at the end of each elapsed
-// step.
+// Step advances the detector to the given time. It evaluates the window once for each step
+// that has ended.
 func (j *Jitter) Step(now time.Time) {
 	for range jitterGapSteps {
 		end := j.since.Add(jitterStep)
@@ -111,16 +111,16 @@ func (j *Jitter) evaluateWindow(now time.Time) {
 		j.baseline.learn(p99)
 		j.penalty.recordNormal()
 	// A single stall of a third of a second affects over 1% of the samples in four
-	// consecutive windows. To ignore such stalls, require the newest step to be abnormal
-	// too.
+	// consecutive windows. To ignore such stalls, count a window as abnormal only if its
+	// newest step is abnormal too.
 	case newest.Total() >= jitterNewest && newest.Quantile(0.99) >= limit:
 		j.reading.Abnormal = true
 		j.recordAbnormal(now)
 	}
 }
 
-// recordAbnormal counts an abnormal window. If the penalty has lasted for jitterForget, it
-// lifts the penalty and starts learning a new baseline.
+// recordAbnormal counts an abnormal window. If the penalty has lasted for jitterForget,
+// recordAbnormal lifts the penalty and starts learning a new baseline.
 func (j *Jitter) recordAbnormal(now time.Time) {
 	if j.penalty.cap < Full && now.Sub(j.penalizedAt) > jitterForget {
 		j.penalty, j.baseline.learned = newJitterPenalty(), 0

@@ -2,19 +2,20 @@ package health
 
 import "time"
 
-// A node without weight gets no clients, so it may never produce the samples that would end
-// its penalty. A penalty therefore expires after a pause in which no window had enough
-// samples.
+// A node with no weight gets no clients, so it may never produce the samples that would end
+// its penalty. A penalty therefore expires after a pause, which is a period in which no
+// window has enough samples.
 const (
 	minRetryPause = time.Minute
 	maxRetryPause = 30 * time.Minute
-	// retryForget is how long the weight must stay full before the pause is reset.
+	// retryForget is how long a node must keep its full weight before the pause is reset to
+	// minRetryPause.
 	retryForget = time.Hour
 )
 
 // jitterPenalty limits the weight of a node that shows jitter. Two consecutive abnormal
-// windows remove half of the full weight. Two consecutive normal windows restore half, as
-// does a pause without enough samples.
+// windows remove half of the full weight. Two consecutive normal windows restore half. Half
+// is also restored after a period without enough samples.
 type jitterPenalty struct {
 	abnormal, clean int    // counts of consecutive windows
 	cap             uint32 // 1000, 500 or 0
@@ -22,7 +23,7 @@ type jitterPenalty struct {
 	pause   time.Duration // time without enough samples before half of the weight is restored
 	idle    time.Duration // time since the last evaluated window or retry
 	full    time.Duration // time since the cap was last below Full
-	retried bool          // the last change of the cap was a retry
+	retried bool          // the cap was last changed by a retry, which raises it without new evidence
 }
 
 func newJitterPenalty() jitterPenalty { return jitterPenalty{cap: Full, pause: minRetryPause} }
@@ -42,8 +43,8 @@ func (l *jitterPenalty) step() {
 	}
 }
 
-// recordAbnormal counts an abnormal window and reports whether it lowered the cap. If this
-// undoes a retry, the next pause is twice as long.
+// recordAbnormal counts an abnormal window and reports whether the cap was lowered. If the
+// cap had just been raised by a retry, the pause before the next retry doubles.
 func (l *jitterPenalty) recordAbnormal() bool {
 	l.clean, l.idle = 0, 0
 	l.abnormal++

@@ -2,9 +2,9 @@ package health
 
 import clusterv1 "hawser/proto/cluster/v1"
 
-// Loads returns the load report that the leader sends to all nodes. Each entry has a node's
-// session count from its last heartbeat and indicates whether its next heartbeat is
-// overdue.
+// Loads returns the load report that the leader sends to all nodes. Each entry contains the
+// session count from a node's last heartbeat and indicates whether the node's next
+// heartbeat is overdue.
 func (p Policy) Loads(fleet []Status) (all []*clusterv1.NodeLoad) {
 	for _, s := range fleet {
 		if s.Heartbeat != nil {

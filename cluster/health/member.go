@@ -6,9 +6,10 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Backoff before a node that responded to the voters' probes can become suspect again. It
-// doubles with each refuted suspicion and is reset by a heartbeat. This is similar to the
-// local health multiplier in Lifeguard (arXiv:1707.00788).
+// If a suspected node responds to the voters' probes, it cannot become suspect again until
+// a backoff period has passed. The period doubles with each refuted suspicion and is reset
+// by a heartbeat. This is similar to the local health multiplier in Lifeguard
+// (arXiv:1707.00788).
 const (
 	minSuspectBackoff = 2 * time.Second
 	maxSuspectBackoff = 10 * time.Second
@@ -41,7 +42,7 @@ type member struct {
 	duplicate time.Time // time of the last duplicate notice
 
 	health    uint32 // health in the ring at the last Tick
-	starting  bool   // the node registered recently and has not been ready yet
+	starting  bool   // the node registered recently and is not ready yet
 	cause     string // cause of the most recent low raw score
 	unhealthy bool   // the cause is still present
 }
@@ -65,8 +66,8 @@ func newMember(now time.Time, record *clusterv1.Node) *member {
 	}
 }
 
-// resetObservations clears the node's silence, suspicion and probe results after a
-// disturbance of this voter.
+// resetObservations clears the node's silence timer, suspicion and probe results. It is
+// called after this voter was paused or disconnected from NATS.
 func (m *member) resetObservations(now time.Time) {
 	m.suspicion.ResetSilence(now)
 	m.score = NewScore(now, m.score.Value())
@@ -75,7 +76,7 @@ func (m *member) resetObservations(now time.Time) {
 	clear(m.seen)
 }
 
-// observe returns the inputs to the node's raw score at now.
+// observe returns the inputs to the node's raw score at the given time.
 func (m *member) observe(now time.Time, p Policy) Observation {
 	o := Observation{Ready: true, Fresh: m.suspicion.Missed(now, p.Heartbeat) < 2}
 	if b := m.beat; b != nil {
@@ -87,8 +88,8 @@ func (m *member) observe(now time.Time, p Policy) Observation {
 	return o
 }
 
-// countSightings returns how many nodes recently probed this node and how many of them
-// reached it. It discards expired probe results.
+// countSightings returns how many nodes recently probed m and how many of them reached it.
+// Expired probe results are discarded.
 func (m *member) countSightings(now time.Time) (observers, reached int) {
 	for by, s := range m.seen {
 		switch {

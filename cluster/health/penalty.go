@@ -11,9 +11,10 @@ import (
 // startWindow is how recently a node must have registered to count as starting.
 const startWindow = 30 * time.Second
 
-// updateRecord stores the node's current record and adopts any health increase in it. A
-// voter that starts during a penalty begins at the reduced level. If it ignored the
-// leader's increases, it would penalize a healthy node again after being elected.
+// updateRecord stores the node's current record and adopts any health increase in that
+// record. A voter that starts while a node is penalized begins with the node's reduced
+// level. If the voter ignored the leader's later increases, it would penalize the healthy
+// node again on becoming the leader.
 func (m *member) updateRecord(now time.Time, record *clusterv1.Node) {
 	if health := record.GetHealthPermille(); health > m.health {
 		m.steps = m.steps.raiseTo(now, health)
@@ -21,10 +22,10 @@ func (m *member) updateRecord(now time.Time, record *clusterv1.Node) {
 	m.record, m.health = record, record.GetHealthPermille()
 }
 
-// discardUnappliedPenalty raises the level and the score to the health in the ring when
-// this voter is elected. The previous leader did not apply the lower level, so it may have
-// been caused by this voter's own network link. If the fault is real, the level falls again
-// within seconds.
+// discardUnappliedPenalty is called when this voter becomes the leader. It raises the
+// node's level and score to match the health in the ring. The previous leader did not apply
+// the lower level, so the cause may have been this voter's own network link. If the fault
+// is real, the level falls again within seconds.
 func (m *member) discardUnappliedPenalty(now time.Time) {
 	if m.steps.Level() < m.health {
 		m.steps = m.steps.raiseTo(now, m.health)
@@ -54,8 +55,8 @@ func (m *member) updateScore(now time.Time, p Policy) {
 	}
 }
 
-// targetHealth returns the health that a node should have in the ring, and the cause as a
-// noun phrase.
+// targetHealth returns the health that a node should have in the ring. It also returns the
+// cause of any reduction, as a noun phrase.
 func (d *Detector) targetHealth(m *member) (health uint32, cause string) {
 	health, cause = m.steps.Level(), cmp.Or(m.cause, "an earlier penalty")
 	if limit := m.jitter.Cap(); d.policy.Jitter && limit < health {
@@ -70,8 +71,9 @@ func (d *Detector) targetHealth(m *member) (health uint32, cause string) {
 	return health, cause
 }
 
-// explainPenalty returns the reason why a node's weight is reduced, or "" if it is not. The
-// text contains no changing counters, so callers can print it whenever it changes.
+// explainPenalty returns the reason why a node's weight is reduced, or "" if the node has
+// its full weight. The text contains no running counters, so it changes rarely and callers
+// can print every change.
 func (d *Detector) explainPenalty(m *member) string {
 	have := m.record.GetHealthPermille()
 	want, cause := d.targetHealth(m)

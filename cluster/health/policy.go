@@ -18,8 +18,8 @@ type Policy struct {
 	// StepUp is the minimum time between two increases of a node's level. The default is
 	// 30s.
 	StepUp time.Duration
-	// Deadband is the margin by which a score must cross a level boundary, from 0 to 0.12.
-	// The default is 0.08.
+	// Deadband is the margin by which a score must cross a level boundary before the level
+	// changes. It ranges from 0 to 0.12. The default is 0.08.
 	Deadband float64
 	// FreezeShare is the fraction of nodes that may become suspect within FreezeWindow
 	// before the ring is frozen. The default is 0.333.
@@ -53,8 +53,9 @@ func DefaultPolicy() Policy {
 	}
 }
 
-// PolicyOf converts the health policy in the cluster state to a Policy. It uses defaults if
-// h is nil and for numbers that are 0. The deadband is capped at 0.12.
+// PolicyOf converts the health policy in the cluster state to a Policy. If h is nil, it
+// returns the default policy. Numeric fields that are 0 get their default values. The
+// deadband is capped at 0.12.
 func PolicyOf(h *clusterv1.HealthPolicy) Policy {
 	p := DefaultPolicy()
 	if h == nil {

@@ -11,25 +11,27 @@ import (
 	"hawser/proto/latency"
 )
 
-// Parameters for comparing releases. The comparison also uses the jitter detector's windows
-// and factors.
+// Parameters for comparing releases. The comparison shares its windows and factors with the
+// jitter detector.
 const (
-	// commonShare excludes a client group if this release has more than commonShare times
-	// as many samples for it as the other releases. Their few samples would get too much
-	// weight.
+	// commonShare determines which client groups are compared. A group is excluded if the
+	// release under test has more than commonShare times as many samples for the group as
+	// the other releases have. Otherwise the few samples from the other releases would get
+	// too much weight.
 	commonShare = 10
-	// slowLeast is the minimum number of samples above the limit. A few slow clients can
-	// end up on the same node by chance.
+	// slowLeast is the minimum number of slow samples that is needed to penalize a release.
+	// A few slow clients can end up on the same node by chance.
 	slowLeast = 10
 	// nodeSamples is the minimum number of samples in a window for a node to be evaluated.
 	nodeSamples = jitterNewest
-	// A node is in a connection burst if the connections opened within one step exceed both
-	// burstLeast and 1/burstShare of all its connections.
+	// A node is in a connection burst if it opens more than burstLeast connections within
+	// one step, and they make up more than 1/burstShare of all its connections.
 	burstShare, burstLeast = 20, 10
 	// runnerLife is how long a node still counts as running after its last report.
 	runnerLife = time.Minute
-	// Memory limits for reports per node and for client groups. The oldest reports are
-	// dropped first. Client groups beyond the limit are not compared.
+	// maxReports limits the reports per node, and maxCompared limits the client groups.
+	// Both bound memory use. The oldest reports are dropped first. Client groups beyond the
+	// limit are not compared.
 	maxReports, maxCompared = 64, 1024
 	// maxNamed is the maximum number of node IDs listed in a message.
 	maxNamed = 5
@@ -53,8 +55,9 @@ func (s *sample) add(age time.Duration, counts []uint32) {
 	}
 }
 
-// quantile returns a quantile of the window. The median comes from the newest step alone.
-// It needs few samples, and the whole window's median would react only after half a window.
+// quantile returns a quantile of the window. The median is computed from the newest step
+// alone, because a median needs few samples. The median of the whole window would take half
+// a window to react.
 func (s *sample) quantile(share float64) time.Duration {
 	if share == median {
 		return s.newest.Quantile(share)
@@ -125,8 +128,8 @@ func (r *Releases) Add(now time.Time, record *clusterv1.Node, b *clusterv1.Heart
 	n.markBurst(now, b.GetConnections())
 }
 
-// markBurst excludes the reports of the last step if many clients connected during it.
-// Their handshakes keep the CPUs busy regardless of the release.
+// markBurst excludes the reports of the last step if many clients connected during that
+// step. The clients' handshakes keep the CPUs busy regardless of the release.
 func (n *releaseNode) markBurst(now time.Time, connections uint32) {
 	from, opened := len(n.reports), uint32(0)
 	for from > 0 && now.Sub(n.reports[from-1].at) < jitterStep {
@@ -141,8 +144,8 @@ func (n *releaseNode) markBurst(now time.Time, connections uint32) {
 	}
 }
 
-// Cap returns the highest health that a node may have because of its release: 1000, 500 or
-// 0.
+// Cap returns the highest health that a node's release allows the node to have: 1000, 500
+// or 0.
 func (r *Releases) Cap(node string) uint32 {
 	if n := r.nodes[node]; n != nil && r.penalties[n.release] != nil {
 		return r.penalties[n.release].penalty.cap
@@ -163,8 +166,8 @@ func (r *Releases) Describe(node string) (release, jitter string) {
 	return n.release, jitter
 }
 
-// Step compares the releases if a step has elapsed, and returns notices for penalties that
-// started or ended.
+// Step compares the releases if a step has elapsed. It returns a notice for each penalty
+// that started or ended.
 func (r *Releases) Step(now time.Time) (news []Notice) {
 	if now.Sub(r.since) < jitterStep {
 		return nil
@@ -302,8 +305,9 @@ func (r *Releases) aggregate(now time.Time, byGroup bool) *groups {
 	return all
 }
 
-// compare returns a description of how a release slows down clients, or "" if it does not.
-// known is false if there are too few samples to decide.
+// compare returns a description of how the named release slows down clients, or "" if it
+// does not slow them down. The known result is false if there are too few samples to
+// decide.
 func (r *Releases) compare(name string, running []string, all *groups, youngest bool) (why string, known bool) {
 	its, others, samples := new(sample), new(latency.Sum), 0.0
 	for _, key := range all.order {
@@ -319,9 +323,9 @@ func (r *Releases) compare(name string, running []string, all *groups, youngest 
 		if theirs.Total() == 0 || theirs.Total()*commonShare < mine.all.Total() {
 			continue
 		}
-		// Scale the other releases to the same number of samples in this group. A release
-		// then does not appear slower just because it has more clients on a distant
-		// network.
+		// Scale the samples of the other releases to match this release's sample count in
+		// the group. That way, a release does not appear slower just because it has more
+		// clients on a distant network.
 		others.Merge(theirs, mine.all.Total()/theirs.Total())
 		its.all.Merge(&mine.all, 1)
 		its.newest.Merge(&mine.newest, 1)
@@ -346,9 +350,9 @@ func (r *Releases) compare(name string, running []string, all *groups, youngest 
 }
 
 // slowNodes lists the nodes of a release that are slower than both the limit and their own
-// baseline. It returns "" unless most of the release's nodes are slow, because the release
-// is otherwise not the cause. A node without a baseline counts as slow only if it runs the
-// newest release.
+// baseline. It returns "" unless most of the release's nodes are slow, because otherwise
+// the release is not the cause. A node without a baseline counts as slow only if it runs
+// the newest release.
 func (r *Releases) slowNodes(name string, share int, limit time.Duration, youngest bool) string {
 	var slow []string
 	judged := 0

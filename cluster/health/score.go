@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// Smoothing is the time constant of a Score, which reflects 63% of a change after this
-// time. With 10 seconds, a broken node loses half of its weight within 10 seconds and three
-// quarters within 14 seconds, while occasional lost probes are smoothed out. See the table
-// in cluster/DESIGN.md.
+// Smoothing is the time constant of a Score. After this time, a Score reflects 63% of a
+// change. With a value of 10 seconds, a broken node loses half of its weight within 10
+// seconds and three quarters within 14 seconds. Occasional lost probes are smoothed out.
+// See the table in cluster/DESIGN.md.
 const Smoothing = 10 * time.Second
 
 // Thresholds at which scheduling delay reduces the score. A delay of 50 ms indicates a busy
@@ -22,7 +22,7 @@ const (
 // Observation holds the inputs to a node's raw score at one point in time.
 type Observation struct {
 	Fresh   bool          // the node has missed fewer than two heartbeats
-	Ready   bool          // the node's canary message makes the round trip through NATS
+	Ready   bool          // the test message (canary) that the node sends to itself gets through NATS
 	Errors  float64       // fraction of handshakes, publishes and deliveries that failed
 	LoopLag time.Duration // 99th percentile of the node's scheduling delay
 
@@ -30,9 +30,10 @@ type Observation struct {
 	Reached   int // number of observers that got a response
 }
 
-// Raw returns the raw score, from 0 to 1. It is the fraction of observers that reach the
-// node, reduced by the error rate and the scheduling delay. A node without observers counts
-// as reachable. The score is 0 if the node is not ready or its heartbeat is not fresh.
+// Raw returns the raw score, from 0 to 1. The score starts as the fraction of observers
+// that can reach the node. It is then reduced according to the error rate and the
+// scheduling delay. A node without observers counts as reachable. The score is 0 if the
+// node is not ready or its heartbeat is not fresh.
 func (o Observation) Raw() float64 {
 	if !o.Fresh || !o.Ready {
 		return 0
@@ -45,8 +46,8 @@ func (o Observation) Raw() float64 {
 	return raw * (1 - lagCost*min(max(late, 0), 1))
 }
 
-// Cause names the largest reason for a reduced raw score, as a noun phrase. It returns ""
-// if the score is high enough for the full weight.
+// Cause returns the main reason for a reduced raw score, as a noun phrase. It returns "" if
+// the score is high enough for the node to keep its full weight.
 func (o Observation) Cause() string {
 	const harmless = 0.99
 	switch {
@@ -80,8 +81,8 @@ func NewScore(now time.Time, value float64) Score {
 	return Score{value: value, at: now}
 }
 
-// Step returns the score updated with a raw score. The update is ignored if now is not
-// after the previous update.
+// Step returns s updated with the given raw score. The update is ignored unless its time is
+// later than that of the previous update.
 func (s Score) Step(now time.Time, raw float64) Score {
 	passed := now.Sub(s.at)
 	if passed <= 0 {

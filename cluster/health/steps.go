@@ -11,25 +11,26 @@ const (
 	stepSize = 250
 )
 
-// Flap damping. If a node's level falls within dampWindow of rising, its dwell time
-// doubles, up to dwellMax.
+// Flap damping. If a node's level falls again within dampWindow after an increase, the
+// dwell time (the wait before the next increase) doubles, up to dwellMax.
 const (
 	dampWindow = 10 * time.Minute
 	dwellMax   = 5 * time.Minute
 )
 
 // Steps converts a score to a health level with hysteresis. The level falls immediately, by
-// as many steps as the score requires. It rises one step at a time, each after a dwell
-// time. A deadband on both sides of each boundary keeps noise from changing the level.
+// as many steps as the score requires. It rises one step at a time and waits for the dwell
+// time before each step. A deadband on both sides of each boundary keeps noise from
+// changing the level.
 //
-// A score that stays above a boundary for dwellMax raises the level despite the deadband.
+// If a score stays above a boundary for dwellMax, the level rises despite the deadband.
 // Otherwise the level could stay low forever.
 type Steps struct {
 	level  uint32
 	since  time.Time // time of the last level change
 	rose   time.Time // time of the last increase; zero if there has been none
 	damped time.Duration
-	above  time.Time // when the score crossed the next higher boundary; zero while it is below
+	above  time.Time // when the score crossed the next higher boundary; zero while the score is below it
 }
 
 // NewSteps returns a Steps that starts at the given level.
@@ -40,7 +41,7 @@ func NewSteps(now time.Time, level uint32) Steps {
 // Level returns the current level: 0, 250, 500, 750 or 1000.
 func (s Steps) Level() uint32 { return s.level }
 
-// Dwell returns the minimum time at the current level before it can rise.
+// Dwell returns how long the current level must last before it can rise.
 func (s Steps) Dwell(p Policy) time.Duration { return max(s.damped, p.StepUp) }
 
 // Step returns s updated for the given score, which ranges from 0 to 1.

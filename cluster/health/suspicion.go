@@ -13,7 +13,7 @@ const (
 	phiLimit     = 8.0
 	phiHistory   = 100 // number of intervals retained
 	phiLeast     = 10  // minimum number of intervals before phi is used
-	phiDeviation = 0.3 // minimum deviation relative to the mean; a steady node is suspect after 2.7 intervals
+	phiDeviation = 0.3 // minimum deviation relative to the mean; a node with regular heartbeats becomes suspect after 2.7 intervals
 )
 
 // lateness is the fraction of an interval by which a heartbeat may be late before it counts
@@ -28,7 +28,8 @@ type Suspicion struct {
 	count     int                 // total number of intervals added
 }
 
-// NewSuspicion returns a Suspicion that behaves as if a heartbeat had arrived at now.
+// NewSuspicion returns a Suspicion that behaves as if a heartbeat had arrived at the given
+// time.
 func NewSuspicion(now time.Time) Suspicion { return Suspicion{last: now} }
 
 // RecordHeartbeat records the arrival of a heartbeat.

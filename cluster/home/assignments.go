@@ -30,7 +30,7 @@ func (a *assignments[C]) unassigned(all []C) (queue []C) {
 }
 
 // removeStranded removes and returns the connections whose destination is no longer active.
-// Without a new destination, they would be closed for failing to move.
+// They need a new destination, or they would be closed for failing to move.
 func (a *assignments[C]) removeStranded(v *ring.View) (stranded []C) {
 	if a.version == v.State.GetVersion() {
 		return nil

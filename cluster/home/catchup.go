@@ -3,8 +3,9 @@ package home
 import "time"
 
 // RestoreAfter is how long a node waits after rejoining before it records its connections
-// as open again. By then, the other nodes have repeated their takeover notices, which they
-// do every 5 seconds. Sessions that resumed on other nodes have therefore been fenced.
+// as open again. The other nodes repeat their takeover notices every 5 seconds. By the end
+// of the wait, this node has therefore closed the connections of sessions that resumed
+// elsewhere.
 const RestoreAfter = 7 * time.Second
 
 // CatchUp decides what a node must do after it regains contact with its cluster. The node
@@ -15,25 +16,27 @@ type CatchUp struct {
 	contact     time.Time // time of the last step at which the node was a member and NATS worked
 	missed      bool      // NATS has failed since the access lists were last fetched
 	wasEvicted  bool
-	absence     time.Duration // the longest recent time without contact
+	absence     time.Duration // the longest recent period without contact
 	absentUntil time.Time     // when that period ended
 	restoreAt   time.Time     // when to restore the journal records; zero if not scheduled
 }
 
 // CatchUpTasks are the tasks that are due after one step.
 type CatchUpTasks struct {
-	// FetchAccessLists requests that kicks, blocks and revocations be fetched from another node.
+	// FetchAccessLists is true if the node must fetch the kicks, blocks and revocations
+	// from another node.
 	FetchAccessLists bool
-	// RestoreConnections requests that the open connections be recorded in the journal again.
+	// RestoreConnections is true if the node must record its open connections in the
+	// journal again.
 	RestoreConnections bool
-	// Reauthorize requests that all clients reconnect, because kicks and revocations that
-	// the node missed may have expired from the access lists.
+	// Reauthorize is true if all clients must reconnect. The node was absent for so long
+	// that the kicks and revocations it missed may have expired from the access lists.
 	Reauthorize bool
 }
 
-// Step returns the tasks that are due. works is true if NATS is available, and evicted is
-// true if the ring marks the node as down. retention is how long the other nodes retain a
-// kick.
+// Step returns the tasks that are due. The works parameter is true if NATS is available,
+// and evicted is true if the ring marks the node as down. retention is how long the other
+// nodes retain a kick.
 func (c *CatchUp) Step(now time.Time, works, evicted bool, incarnation uint64, retention time.Duration) (due CatchUpTasks) {
 	if c.contact.IsZero() { // a starting node fetches the access lists when it registers
 		if c.incarnation = incarnation; works && !evicted {
@@ -50,8 +53,8 @@ func (c *CatchUp) Step(now time.Time, works, evicted bool, incarnation uint64, r
 	if evicted {
 		return due
 	}
-	// A node may see its eviction shortly after NATS recovers, so keep the length of the
-	// absence for a while.
+	// A node may learn of its eviction shortly after NATS recovers, so remember the length
+	// of the absence for a while.
 	if gap := now.Sub(c.contact); gap > c.absence || c.restoreAt.IsZero() && now.Sub(c.absentUntil) > RestoreAfter {
 		c.absence, c.absentUntil = gap, now
 	}

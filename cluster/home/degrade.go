@@ -9,8 +9,8 @@ const (
 )
 
 // recoveryDelay is how long a node must be healthy before clients are notified of the
-// recovery. Without it, a flapping NATS connection would send every client a message on
-// each change.
+// recovery. Without this delay, every client would receive a message each time the NATS
+// connection flaps.
 const recoveryDelay = time.Second
 
 // Condition is the node status that is reported to clients. The zero value means healthy.

@@ -11,10 +11,10 @@ func (l *Loads) Counted(node string) int { return l.sessions[node] }
 // Destination chooses the node to which a drain moves a session, and adds the session to
 // that node's count. It returns "" if no node accepts sessions.
 //
-// The ring's choice is used while that node is below the share that it will have after the
-// drain. Otherwise the session goes to the node with the fewest sessions relative to its
-// weight. In a rolling restart, that is the most recently restarted node, so the session
-// does not have to move again.
+// The session goes to the node that the ring selects, as long as that node is below the
+// share that it will have after the drain. Otherwise the session goes to the node with the
+// fewest sessions relative to its weight. In a rolling restart, this is the most recently
+// restarted node, so the session does not have to move again.
 func (l *Loads) Destination(v *ring.View, tenant, session string) string {
 	place := v.Place(tenant, session, l.Of)
 	to := place.Node
@@ -31,8 +31,9 @@ func (l *Loads) Destination(v *ring.View, tenant, session string) string {
 	return to
 }
 
-// hasShare reports whether a node has reached its share of all sessions, including the
-// sessions on draining nodes. It returns false if no sessions have been counted.
+// hasShare reports whether the given node has reached its share of all sessions. The total
+// includes the sessions on draining nodes. hasShare returns false if no sessions have been
+// counted.
 func (l *Loads) hasShare(v *ring.View, node string) bool {
 	total := 0
 	for _, n := range v.State.GetNodes() {

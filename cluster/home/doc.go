@@ -2,10 +2,11 @@
 //
 // A session follows its client. The node that the client connects to normally serves the
 // session, whether it is new or resumed. This is possible because the client supplies its
-// stream positions and any node can read publications from JetStream. A fence closes the
-// session's previous connection. The placement ring determines each node's share of the
-// sessions. A node that accepts no sessions, or has more than its share, passes clients on
-// to nodes with spare capacity.
+// stream positions and any node can read publications from JetStream. When a session
+// resumes, its previous connection is closed (fenced).
+//
+// The placement ring determines each node's share of the sessions. If a node accepts no
+// sessions or has more than its share, it passes clients on to nodes with spare capacity.
 //
 // The main types are:
 //

@@ -16,15 +16,17 @@ const (
 const MoveDegraded = "degraded"
 
 const (
-	// evacuateAfter is how long an outlook must last before clients are invited to move. A
-	// node that was briefly paused, or that reconnects to NATS slightly later than the
-	// others, recovers within this time.
+	// evacuateAfter is how long the Outlook must stay the same before clients are invited
+	// to move. This gives a node time to recover if it was briefly paused or reconnects to
+	// NATS slightly later than the other nodes.
 	evacuateAfter = 3 * time.Second
-	// rejectAfter is how long a node waits before it rejects incoming moves. It is shorter
-	// than evacuateAfter, because nodes can detect the same fault up to a second apart.
+	// rejectAfter is how long a degraded node waits before it rejects incoming moves. It is
+	// shorter than evacuateAfter, because nodes can detect the same fault up to a second
+	// apart.
 	rejectAfter = 1500 * time.Millisecond
-	// searchFor is how long all clients are invited if no other node responds. Incoming
-	// moves are rejected for a further searchMargin.
+	// searchFor is the length of the search phase. If no other node responds, all clients
+	// are invited to move during this phase. Incoming moves are rejected until searchMargin
+	// after the phase ends.
 	searchFor, searchMargin = 10 * time.Second, 4 * time.Second
 
 	// After the search phase, a sample of the clients is invited in each round. Rounds are
@@ -36,24 +38,26 @@ const (
 	// The delay between invitations to the same client doubles from firstInvitePause to
 	// maxInvitePause.
 	firstInvitePause, maxInvitePause = 2 * time.Second, 16 * time.Second
-	// followWithin is how long after an invitation a normal close counts as a move.
+	// followWithin is the period after an invitation in which a normal close counts as a
+	// move.
 	followWithin = 8 * time.Second
 	// evidenceLasts is how long successful moves count as evidence that a healthy node
 	// exists.
 	evidenceLasts = 30 * time.Second
-	// newcomerGrace is how long a connection that arrived during the evacuation is left
-	// open. Its client may have been disconnected earlier and be unable to reach any other
-	// node.
+	// newcomerGrace is how long a connection is left open if it arrived during the
+	// evacuation. Its client may have been disconnected earlier and may be unable to reach
+	// any other node.
 	newcomerGrace = time.Minute
 
-	// Each step handles 1/stepsForAll of the connections, but at least minStepBatch.
+	// Each step handles 1/stepsForAll of the connections or minStepBatch connections,
+	// whichever is more.
 	stepsForAll, minStepBatch = 12, 50
 
-	// The delay between disconnecting backend NATS clients doubles from firstReleasePause
-	// to maxReleasePause.
+	// Backend NATS clients are disconnected repeatedly. The delay between the attempts
+	// doubles from firstReleasePause to maxReleasePause.
 	firstReleasePause, maxReleasePause = 4 * time.Second, time.Minute
 	// blindReleases is how many times backend NATS clients are disconnected without
-	// evidence of a healthy node. The second time is for clients that reconnected to
+	// evidence of a healthy node. The second attempt catches clients that reconnected to
 	// another node in the minority partition.
 	blindReleases = 2
 )
@@ -61,8 +65,8 @@ const (
 // Evacuee is a client connection on a node that is being evacuated.
 type Evacuee interface {
 	Conn
-	// Cause returns the reason why the connection ended. ended is false if it is still
-	// open.
+	// Cause returns the reason why the connection ended. The ended result is false if the
+	// connection is still open.
 	Cause() (code cause.Code, ended bool)
 }
 
@@ -74,7 +78,7 @@ type Order[C Evacuee] struct {
 
 // Plan lists the actions that a node must take after a step of its Evacuation.
 type Plan[C Evacuee] struct {
-	Invite              []Order[C] // send a move that the client may ignore
+	Invite              []Order[C] // send a move request that the client may ignore
 	Close               []Order[C] // close with cause.Moved
 	ReleaseApplications bool       // disconnect backends from the embedded NATS server
 }
@@ -87,8 +91,8 @@ type Plan[C Evacuee] struct {
 // connections.
 //
 // Clients that ignore invitations are disconnected only if there is evidence of a healthy
-// node. Either another node reports that it is ready, or many of the invited clients have
-// left.
+// node. Such evidence exists if another node reports that it is ready, or if many of the
+// invited clients have left.
 //
 // The zero value is ready to use. An Evacuation is not safe for concurrent use.
 type Evacuation[C Evacuee] struct {
@@ -101,8 +105,8 @@ type Evacuation[C Evacuee] struct {
 	returned      map[string]bool // sessions of clients whose move led back to this node
 	batch, turn   int
 	round         time.Time // start of the last round in which a sample was invited
-	invited, left int       // clients invited and departed since the last evidence or round
-	evidence      time.Time // when enough invited clients last departed
+	invited, left int       // numbers of invited and departed clients, reset on new evidence or a new round
+	evidence      time.Time // when departures last proved that a healthy node exists
 
 	releases     int
 	nextRelease  time.Time
@@ -118,7 +122,8 @@ type evacuee struct {
 	counted     bool      // the client is included in Evacuation.invited
 }
 
-// Step advances the evacuation. conns is called only while clients are being invited.
+// Step advances the evacuation. The conns function is called only while clients are being
+// invited.
 func (e *Evacuation[C]) Step(now time.Time, delivers bool, s Survey, conns func() []C) (p Plan[C]) {
 	if delivers {
 		*e = Evacuation[C]{}
@@ -128,8 +133,8 @@ func (e *Evacuation[C]) Step(now time.Time, delivers bool, s Survey, conns func(
 		e.began, e.since = now, now
 	}
 	if s.Outlook != e.outlook {
-		// The first survey takes up to SurveyEvery, and its result is treated as valid
-		// since the fault began.
+		// The first survey takes up to SurveyEvery. Treat its result as if it had been
+		// known when the fault began.
 		if e.outlook != NoBetterNode || now.Sub(e.began) > 2*SurveyEvery {
 			e.since = now
 		}
@@ -156,9 +161,9 @@ func (e *Evacuation[C]) Step(now time.Time, delivers bool, s Survey, conns func(
 // Active reports whether the node is currently moving its clients away.
 func (e *Evacuation[C]) Active() bool { return e.active && e.outlook != NoBetterNode }
 
-// RejectsResume reports whether the node must reject a resume because it may be a move from
-// another degraded node. issuedHere is true if this node issued the resume token. connected
-// is true if the session has a connection to this node.
+// RejectsResume reports whether the node must reject a resume because the client may be
+// moving from another degraded node. issuedHere is true if this node issued the resume
+// token. The connected parameter is true if the session has a connection to this node.
 func (e *Evacuation[C]) RejectsResume(now time.Time, session string, issuedHere, connected bool) bool {
 	if e.outlook == NoBetterNode || now.Sub(e.began) < rejectAfter || issuedHere && !connected {
 		return false
@@ -170,9 +175,9 @@ func (e *Evacuation[C]) RejectsResume(now time.Time, session string, issuedHere,
 		now.Sub(now.Truncate(roundLength)) < roundReject
 }
 
-// countDepartures removes the connections that have ended and counts those that probably
-// moved. Users disconnect all the time, so departures are evidence of a healthy node only
-// if they include a large share of the invited clients.
+// countDepartures removes the connections that have ended and counts the clients that
+// probably moved. Users disconnect all the time, so departures are evidence of a healthy
+// node only if a large share of the invited clients has left.
 func (e *Evacuation[C]) countDepartures(now time.Time) {
 	for c, state := range e.clients {
 		code, ended := c.Cause()
@@ -198,7 +203,8 @@ func (e *Evacuation[C]) resetCounts() {
 	}
 }
 
-// planAll invites or closes the next batch of clients that are due.
+// planAll plans the next batch of due clients, each of which is either invited or
+// disconnected.
 func (e *Evacuation[C]) planAll(now time.Time, s Survey, conns []C, proven bool) (p Plan[C]) {
 	e.batch = max(e.batch, minStepBatch, len(conns)/stepsForAll)
 	var again []C // clients that were invited before are handled last
@@ -213,7 +219,8 @@ func (e *Evacuation[C]) planAll(now time.Time, s Survey, conns []C, proven bool)
 	}
 	for _, c := range again[:min(len(again), e.batch-len(p.Invite))] {
 		state := e.clients[c]
-		// After two invitations a client has tried both a named node and its own URL.
+		// After two invitations, a client has tried both another node's URL and its own
+		// configured URL.
 		if proven && state.invitations >= 2 && !e.returned[state.session] && !now.Before(state.closeAfter) {
 			state.next = now.Add(maxInvitePause)
 			p.Close = append(p.Close, Order[C]{c, e.nextTarget(s)})
@@ -258,9 +265,9 @@ func (e *Evacuation[C]) track(now time.Time, c C) *evacuee {
 	return state
 }
 
-// invite records an invitation and returns its order. Invitations alternate between a
-// node's URL and the client's own URL, because the client may be able to reach only one of
-// them.
+// invite records an invitation and returns the corresponding Order. Invitations alternate
+// between another node's URL and the client's configured URL, because the client may be
+// able to reach only one of them.
 func (e *Evacuation[C]) invite(now time.Time, s Survey, c C, state *evacuee) Order[C] {
 	order := Order[C]{Conn: c}
 	if state.invitations%2 == 0 {

@@ -7,19 +7,20 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// tolerance is how far a node may deviate from its share before it compensates. It equals
-// the tolerance of a rebalance.
+// tolerance is how far a node may deviate from its share before the node starts to
+// compensate. A rebalance uses the same tolerance.
 const tolerance = float64(ring.TolerancePermille) / 1000
 
 // serveFraction returns the fraction of incoming clients that the entry node should serve
 // itself, from 0 to 1.
 //
 // A load balancer without weights sends every node the same number of clients. A node with
-// a smaller share keeps only the corresponding fraction. It does so from the first client
-// on, because load reports are several seconds old and would correct an imbalance too late.
+// a smaller share keeps only the corresponding fraction. This applies from the very first
+// client, because load reports are several seconds old and would correct an imbalance too
+// late.
 //
-// Load reports then adjust the fraction. A node far below its share keeps all clients.
-// Above its share it keeps progressively fewer, and at its load bound it keeps none.
+// Load reports then adjust the fraction. A node far below its share keeps all clients. A
+// node above its share keeps progressively fewer, and a node at its load bound keeps none.
 func (e Entry) serveFraction(v *ring.View) float64 {
 	weight, all := v.Weight(e.Self)
 	if all == 0 {
@@ -48,7 +49,7 @@ func (e Entry) serveFraction(v *ring.View) float64 {
 	if usual < 1 {
 		fine = 0 // the node is passing clients on anyway
 	}
-	then := max(0, e.Own-e.Growth) // this node's count at the time of the other nodes' counts; its reported count may be older
+	then := max(0, e.Own-e.Growth) // this node's count when the other nodes were counted; the count in the report may be older
 	above := float64(then)/due - 1
 	return usual * min(1, max(0, (bound-above)/(bound-fine)))
 }
@@ -62,8 +63,8 @@ func (e Entry) totalSessions(v *ring.View) (sum int) {
 	return sum
 }
 
-// countActive returns the number of active nodes, which are the nodes that load balancers
-// send clients to.
+// countActive returns the number of active nodes. Load balancers send clients only to
+// active nodes.
 func countActive(v *ring.View) (count int) {
 	for _, n := range v.State.GetNodes() {
 		if n.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE {

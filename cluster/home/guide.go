@@ -7,10 +7,10 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Guide asks relayed clients to reconnect so that they no longer need a relay. An SDK does
-// this without losing messages. If the home node has its own public URL, the client is sent
-// there. Otherwise the client reconnects through the load balancer once its entry node has
-// spare capacity.
+// Guide asks relayed clients to reconnect so that they no longer need a relay. An SDK
+// reconnects without losing messages. If the home node has its own public URL, the client
+// is sent there. Otherwise the client reconnects through the load balancer once its entry
+// node has spare capacity.
 //
 // The zero value is ready to use. A Guide is not safe for concurrent use.
 type Guide[C Conn] struct{ backoffs map[string]*moveBackoff }
@@ -24,8 +24,8 @@ type RelayedClient[C Conn] struct {
 // Due is a relayed client that should be asked to reconnect now.
 type Due[C Conn] struct {
 	Conn C
-	// Must is true if the entry node is draining or was removed, because the client will be
-	// disconnected when that node stops. Otherwise the move is optional.
+	// Must is true if the entry node is draining or was removed. In that case, the client
+	// will be disconnected when the entry node stops. Otherwise the move is optional.
 	Must bool
 }
 
@@ -41,8 +41,8 @@ type moveBackoff struct {
 const GuideStep = 600 * time.Millisecond
 
 const (
-	// initialGuideDelay is how long a new relay is left alone, because load reports can be
-	// that old.
+	// initialGuideDelay is the delay before a newly relayed client is first asked to
+	// reconnect. Load reports can be up to this old.
 	initialGuideDelay = 2 * time.Second
 	// maxGuideDelay is the maximum delay between two requests to the same client.
 	maxGuideDelay = time.Minute
@@ -51,7 +51,8 @@ const (
 	guideBatchDivisor, minGuideBatch = 20, 50
 )
 
-// Step returns the relayed clients of node self that should be asked to reconnect now.
+// Step returns the relayed clients that should be asked to reconnect now. The self
+// parameter is this node's ID.
 func (g *Guide[C]) Step(now time.Time, v *ring.View, self string, loads ring.Load, guests []RelayedClient[C]) (due []Due[C]) {
 	url := v.Node(self).GetPublicUrl()
 	if !ring.Placeable(v.Node(self)) {
@@ -76,7 +77,7 @@ func (g *Guide[C]) Step(now time.Time, v *ring.View, self string, loads ring.Loa
 		a := g.backoffs[key]
 		if a == nil {
 			a = &moveBackoff{next: now.Add(initialGuideDelay), pause: initialGuideDelay}
-			if drains { // an unknown entry node may have just joined, so only a drain skips the delay
+			if drains { // only a drain skips the delay, because an unknown entry node may have just joined
 				a.next = now
 			}
 			g.backoffs[key] = a
@@ -100,14 +101,14 @@ func (g *Guide[C]) Step(now time.Time, v *ring.View, self string, loads ring.Loa
 		}
 	}
 	for key, a := range g.backoffs {
-		if !a.seen && now.Sub(a.next) > initialGuideDelay { // until then, the client may be reconnecting
+		if !a.seen && now.Sub(a.next) > initialGuideDelay { // keep the entry for a while, because the client may be reconnecting
 			delete(g.backoffs, key)
 		}
 	}
 	return due
 }
 
-// keepsURL reports whether a client can return only through its proxy.
+// keepsURL reports whether a client can reconnect only through its proxy.
 func keepsURL(c any) bool {
 	proxied, ok := c.(interface{ KeepsURL() bool })
 	return ok && proxied.KeepsURL()

@@ -9,11 +9,12 @@ import (
 )
 
 const (
-	// maxInvitations limits how often a node invites the same session during a rebalance.
-	// It bounds the number of moves if the load balancer always sends clients back.
+	// maxInvitations limits how many times a node invites the same session during a
+	// rebalance. It bounds the number of moves if the load balancer always sends clients
+	// back.
 	maxInvitations = 3
-	// searchEvery is the minimum interval between scans of all connections for the same
-	// destination.
+	// searchEvery is the minimum interval between two scans that search all connections for
+	// clients to send to the same destination.
 	searchEvery = time.Second
 )
 
@@ -44,8 +45,8 @@ type invitation struct {
 	expires             time.Time
 }
 
-// newInvitations returns an invitations that continues from the transfer progress recorded
-// in the ring.
+// newInvitations returns an invitations value that continues from the transfer progress
+// recorded in the ring.
 func newInvitations[C Conn](self string, s MoverHost[C], mine []*clusterv1.Transfer) invitations[C] {
 	i := invitations[C]{self: self, station: s, open: map[C]invitation{}, count: map[string]int{}, queues: map[string][]C{}, searched: map[string]time.Time{},
 		exhausted: map[string]bool{}, waiting: map[string]int{}, left: map[string]int{}, arrived: map[string]int{}}
@@ -87,10 +88,10 @@ func (i *invitations[C]) eligible(c C) (tenant, session string, ok bool) {
 	return tenant, session, ok && !invited && !c.Moving() && i.count[ring.KeyText(tenant, session)] < maxInvitations
 }
 
-// findCandidates returns the clients that may be invited to a node, in order of preference.
-// Relayed clients come first, because they have to move anyway. Sessions that the ring
-// assigns to the node come next, because a ring-aware load balancer sends their clients
-// there.
+// findCandidates returns the clients that may be invited to the given node, in order of
+// preference. Relayed clients come first, because they have to move anyway. Next come the
+// clients whose sessions the ring assigns to that node, because a ring-aware load balancer
+// sends them there.
 func (i *invitations[C]) findCandidates(v *ring.View, to string) []C {
 	relayed := make(map[C]bool)
 	for _, c := range i.station.RelayedHere() {
@@ -117,7 +118,7 @@ func (i *invitations[C]) findCandidates(v *ring.View, to string) []C {
 	return slices.Concat(guests, owned, others, again)
 }
 
-// resolve closes the invitations whose result is known, and returns the number of sessions
+// resolve closes the invitations whose result is known. It returns the number of sessions
 // that have moved to other nodes.
 func (i *invitations[C]) resolve(now time.Time) (moved int) {
 	for c, sent := range i.open {

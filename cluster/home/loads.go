@@ -13,9 +13,9 @@ type Loads struct {
 	term     uint64
 	sessions map[string]int
 	recent   map[string]bool // nodes whose count in the report was up to date
-	// sent counts the clients passed on to each node since the last report. Without it, a
-	// whole burst of connections would go to the node that had capacity when the burst
-	// began.
+	// sent counts the clients passed on to each node since the last report. Without this
+	// count, a whole burst of connections would go to whichever node had capacity when the
+	// burst began.
 	sent map[string]int
 	// served counts the clients that this node has kept since the last report, and
 	// servedBefore is the count for the interval before that.
@@ -60,8 +60,8 @@ func (l *Loads) isCurrent(v *ring.View, self string) bool {
 	return l.known
 }
 
-// Choose chooses the node for a client by calling Entry.Place with the current loads. It
-// does not count the client.
+// Choose chooses the node for a client by calling Entry.Place with the current loads.
+// Unlike Place, it does not add the client to that node's count.
 func (l *Loads) Choose(v *ring.View, e Entry, s Session) string {
 	e.Loads, e.Known, e.Growth = l.Of, l.isCurrent(v, e.Self), l.served+l.servedBefore // counts can be up to a second older than the report
 	e.Sent = func(node string) int { return l.sent[node] }

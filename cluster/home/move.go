@@ -20,7 +20,7 @@ type Conn interface {
 
 // MoverHost is the interface through which a Mover inspects and controls its node.
 type MoverHost[C Conn] interface {
-	// Conns returns the number of connections, and Snapshot returns the connections.
+	// Conns returns the number of connections, and Snapshot returns a list of them.
 	Conns() int
 	Snapshot() []C
 	// Relayed returns the number of clients that this node relays to other nodes.
@@ -28,8 +28,8 @@ type MoverHost[C Conn] interface {
 	// Place returns the destination for a session in a drain, or "" if there is none. See
 	// Loads.Destination.
 	Place(tenant, session string) string
-	// Send asks the client to move to a node. Release asks it to reconnect to its original
-	// URL.
+	// Send asks the client to move to the given node. Release asks the client to reconnect
+	// to its original URL.
 	Send(c C, to, reason string)
 	Release(c C)
 
@@ -39,17 +39,19 @@ type MoverHost[C Conn] interface {
 	Counted(node string) int
 	// RelayedHere returns the connections that other nodes relay to this node.
 	RelayedHere() []C
-	// Invite asks the client to move to a node, but leaves it connected if it does not.
+	// Invite asks the client to move to the given node. A client that does not move stays
+	// connected.
 	Invite(c C, to string)
-	// NodeOf returns the node that has a session's connection, or "" if that is unknown.
+	// NodeOf returns the node that the given session is connected to, or "" if the node is
+	// unknown.
 	NodeOf(tenant, session string) string
 	// MoveWithin returns how long a client may take to move.
 	MoveWithin() time.Duration
 }
 
-// Mover moves a node's sessions to other nodes. It moves all sessions during a drain, and
-// some of them during a rebalance. It is driven only by the cluster state, so it continues
-// after a change of leader and stops when an operator cancels the operation.
+// Mover moves a node's sessions to other nodes. It moves all sessions during a drain and
+// some of them during a rebalance. A Mover is driven only by the cluster state, so it
+// continues after a change of leader and stops when an operator cancels the operation.
 type Mover[C Conn] struct {
 	self      string
 	station   MoverHost[C]
@@ -72,8 +74,9 @@ type Progress struct {
 	Waiting int           // clients that were asked to move and are still connected
 	Wait    time.Duration // time until the last waiting client is disconnected
 	Leave   bool          // the node is empty and should now leave the cluster
-	// Rebalance is the ID of the rebalance that moves sessions from this node, or "".
-	// Report is the progress report to propose now, or nil if there is nothing new.
+	// Rebalance is the ID of the rebalance that is moving sessions from this node, or "" if
+	// there is none. Report is the progress report to propose now, or nil if there is
+	// nothing new.
 	Rebalance string
 	Report    []*clusterv1.Transfer
 	Shortfall Shortfall // the most recent rebalance that ended early
@@ -105,7 +108,7 @@ func (m *Mover[C]) Step(v *ring.View, incarnation uint64, now time.Time) (p Prog
 type drainState[C Conn] struct {
 	id       string
 	pace     pacer
-	queue    []C // connections that have yet to be asked, from the last snapshot
+	queue    []C // connections from the last Snapshot that have not been asked to move yet
 	assigned assignments[C]
 	peak     int       // highest number of sessions seen during the drain
 	asked    int       // clients that were asked to move
@@ -113,7 +116,8 @@ type drainState[C Conn] struct {
 	last     time.Time // when the last client was asked
 }
 
-// rate returns the number of sessions to move per second, given that left sessions remain.
+// rate returns the number of sessions to move per second. The left parameter is the number
+// of remaining sessions.
 func (d *drainState[C]) rate(asked *clusterv1.Drain, left int, now time.Time) float64 {
 	d.peak = max(d.peak, left)
 	return DrainPace(ring.DrainRate(asked, d.peak), asked.GetDeadlineMs(), left, now)
@@ -160,7 +164,7 @@ func (m *Mover[C]) drainStep(v *ring.View, incarnation uint64, now time.Time, p 
 }
 
 // move asks a client to move and returns the destination. It returns "" if the connection
-// has no session yet, in which case a later step retries it.
+// has no session yet. A later step then tries again.
 func (m *Mover[C]) move(c C, reason string) string {
 	tenant, session, _, ok := c.Session()
 	if !ok {

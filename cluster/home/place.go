@@ -9,7 +9,7 @@ import (
 type Session struct {
 	Tenant, ID string
 	// Node is the session's previous node according to its resume token. It is empty for a
-	// new session, whose ID can be any random string.
+	// new session. The ID of a new session can be any random string.
 	Node string
 }
 
@@ -20,18 +20,18 @@ type Entry struct {
 	// HasSession is true if the session is already connected to this node. This happens when a
 	// relayed client follows the request to connect directly.
 	HasSession bool
-	// Loads returns the session counts of all nodes, including this one, from the leader's
+	// Loads returns the session count of any node, including this one, from the leader's
 	// last report. Known is true if the counts of all other nodes are up to date. Growth is
-	// an upper bound on the clients that this node has served since the report, which only
-	// Own includes.
+	// an upper bound on the number of clients that this node has accepted since the report.
+	// Those clients are included in Own but not in Loads.
 	Loads  ring.Load
 	Known  bool
 	Growth int
-	// Sent returns the number of clients that this node has passed on to a node since the
-	// report.
+	// Sent returns the number of clients that this node has passed on to the given node
+	// since the last report.
 	Sent func(node string) int
-	// Random is a uniform random number in [0, 1). It decides whether this client stays if
-	// only some clients can.
+	// Random is a uniform random number in [0, 1). If the node can keep only a fraction of
+	// its incoming clients, this number determines whether the client stays.
 	Random float64
 }
 
@@ -55,8 +55,8 @@ func (e Entry) Place(v *ring.View, s Session) string {
 	return one
 }
 
-// sentPerWeight returns the number of clients that the entry node has sent to a node,
-// divided by that node's weight.
+// sentPerWeight returns the number of clients that the entry node has sent to the given
+// node, divided by that node's weight.
 func (e Entry) sentPerWeight(v *ring.View, node string) float64 {
 	weight, _ := v.Weight(node)
 	return float64(e.Sent(node)) / float64(max(weight, 1))
@@ -91,7 +91,7 @@ func (e Entry) wasSent(v *ring.View, s Session) bool {
 
 // isRebalanced reports whether a rebalance may have invited the client of s to move. Such a
 // client is served wherever it arrives. If it were relayed, it would count as an arrival at
-// its home node but could end up on any node later.
+// its home node, even though it could end up on any node later.
 func isRebalanced(v *ring.View, s Session) bool {
 	return v.State.GetRebalance().GetState() == clusterv1.RebalanceState_REBALANCE_STATE_RUNNING &&
 		v.Node(s.Node).GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE

@@ -14,7 +14,7 @@ const (
 	// entry to the Raft log.
 	reportEvery = 2 * time.Second
 	// correctAfter is how long a plan may be overdue before nodes start making corrective
-	// moves. Load reports can be this old.
+	// moves. Load reports can be up to this old.
 	correctAfter = 3 * time.Second
 	// stallAfter is the minimum time without progress after which a rebalance ends.
 	stallAfter = 20 * time.Second
@@ -23,10 +23,10 @@ const (
 // rebalanceState holds a node's progress in a rebalance. The zero value means that there is
 // no rebalance.
 //
-// A node first invites the number of clients that its transfers specify. A client that is
-// not given the destination's URL arrives wherever its load balancer or URL list sends it.
-// If the plan is overdue, every node above its share therefore invites more clients, until
-// the shares are reached or progress stops.
+// A node first invites as many clients as its transfers specify. A client that is not given
+// the destination's URL arrives wherever its load balancer or URL list sends it, so the
+// plan may miss its targets. Once the plan is overdue, every node above its share invites
+// more clients. This continues until the target shares are reached or progress stops.
 type rebalanceState[C Conn] struct {
 	id      string
 	pace    pacer
@@ -35,7 +35,7 @@ type rebalanceState[C Conn] struct {
 	start   map[string]int // session count of each node when the rebalance began
 
 	ran      time.Duration // running time, excluding pauses
-	improved time.Duration // value of ran when progress was last made
+	improved time.Duration // value of the ran field when progress was last made
 	fewest   int           // lowest number of remaining moves so far; -1 before the first step
 	arrivals int           // number of arrivals when progress was last made
 
@@ -97,8 +97,8 @@ func (m *Mover[C]) sessionCounts(v *ring.View) map[string]int {
 	return counts
 }
 
-// invitePlanned invites the clients that the node's transfers still need. It reports
-// whether any of them have yet to be invited or to respond.
+// invitePlanned invites the clients that are still needed to complete the node's transfers.
+// It reports whether any invitations remain to be sent or answered.
 func (m *Mover[C]) invitePlanned(v *ring.View, now time.Time, mine []*clusterv1.Transfer) (outstanding bool) {
 	r, plan := &m.rebalance, v.State.GetRebalance()
 	paced := false
@@ -121,8 +121,8 @@ func (m *Mover[C]) invitePlanned(v *ring.View, now time.Time, mine []*clusterv1.
 	return outstanding
 }
 
-// inviteSurplus invites the clients above this node's share to move to the node that is
-// furthest below its share.
+// inviteSurplus invites this node's surplus clients to move to the node that is furthest
+// below its share.
 func (m *Mover[C]) inviteSurplus(v *ring.View, now time.Time) {
 	r, plan := &m.rebalance, v.State.GetRebalance()
 	to := r.shares.neediest(v, r.start)
@@ -138,8 +138,8 @@ func (m *Mover[C]) inviteSurplus(v *ring.View, now time.Time) {
 	}
 }
 
-// recordProgress records the current time if sessions have arrived as planned or the
-// cluster is closer to the target shares than before.
+// recordProgress updates the time of the last progress. Progress means that sessions have
+// arrived as planned or that the cluster is closer to the target shares than before.
 func (r *rebalanceState[C]) recordProgress() {
 	if r.fewest < 0 || r.shares.needed < r.fewest {
 		r.fewest, r.improved = r.shares.needed, r.ran
@@ -149,13 +149,13 @@ func (r *rebalanceState[C]) recordProgress() {
 	}
 }
 
-// hasEnded reports whether the node's transfers are finished. If they fell short, it
-// records the reason.
+// hasEnded reports whether the node's transfers are finished. If they ended without
+// reaching their targets, it records the reason.
 func (m *Mover[C]) hasEnded(v *ring.View, mine []*clusterv1.Transfer, outstanding bool) bool {
 	r := &m.rebalance
 	exact := r.invites.misrouted+r.invites.returned == 0
-	// At a low rate behind a load balancer, few clients reach the right node within
-	// stallAfter, so allow more time.
+	// Behind a load balancer, a rebalance with a low rate gets few clients to the right
+	// node within stallAfter, so allow more time.
 	tries := time.Duration(len(r.start)) * stallAfter / time.Duration(max(v.State.GetRebalance().GetRate(), 1))
 	stalled := r.ran-r.improved >= max(stallAfter, 2*m.station.MoveWithin(), tries)
 	switch {
@@ -184,22 +184,22 @@ func (r *rebalanceState[C]) explainShortfall(v *ring.View, mine []*clusterv1.Tra
 	case i.ignored > i.misrouted+i.returned:
 		return fmt.Sprintf("%d of %d clients did not follow the request to move: they have no SDK, or cannot connect to the other node", i.ignored, i.sent)
 	case i.misrouted+i.returned > 0:
-		return fmt.Sprintf("no progress: %d of %d moves led back to this node and %d did not arrive at the intended node; check that the balancer or the clients' URL lists "+
-			"lead there and that it is not full, or set cluster.public_url", i.returned, i.sent, i.misrouted)
+		return fmt.Sprintf("no progress: %d of %d moves led back to this node and %d did not arrive at the intended node; check that the load balancer or the clients' URL lists "+
+			"include that node and that the node is not full, or set cluster.public_url", i.returned, i.sent, i.misrouted)
 	}
 	return "no more sessions can be moved from this node: the rest are pinned or have disconnected"
 }
 
 // buildReport returns the progress report for the node's transfers. A transfer stays open
-// until the node has finished. Its target is then lowered to the number of sessions that
-// arrived.
+// until the node has finished. The transfer's target is then lowered to the number of
+// sessions that arrived.
 func (r *rebalanceState[C]) buildReport(plan *clusterv1.Rebalance, mine []*clusterv1.Transfer) []*clusterv1.Transfer {
 	all := make([]*clusterv1.Transfer, len(mine))
 	for i, t := range mine {
 		sessions, moved := int(t.GetSessions()), r.invites.arrived[t.GetTo()]
 		if r.invites.misrouted+r.invites.returned > 0 {
-			// Sessions may arrive by way of a third node, which only the destination's
-			// session count reveals.
+			// Sessions may arrive by way of a third node. Such arrivals are visible only in
+			// the destination's session count.
 			gain := r.shares.counts[t.GetTo()] - r.start[t.GetTo()]
 			moved = min(max(moved, gain*sessions/max(plannedFor(plan, t.GetTo()), 1)), sessions)
 		}
@@ -224,8 +224,8 @@ func transfersOf(r *clusterv1.Rebalance, from string) (mine []*clusterv1.Transfe
 	return mine
 }
 
-// countSources returns the number of source nodes that share the rate of a rebalance. The
-// result is at least 1.
+// countSources returns the number of source nodes in a rebalance, or 1 if there are none.
+// The source nodes divide the rebalance's rate among themselves.
 func countSources(r *clusterv1.Rebalance) int {
 	from := map[string]bool{}
 	for _, t := range r.GetTransfers() {
@@ -236,8 +236,8 @@ func countSources(r *clusterv1.Rebalance) int {
 	return max(len(from), 1)
 }
 
-// plannedFor returns the number of sessions that a plan moves to a node, or to all nodes if
-// to is "".
+// plannedFor returns the number of sessions that a plan moves to the given node. If the
+// node ID is empty, it returns the total for all nodes.
 func plannedFor(r *clusterv1.Rebalance, to string) (sum int) {
 	for _, t := range r.GetTransfers() {
 		if to == "" || t.GetTo() == to {

@@ -9,11 +9,12 @@ import (
 )
 
 // totalLife is how long the highest observed session total remains in use. Nodes count
-// their sessions at different moments, so the total can be too low while sessions are
-// moving. Every node would then appear to be above its share.
+// their sessions at different moments, so the latest total can be too low while sessions
+// are moving. With that total, every node would appear to be above its share.
 const totalLife = 5 * time.Second
 
-// shares compares the leader's session counts with the weights during a rebalance.
+// shares compares the session counts in the leader's load report with the node weights
+// during a rebalance.
 type shares struct {
 	counts map[string]int // session count of each active node
 	due    map[string]int // target session count of each node; the targets add up to total
@@ -26,8 +27,8 @@ type shares struct {
 	next    int // the highest total since totalAt
 }
 
-// update recomputes the shares from the current counts. at is the running time of the
-// rebalance.
+// update recomputes the shares from the current counts. The at parameter is the running
+// time of the rebalance.
 func (s *shares) update(v *ring.View, counts map[string]int, at time.Duration) {
 	sum, before := 0, s.total
 	for _, n := range counts {
@@ -56,9 +57,9 @@ func (s *shares) update(v *ring.View, counts map[string]int, at time.Duration) {
 	}
 }
 
-// neediest returns the node that is furthest below its share, or "". It excludes source
-// nodes that started at or below their share, because only an operator's custom plan moves
-// sessions away from such nodes.
+// neediest returns the node that is furthest below its share, or "" if there is none. It
+// excludes source nodes that started at or below their share, because only an operator's
+// custom plan moves sessions away from such nodes.
 func (s *shares) neediest(v *ring.View, start map[string]int) (node string) {
 	most := 0
 	for _, id := range v.Ring.Nodes() {

@@ -11,7 +11,7 @@ type PeerState uint8
 // The possible results of a readiness check.
 const (
 	PeerSilent  PeerState = iota // there was no response in time
-	PeerRefused                  // the connection was refused because the process is not running, or by a firewall
+	PeerRefused                  // the connection was refused, because the process is not running or a firewall rejected it
 	PeerUnready
 	PeerReady
 )
@@ -21,22 +21,24 @@ type Outlook uint8
 
 // The possible outlooks.
 const (
-	NoBetterNode Outlook = iota // most nodes responded and none is ready, or there are no others
-	Unreachable                 // at least half of the nodes did not respond, and may be serving
+	NoBetterNode Outlook = iota // most nodes responded but none is ready, or there are no other nodes
+	Unreachable                 // at least half of the nodes did not respond but may still be serving clients
 	BetterNode                  // another node is ready
 )
 
 // Survey summarizes a degraded node's readiness checks of the other nodes.
 type Survey struct {
 	Outlook Outlook
-	// Targets are the nodes that are ready or, if none is, the nodes that did not respond.
+	// Targets lists the nodes that are ready. If no node is ready, it lists the nodes that
+	// did not respond.
 	Targets []Target
 	// Partitioned is true if more than half of the nodes timed out. Timeouts suggest a
 	// network partition, because the port of a dead process refuses connections.
 	Partitioned bool
 }
 
-// Target is a destination for clients. The zero value is the URL that the client was configured with.
+// Target is a destination for clients. The zero value stands for the URL that the client
+// was configured with.
 type Target struct{ Node, URL string }
 
 // NewSurvey evaluates the readiness checks of the other nodes. Nodes without a result are
@@ -48,7 +50,7 @@ func NewSurvey(v *ring.View, states map[string]PeerState) Survey {
 		target := Target{n.GetId(), n.GetPublicUrl()}
 		state, checked := states[n.GetId()]
 		gone := n.GetState() == clusterv1.NodeState_NODE_STATE_DOWN || n.GetState() == clusterv1.NodeState_NODE_STATE_LEFT
-		if !checked || gone && state != PeerReady { // a ready node has recovered since this ring was made
+		if !checked || gone && state != PeerReady { // if a down node responds as ready, it has recovered since this ring was built
 			continue
 		}
 		members++

@@ -20,13 +20,14 @@ const (
 	TokenAskIssuer                    // only the node that issued the token can decide
 )
 
-// ClassifyOldToken classifies an old resume token that was issued by the node issuer. self is this
-// node's ID, and began is the time at which this process started.
+// ClassifyOldToken classifies an old resume token. The issuer parameter is the ID of the
+// node that issued the token, self is this node's ID, and began is the time at which this
+// process started.
 func ClassifyOldToken(v *ring.View, issuer, self string, began, now time.Time, window time.Duration) TokenStatus {
 	record := v.Node(issuer)
 	switch {
 	case window == 0 || record == nil:
-	case issuer == self: // the token is from the previous process, because this process tracks its own sessions
+	case issuer == self: // this process tracks its own sessions, so the token must be from the previous process
 		return within(began, now, window)
 	case record.GetState() == clusterv1.NodeState_NODE_STATE_DRAINING:
 		return TokenValid // the issuer is moving its sessions away

@@ -15,11 +15,11 @@ import (
 // Config configures a Member. Most fields correspond to the cluster.* configuration keys.
 type Config struct {
 	DataDir string
-	// Record is the record that the node registers. Open sets its Incarnation, and uses the
-	// peer port's address if PeerAddr is empty.
+	// Record is the record that the node registers. Open sets the Incarnation field. If
+	// PeerAddr is empty, Open sets it to the peer port's address.
 	Record *clusterv1.Node
-	// Peer configures the peer port. Its ClusterID is the value of cluster.name. Open sets
-	// its Incarnation.
+	// Peer configures the peer port. Peer.ClusterID is the value of cluster.name. Open sets
+	// Peer.Incarnation.
 	Peer            peer.Config
 	Join            []string // admin URLs of existing members or of the bootstrapping nodes
 	JoinToken       string
@@ -45,6 +45,7 @@ type Deps struct {
 	OnLeader func(leader string)
 	// OnIncarnation is called when this process starts a new incarnation.
 	OnIncarnation func(incarnation uint64)
-	// OnEntered is called once the node is in the ring. Enter waits for it to return.
+	// OnEntered is called once the node is in the ring. Enter waits for the callback to
+	// return.
 	OnEntered func(ctx context.Context)
 }

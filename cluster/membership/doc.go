@@ -5,8 +5,8 @@
 // # Terms
 //
 //   - Member: this node's cluster membership, from Open to Close.
-//   - StartupStatus: the node's membership according to the other nodes, which is checked
-//     before the node opens any port.
+//   - StartupStatus: whether the other nodes still consider this node a member. The node
+//     checks this before it opens any port.
 //   - Identity: the node's ID and incarnation, stored in its data directory.
 //   - Seed: a node listed in cluster.join.
 //   - Successor: a machine that joined under the ID of a removed node.
@@ -14,8 +14,8 @@
 //     one Leader value.
 //   - NATS check: a request that asks another node whether it can reach this node over
 //     NATS.
-//   - NATSGroup: the set of NATS servers embedded in the nodes. The servers of removed
-//     nodes are expelled from it.
+//   - NATSGroup: the set of NATS servers embedded in the nodes. When a node is removed,
+//     its server is expelled from the set.
 //
 // The functions in rules.go are pure, so the simulator can use them too.
 //

@@ -11,9 +11,10 @@ import (
 // ClusterEvent messages.
 const subjectEvent = "event"
 
-// BroadcastEvent passes a failure detector event to show and broadcasts it to the other
-// nodes. Most events occur on the leader, but operators may be connected to any node. Nodes
-// that are unreachable over NATS miss the event.
+// BroadcastEvent passes a failure detector event to the show callback and broadcasts the
+// event to the other nodes. The broadcast is needed because most events occur on the
+// leader, while operators may be connected to any node. Nodes that are unreachable over
+// NATS miss the event.
 func (m *Member) BroadcastEvent(e detector.Event, show func(*clusterv1.ClusterEvent)) {
 	event := &clusterv1.ClusterEvent{ClusterId: m.ClusterID(), From: m.Self, Kind: string(e.Kind), Node: e.Node, Reason: e.Reason}
 	show(event)
@@ -26,7 +27,8 @@ func (m *Member) BroadcastEvent(e detector.Event, show func(*clusterv1.ClusterEv
 	}
 }
 
-// ListenEvents calls show for each event from another node until stop is called.
+// ListenEvents calls the show callback for each event from another node, until the returned
+// stop function is called.
 func (m *Member) ListenEvents(show func(*clusterv1.ClusterEvent)) (stop func(), err error) {
 	return m.fabric.Listen(subjectEvent, "", func(_ string, data []byte, _ func([]byte)) {
 		event := new(clusterv1.ClusterEvent)

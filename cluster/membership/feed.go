@@ -12,9 +12,9 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// A node has three sources of ring updates, so its ring stays current if one of them fails.
-// They are its own Raft member, the leader's broadcasts over NATS, and requests to other
-// nodes on the peer port.
+// A node has three sources of ring updates, so its ring stays current if one source fails.
+// The sources are the node's own Raft member, the leader's broadcasts over NATS, and
+// requests to the peer ports of other nodes.
 
 // NATS subjects for ring updates, relative to the _hw prefix.
 const (
@@ -23,7 +23,8 @@ const (
 	voterQueue   = "voters"
 )
 
-// Listen subscribes to ring updates, ring requests and NATS checks until stop is called.
+// Listen subscribes to ring updates, ring requests and NATS checks. The returned stop
+// function ends the subscriptions.
 func (m *Member) Listen() (stop func(), err error) {
 	return ListenAll(m.listenDelta, m.listenGet, m.listenHere)
 }
@@ -63,8 +64,8 @@ func (m *Member) listenGet() (stop func(), err error) {
 	return m.fabric.Listen(subjectGet, voterQueue, func(_ string, data []byte, reply func([]byte)) { m.serveRingGet(data, reply) })
 }
 
-// handleView passes a new view from the Raft group to the Follower, and broadcasts it if
-// this node is the leader. It runs on raft's goroutine.
+// handleView passes a new view from the Raft group to the Follower. If this node is the
+// leader, handleView also broadcasts the view. It runs on raft's goroutine.
 func (m *Member) handleView(v *ring.View) {
 	update := placement.UpdateOf(v, m.Self)
 	if m.Follower.Offer(update) && m.leader.IsLocal() {
@@ -72,8 +73,8 @@ func (m *Member) handleView(v *ring.View) {
 	}
 }
 
-// broadcastRing sends a ring update to all nodes. A node that misses it detects that from
-// the response to its next heartbeat.
+// broadcastRing sends a ring update to all nodes. If a node misses the update, the response
+// to its next heartbeat reveals that it is behind.
 func (m *Member) broadcastRing(update *clusterv1.RingUpdate) {
 	data, err := proto.Marshal(update)
 	if err == nil {
@@ -93,9 +94,9 @@ func (m *Member) handleUpdate(data []byte) {
 	m.offerUpdate(update)
 }
 
-// offerUpdate passes an update to the Follower if it belongs to this node's cluster.
-// Several clusters may share one NATS system, so a node that has no cluster ID yet ignores
-// all updates.
+// offerUpdate passes an update to the Follower if the update belongs to this node's
+// cluster. Several clusters may share one NATS system, so a node that has no cluster ID yet
+// ignores all updates.
 func (m *Member) offerUpdate(update *clusterv1.RingUpdate) {
 	id := ""
 	if g := m.leader.group.Load(); g != nil {
@@ -119,7 +120,7 @@ func (m *Member) serveRingGet(data []byte, reply func([]byte)) {
 	}
 }
 
-// requestRingFetch signals FollowRing that another node has a newer ring.
+// requestRingFetch notifies FollowRing that another node has a newer ring.
 func (m *Member) requestRingFetch() {
 	select {
 	case m.behind <- struct{}{}:
@@ -131,8 +132,8 @@ func (m *Member) requestRingFetch() {
 // The requests are long polls, so the interval mostly acts as a retry delay.
 const pollEvery = time.Second
 
-// FollowRing fetches the ring whenever this node is behind, until ctx is done. While NATS
-// is unavailable, it polls the voters on their peer ports.
+// FollowRing fetches the ring whenever this node is behind. While NATS is unavailable, it
+// polls the voters on their peer ports. It returns when ctx is done.
 func (m *Member) FollowRing(ctx context.Context) {
 	ticker := ticks.New(pollEvery)
 	defer ticker.Stop()
@@ -167,8 +168,7 @@ func (m *Member) fetchRing(ctx context.Context) {
 	m.handleUpdate(answer)
 }
 
-// pollRing tries the voters in turn, and long-polls the first reachable voter for a newer
-// ring.
+// pollRing long-polls the first reachable voter for a newer ring.
 func (m *Member) pollRing(ctx context.Context) {
 	state := m.View().State
 	for _, n := range state.GetNodes() {

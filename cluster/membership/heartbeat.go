@@ -64,9 +64,9 @@ func (u *usage) fill(b *clusterv1.Heartbeat, now time.Time, f fabric.Stats) {
 	u.at, u.cpu, u.waits, u.done, u.lost = now, cpu, waits.Counts, done, lost
 }
 
-// percentile returns a percentile of the durations that were added to h since the bucket
-// counts in before were taken. The result is the upper bound of the bucket that contains
-// the percentile.
+// percentile returns a percentile of the durations that were recently added to h. The
+// before parameter holds the earlier bucket counts, which are excluded. The result is the
+// upper bound of the bucket that contains the percentile.
 func percentile(h *metrics.Float64Histogram, before []uint64, part float64) time.Duration {
 	fresh, sum := make([]uint64, len(h.Counts)), uint64(0)
 	for i, n := range h.Counts {
@@ -100,10 +100,10 @@ func (m *Member) heartbeat(figures func() HeartbeatStats) *clusterv1.Heartbeat {
 	return b
 }
 
-// StartDetector starts the failure detector, which sends this node's heartbeats and, on a voter,
-// monitors the other nodes. figures is called for each heartbeat, and show is called for
-// each detector event. The caller sets the node-specific callbacks in deps, and the
-// remaining fields are filled in here.
+// StartDetector starts the failure detector, which sends this node's heartbeats. On a
+// voter, the detector also monitors the other nodes. The figures callback is called for
+// each heartbeat, and the show callback for each detector event. The caller sets the
+// node-specific callbacks in deps, and StartDetector fills in the remaining fields.
 func (m *Member) StartDetector(figures func() HeartbeatStats, show func(*clusterv1.ClusterEvent), deps detector.Deps) (*detector.Monitor, error) {
 	c := detector.DefaultConfig()
 	c.NodeID = m.Self

@@ -17,7 +17,7 @@ import (
 type Identity struct {
 	Node string `json:"node"`
 	// Incarnation increases with every start. It is written to disk before other nodes see
-	// it, so decisions about an earlier incarnation never affect the current one.
+	// it, so decisions about an earlier incarnation never affect the current incarnation.
 	Incarnation uint64 `json:"incarnation"`
 	// Token is a digest of the cluster.join_token with which the node last registered. If
 	// the node is removed, it cannot rejoin with that token.
@@ -31,8 +31,8 @@ const (
 )
 
 // StoredID returns the node ID that is stored in dir. It returns "" if dir is new or
-// unreadable, and leaves it to startup to report any error. The stored ID can differ from
-// the host name, for example in a recreated container that reuses its volume.
+// unreadable. Any read error is reported later during startup. The stored ID can differ
+// from the host name, for example in a recreated container that reuses its volume.
 func StoredID(dir string) string {
 	id, err := loadIdentity(dir)
 	if err != nil {
@@ -41,8 +41,8 @@ func StoredID(dir string) string {
 	return id.Node
 }
 
-// FindID returns the ID of the node that owns dir, which is either a data_dir or a direct
-// subdirectory of one.
+// FindID returns the ID of the node that owns dir. dir must be a data_dir or a direct
+// subdirectory of a data_dir.
 func FindID(dir string) (string, error) {
 	for _, where := range []string{dir, filepath.Dir(filepath.Clean(dir))} {
 		id, err := loadIdentity(where)
@@ -74,8 +74,8 @@ func NextIncarnation(dir, node string) (Identity, error) {
 	return id.Next(dir, 0)
 }
 
-// readIdentity reads the identity in dir. It rejects a directory that belongs to another
-// node, because the directory contains that node's ring and JetStream data.
+// readIdentity reads the identity in dir. It fails if dir belongs to another node, because
+// dir then contains that node's ring and JetStream data.
 func readIdentity(dir, node string) (Identity, error) {
 	path := filepath.Join(dir, identityFile)
 	id, err := loadIdentity(dir)
@@ -94,8 +94,8 @@ func readIdentity(dir, node string) (Identity, error) {
 	return id, nil
 }
 
-// Next saves and returns the identity with a new incarnation that is greater than both the
-// current incarnation and last.
+// Next starts a new incarnation, saves the identity and returns it. The new incarnation is
+// greater than both the current incarnation and the last parameter.
 func (id Identity) Next(dir string, last uint64) (Identity, error) {
 	id.Incarnation = max(id.Incarnation, last) + 1
 	return id, id.Write(dir)

@@ -24,9 +24,9 @@ const (
 	maxRetryDelay = 30 * time.Second
 )
 
-// Enter adds the node to its cluster and keeps it in the ring until ctx is done. Depending
-// on the node's state, it bootstraps a cluster, joins a cluster, or registers a new
-// incarnation. It retries until it succeeds.
+// Enter adds the node to its cluster and keeps the node in the ring until ctx is done.
+// Depending on the node's state, Enter bootstraps a cluster, joins a cluster or registers a
+// new incarnation. Failed attempts are retried until one succeeds.
 func (m *Member) Enter(ctx context.Context) {
 	if !m.enterRing(ctx) {
 		return
@@ -75,8 +75,8 @@ func nextWait(last time.Duration, err error) time.Duration {
 	return RetryEvery
 }
 
-// IsPermanent reports whether retrying cannot fix err, because the cluster has rejected this
-// node or a certificate is invalid.
+// IsPermanent reports whether err is an error that retrying cannot fix. That is the case if
+// the cluster has rejected this node or a certificate is invalid.
 func IsPermanent(err error) bool {
 	refused, alert := new(api.Error), tls.AlertError(0)
 	certificate := new(tls.CertificateVerificationError)
@@ -137,7 +137,7 @@ func (m *Member) bootstrap(ctx context.Context, voters []placement.Voter) error 
 }
 
 // bootstrapTogether bootstraps a cluster with the nodes in cluster.join once all of them
-// are reachable. If one of them already has a cluster, this node joins that cluster
+// are reachable. If one of them already belongs to a cluster, this node joins that cluster
 // instead.
 func (m *Member) bootstrapTogether(ctx context.Context) error {
 	voters, expect := []placement.Voter{m.voter()}, m.cfg.BootstrapExpect
@@ -164,12 +164,13 @@ func (m *Member) bootstrapTogether(ctx context.Context) error {
 	return m.bootstrap(ctx, voters)
 }
 
-// skipKnownIncarnations asks the seeds for earlier incarnations of this node and advances
-// past them. A node with a new disk has no record of its earlier incarnations.
+// skipKnownIncarnations asks the seeds for this node's earlier incarnations and switches to
+// a higher incarnation. This is necessary because a node with a new disk has no record of
+// its earlier incarnations.
 func (m *Member) skipKnownIncarnations(ctx context.Context) error {
 	for _, seed := range m.seeds() {
-		// Ignore errors here. Another seed may respond, and otherwise the join reports the
-		// error.
+		// Ignore errors here. Another seed may respond. If no seed does, the join request
+		// reports the error.
 		if h, err := m.requestHello(ctx, seed); err == nil && h.Cluster != "" && h.Node != m.Self {
 			return m.skipEarlierStart(h.You)
 		}
@@ -177,9 +178,9 @@ func (m *Member) skipKnownIncarnations(ctx context.Context) error {
 	return nil
 }
 
-// seeds returns the admin URLs in cluster.join. If that list is empty, as on a removed node
-// that originally bootstrapped the cluster, it returns the URLs of the other nodes in the
-// last ring.
+// seeds returns the admin URLs in cluster.join. If that list is empty, it returns the URLs
+// of the other nodes in the last ring. The list can be empty on a removed node that
+// originally bootstrapped the cluster.
 func (m *Member) seeds() []string {
 	if len(m.cfg.Join) > 0 {
 		return m.cfg.Join
@@ -215,7 +216,7 @@ func (m *Member) join(ctx context.Context) error {
 		return err
 	}
 	m.accepted.Store(incarnation)
-	m.joinedMs.Store(0) // this is a new membership; keepRegistered reads its time from the ring
+	m.joinedMs.Store(0) // this is a new membership; keepRegistered reads the new join time from the ring
 	m.log.Info("joined", "node", m.Self, "cluster", joined.ClusterID, "leader", joined.Leader)
 	m.rejectedAsRemoved.Store(false)
 	return m.fetchFirstRing(ctx, joined)
@@ -255,8 +256,8 @@ func (m *Member) startNATS(ctx context.Context) error {
 	return ticks.Await(ctx, 10*time.Millisecond, m.fabric.Connected)
 }
 
-// fetchFirstRing records the ID of the cluster that accepted this node, and fetches the
-// ring from one of its voters.
+// fetchFirstRing records the ID of the cluster that accepted this node. It then fetches the
+// ring from one of the cluster's voters.
 func (m *Member) fetchFirstRing(ctx context.Context, joined *api.Joined) error {
 	m.joined.Store(&joined.ClusterID)
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)

@@ -14,8 +14,8 @@ type Leader struct {
 	control atomic.Pointer[detector.Monitor] // nil until the failure detector starts
 }
 
-// ID returns the leader's node ID. A voter gets it from Raft. Other nodes get it from the
-// response to their last heartbeat.
+// ID returns the leader's node ID. A voter gets the ID from Raft. Other nodes get it from
+// the response to their last heartbeat.
 func (l *Leader) ID() (id string, ok bool) {
 	if g := l.group.Load(); g != nil {
 		if id, ok := g.Leader(); ok {

@@ -15,14 +15,14 @@ import (
 const leaveTimeout = 3 * time.Second
 
 // CloseTimeout limits how long each component of a node may take to close after Leave. The
-// node's sockets may stay open for that long, so the leader waits the same time before it
+// node's sockets may stay open for that long, so the leader waits equally long before it
 // seals the node's journal segment.
 const CloseTimeout = 5 * time.Second
 
 // StartDrain asks the cluster to drain this node at the given rate, in sessions per second.
 // The deadline of ctx becomes the drain's deadline. If there is no leader, StartDrain
-// retries for the duration of wait. It returns an error if no leader was reached or the
-// drain was rejected.
+// retries for up to the wait duration. It returns an error if it cannot reach a leader or
+// the drain is rejected.
 func (m *Member) StartDrain(ctx context.Context, rate int, wait time.Duration) error {
 	if m.isSuperseded() {
 		return errSuperseded
@@ -33,13 +33,13 @@ func (m *Member) StartDrain(ctx context.Context, rate int, wait time.Duration) e
 }
 
 // isSuperseded reports whether the record with this node's ID belongs to another process.
-// In that case, this process must not drain the record or mark it as left.
+// In that case, this process must not put the record in the DRAINING or LEFT state.
 func (m *Member) isSuperseded() bool {
 	return m.isNameReused() || errors.Is(m.Ready(), errSuperseded)
 }
 
-// awaitLeader calls propose until a leader responds, wait elapses or ctx is done. It
-// returns the last result.
+// awaitLeader calls propose repeatedly until a leader responds, the wait duration elapses
+// or ctx is done. It returns the result of the last call.
 func awaitLeader(ctx context.Context, wait time.Duration, propose func() error) error {
 	const pause = 100 * time.Millisecond
 	ctx, cancel := context.WithTimeout(ctx, wait)
@@ -59,8 +59,8 @@ func (m *Member) ReportRebalance(ctx context.Context, id string, t []*clusterv1.
 		Body: &clusterv1.Command_ReportRebalance{ReportRebalance: &clusterv1.ReportRebalance{Id: id, Transfers: t}}})
 }
 
-// proposeWithTimeout calls Propose with a timeout of leaveTimeout, and converts a rejection
-// to an error.
+// proposeWithTimeout calls Propose with leaveTimeout as the timeout. It converts a
+// rejection to an error.
 func (m *Member) proposeWithTimeout(ctx context.Context, c *clusterv1.Command) error {
 	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
@@ -71,8 +71,8 @@ func (m *Member) proposeWithTimeout(ctx context.Context, c *clusterv1.Command) e
 	return err
 }
 
-// ReportLeft asks the cluster to mark this node as left. It reports whether the leader
-// responded.
+// ReportLeft asks the cluster to put this node in the LEFT state. It reports whether the
+// leader responded.
 func (m *Member) ReportLeft(ctx context.Context) bool {
 	if m.isSuperseded() {
 		return false
@@ -87,13 +87,13 @@ func (m *Member) ReportLeft(ctx context.Context) bool {
 	return err == nil
 }
 
-// Leave tells the cluster that this node is shutting down, so that the failure
-// detector does not have to notice it.
+// Leave notifies the cluster that this node is shutting down, so that the cluster does not
+// have to wait for the failure detector.
 //
-// If this node is one of an even number of voters, the others might lose their quorum
-// without it. In that case the call waits for the leader to remove the node from the
-// voters, until leaveTimeout elapses or ctx is done. With an odd number of voters, the node
-// remains a voter, because it may be restarting.
+// If this node is a voter and the number of voters is even, the other voters might lose
+// their quorum without it. In that case, Leave waits for the leader to remove the node from
+// the voters. The wait ends early if leaveTimeout elapses or ctx is done. With an odd
+// number of voters, the node remains a voter, because it may be restarting.
 func (m *Member) Leave(ctx context.Context) {
 	if !m.registered.Load() {
 		return

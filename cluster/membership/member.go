@@ -21,9 +21,10 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// Member manages this node's membership in its cluster. It owns the peer port, the node's
-// copy of the ring and, if the node may vote, its Raft member. It must be opened before any
-// component that places sessions, and closed after those components.
+// Member manages this node's membership in its cluster. It owns the peer port and the
+// node's copy of the ring. If the node may vote, the Member also owns the node's Raft
+// member. The Member must be opened before any component that places sessions, and closed
+// after those components.
 type Member struct {
 	// Immutable after Open.
 	Self     string // this node's ID
@@ -47,16 +48,16 @@ type Member struct {
 	natsVerified      atomic.Bool            // another node has reached this process over NATS
 	joined            atomic.Pointer[string] // the cluster ID, once a seed has accepted the join
 	registered        atomic.Bool            // this incarnation is in the ring
-	registeredAt      atomic.Uint64          // modify_index at which it was registered
+	registeredAt      atomic.Uint64          // modify_index at which this incarnation was registered
 	proposed          atomic.Uint64          // the last incarnation that this process tried to register
 	accepted          atomic.Uint64          // the last incarnation that this process registered successfully
-	joinedMs          atomic.Int64           // when this data directory became a member, as in joinTime; 0 if unknown
+	joinedMs          atomic.Int64           // when this node joined with its current data directory (see joinTime); 0 if unknown
 	wasGone           atomic.Bool            // the previous incarnation was reported as down or left; cleared on registration
 	rejectedAsRemoved atomic.Bool            // the cluster rejected the registration because the node was removed
 	abandoned         atomic.Bool            // all nodes are stopping together
 	left              atomic.Bool            // the node has left and sends no more heartbeats
-	joinErr           atomic.Pointer[error]  // why the node is not in the cluster yet; nil if it is or no attempt has failed
-	natsCheckErr      atomic.Pointer[error]  // why the node appears to use a different NATS system; nil if it does not
+	joinErr           atomic.Pointer[error]  // why the node is not in the cluster yet; nil if it has joined or no attempt has failed
+	natsCheckErr      atomic.Pointer[error]  // why the node appears to use a different NATS system; nil if there is no such problem
 	usage             usage
 
 	mu      sync.Mutex
@@ -65,8 +66,8 @@ type Member struct {
 	hints   map[string]string // guarded by mu; peer addresses of voters, used until the ring arrives
 }
 
-// Open creates the Member from the state in the node's data directory. If it fails, it
-// releases everything that it had opened.
+// Open creates the Member from the state in the node's data directory. On failure, it
+// releases everything that it opened.
 func Open(ctx context.Context, cfg Config, s *StartupStatus, deps Deps) (m *Member, err error) {
 	m = &Member{Self: cfg.Record.GetId(), cfg: cfg, deps: deps, fabric: deps.Fabric, log: deps.Log, leader: deps.Leader, rejoins: s.removed,
 		record: proto.CloneOf(cfg.Record), behind: make(chan struct{}, 1), hints: make(map[string]string)}
@@ -141,7 +142,7 @@ func (m *Member) openGroup(ctx context.Context) error {
 	c.Peers = m.lastVoters()
 	c.HeartbeatTimeout, c.ElectionTimeout = timeout, timeout
 	// Followers usually see a commit immediately through the ring broadcast. Raft's commit
-	// notifications only matter while NATS is down, so use a long interval to reduce idle
+	// notifications matter only while NATS is down, so use a long interval to reduce idle
 	// traffic.
 	c.CommitTimeout = min(timeout, placement.DefaultHeartbeatTimeout)
 	// The lease must be shorter than the time after which followers elect a new leader. It
@@ -212,8 +213,8 @@ func (m *Member) ClusterID() string {
 // node is in the cluster or no attempt has failed.
 func (m *Member) JoinError() error { return load(&m.joinErr) }
 
-// NATSCheckError returns an error if this node appears to use a different NATS system from the other
-// nodes, or if that has not been checked yet.
+// NATSCheckError returns an error if this node appears not to share a NATS system with the
+// other nodes. It also returns an error if the NATS check has not run yet.
 func (m *Member) NATSCheckError() error { return load(&m.natsCheckErr) }
 
 func load(p *atomic.Pointer[error]) error {
@@ -226,10 +227,10 @@ func load(p *atomic.Pointer[error]) error {
 // IsRegistered reports whether the registration of this incarnation has been confirmed.
 func (m *Member) IsRegistered() bool { return m.registered.Load() }
 
-// isInRing reports whether this incarnation is in the ring. It also checks the ring itself,
-// because the response to a registration can be lost, for example if the leader fails.
-// Without that check, the node would send no heartbeats, mistake its own record for that of
-// another process, and stop.
+// isInRing reports whether this incarnation is in the ring. If the registration has not
+// been confirmed, isInRing checks the ring itself. The response to a registration can be
+// lost, for example if the leader fails. Without that check, the node would send no
+// heartbeats, mistake its own record for that of another process, and stop.
 func (m *Member) isInRing() bool {
 	if m.registered.Load() {
 		return !m.isNameReused() // otherwise the heartbeats would be credited to the node that now has the ID
@@ -244,8 +245,8 @@ func (m *Member) isInRing() bool {
 	return true
 }
 
-// IsEvicted reports whether the ring marks this incarnation as down. It becomes false once
-// the node registers again.
+// IsEvicted reports whether the ring marks this incarnation as down. The result becomes
+// false once the node registers again.
 func (m *Member) IsEvicted() bool { return IsDown(m.View().Node(m.Self), m.Incarnation()) }
 
 // Record returns a copy of this node's record with the current incarnation.
@@ -262,9 +263,9 @@ func (m *Member) Incarnation() uint64 {
 	return m.id.Incarnation
 }
 
-// beginIncarnation gives this process a new incarnation that is greater than last. It is
-// called if the cluster has evicted the current incarnation, or has recorded an incarnation
-// from a lost disk.
+// beginIncarnation gives this process a new incarnation that is greater than the last
+// parameter. It is called if the cluster has evicted the current incarnation. It is also
+// called if the cluster has recorded an incarnation from before the node lost its disk.
 func (m *Member) beginIncarnation(last uint64) error {
 	m.mu.Lock()
 	id, err := m.id.Next(m.cfg.DataDir, last)
@@ -302,15 +303,15 @@ func (m *Member) isNewToken() bool {
 	return m.cfg.JoinToken != "" && digest(m.cfg.JoinToken) != m.id.Token
 }
 
-// Timeouts for the steps of Close. Each step has its own timeout, so that a step that
-// blocks without a quorum does not use up the time of later steps.
+// Timeouts for the steps of Close. Each step has a separate timeout, so a step that blocks
+// for lack of a quorum cannot use up the time of later steps.
 const (
 	handOverWait = 1500 * time.Millisecond
 	callsWait    = 1500 * time.Millisecond
 	abandonWait  = 50 * time.Millisecond
 )
 
-// Abandon makes Close skip waiting for other nodes. Call it when all nodes are stopping
+// Abandon prevents Close from waiting for other nodes. Call it when all nodes are stopping
 // together.
 func (m *Member) Abandon() { m.abandoned.Store(true) }
 

@@ -17,13 +17,14 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// A successful canary proves that a node is connected to NATS, but not that it shares that
-// NATS system with the other nodes. A node that was started without their nats.url delivers
-// only the messages published on its own server.
+// A successful canary (a test message that a node sends to itself) proves that the node is
+// connected to NATS. It does not prove that the node shares that NATS system with the other
+// nodes. A node that was started with a different nats.url delivers only the messages
+// published on its own server.
 //
-// Before a node joins or registers, it therefore runs a NATS check. It uses the peer port
-// to ask other nodes whether they can reach it over NATS. After the first positive
-// response, heartbeats take over this role.
+// A node therefore runs a NATS check before it joins or registers. It uses the peer port to
+// ask other nodes whether they can reach it over NATS. After the first positive response,
+// heartbeats verify the connectivity instead.
 
 // subjectHere is the prefix of the subject here.<node>, on which a node responds to NATS
 // checks.
@@ -31,8 +32,8 @@ const subjectHere = "here."
 
 const (
 	maxNATSCheckers = 5 // maximum number of nodes asked in one check
-	// natsCheckTimeout limits one NATS check. It expires only if no node reaches this node
-	// and at least one node does not respond.
+	// natsCheckTimeout limits one NATS check. It expires only if no other node can reach
+	// this node and at least one of them does not respond.
 	natsCheckTimeout = 1500 * time.Millisecond
 	// pingTimeout is how long a node keeps trying to reach the caller over NATS. NATS
 	// servers that start together need a moment to discover each other.
@@ -40,18 +41,20 @@ const (
 	pingRetryDelay = 50 * time.Millisecond // delay between attempts
 )
 
-// ErrNATSUnverified is reported after a restart until the NATS check has run.
-var ErrNATSUnverified = errors.New("node: has not yet verified that other nodes can reach it over NATS")
+// ErrNATSUnverified is the error that a restarted node reports until the NATS check has
+// run.
+var ErrNATSUnverified = errors.New("node: not yet verified that other nodes can reach this node over NATS")
 
-// listenHere responds to the NATS checks for this node until stop is called.
+// listenHere responds to NATS checks that are addressed to this node, until the returned
+// stop function is called.
 func (m *Member) listenHere() (stop func(), err error) {
 	return m.fabric.Listen(subjectHere+m.Self, "", func(_ string, _ []byte, reply func([]byte)) { reply(nil) })
 }
 
 // serveHears checks whether this node can reach the calling node over NATS. It responds
-// with 204 if it can and with 410 if it cannot. It responds with 503 if the result is
-// inconclusive, for example because this node's own NATS connection is down or this node is
-// not in the ring.
+// with 204 if the caller is reachable and with 410 if not. It responds with 503 if the
+// result is inconclusive, for example because this node's own NATS connection is down or
+// this node is not in the ring.
 func (m *Member) serveHears(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), pingTimeout)
 	defer cancel()
@@ -76,9 +79,9 @@ func (m *Member) serveHears(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// canVerifyNATS reports whether a failed NATS check on this node is conclusive. The node's
-// own canary must succeed, and the node must be registered or be the only node of a cluster
-// that it bootstrapped.
+// canVerifyNATS reports whether a NATS check that fails on this node is conclusive. First,
+// the node's own canary message must get through NATS. Second, the node must either be
+// registered or have bootstrapped a cluster that has no other nodes yet.
 func (m *Member) canVerifyNATS() bool {
 	return (m.registered.Load() || m.isAloneAsFounder()) && m.fabric.Ready() == nil
 }
@@ -98,8 +101,8 @@ func (m *Member) requestNATSCheck(ctx context.Context, node string) (status int)
 }
 
 // checkNATS asks a random sample of the given nodes whether they can reach this node over
-// NATS. It returns an error if no node can and at least one node reports a definite
-// failure. If all results are inconclusive it returns nil, so that an isolated node can
+// NATS. It returns an error if none of them succeeds and at least one reports a definite
+// failure. If all results are inconclusive, it returns nil so that an isolated node can
 // still start.
 func (m *Member) checkNATS(ctx context.Context, others []string) error {
 	if m.natsVerified.Load() || !m.fabric.Connected() { // the check is meaningless until NATS is connected
@@ -127,7 +130,7 @@ func (m *Member) checkNATS(ctx context.Context, others []string) error {
 	requests.Wait()
 	m.natsVerified.Store(heard.Load())
 	if by := unreachableFrom.Load(); by != nil && !heard.Load() {
-		err := fmt.Errorf("node: %s cannot reach this node over NATS; give both nodes the same nats.url, or nats.routes to each other, and restart this node", *by)
+		err := fmt.Errorf("node: %s cannot reach this node over NATS; give both nodes the same nats.url or connect them with nats.routes, then restart this node", *by)
 		m.natsCheckErr.Store(&err)
 		return err
 	}
@@ -156,8 +159,8 @@ func (m *Member) checkNATSWithSeed(ctx context.Context) error {
 	return nil // the join will report that no seed is reachable
 }
 
-// awaitNATSVerified repeats the NATS check until it succeeds or ctx is done. It is needed
-// if the node entered the ring while no other node could run the check.
+// awaitNATSVerified repeats the NATS check until the check succeeds or ctx is done. This is
+// needed if the node entered the ring while no other node could run the check.
 func (m *Member) awaitNATSVerified(ctx context.Context) {
 	apart := m.log.New(conditions.Kind{Began: "this node is in the ring, but other nodes cannot reach it over NATS", Over: "other nodes can now reach this node over NATS",
 		Level: slog.LevelError, Grace: conditions.DefaultGrace}, "node", m.Self)

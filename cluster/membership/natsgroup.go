@@ -25,14 +25,15 @@ import (
 )
 
 // NATSGroup keeps the set of embedded NATS servers consistent with the members of the ring.
-// The leader expels servers whose nodes are not members. Such a server still counts toward
-// the JetStream quorum, which reduces the number of failures that the cluster can tolerate.
+// The leader expels servers whose nodes are not members. Until it is expelled, such a
+// server counts toward the JetStream quorum and reduces the number of failures that the
+// cluster can tolerate.
 type NATSGroup struct {
 	// Immutable after NewNATSGroup.
 	member  *Member
 	fabric  *fabric.Fabric
 	streams func() []Stream
-	file    string // path of the file that stores former
+	file    string // path of the file in which the former field is saved
 
 	// Owned by Run.
 	before []string // cluster members at the previous check
@@ -54,7 +55,7 @@ type Stream struct {
 type orphanServer struct {
 	since             time.Time // when this node first noticed the server
 	removedByOperator bool      // an operator removed the node, so no grace period applies
-	ours              bool      // the server has been seen and does not belong to another cluster
+	ours              bool      // the server has been seen running and does not belong to another cluster
 	abandon           bool
 	reason            string // why the server has not been expelled yet
 }
@@ -78,17 +79,17 @@ const (
 	// removedGrace is how long a server stays in the group after its node disappears from
 	// the ring. Restoring a backup can make nodes disappear briefly.
 	removedGrace = 15 * time.Second
-	// downGrace and upGrace apply to a server whose node was never a member, depending on
-	// whether the server is down or up. A running server gets more time, because its node
-	// may be about to join. This only happens if an older version starts with an invalid
-	// join token. Newer versions start their server only once the cluster has accepted the
-	// token.
+	// downGrace and upGrace are the grace periods for a server whose node was never a
+	// member. downGrace applies if the server is down, and upGrace if it is running. A
+	// running server gets more time, because its node may be about to join. Such a server
+	// exists only if an older version starts with an invalid join token. Newer versions
+	// start their server only after the cluster has accepted the token.
 	downGrace = 30 * time.Second
 	upGrace   = 2 * time.Minute
 )
 
-// Run tracks the nodes that are removed from the ring and, while this node is the leader,
-// expels their NATS servers. It returns when ctx is done.
+// Run tracks the nodes that are removed from the ring. While this node is the leader, Run
+// also expels the NATS servers of those nodes. It returns when ctx is done.
 func (g *NATSGroup) Run(ctx context.Context) {
 	for now := range ticks.Each(ctx, expelInterval) {
 		g.fabric.SetClusterID(g.member.ClusterID())
@@ -111,9 +112,9 @@ func (g *NATSGroup) clearOrphans() {
 	clear(g.orphans)
 }
 
-// trackRemoved records the nodes that have been removed from the ring, and keeps them until
-// their servers have left the group. Every node does this, because any node may become the
-// leader.
+// trackRemoved records the nodes that have been removed from the ring. Each entry is kept
+// until the node's server has left the group. Every node keeps this list, because any node
+// may become the leader.
 func (g *NATSGroup) trackRemoved(ids []string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -140,7 +141,7 @@ func (g *NATSGroup) trackRemoved(ids []string) {
 		err = textfile.Replace(g.file, text)
 	}
 	if err != nil {
-		g.member.log.Warn("cannot save the list of removed nodes; if all nodes restart now, remove those nodes again", "nodes", former, "err", err)
+		g.member.log.Warn("cannot save the list of removed nodes; if the whole cluster restarts now, the nodes must be removed again", "nodes", former, "err", err)
 	}
 }
 
@@ -208,8 +209,8 @@ func (g *NATSGroup) expel(ctx context.Context, s embedded.GroupServer) {
 	g.logExpulsion(s, g.fabric.RemoveServer(ctx, s.Node, embedded.RemovalOptions{Peer: s.Peer, Abandon: abandon}))
 }
 
-// isGone confirms with a linearizable read that a node is not a member. This node may have
-// lost leadership and missed the node's join.
+// isGone uses a linearizable read to confirm that the given node is not a member. The read
+// is needed because this node may have lost leadership and missed the other node's join.
 func (g *NATSGroup) isGone(ctx context.Context, id string) bool {
 	if g.member.Group == nil {
 		return false
@@ -276,8 +277,8 @@ func (g *NATSGroup) server(s embedded.GroupServer, ids []string) api.NATSServer 
 }
 
 // peerID returns the NATS peer ID of a server in the group, or "" if there is no such
-// server. node may be a node ID or a peer ID, because after a restart NATS does not have
-// the names of servers that are down.
+// server. The node parameter may be a node ID or a peer ID. Peer IDs are accepted because a
+// restarted NATS cluster no longer has the names of servers that are down.
 func (g *NATSGroup) peerID(node string) string {
 	if group := g.fabric.Group([]string{node}); group != nil {
 		for _, s := range group.Servers {
@@ -345,8 +346,9 @@ func (g *NATSGroup) tryExpel(ctx context.Context, node string, how embedded.Remo
 	}
 }
 
-// nodeOf returns the node ID for a server name from NATS. NATS reports only the peer ID of
-// a server that has not run since the stream's leader started.
+// nodeOf returns the node ID for a server name reported by NATS. If a server has not run
+// since the JetStream stream's leader started, NATS reports its peer ID instead of its
+// name.
 func nodeOf(server string, ids []string) string {
 	for _, id := range ids {
 		if strings.Contains(server, "(peerID: "+embedded.PeerID(id)+")") {

@@ -31,8 +31,8 @@ const (
 	pathHears   = "/hears"
 
 	headerLeader      = "Hawser-Leader"      // in a 421 response: the leader, if known
-	headerIncarnation = "Hawser-Incarnation" // in a request: the caller's incarnation; not sent before version 0.2
-	headerJoined      = "Hawser-Joined"      // in a request: the caller's joinTime; not sent by older versions
+	headerIncarnation = "Hawser-Incarnation" // in a request: the caller's incarnation; not sent by release 0.1.0
+	headerJoined      = "Hawser-Joined"      // in a request: the caller's joinTime; not sent by release 1f2dc874 and earlier
 
 	maxPeerBody = 8 << 20 // in bytes; a state with 10,000 nodes is 3 MB
 	maxRingWait = 30 * time.Second
@@ -120,9 +120,9 @@ func isStaleIncarnation(record *clusterv1.Node, incarnation string) bool {
 }
 
 // wasRemoved reports whether a registering node has been removed and must join again. That
-// is the case if a successor has taken its ID, or if it is neither in the ring nor in the
-// Raft configuration. joined is the value of headerJoined. The result can only be true on
-// the leader.
+// is the case if another machine has taken its ID, or if the node is neither in the ring
+// nor in the Raft configuration. The joined parameter is the value of headerJoined. The
+// result can be true only on the leader.
 func (m *Member) wasRemoved(ctx context.Context, asked *clusterv1.Node, joined string) bool {
 	node := asked.GetId()
 	view, _, err := m.Group.Read(ctx, placement.Linearizable)

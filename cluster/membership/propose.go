@@ -25,8 +25,8 @@ const requestTimeout = 5 * time.Second
 // errNoLeader is returned by Propose if it cannot reach the leader.
 var errNoLeader = errors.New("node: cannot reach the Raft leader")
 
-// Propose sends a command about this node to the leader. It may try several nodes, so the
-// command must be idempotent.
+// Propose sends the leader a command that concerns this node. Propose may try several
+// nodes, so the command must be idempotent.
 func (m *Member) Propose(ctx context.Context, command *clusterv1.Command) (*clusterv1.Result, error) {
 	tried := map[string]bool{}
 	last := error(nil)
@@ -53,8 +53,8 @@ func (m *Member) Propose(ctx context.Context, command *clusterv1.Command) (*clus
 	return nil, errors.Join(errNoLeader, last)
 }
 
-// firstTarget returns the first node to send a command to. That is the leader if it is
-// known, or otherwise this node if it can vote.
+// firstTarget returns the first node to send a command to. That node is the leader, if
+// known. Otherwise it is this node, provided that this node can vote.
 func (m *Member) firstTarget() string {
 	if leader, ok := m.leader.ID(); ok {
 		return leader
@@ -78,8 +78,8 @@ func (m *Member) nextTarget(tried map[string]bool) string {
 	return ""
 }
 
-// proposeAt sends a command to one node. If that node is not the leader, the leader result
-// names the leader, if known.
+// proposeAt sends a command to one node. If that node is not the leader, proposeAt returns
+// the leader's ID, if known.
 func (m *Member) proposeAt(ctx context.Context, node string, command *clusterv1.Command) (result *clusterv1.Result, leader string, err error) {
 	if node == m.Self {
 		if m.Group == nil {
@@ -103,8 +103,8 @@ func (m *Member) proposeAt(ctx context.Context, node string, command *clusterv1.
 	return result, leader, err
 }
 
-// requestRing requests a ring that is newer than the modify index from, waiting up to wait
-// for one.
+// requestRing requests a ring whose modify index is greater than the from parameter. The
+// wait parameter limits how long the other node waits for such a ring.
 func (m *Member) requestRing(ctx context.Context, node string, from uint64, wait time.Duration) (*clusterv1.RingUpdate, error) {
 	query := url.Values{"from": {strconv.FormatUint(from, 10)}, "wait": {wait.String()}}
 	update := new(clusterv1.RingUpdate)

@@ -15,8 +15,8 @@ var (
 	errSuperseded = errors.New("node: the ring lists another process with this node.id; see hawser node ls")
 )
 
-// Ready returns nil if the node is in the ring, and otherwise the reason why it must not
-// receive clients. It uses the last known ring, so it needs no quorum.
+// Ready returns nil if the node is in the ring. Otherwise it returns the reason why the
+// node must not receive clients. Ready uses the last known ring, so it needs no quorum.
 func (m *Member) Ready() error {
 	if m.IsRemoved() {
 		return ErrRemoved
@@ -29,9 +29,10 @@ func (m *Member) Ready() error {
 	return err
 }
 
-// checkInRing returns nil if record shows that the process described by own is in the ring.
-// record may be nil. proposed is true if the process has tried to register its incarnation.
-// wasGone is true if another node reported the previous incarnation as down or left.
+// checkInRing returns nil if record shows that this process is in the ring. record may be
+// nil. The own parameter describes this process, and proposed is true if the process has
+// tried to register its incarnation. wasGone is true if another node reported the previous
+// incarnation as DOWN or LEFT.
 func checkInRing(record, own *clusterv1.Node, proposed, wasGone bool) error {
 	switch {
 	case record == nil:

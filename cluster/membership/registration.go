@@ -17,7 +17,7 @@ import (
 // therefore skips every incarnation that an earlier process has used. For the same reason,
 // idempotency keys never depend only on the ID and the incarnation.
 
-// errIncarnationTaken is returned if the ring already had this incarnation before this
+// errIncarnationTaken is returned if the incarnation was already in the ring when this
 // process tried to register it.
 var errIncarnationTaken = errors.New("node: an earlier process of this node has used the same incarnation")
 
@@ -25,8 +25,8 @@ var errIncarnationTaken = errors.New("node: an earlier process of this node has 
 // the previous incarnation dead.
 func (m *Member) Reregister(ctx context.Context) error { return m.ReregisterAfter(ctx, 0) }
 
-// ReregisterAfter is like Reregister, but the new incarnation is also greater than last. If the
-// registration fails, Enter retries it.
+// ReregisterAfter is like Reregister, but ensures that the new incarnation is greater than
+// the last parameter. If the registration fails, Enter retries it.
 func (m *Member) ReregisterAfter(ctx context.Context, last uint64) error {
 	if err := m.beginIncarnation(last); err != nil {
 		return err
@@ -73,7 +73,7 @@ func (m *Member) proposeRegistration(ctx context.Context) error {
 	case !ring.IsDone(result):
 		return fmt.Errorf("node: the cluster refused to register this node: %s", result.GetMessage())
 	case result.GetCode() == clusterv1.Code_CODE_UNCHANGED && m.accepted.Load() != record.GetIncarnation():
-		return errIncarnationTaken // a retry of this attempt would have received the first result
+		return errIncarnationTaken // a retry of our own attempt would have returned the cached result instead
 	}
 	m.accepted.Store(record.GetIncarnation())
 	m.registeredAt.Store(result.GetModifyIndex())
@@ -97,31 +97,32 @@ func (m *Member) currentAttempt() string {
 	return m.attempt
 }
 
-// endAttempt ensures that the next registration uses a new idempotency key. The ring always
-// returns the first result for a key, even if that result was a rejection.
+// endAttempt ensures that the next registration uses a new idempotency key. If the key were
+// reused, the ring would return the first result again, even if that result was a
+// rejection.
 func (m *Member) endAttempt() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.attempt = ""
 }
 
-// skipEarlierStart starts an incarnation after that of s, if s is an earlier process that
-// used this incarnation or a later one. s may be nil.
+// skipEarlierStart switches to a higher incarnation if s describes an earlier process that
+// used the current incarnation or a later one. s may be nil.
 func (m *Member) skipEarlierStart(s *earlierStart) error {
 	own := m.Record()
 	if !mustSkip(s, own, m.proposed.Load() == own.GetIncarnation()) {
 		return nil
 	}
-	m.log.Info("the cluster has recorded an incarnation of this node that is missing from the data directory; using a higher incarnation",
+	m.log.Info("the cluster has recorded a later incarnation of this node than the data directory has; using a higher incarnation",
 		"node", m.Self, "incarnation", s.Incarnation)
 	return m.beginIncarnation(s.Incarnation)
 }
 
 // keepRegistered registers the node again whenever its incarnation is missing from the
-// ring, until ctx is done. This happens if Reregister fails or the ring is rolled back, for
-// example by hawser raft recover.
+// ring. An incarnation can be missing if Reregister fails or the ring is rolled back, for
+// example by hawser raft recover. keepRegistered returns when ctx is done.
 func (m *Member) keepRegistered(ctx context.Context) {
-	// A registration needs some time to reach this node's copy of the ring, so a shorter
+	// A registration takes some time to reach this node's copy of the ring, so a brief
 	// absence is normal.
 	const patience = 2 * RetryEvery
 	var since time.Time

@@ -12,9 +12,10 @@ import (
 
 // The functions in this file are pure.
 
-// Registration returns the command that registers an incarnation of a node. attempt must be
-// unique to the process, and may be reused only to retry a command that has not returned a
-// result. The ring caches results by idempotency key, even after the node is removed.
+// Registration returns the command that registers an incarnation of a node. The attempt
+// string must be unique to the process. It may be reused only to retry a command that has
+// not returned a result, because the ring keeps cached results even after the node is
+// removed.
 func Registration(clusterID string, record *clusterv1.Node, attempt string) *clusterv1.Command {
 	return &clusterv1.Command{
 		IdempotencyKey: []byte("register/" + digest(fmt.Sprintf("%s/%d/%s", record.GetId(), record.GetIncarnation(), attempt))),
@@ -23,19 +24,19 @@ func Registration(clusterID string, record *clusterv1.Node, attempt string) *clu
 	}
 }
 
-// isRecordOf reports whether record has the same incarnation and peer address as own.
-// record may be nil.
+// isRecordOf reports whether the two records have the same incarnation and peer address.
+// The first record may be nil.
 func isRecordOf(record, own *clusterv1.Node) bool {
 	return record.GetIncarnation() == own.GetIncarnation() && record.GetPeerAddr() == own.GetPeerAddr()
 }
 
-// mustSkip reports whether the unregistered process own must switch to an incarnation after
-// that of s. s may be nil. proposed is true if s may have been created by this process's
-// own registration.
+// mustSkip reports whether an unregistered process must switch to a higher incarnation than
+// the one in s. s may be nil. The own parameter describes the process, and proposed is true
+// if s may have been created by that process's registration.
 //
-// An earlier process at the same address must have exited, because this process holds its
-// port. A process at another address may still be running, and keeps the node ID until it
-// is down or has left.
+// An earlier process at the same address must have exited, because this process holds the
+// port now. A process at another address may still be running, so it keeps the node ID
+// until it is down or has left.
 func mustSkip(s *earlierStart, own *clusterv1.Node, proposed bool) bool {
 	switch {
 	case s == nil || s.Incarnation < own.GetIncarnation():
@@ -46,9 +47,9 @@ func mustSkip(s *earlierStart, own *clusterv1.Node, proposed bool) bool {
 	return s.PeerAddr == own.GetPeerAddr() && (s.Incarnation > own.GetIncarnation() || !proposed)
 }
 
-// joinTime returns when a node became a member according to its last ring, in Unix
-// milliseconds. It returns 0 without a ring, and a time before all joins if the node has
-// seen its own removal.
+// joinTime returns the time at which a node became a member, according to the node's last
+// ring. The time is in Unix milliseconds and is 0 if there is no ring. If that ring no
+// longer contains the node, the result is 1, which is earlier than any real join.
 func joinTime(last *ring.View, self string) int64 {
 	if last.State.GetClusterId() == "" {
 		return 0
@@ -56,16 +57,17 @@ func joinTime(last *ring.View, self string) int64 {
 	return max(1, last.Node(self).GetJoinedMs())
 }
 
-// isSuccessor reports whether s is another machine that joined after the node at addr was
-// removed. s may be nil, and joinedMs is the joinTime of the removed node. Incarnations
-// cannot be used for this comparison, because a successor starts again at 1.
+// isSuccessor reports whether s describes another machine that joined under the same ID
+// after the node at addr was removed. s may be nil. joinedMs is the joinTime of the removed
+// node. Incarnations cannot be used for this comparison, because the new machine starts
+// again at incarnation 1.
 func isSuccessor(s *earlierStart, joinedMs int64, addr string) bool {
 	return s != nil && joinedMs != 0 && s.JoinedMs > joinedMs && s.PeerAddr != addr
 }
 
-// shutdownDrain returns the command that drains a node that is shutting down. record is the
-// node's current record in the ring. The command needs no idempotency key, because
-// repeating it has no effect.
+// shutdownDrain returns the command that drains a node during its shutdown. The record
+// parameter is the node's current record in the ring. The command needs no idempotency key,
+// because repeating it has no effect.
 func shutdownDrain(node string, incarnation uint64, record *clusterv1.Node, rate int, deadline time.Time) *clusterv1.Command {
 	drain := &clusterv1.Drain{Id: fmt.Sprintf("stop-%d", incarnation), Rate: uint32(rate), DeadlineMs: deadline.UnixMilli(), Leave: true}
 	if record.GetState() == clusterv1.NodeState_NODE_STATE_DRAINING {
@@ -89,8 +91,9 @@ func HasGone(record *clusterv1.Node) bool {
 }
 
 // Forwarder returns the node that forwards publications between a channel's two NATS
-// subjects. It is the active node with the lowest ID or, if no node is active, the draining
-// node with the lowest ID. The choice depends only on the ring, so it needs no quorum.
+// subjects. The forwarder is the active node with the lowest ID. If no node is active, it
+// is the draining node with the lowest ID. The choice depends only on the ring, so it needs
+// no quorum.
 func Forwarder(v *ring.View) (first string) {
 	for _, state := range []clusterv1.NodeState{clusterv1.NodeState_NODE_STATE_ACTIVE, clusterv1.NodeState_NODE_STATE_DRAINING} {
 		for _, r := range v.State.GetNodes() {
@@ -105,8 +108,8 @@ func Forwarder(v *ring.View) (first string) {
 	return first
 }
 
-// mayPropose reports whether node is allowed to submit c. A node may only register, drain,
-// leave and report rebalance progress for itself.
+// mayPropose reports whether the given node is allowed to submit c. A node may submit only
+// commands about itself: to register, drain, leave or report rebalance progress.
 func mayPropose(c *clusterv1.Command, node string) bool {
 	switch body := c.GetBody().(type) {
 	case *clusterv1.Command_RegisterNode:
@@ -122,8 +125,8 @@ func mayPropose(c *clusterv1.Command, node string) bool {
 }
 
 // isRemoved reports whether the responses of other nodes prove that this node has been
-// removed. The proof is a newer ring that either lacks this node or has a successor under
-// its ID. Older rings prove nothing. addr is this node's peer address.
+// removed. The proof is a newer ring that either lacks this node or lists another machine
+// under its ID. Older rings prove nothing. addr is this node's peer address.
 func isRemoved(answers []hello, last *ring.View, self, addr string) bool {
 	state, gone := last.State, false
 	for _, h := range answers {

@@ -19,15 +19,15 @@ const (
 	// sealEvery is how often the leader checks for unsealed segments if the ring has not
 	// changed.
 	sealEvery = 30 * time.Second
-	// sealUnknown is how long an incarnation that is not in the ring may take to register
-	// before it is considered lost.
+	// sealUnknown is how long an unknown incarnation may take to register before it is
+	// considered lost.
 	sealUnknown = 10 * time.Minute
 	sealTimeout = time.Minute
 )
 
-// SealJournal seals the session journal segments of lost nodes, which records their open
-// connections as closed. It acts only while this node is the leader, and returns when ctx
-// is done.
+// SealJournal seals the session journal segments of lost nodes. Sealing a segment records
+// the node's open connections as closed. SealJournal acts only while this node is the
+// leader. It returns when ctx is done.
 func (m *Member) SealJournal(ctx context.Context, j *journal.Journal) {
 	s := &sealer{journal: j, view: m.View}
 	unsealed := m.log.New(conditions.Kind{Began: "cannot seal the session journal for lost nodes; retrying", Over: "sealed the session journal for lost nodes",
@@ -63,11 +63,11 @@ type sealer struct {
 	}
 	view        func() *ring.View
 	lostSince   map[journal.Segment]time.Time // when each segment's node was first found to be lost
-	lastChecked time.Time                     // time of the last check that left no work; zero forces a check
+	lastChecked time.Time                     // time of the last check after which no work remained; zero forces a check
 }
 
-// sealDue seals the segments that are due. If the previous call left no work, it does
-// nothing until sealEvery has elapsed.
+// sealDue seals the segments that are due. If no work remained after the previous call,
+// sealDue does nothing until sealEvery has elapsed.
 func (s *sealer) sealDue(ctx context.Context, now time.Time) error {
 	if now.Sub(s.lastChecked) < sealEvery {
 		return nil
@@ -119,8 +119,8 @@ func (s *sealer) dueSegments(segments []journal.Segment, now time.Time) (due []j
 	return append(due, old...), waiting
 }
 
-// IsLost reports whether an incarnation is lost, and how long to wait before sealing its
-// journal segment. node is the node's record in the ring, or nil.
+// IsLost reports whether the given incarnation is lost and how long to wait before sealing
+// its journal segment. The node parameter is the node's record in the ring, or nil.
 func IsLost(node *clusterv1.Node, incarnation uint64) (wait time.Duration, lost bool) {
 	switch {
 	case node == nil, node.GetIncarnation() < incarnation:

@@ -19,9 +19,9 @@ import (
 )
 
 // A machine that was removed from its cluster may be started again with its old data
-// directory. It therefore checks its membership with the other nodes before it opens any
-// port. Otherwise its NATS server would reconnect to theirs and immediately count toward
-// the JetStream quorum.
+// directory. Every node therefore asks the other nodes about its membership before it opens
+// any port. Otherwise a removed node's NATS server would reconnect to the other servers and
+// immediately count toward the JetStream quorum.
 
 // ErrRemoved is returned if the node cannot run because it was removed from its cluster.
 var ErrRemoved = errors.New("this node was removed from its cluster; to add it again, create a new token with hawser token join, set it as cluster.join_token and restart the node; otherwise leave the node stopped")
@@ -37,8 +37,8 @@ type StartupStatus struct {
 // membershipCheckTimeout limits how long CheckMembership waits for other nodes.
 const membershipCheckTimeout = 1500 * time.Millisecond
 
-// CheckMembership asks the other nodes whether this node is still a member. If no node
-// responds, it assumes that the node is a member. It returns ErrRemoved if the node was
+// CheckMembership asks the other nodes whether this node is still a member. If none of them
+// responds, it assumes that this node is a member. It returns ErrRemoved if this node was
 // removed and has no new join token.
 func CheckMembership(ctx context.Context, cfg Config, web *http.Client) (*StartupStatus, error) {
 	follower, err := openFollower(cfg, nil)
@@ -54,7 +54,7 @@ func CheckMembership(ctx context.Context, cfg Config, web *http.Client) (*Startu
 	ctx, cancel := context.WithTimeout(ctx, membershipCheckTimeout)
 	defer cancel()
 	answers := collectHellos(ctx, cfg, web, s.Last)
-	found := false // whether any other node has a cluster
+	found := false // whether any other node belongs to a cluster
 	for _, h := range answers {
 		found = found || h.Cluster != ""
 		if h.Cluster == cluster && h.You != nil {
@@ -76,7 +76,7 @@ func CheckMembership(ctx context.Context, cfg Config, web *http.Client) (*Startu
 	case cfg.JoinToken == "":
 		return nil, fmt.Errorf("node %s: %w", self, ErrRemoved)
 	case digest(cfg.JoinToken) == id.Token:
-		return nil, fmt.Errorf("node %s: cluster.join_token is the token that this node has already used: %w", self, ErrRemoved)
+		return nil, fmt.Errorf("node %s: this node has already used the token in cluster.join_token: %w", self, ErrRemoved)
 	}
 	return s, nil
 }
@@ -87,8 +87,8 @@ func (c Config) hasLog() bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// collectHellos requests /v1/hello from the nodes in cluster.join and in the last ring, and
-// returns their responses.
+// collectHellos requests /v1/hello from every node that is listed in cluster.join or in the
+// last ring. It returns the responses.
 func collectHellos(ctx context.Context, cfg Config, web *http.Client, last *ring.View) (answers []hello) {
 	self := cfg.Record.GetId()
 	urls := map[string]bool{}
@@ -117,14 +117,14 @@ func collectHellos(ctx context.Context, cfg Config, web *http.Client, last *ring
 		}
 		answers = append(answers, *h)
 		if h.Cluster != "" && h.You != nil {
-			break // one node that has this node's record is enough
+			break // a single response with this node's record is enough
 		}
 	}
 	return answers
 }
 
-// digest returns a short hash to use in place of a secret or long text, such as a join
-// token that is stored on disk.
+// digest returns a short hash to use in place of a secret or a long text. For example, a
+// join token is stored on disk as a digest.
 func digest(text string) string {
 	if text == "" {
 		return ""
@@ -136,12 +136,13 @@ func digest(text string) string {
 const (
 	// removalCheckInterval is how often a running node checks that it is still a member.
 	removalCheckInterval = time.Second
-	// removalGrace is how long a node must be missing from the ring before it stops. If a
-	// leader with an older version restores a backup, nodes can be missing briefly.
+	// removalGrace is how long a node must be missing from the ring before the node stops.
+	// Nodes can be missing briefly if a leader that runs an older version restores a
+	// backup.
 	removalGrace = 10 * time.Second
 )
 
-// AwaitRemoval blocks until the node has been removed from the cluster, and then returns
+// AwaitRemoval blocks until the node is removed from the cluster and then returns
 // ErrRemoved. It returns nil if ctx is done first.
 func (m *Member) AwaitRemoval(ctx context.Context) error {
 	var since time.Time
@@ -170,7 +171,7 @@ func (m *Member) IsRemoved() bool {
 	return m.registered.Load() && view.State.GetModifyIndex() >= m.registeredAt.Load() && (view.Node(m.Self) == nil || m.isNameReused())
 }
 
-// isNameReused reports whether the record with this node's id belongs to a machine that
+// isNameReused reports whether the record with this node's ID belongs to a machine that
 // joined after this node was removed.
 func (m *Member) isNameReused() bool {
 	return isSuccessor(startOf(m.View().Node(m.Self)), m.joinedMs.Load(), m.record.GetPeerAddr())

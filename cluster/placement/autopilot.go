@@ -15,8 +15,8 @@ type AutopilotConfig struct {
 	// Off disables automatic membership changes. Operators must then manage the members.
 	Off bool
 	// Voters is the target number of voters: 1, 3 or 5. Three voters tolerate one failure,
-	// and five tolerate two. If there are too few healthy, eligible nodes, autopilot uses
-	// the largest possible odd number. The default is 3.
+	// and five tolerate two. If there are too few healthy, eligible nodes to reach the
+	// target, autopilot uses the largest possible odd number of voters. The default is 3.
 	Voters int
 	// Standbys is the number of non-voting members that replicate the log and can replace a
 	// voter. The default is 2.
@@ -26,19 +26,20 @@ type AutopilotConfig struct {
 	// StableFor is how long a member must be healthy before it can become a voter. The
 	// default is 10s.
 	StableFor time.Duration
-	// DeadAfter is how long a voter must be unhealthy before it is removed. It is removed
-	// only if a healthy voter has replaced it. The default is 1m.
+	// DeadAfter is how long a voter must be unhealthy before it is removed. The voter is
+	// removed only after a healthy voter has replaced it. The default is 1m.
 	DeadAfter time.Duration
 	// MaxSilence is how long a member may go without contact from the leader and still
 	// count as healthy. The default is 1s.
 	MaxSilence time.Duration
-	// MaxLag is the number of log entries by which a healthy member may lag behind the
-	// leader. The default is 250.
+	// MaxLag is how many log entries a member may lag behind the leader and still count as
+	// healthy. The default is 250.
 	MaxLag uint64
 }
 
-// Defaults of AutopilotConfig. The thresholds match hashicorp/raft-autopilot, except for
-// MaxSilence. That library's 200ms is too short for traffic between zones.
+// Defaults of AutopilotConfig. The thresholds match those of hashicorp/raft-autopilot,
+// except for MaxSilence. That library uses 200ms, which is too short for traffic between
+// zones.
 const (
 	DefaultVoters            = 3
 	DefaultStandbys          = 2
@@ -87,7 +88,7 @@ type member struct {
 	Voter    bool
 	Eligible bool // the node is allowed to vote and is not leaving
 	Leaving  bool // the node is draining in order to leave
-	Left     bool // the node has left, or was removed and does not respond
+	Left     bool // the node has left, or it was removed and no longer responds
 	Healthy  bool
 	For      time.Duration // time since Healthy last changed
 }
@@ -156,8 +157,9 @@ func (p *planner) count(filters ...func(member) bool) int { return len(p.filter(
 
 func (p *planner) hasQuorum(voters, healthy int) bool { return healthy >= voters/2+1 }
 
-// targetVoters returns the configured number of voters, or the largest odd number that the
-// healthy nodes allow. A voter that is leaving counts until it stops (see removeLeft).
+// targetVoters returns the configured number of voters. If there are too few healthy nodes,
+// it returns the largest possible odd number instead. A voter that is leaving is counted
+// until it stops (see removeLeft).
 func (p *planner) targetVoters() int {
 	able := p.count(func(m member) bool {
 		return m.Healthy && (m.Voter && (m.Eligible || m.Leaving || m.Left) || m.Member && m.Eligible && m.For >= p.c.StableFor)
@@ -166,7 +168,7 @@ func (p *planner) targetVoters() int {
 	return max(1, n-(n+1)%2)
 }
 
-// votersIn returns the number of voters in a zone, excluding those that have left.
+// votersIn returns the number of voters in the given zone, excluding voters that have left.
 func (p *planner) votersIn(zone string) int {
 	return p.count(isVoter, isStaying, func(m member) bool { return m.Zone == zone })
 }
@@ -186,11 +188,11 @@ func (p *planner) transferIfLeaderLeft() decision {
 // removeLeft removes a member that has left the cluster, provided that the remaining voters
 // have a quorum. Standbys are removed first.
 //
-// If the number of voters is even, a voter is removed immediately, so that the quorum does
-// not depend on it when it stops. If the number is odd, the voter stays until DeadAfter,
-// because most nodes that leave are only restarting. Three voters with one down tolerate as
-// many failures as two voters. Removing each voter during a rolling restart would soon
-// leave only one.
+// If the number of voters is even, a departed voter is removed immediately, so that the
+// quorum no longer depends on it. If the number is odd, the voter stays until DeadAfter has
+// elapsed, because most nodes that leave are only restarting. Keeping it costs nothing,
+// since three voters with one down tolerate as many failures as two voters. Removing each
+// voter during a rolling restart would soon leave a single voter.
 func (p *planner) removeLeft() decision {
 	even := p.count(isVoter)%2 == 0
 	for _, m := range append(p.filter(isStandby), p.filter(isVoter)...) {
@@ -236,8 +238,9 @@ func (p *planner) removeDead() decision {
 	return decision{}
 }
 
-// demote demotes a surplus voter if all voters are healthy. It prefers a voter that is no
-// longer eligible, and then a voter in the zone with the most voters.
+// demote demotes a surplus voter if all voters are healthy. Its first choice is a voter
+// that is no longer eligible. Its second choice is a voter in the zone with the most
+// voters.
 func (p *planner) demote() decision {
 	voters := p.filter(isVoter)
 	if len(voters) <= p.targetVoters() || p.count(isVoter, isHealthy) < len(voters) {
@@ -265,7 +268,7 @@ func compareBool(a, b bool) int {
 }
 
 // spreadZones promotes a standby whose zone has at least two fewer voters than another
-// zone. In a later round, demote then demotes a voter in that other zone.
+// zone. In a later round, the demote method demotes a voter in that other zone.
 func (p *planner) spreadZones() decision {
 	voters := p.filter(isVoter)
 	if len(voters) == 0 || len(voters) != p.targetVoters() || p.count(isVoter, isHealthy) < len(voters) {
@@ -296,8 +299,8 @@ func (p *planner) addStandby() decision {
 	return decision{changeAdd, best.ID, "there are too few standbys"}
 }
 
-// eligible reports whether a node may vote. Its record must allow voting, and the node must
-// not be leaving.
+// eligible reports whether a node may vote. The node's record must allow voting, and the
+// node must not be leaving.
 func eligible(n *clusterv1.Node) bool {
 	if !n.GetVoterEligible() || n.GetDrain().GetLeave() {
 		return false

@@ -78,7 +78,8 @@ func (g *Group) Autopilot() Autopilot {
 	defer g.autopilot.mu.Unlock()
 	report := g.autopilot.report
 	report.Members = slices.Clone(report.Members)
-	// A voter may have been removed since the report was made, which lowers the tolerance.
+	// A voter may have been removed since the report was created. That would lower the
+	// tolerance.
 	voters, healthy := 0, 0
 	for _, s := range servers {
 		if s.Suffrage != raft.Voter {
@@ -160,7 +161,7 @@ func (g *Group) applyDecision(ctx context.Context, d decision, index uint64) err
 }
 
 // checkMembers requests the status of all members and of some candidate nodes. It returns
-// their health, and the reason for each unhealthy node.
+// the health of each node and, for unhealthy nodes, the reason.
 func (g *Group) checkMembers(ctx context.Context, servers []Server) ([]member, map[string]string) {
 	view, now := g.View(), time.Now()
 	members := g.listMembers(view, servers)
@@ -183,8 +184,8 @@ func (g *Group) checkMembers(ctx context.Context, servers []Server) ([]member, m
 		}
 		since[m.ID] = verdict
 		m.For = now.Sub(verdict.at)
-		// A member without a record was deleted by RemoveNode. If it still responds, it is
-		// about to register.
+		// A member has no record if RemoveNode deleted it. However, a member without a
+		// record that still responds is about to register.
 		m.Left = m.Left || m.Member && view.Node(m.ID) == nil && !m.Healthy && m.For >= g.cfg.Autopilot.DeadAfter
 	}
 	g.autopilot.since = since

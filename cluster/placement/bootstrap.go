@@ -18,14 +18,15 @@ import (
 // gain in safety.
 const MaxVoters = 5
 
-// Bootstrap creates a new cluster. Each initial voter must call it with the same list of
-// voters, including itself. Bootstrap waits until all of them report that list. The elected
-// leader then generates the cluster ID, or uses Config.ClusterID. Bootstrap returns when
-// the cluster has an ID or ctx is done.
+// Bootstrap creates a new cluster. Every initial voter must call Bootstrap with the same
+// list, which names all initial voters. Bootstrap waits until all of them report that list.
+// The elected leader then generates the cluster ID, unless Config.ClusterID is set.
+// Bootstrap returns when the cluster has an ID or ctx is done.
 //
-// If this node already has a log, Bootstrap returns ErrHasState, which is expected after a
-// restart. If this node lost its disk but the cluster still exists, Bootstrap waits for the
-// leader to replicate the log. If a peer has a different list, the error names that peer.
+// If this node already has a log, Bootstrap returns ErrHasState. That error is expected
+// after a restart. If this node lost its disk but the cluster still exists, Bootstrap waits
+// for the leader to replicate the log. If a peer has a different list, Bootstrap returns an
+// error that names the peer.
 func (g *Group) Bootstrap(ctx context.Context, peers []Voter) error {
 	voters, err := g.checkPeers(peers)
 	if err != nil {
@@ -105,7 +106,7 @@ func (g *Group) checkPeers(peers []Voter) ([]Voter, error) {
 	return voters, nil
 }
 
-// voterListDigest returns a nonzero hash of the voter IDs, which peers compare during
+// voterListDigest returns a nonzero hash of the voter IDs. Peers compare this hash during
 // bootstrap. Addresses are excluded because a node may be reachable at more than one
 // address.
 func voterListDigest(voters []Voter) uint64 {
@@ -143,8 +144,8 @@ func (g *Group) awaitAgreement(ctx context.Context, voters []Voter) (exists bool
 	}
 }
 
-// evaluateAgreement reports whether one round of status responses shows that the cluster
-// exists, or that all voters are ready to create it.
+// evaluateAgreement examines one round of status responses. It reports whether the cluster
+// already exists and whether all voters are ready to create it.
 func evaluateAgreement(birth uint64, others []string, answers map[string]status) (exists, ready bool, err error) {
 	ready = true
 	for _, id := range others {

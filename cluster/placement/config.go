@@ -7,8 +7,8 @@ import (
 	"hawser/proto/names"
 )
 
-// Defaults of Config. The Raft timeouts suit a cluster within one region. In
-// BenchmarkFailover, they replace a failed leader in about 0.9 seconds, and in 1.8 seconds
+// Defaults of Config. The Raft timeouts suit a cluster within one region. With these
+// timeouts, BenchmarkFailover replaces a failed leader in about 0.9 seconds, or 1.8 seconds
 // at worst.
 const (
 	DefaultHeartbeatTimeout  = 500 * time.Millisecond
@@ -28,8 +28,9 @@ const (
 	maxBatch = 256
 	// keepSnapshots is the number of snapshots retained on disk.
 	keepSnapshots = 3
-	// maxCommandBytes limits the size of a command. The largest command is a rebalance
-	// among 10,000 nodes, which has 20,000 transfers of up to about 150 bytes each.
+	// maxCommandBytes limits the size of a command. The largest possible command is a
+	// rebalance of 10,000 nodes. It contains 20,000 transfers, each of about 150 bytes at
+	// most.
 	maxCommandBytes = 4 << 20
 	// maxNodeID is the maximum length of a node ID, in bytes.
 	maxNodeID = 64
@@ -40,15 +41,15 @@ type Config struct {
 	// NodeID identifies this node and is required. It consists of 1 to 64 characters from
 	// [A-Za-z0-9_-] and must never change for a given DataDir.
 	NodeID string
-	// DataDir is the directory for raft.db and the snapshots. It is required, and is
-	// created if it does not exist. Only one process may use it at a time.
+	// DataDir is the directory for raft.db and the snapshots. It is required. The directory
+	// is created if it does not exist, and only one process may use it at a time.
 	DataDir string
-	// ClusterID restricts this node to the cluster with that ID. If it is empty, the node
-	// belongs to the first cluster that it bootstraps or joins, and stores that ID with its
-	// log.
+	// ClusterID restricts this node to the cluster with that ID. If ClusterID is empty, the
+	// node belongs to the first cluster that it bootstraps or joins. The node then stores
+	// that cluster's ID with its log.
 	ClusterID string
-	// Peers optionally lists the addresses of other voters. They are needed until those
-	// voters have registered and the state contains their addresses.
+	// Peers optionally lists the addresses of other voters. The addresses are needed until
+	// those voters have registered, at which point the state contains them.
 	Peers []Voter
 	// BootstrapExpect is the number of voters that Bootstrap requires. Zero allows any
 	// number.
@@ -64,8 +65,8 @@ type Config struct {
 	// LeaseTimeout is how long a leader may be out of contact with a majority before it
 	// steps down. It must not exceed HeartbeatTimeout. The default is 250ms.
 	LeaseTimeout time.Duration
-	// CommitTimeout is how long the leader waits before it notifies followers of a commit
-	// if there are no new entries to send. The default is 50ms.
+	// CommitTimeout is how long the leader waits for new entries before it sends followers
+	// a separate commit notification. The default is 50ms.
 	CommitTimeout time.Duration
 	// TransportTimeout is the timeout for one RPC between voters. Snapshot transfers get
 	// this much time for every 256 KiB. The default is 3s.
@@ -74,9 +75,9 @@ type Config struct {
 	// default is 10s.
 	RequestTimeout time.Duration
 
-	// SnapshotInterval is how often raft checks whether to take a snapshot.
-	// SnapshotThreshold is the number of new entries that triggers a snapshot. The defaults
-	// are 60s and 2048.
+	// SnapshotInterval is how often raft checks whether to take a snapshot. The default is
+	// 60s. SnapshotThreshold is the number of new entries that triggers a snapshot. The
+	// default is 2048.
 	SnapshotInterval  time.Duration
 	SnapshotThreshold uint64
 	// TrailingLogs is the number of entries retained after a snapshot, so that a member

@@ -9,19 +9,21 @@
 //   - Standby: a non-voting member that replicates the log and can replace a voter.
 //   - Term and index: Raft's counters. They are unrelated to the ring's version.
 //   - View: a cluster state and its ring, as applied by this node.
-//   - Follower: the holder of the newest ring that a node has received, either from its own
-//     Group or from another node. All code that places sessions reads the ring from the
-//     Follower.
+//   - Follower: the type that holds the newest ring that a node has received, either from its
+//     own Group or from another node. It is unrelated to Raft's follower role. All code that
+//     places sessions reads the ring from the Follower.
 //   - Established leader: a leader that has applied every entry committed before its term.
-//   - Checkpoint: a snapshot written at startup, which lets a voter serve the last ring
-//     immediately even if it restarts alone.
+//   - Checkpoint: a snapshot written at startup. It lets a restarted voter serve the last
+//     ring immediately, even if all other voters are down.
+//   - Greeting: the header that starts every connection between members. It identifies the
+//     connection's kind and the caller's cluster.
 //
 // # Errors
 //
 // Every request has one of three outcomes:
 //
 //   - A result from the state machine, which may be a rejection.
-//   - An error that guarantees that nothing was changed: *NotLeaderError, ErrNoLeader,
+//   - An error guaranteeing that nothing was changed: *NotLeaderError, ErrNoLeader,
 //     ErrBusy, ErrConflict or ErrClosed.
 //   - ErrUnknownOutcome, which carries the idempotency key that makes a retry safe.
 //
@@ -34,8 +36,8 @@
 //   - electLoop speeds up the first election if the Raft timeouts are long.
 //   - autopilotLoop checks the voters and standbys while this node is the leader, and
 //     tracks how long each member has been healthy.
-//   - acceptLoop accepts connections and starts a goroutine that reads each connection's
-//     greeting.
+//   - acceptLoop accepts connections and reads each connection's greeting on a new
+//     goroutine.
 //
 // The raft library also runs goroutines until Close. One of them applies commands and is
 // the only writer of the view. A Follower runs saveLoop, which is the only writer of the
@@ -63,5 +65,5 @@
 //   - An unresponsive voter is not removed until another voter has replaced it.
 //
 // The package does not forward commands to the leader. cluster/admin and cluster/membership
-// do that.
+// do the forwarding.
 package placement

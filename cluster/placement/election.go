@@ -9,8 +9,8 @@ import (
 )
 
 // Voters that start together normally wait between one and two HeartbeatTimeouts before the
-// first election. If that timeout is long, the voter with the lowest ID triggers an
-// election right away.
+// first election. If HeartbeatTimeout is long, the voter with the lowest ID triggers an
+// election immediately.
 const (
 	// longTimeout is the shortest HeartbeatTimeout for which an early election is
 	// triggered.
@@ -40,8 +40,8 @@ func (g *Group) electLoop() {
 }
 
 // chooseCandidate returns the voter that this member should nominate. It returns "" if
-// another member is responsible for the nomination or if a leader may exist. A majority of
-// the voters must report that they have no leader.
+// another member is responsible for the nomination. It also returns "" if a leader may
+// exist, that is, unless a majority of the voters responds and none of them has a leader.
 func (g *Group) chooseCandidate(try int) string {
 	var voters, others []string
 	for _, s := range g.servers() {
@@ -63,7 +63,7 @@ func (g *Group) chooseCandidate(try int) string {
 		return ""
 	}
 	// A node that has not bootstrapped yet can vote but must not be a candidate. It has no
-	// configuration, so it would wait for votes forever and could no longer bootstrap.
+	// configuration, so as a candidate it would wait for votes forever and never bootstrap.
 	reachable = slices.DeleteFunc(reachable, func(s status) bool { return s.LastIndex == 0 })
 	slices.SortFunc(reachable, func(a, b status) int { return cmp.Compare(a.Node, b.Node) })
 	if len(reachable) == 0 || reachable[0].Node != g.cfg.NodeID {

@@ -11,8 +11,9 @@ var (
 	// progress. Nothing was changed, and the caller can retry shortly.
 	ErrNoLeader = errors.New("placement: no leader; nothing was changed, retry in a second; if this persists, check that a majority of the voters is running")
 	// ErrUnknownOutcome means that a command may or may not have been applied, because
-	// leadership was lost or the deadline passed while it was in progress. Propose returns
-	// it as an *UnknownOutcomeError, which contains the idempotency key for a retry.
+	// leadership was lost or the deadline passed while the command was in progress. Propose
+	// returns this error as an *UnknownOutcomeError, which contains the idempotency key for
+	// a retry.
 	ErrUnknownOutcome = errors.New("placement: outcome unknown")
 	// ErrBusy is returned if the command queue stayed full until the deadline. Nothing was
 	// changed.
@@ -35,8 +36,9 @@ var (
 	ErrOtherCluster = errors.New("placement: cluster ID mismatch")
 )
 
-// NotLeaderError is returned if a request that requires the leader is made on another node.
-// Nothing was changed, and the caller should send the request to Leader.
+// NotLeaderError is returned if a node that is not the leader receives a request that only
+// the leader can serve. Nothing was changed. The caller should send the request to the node
+// named in Leader.
 type NotLeaderError struct {
 	Leader string // node ID of the leader
 }
@@ -46,9 +48,9 @@ func (e *NotLeaderError) Error() string {
 	return fmt.Sprintf("placement: this node is not the leader; nothing was changed, send the request to %s", e.Leader)
 }
 
-// UnknownOutcomeError is an ErrUnknownOutcome with the command's idempotency key. It is
-// safe to propose the same command with that key again, on this node or on the next leader.
-// If the first attempt was applied, the retry returns its result.
+// UnknownOutcomeError is an ErrUnknownOutcome that carries the command's idempotency key.
+// It is safe to propose the same command again with that key, on this node or on the next
+// leader. If the first attempt was applied, the retry returns the original result.
 type UnknownOutcomeError struct {
 	IdempotencyKey []byte
 	Cause          error

@@ -20,8 +20,9 @@ type FollowerConfig struct {
 	Path string
 	// NodeID identifies this node as the sender of the updates that Update returns.
 	NodeID string
-	// ClusterID restricts the Follower to one cluster. If it is empty, the Follower uses
-	// the cluster ID in the file or, if there is no file, in the first update.
+	// ClusterID restricts the Follower to one cluster. If ClusterID is empty, the Follower
+	// takes the cluster ID from the file. If there is no file either, it takes the ID from
+	// the first update.
 	ClusterID string
 	// Logger receives log messages. By default, they are discarded.
 	Logger *slog.Logger
@@ -30,9 +31,9 @@ type FollowerConfig struct {
 }
 
 // Follower holds the newest ring that this node has received. All code on the node reads
-// the ring from it. A Follower never goes back to an older ring and never waits for another
-// node. It saves the ring to disk so that the node can start while all other nodes are
-// unreachable.
+// the ring from the Follower. A Follower never goes back to an older ring and never waits
+// for another node. It saves the ring to disk so that the node can start while all other
+// nodes are unreachable.
 //
 // A Follower is safe for concurrent use. After Close, it continues to return the last ring.
 type Follower struct {
@@ -53,8 +54,8 @@ type Follower struct {
 }
 
 // OpenFollower loads the last ring from disk and starts saveLoop. If the file is damaged,
-// OpenFollower renames it, logs an error and starts without a ring. It returns
-// ErrOtherCluster if the file does not match cfg.ClusterID.
+// OpenFollower renames it, logs an error and starts without a ring. OpenFollower returns
+// ErrOtherCluster if the saved ring does not match cfg.ClusterID.
 func OpenFollower(cfg FollowerConfig) (*Follower, error) {
 	log, _ := conditions.Of(cfg.Conditions, cfg.Logger) // the Follower only logs events, which need no cleanup
 	f := &Follower{cfg: cfg, log: log, dirty: make(chan struct{}, 1), cluster: cfg.ClusterID, changed: make(chan struct{})}
@@ -69,8 +70,8 @@ func OpenFollower(cfg FollowerConfig) (*Follower, error) {
 	return f, nil
 }
 
-// Offer installs an update if it belongs to this cluster, is newer than the current ring
-// and passes ring.Check. It reports whether the state changed. The new ring takes effect
+// Offer installs the update u if it belongs to this cluster, is newer than the current ring
+// and passes ring.Check. Offer reports whether the state changed. The new ring takes effect
 // immediately and is saved to disk in the background. Invalid updates are counted and
 // logged.
 func (f *Follower) Offer(u *clusterv1.RingUpdate) (changed bool) {
@@ -108,8 +109,8 @@ func (f *Follower) validateUpdate(u *clusterv1.RingUpdate) (*ring.View, error) {
 }
 
 // isNewer reports whether state a is newer than state b. It compares the term, then the
-// modify index, and then the ring version. The version matters for a state that was
-// restored from a backup.
+// modify index, and then the ring version. The version comparison is needed for states that
+// were restored from a backup.
 func isNewer(a, b *clusterv1.State) bool {
 	return cmp.Or(cmp.Compare(a.GetTerm(), b.GetTerm()), cmp.Compare(a.GetModifyIndex(), b.GetModifyIndex()),
 		cmp.Compare(a.GetVersion(), b.GetVersion())) > 0
@@ -153,8 +154,8 @@ func (f *Follower) Changed() <-chan struct{} {
 	return f.changed
 }
 
-// Wait blocks until the state's modify index is greater than modifyIndex, and returns that
-// view.
+// Wait blocks until the state's modify index is greater than modifyIndex. It returns the
+// view of that state.
 func (f *Follower) Wait(ctx context.Context, modifyIndex uint64) (*ring.View, error) {
 	for {
 		changed := f.Changed()
@@ -169,8 +170,9 @@ func (f *Follower) Wait(ctx context.Context, modifyIndex uint64) (*ring.View, er
 	}
 }
 
-// Update returns a ring update for a node whose state has the modify index from. The update
-// omits the state if that node is up to date. If from is 0, the state is always included.
+// Update returns a ring update for another node. The from parameter is the modify index of
+// that node's state. The update omits the state if the node is up to date. If from is 0,
+// the state is always included.
 func (f *Follower) Update(from uint64) *clusterv1.RingUpdate {
 	u := UpdateOf(f.View(), f.cfg.NodeID)
 	if from != 0 && u.GetModifyIndex() <= from {
@@ -179,8 +181,8 @@ func (f *Follower) Update(from uint64) *clusterv1.RingUpdate {
 	return u
 }
 
-// UpdateOf returns a ring update that carries v to other nodes, without the data that only
-// voters need. from is the ID of the sending node.
+// UpdateOf returns a ring update that carries v to other nodes. The update omits the data
+// that only voters need. The from parameter is the ID of the sending node.
 func UpdateOf(v *ring.View, from string) *clusterv1.RingUpdate {
 	u := &clusterv1.RingUpdate{ClusterId: v.State.GetClusterId(), Term: v.State.GetTerm(), ModifyIndex: v.State.GetModifyIndex(), From: from}
 	if u.ClusterId != "" {

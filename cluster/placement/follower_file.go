@@ -12,8 +12,8 @@ import (
 	"hawser/proto/textfile"
 )
 
-// damagedSuffix is appended to the name of an unreadable ring file, which is kept for
-// inspection. Any earlier damaged file is overwritten.
+// damagedSuffix is appended to the name of an unreadable ring file. The renamed file is
+// kept for inspection and overwrites any earlier damaged file.
 const damagedSuffix = ".damaged"
 
 // load reads the ring file. It returns nil if there is no file.

@@ -99,8 +99,8 @@ func (f *fsm) advance(index uint64) {
 	f.changed = make(chan struct{})
 }
 
-// waitUntil blocks until holds returns true for the current view or ctx is done. It calls
-// holds again after each batch.
+// waitUntil blocks until the holds function returns true for the current view, or until ctx
+// is done. The function is called again after each batch.
 func (f *fsm) waitUntil(ctx context.Context, holds func(*ring.View) bool) error {
 	for {
 		f.mu.Lock()

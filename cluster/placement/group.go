@@ -36,7 +36,7 @@ type Deps struct {
 	// OnView, if set, is called with each new view, in order. It runs on raft's goroutine
 	// and must not block.
 	OnView func(*ring.View)
-	// OnLeader, if set, is called when the leader changes. It is called with leading set to
+	// OnLeader, if set, is called when the leader changes. The leading argument becomes
 	// true only after View includes every previously committed entry. Calls are made in
 	// order on one goroutine and may block briefly.
 	OnLeader func(leading bool, leader string)
@@ -61,8 +61,8 @@ type Group struct {
 	cancel     context.CancelFunc
 	loops      sync.WaitGroup // leaderLoop, autopilotLoop, electLoop
 
-	leadershipFailure *conditions.Condition // elected, but unable to establish leadership
-	autopilotFailure  *conditions.Condition // autopilot cannot apply a membership change
+	leadershipFailure *conditions.Condition // active if this node was elected but cannot establish leadership
+	autopilotFailure  *conditions.Condition // active if autopilot cannot apply a membership change
 
 	bootstrapDigest atomic.Uint64 // digest of the voter list passed to Bootstrap; 0 until then
 	hasClusterID    atomic.Bool   // the cluster ID is stored with the log
@@ -76,15 +76,16 @@ type Group struct {
 	hints  map[string]string // guarded by mu; peer addresses that may be missing from the state
 	cid    string            // guarded by mu; the cluster ID, or "" if unknown
 	closed bool              // guarded by mu; new requests are rejected
-	calls  sync.WaitGroup    // requests in progress; new requests may Add only while closed is false
+	calls  sync.WaitGroup    // requests in progress; new requests may call Add only while closed is false
 }
 
 // maxHints limits the number of peer addresses kept outside the state.
 const maxHints = 1024
 
 // Open starts a member from the data in cfg.DataDir. A new member stays idle until
-// Bootstrap is called or the leader adds it. If the data cannot be used, Open closes
-// deps.Layer and returns an error such as ErrLocked, ErrOtherCluster or a *CorruptError.
+// Bootstrap is called or the leader adds the member to the group. If the data cannot be
+// used, Open closes deps.Layer and returns an error such as ErrLocked, ErrOtherCluster or a
+// *CorruptError.
 func Open(ctx context.Context, cfg Config, deps Deps) (*Group, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -186,7 +187,7 @@ func (c Config) raft(logger *raftLog) *raft.Config {
 	r.SnapshotInterval, r.SnapshotThreshold, r.TrailingLogs = c.SnapshotInterval, c.SnapshotThreshold, c.TrailingLogs
 	r.ShutdownOnRemove = false // only Close stops the member
 	r.NoLegacyTelemetry = true
-	r.RestoreCommittedLogs = true // lets a voter that restarts alone serve the last ring
+	r.RestoreCommittedLogs = true // lets a restarted voter serve the last ring without a quorum
 	r.Logger = logger
 	return r
 }
@@ -231,7 +232,7 @@ func (g *Group) clusterID() string {
 
 // resolveAddrs returns the addresses to try for a voter. The address in the voter's record
 // comes first, followed by the address from Config.Peers or AddVoter. The second address is
-// needed if all voters restart with new addresses, because there is then no quorum to
+// needed if all voters restart with new addresses. In that case, there is no quorum to
 // update the records.
 func (g *Group) resolveAddrs(id string) (addrs []string, err error) {
 	record := g.fsm.view.Load().Node(id).GetPeerAddr()
@@ -254,7 +255,7 @@ func (g *Group) resolveAddrs(id string) (addrs []string, err error) {
 func (g *Group) addHint(id, addr string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if _, known := g.hints[id]; known || len(g.hints) < maxHints { // at the limit, only the node's record provides its address
+	if _, known := g.hints[id]; known || len(g.hints) < maxHints { // at the limit, the hint is dropped and the node's record must provide the address
 		g.hints[id] = addr
 	}
 }
@@ -280,9 +281,10 @@ func (g *Group) closePartial() error {
 	return err
 }
 
-// Close rejects new requests, waits for requests in progress until ctx is done, and then
-// stops the member. It waits up to stopTimeout for raft to shut down. To hand over
-// leadership, call TransferLeadership before Close. Calls after the first have no effect.
+// Close stops the member. It first rejects new requests and waits for the requests in
+// progress, unless ctx is done sooner. It then waits up to stopTimeout for raft to shut
+// down. To hand over leadership, call TransferLeadership before Close. Calling Close again
+// has no effect.
 func (g *Group) Close(ctx context.Context) error {
 	g.mu.Lock()
 	again := g.closed
@@ -315,7 +317,7 @@ func (g *Group) Close(ctx context.Context) error {
 const stopTimeout = 10 * time.Second
 
 // waitCalls waits for requests in progress. It must be called before raft is shut down,
-// because raft never completes some requests after that.
+// because some requests never complete after the shutdown.
 func (g *Group) waitCalls(ctx context.Context) {
 	done := make(chan struct{})
 	go func() { // always exits, because a leader without a quorum steps down and fails its requests

@@ -22,12 +22,12 @@ var ErrNoSuccessor = errors.New("placement: no other node can become the leader"
 const handOverPoll = 20 * time.Millisecond
 
 // HandOver makes another node the leader and returns that node's ID. Unlike
-// TransferLeadership, it first promotes the node if there is no suitable voter. Autopilot
-// is paused during the handover, because it would undo the promotion. If dry is true,
-// HandOver only chooses the node.
+// TransferLeadership, it first promotes a node to voter if there is no suitable voter.
+// Autopilot would undo the promotion, so it is paused during the handover. If dry is true,
+// HandOver chooses the node but changes nothing.
 //
-// HandOver blocks until this node follows the new leader or ctx is done. It returns
-// ErrNoSuccessor or one of the errors of Propose.
+// HandOver blocks until this node follows the new leader or ctx is done. It can fail with
+// ErrNoSuccessor or with any error that Propose returns.
 func (g *Group) HandOver(ctx context.Context, dry bool) (leader string, err error) {
 	if !g.autopilot.acquire(ctx) {
 		return "", context.Cause(ctx)
@@ -71,9 +71,9 @@ func (g *Group) hasCommittedInTerm() bool {
 	return g.store.GetLog(g.raft.CommitIndex(), &entry) == nil && entry.Term == g.raft.CurrentTerm()
 }
 
-// chooseSuccessor returns the node that can become the leader soonest. In order of
-// priority, it prefers healthy nodes, voters, standbys and active nodes. The chosen standby
-// may still be catching up.
+// chooseSuccessor returns the node that can become the leader soonest. Its criteria, from
+// most to least important, are whether the node is healthy, a voter, a standby and active
+// in the ring. If a standby is chosen, it may still be catching up with the log.
 func chooseSuccessor(members []member, view *ring.View) (next member, found bool) {
 	able := slices.DeleteFunc(slices.Clone(members), func(m member) bool {
 		return m.Leader || m.Voter && !m.Healthy || !m.Eligible || view.Node(m.ID) == nil
@@ -88,8 +88,8 @@ func chooseSuccessor(members []member, view *ring.View) (next member, found bool
 	}), true
 }
 
-// promoteWhenCurrent promotes a node to voter once it has caught up with the log. Making an
-// unreachable node the second voter would cost the cluster its quorum.
+// promoteWhenCurrent promotes a node to voter once the node has caught up with the log. If
+// an unreachable node became the second voter, the cluster would lose its quorum.
 func (g *Group) promoteWhenCurrent(ctx context.Context, m member) error {
 	if !m.Member {
 		if err := g.AddNonvoter(ctx, m.ID, "", 0); err != nil {

@@ -9,17 +9,17 @@ import (
 )
 
 // heartbeatTransport is a Raft transport that delays the leader's heartbeats until the next
-// shared tick. The heartbeats then go out together, while the leader and any followers with
-// synchronized clocks are awake anyway. Otherwise every heartbeat would wake two idle
-// processes.
+// tick of the shared timer (see package ticks). The heartbeats then go out together, at a
+// time when the leader is awake anyway. Followers with synchronized clocks are awake then
+// too. Without the delay, every heartbeat would wake two idle processes.
 type heartbeatTransport struct {
 	*raft.NetworkTransport
 	lease    time.Duration
 	received *heartbeatGate
 }
 
-// AppendEntries implements raft.Transport. It may sleep, because raft sends each follower's
-// heartbeats from a dedicated goroutine. That goroutine waits 10% to 20% of
+// AppendEntries implements raft.Transport. It can safely sleep, because raft sends each
+// follower's heartbeats from a dedicated goroutine. That goroutine waits 10% to 20% of
 // HeartbeatTimeout between heartbeats.
 func (b heartbeatTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if isHeartbeat(args) {
@@ -32,8 +32,8 @@ func (b heartbeatTransport) AppendEntries(id raft.ServerID, target raft.ServerAd
 
 // maxDelay returns the longest time that a heartbeat may be delayed. A leader must reach a
 // majority once per lease. raft waits up to 40% of the lease between heartbeats (see
-// setHeartbeatTimeout), so with this delay the gap stays within 70%. A heartbeat that would
-// have to wait longer is sent immediately.
+// setHeartbeatTimeout), so a delay of up to 30% keeps the gap within 70% of the lease. If
+// the next tick is further away than maxDelay, the heartbeat is sent immediately.
 func (b heartbeatTransport) maxDelay() time.Duration { return min(b.lease*3/10, ticks.Step) }
 
 // isHeartbeat reports whether a request is a heartbeat. It uses the same test as the raft

@@ -7,9 +7,9 @@ import (
 )
 
 // heartbeatGate tracks the incoming heartbeats that raft is handling, so that Close can
-// wait for them. raft handles heartbeats on the transport's goroutines, and its Shutdown
-// does not wait for those. A heartbeat with a new term writes to the store, and raft panics
-// if the store is closed.
+// wait for them. raft handles heartbeats on the transport's goroutines, and raft's Shutdown
+// does not wait for those goroutines. A heartbeat with a new term causes a write to the
+// store, which makes raft panic if the store is closed.
 type heartbeatGate struct {
 	mu       sync.Mutex
 	closed   bool           // guarded by mu

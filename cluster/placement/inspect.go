@@ -13,13 +13,13 @@ import (
 )
 
 // Report describes the contents of a Raft directory. Operators use it to choose which
-// surviving voter to recover. The voter with the highest LastTerm, and then the highest
-// LastIndex, has the most complete log.
+// surviving voter to recover. The voter with the highest LastTerm has the most complete
+// log. LastIndex breaks ties.
 type Report struct {
 	Dir         string           `json:"dir"`
 	ClusterID   string           `json:"cluster_id"`
 	Term        uint64           `json:"term"`         // the voter's current Raft term
-	VotedFor    string           `json:"voted_for"`    // the candidate that received its last vote
+	VotedFor    string           `json:"voted_for"`    // the candidate that the voter last voted for
 	FirstIndex  uint64           `json:"first_index"`  // first index in the log; 0 if the log is empty
 	LastIndex   uint64           `json:"last_index"`   // last index in the log or in the newest snapshot
 	LastTerm    uint64           `json:"last_term"`    // term of the entry at LastIndex

@@ -140,13 +140,13 @@ func (g *Group) resign() {
 	g.setHeartbeatTimeout(g.cfg.HeartbeatTimeout)
 }
 
-// setHeartbeatTimeout changes raft's HeartbeatTimeout. On a follower, this is how long to
-// wait for the leader. On the leader, it sets the heartbeat interval, which is 10% to 20%
-// of the timeout.
+// setHeartbeatTimeout changes raft's HeartbeatTimeout. On a follower, the timeout is how
+// long to wait for the leader. On the leader, the timeout determines the heartbeat
+// interval, which is 10% to 20% of its value.
 //
 // Every heartbeat wakes two idle processes, so the leader uses a longer timeout than
-// followers do. Its heartbeats are then 20% to 40% of LeaseTimeout apart, plus the delay
-// that heartbeatTransport adds.
+// followers do. The interval between its heartbeats is then 20% to 40% of LeaseTimeout,
+// plus the delay that heartbeatTransport adds.
 func (g *Group) setHeartbeatTimeout(timeout time.Duration) {
 	c := g.raft.ReloadableConfig()
 	c.HeartbeatTimeout, c.ElectionTimeout = timeout, max(g.cfg.ElectionTimeout, timeout)
@@ -172,7 +172,7 @@ func (g *Group) announceLeadership(now leadership) {
 	}
 }
 
-// waitForEvent waits for a leadership event or, if retry is true, for at most
+// waitForEvent waits for a leadership event. If retry is true, it waits no longer than
 // HeartbeatTimeout. It returns false if the Group is closing.
 func (g *Group) waitForEvent(events <-chan raft.Observation, retry bool) bool {
 	var again <-chan time.Time

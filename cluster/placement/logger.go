@@ -17,8 +17,8 @@ import (
 
 // routineMessages lists the warnings and errors of raft 1.8.0 that require no action. Some
 // occur at every start or whenever a connection closes. The rest mean that another voter is
-// unreachable or has become the leader. raft logs those several times per second, whereas
-// the Group and the failure detector log them once.
+// unreachable or has become the leader. raft logs such events several times per second,
+// whereas the Group and the failure detector log each event once.
 var routineMessages = map[string]bool{
 	"Election timeout reached, restarting election":    true,
 	"appendEntries rejected, sending older logs":       true,
@@ -60,9 +60,9 @@ func isRoutine(msg string, args []any) bool {
 }
 
 // raftLog adapts the node's log to the hclog.Logger interface that raft uses. It lowers
-// raft's Info messages to Debug, because the Group logs leader and membership changes
-// itself. Warnings and errors keep their level unless they are routine, and repeated
-// messages are logged only once.
+// raft's Info messages to Debug, because the Group already logs leader and membership
+// changes. Warnings and errors keep their level unless they are routine. Repeated messages
+// are logged only once.
 type raftLog struct {
 	// Immutable.
 	out     *conditions.Log
@@ -91,9 +91,10 @@ func (l *raftLog) Log(level hclog.Level, msg string, args ...any) {
 	}
 }
 
-// isLogNotFound reports whether args contains raft.ErrLogNotFound. raft gets this error in
+// isLogNotFound reports whether args contains raft.ErrLogNotFound. This error occurs in
 // normal operation when a follower needs a snapshot, or when a new leader has overwritten
-// the entries being sent. If a required entry is missing, raft panics by itself.
+// the entries being sent. It is safe to treat as routine, because raft panics if a required
+// entry is missing.
 func isLogNotFound(args []any) bool {
 	return slices.ContainsFunc(args, func(arg any) bool {
 		err, ok := arg.(error)

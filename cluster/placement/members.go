@@ -18,8 +18,8 @@ type Server struct {
 }
 
 // Servers returns the members of the latest Raft configuration, sorted by ID. That
-// configuration may not be committed yet. Pass index as prevIndex to make a membership
-// change conditional.
+// configuration may not be committed yet. To make a membership change conditional on this
+// configuration, pass the returned index as the change's prevIndex.
 func (g *Group) Servers() (servers []Server, index uint64, err error) {
 	for {
 		if index, err = g.membersIndex(); err != nil {
@@ -27,7 +27,7 @@ func (g *Group) Servers() (servers []Server, index uint64, err error) {
 		}
 		servers = g.servers()
 		// If the configuration changed between the two reads, index is stale and would
-		// cause a spurious conflict. Read both again.
+		// cause a spurious conflict. In that case, repeat both reads.
 		if after, err := g.membersIndex(); err != nil || after == index {
 			return servers, index, err
 		}
@@ -63,12 +63,13 @@ func (g *Group) servers() (servers []Server) {
 	return servers
 }
 
-// AddVoter adds a node as a voter, or promotes an existing member. addr is the node's peer
-// address, and may be empty if the node's record has one.
+// AddVoter adds a node as a voter or promotes an existing member. addr is the node's peer
+// address. It may be empty if the node's record contains the address.
 //
-// prevIndex is the index that Servers returned, or 0 for an unconditional change. If it is
-// stale, AddVoter returns ErrConflict. It can also return the errors of Propose. After
-// ErrUnknownOutcome, call Servers to see whether the change was applied.
+// prevIndex is the index that Servers returned, or 0 for an unconditional change. If
+// prevIndex is stale, AddVoter returns ErrConflict. AddVoter can also fail with any error
+// that Propose returns. After ErrUnknownOutcome, call Servers to see whether the change was
+// applied.
 func (g *Group) AddVoter(ctx context.Context, id, addr string, prevIndex uint64) error {
 	return g.addServer(ctx, id, addr, func(enqueue time.Duration) raft.Future {
 		return g.raft.AddVoter(raft.ServerID(id), raft.ServerAddress(id), prevIndex, enqueue)
@@ -131,9 +132,10 @@ func (g *Group) changeMembers(ctx context.Context, what, id string, submit func(
 	return nil
 }
 
-// TransferLeadership transfers leadership to the given voter, or to the most up-to-date
-// voter if to is "". It returns once that voter has been asked to start an election, and
-// can return the errors of Propose. During the transfer, commands fail with ErrNoLeader.
+// TransferLeadership transfers leadership to the voter with the given ID. If the ID is
+// empty, the most up-to-date voter is chosen. TransferLeadership returns once that voter
+// has been asked to start an election. It can fail with any error that Propose returns.
+// During the transfer, commands fail with ErrNoLeader.
 func (g *Group) TransferLeadership(ctx context.Context, to string) error {
 	if !g.IsLeader() {
 		return g.notLeader()

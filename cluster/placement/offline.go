@@ -127,14 +127,15 @@ func (d *offlineDir) loadSnapshot() (*replayState, error) {
 	return &replayState{state: &clusterv1.State{}}, nil
 }
 
-// checkpoint writes a snapshot at the commit index. View then has the last committed state
-// as soon as the member starts, even without a quorum.
+// checkpoint writes a snapshot at the commit index. As a result, View returns the last
+// committed state as soon as the member starts, even without a quorum.
 //
-// raft.Config.RestoreCommittedLogs is meant to do this, but it has two bugs in raft 1.8.0.
-// First, it ignores the configurations that it replays, because NewRaft scans from
-// lastApplied+1. The voter then has no members and never starts an election, so three
-// voters that restart together never elect a leader. Second, it blocks forever if there are
-// more than 128 batches, because no goroutine is reading the channel yet.
+// raft.Config.RestoreCommittedLogs is meant to achieve the same, but it has two bugs in
+// raft 1.8.0. First, raft ignores the configurations that it replays, because NewRaft scans
+// from lastApplied+1. The voter then has an empty member list and never starts an election,
+// so three voters that restart together never elect a leader. Second, raft blocks forever
+// if it has to replay more than 128 batches, because no goroutine is reading the batches
+// from the channel yet.
 //
 // A snapshot at the commit index leaves nothing to replay, which avoids both bugs. The
 // option stays enabled because raft does not store the commit index without it.

@@ -26,14 +26,15 @@ type proposals struct {
 }
 
 // Propose commits a command through Raft and returns the state machine's result, which may
-// be a rejection (see Result.Code). It must be called on the leader.
+// be a rejection (see Result.Code). Propose must be called on the leader.
 //
-// Propose works on a copy of the command. It sets the time, uses this node as the default
-// actor, and generates an idempotency key if there is none.
+// Propose works on a copy of the command and sets the time in that copy. If the command has
+// no actor, this node becomes the actor. If the command has no idempotency key, Propose
+// generates one.
 //
-// After *NotLeaderError, ErrNoLeader, ErrBusy or ErrClosed, nothing was changed. After an
-// *UnknownOutcomeError, the command can be retried with the key in the error, on this node
-// or on the next leader.
+// If the error is a *NotLeaderError, ErrNoLeader, ErrBusy or ErrClosed, nothing was
+// changed. After an *UnknownOutcomeError, the caller can retry the command on this node or
+// on the next leader, using the key in the error.
 //
 // Propose blocks until the command is committed or ctx is done. If ctx has no deadline,
 // RequestTimeout applies.
@@ -110,8 +111,8 @@ func (g *Group) prepareCommand(command *clusterv1.Command) (*clusterv1.Command, 
 	return stamped, nil
 }
 
-// precheck rejects commands that must not enter the log, because a voter halts on a command
-// that it does not support.
+// precheck rejects unsupported commands before they enter the log, because a voter halts on
+// a command that it does not support.
 func (g *Group) precheck(command *clusterv1.Command) *clusterv1.Result {
 	agreed := max(g.View().State.GetCommandSet(), 1)
 	if wants := command.GetCommandSet(); wants > agreed {

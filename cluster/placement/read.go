@@ -45,7 +45,7 @@ type ReadInfo struct {
 	Leader string        // the leader as seen by this member; "" if none
 	Term   uint64        // this member's current Raft term
 	Index  uint64        // index of the last applied entry
-	Age    time.Duration // time since the last contact with the leader; 0 on the leader, negative if never
+	Age    time.Duration // time since the last contact with the leader; 0 on the leader, negative if there was no contact
 }
 
 // Read returns the state at the given consistency level. Leader and Linearizable reads fail
@@ -91,8 +91,8 @@ func (g *Group) lastContact() time.Duration {
 // does so by committing a barrier entry.
 //
 // raft's VerifyLeader is cheaper but unsafe, because it accepts responses that followers
-// sent before the call. A leader that resumes after a pause can find such responses even
-// though another node has been the leader in the meantime.
+// sent before the call. A leader that resumes after a pause can receive such old responses
+// even though another node has become the leader in the meantime.
 func (g *Group) linearize(ctx context.Context) error {
 	ctx, end, err := g.beginRequest(ctx)
 	if err != nil {
@@ -113,8 +113,8 @@ func (g *Group) catchUp(ctx context.Context) error {
 	return nil
 }
 
-// barrier commits one barrier entry per term. Until then, a new leader cannot tell which
-// entries its predecessor committed.
+// barrier commits one barrier entry per term. Until that entry is committed, a new leader
+// cannot determine which entries its predecessor committed.
 func (g *Group) barrier(ctx context.Context, term uint64) error {
 	if g.barrierTerm.Load() == term {
 		return nil

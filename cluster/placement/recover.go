@@ -13,11 +13,11 @@ import (
 
 // Recover rewrites the Raft configuration of a stopped voter after a majority of the voters
 // has been permanently lost. peers is the new configuration and usually contains only that
-// voter. nodeID is the ID of the voter that owns dir, and must be in peers.
+// voter. nodeID is the ID of the voter that owns dir. It must be listed in peers.
 //
-// Every entry in the log is treated as committed, including entries that were not. Run
-// Recover only on the voter that Inspect shows to be the most up to date. Then delete the
-// data directories of all other voters and let them join again.
+// Recover treats every entry in the log as committed, even entries that never were. Use
+// Inspect to find the most up-to-date voter, and run Recover only on that voter. Then
+// delete the data directories of all other voters and let those voters join again.
 //
 // Recover changes nothing if the directory has no log (ErrNoState), is in use (ErrLocked)
 // or is damaged (*CorruptError).

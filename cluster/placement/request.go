@@ -10,8 +10,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// beginRequest registers a request so that Close waits for it, and applies RequestTimeout
-// if ctx has no deadline. The caller must call end when the request is finished.
+// beginRequest registers a request so that Close waits for it. If ctx has no deadline, the
+// returned context expires after RequestTimeout. The caller must call the end function when
+// the request is finished.
 func (g *Group) beginRequest(ctx context.Context) (bounded context.Context, end func(), err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -28,7 +29,7 @@ func (g *Group) beginRequest(ctx context.Context) (bounded context.Context, end 
 
 // awaitFuture calls submit and waits until the returned future completes or ctx is done. It
 // uses a separate goroutine because a raft.Future cannot be canceled. It must be called
-// between beginRequest and end.
+// after beginRequest and before the request's end function.
 func (g *Group) awaitFuture(ctx context.Context, submit func(enqueue time.Duration) raft.Future) error {
 	deadline, _ := ctx.Deadline()
 	enqueue := max(time.Until(deadline), time.Millisecond)

@@ -19,10 +19,11 @@ type Counters struct {
 	Decided        uint64 // commands that returned a result
 	Refused        uint64 // commands that failed without changing anything
 	Unknown        uint64 // commands that failed with ErrUnknownOutcome
-	StreamsRefused uint64 // connections rejected for a bad greeting or at the limit
+	StreamsRefused uint64 // connections rejected because of an invalid greeting or the connection limit
 }
 
-// Counters returns the Group's metrics. The values are not read atomically as a set.
+// Counters returns the Group's metrics. The values are read one at a time, so they are not
+// a consistent snapshot.
 func (g *Group) Counters() Counters {
 	c := Counters{
 		Leading: g.IsLeader(), Term: g.raft.CurrentTerm(), LastIndex: g.raft.LastIndex(), CommitIndex: g.raft.CommitIndex(),

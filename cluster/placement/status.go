@@ -21,12 +21,12 @@ type status struct {
 	Node        string `json:"node"`
 	Cluster     string `json:"cluster,omitempty"` // cluster ID; "" if unknown
 	Named       bool   `json:"named,omitempty"`   // the member has stored a cluster ID, so the cluster exists
-	Birth       uint64 `json:"birth,omitempty"`   // digest of its list of initial voters; 0 if it has none
-	Term        uint64 `json:"term"`              // its current Raft term
-	LastIndex   uint64 `json:"last_index"`        // last index in its log
-	LastContact int64  `json:"last_contact_ms"`   // milliseconds since contact with the leader; 0 on the leader, -1 if never
-	Leader      string `json:"leader,omitempty"`  // the leader that it follows
-	CommandSet  uint32 `json:"command_set"`       // highest command set that it supports
+	Birth       uint64 `json:"birth,omitempty"`   // digest of the member's list of initial voters; 0 if it has none
+	Term        uint64 `json:"term"`              // the member's current Raft term
+	LastIndex   uint64 `json:"last_index"`        // last index in the member's log
+	LastContact int64  `json:"last_contact_ms"`   // milliseconds since contact with the leader; 0 on the leader, -1 if there was no contact
+	Leader      string `json:"leader,omitempty"`  // the leader that the member follows
+	CommandSet  uint32 `json:"command_set"`       // highest command set that the member supports
 }
 
 // serveStatus writes this member's status and closes the connection.

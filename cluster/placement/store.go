@@ -34,10 +34,10 @@ const lockWait = time.Second
 // file. Every write is a transaction with fsync, so completed writes survive kill -9 and
 // power loss.
 //
-// hawser has its own store for two reasons. raft-boltdb 2.3.1 does not build with raft 1.8.
-// The store must also implement raft.CommitTrackingLogStore, so that a voter that restarts
-// alone can serve the last ring. Do not wrap it in raft.LogCache, which hides that
-// interface.
+// hawser implements its own store for two reasons. First, raft-boltdb 2.3.1 does not build
+// with raft 1.8. Second, the store must implement raft.CommitTrackingLogStore, so that a
+// restarted voter can serve the last ring without a quorum. Do not wrap the store in
+// raft.LogCache, which hides that interface.
 //
 // A store is safe for concurrent use.
 type store struct {
@@ -56,14 +56,16 @@ var (
 	_ raft.CommitTrackingLogStore = (*store)(nil)
 )
 
-// cachedIndex is a result of membersIndex. It is valid while store.changes equals changes.
+// cachedIndex is a cached result of membersIndex. It is valid as long as its changes field
+// equals store.changes.
 type cachedIndex struct{ changes, index uint64 }
 
 // openStore opens or creates the log file. It returns ErrLocked if another process has the
 // file open, and a *CorruptError if the file is damaged.
 func openStore(path string) (*store, error) {
-	// Verify the whole file read-only first. In write mode, bbolt scans for free pages on
-	// its own goroutine, where a panic caused by a damaged page cannot be recovered.
+	// Verify the whole file in read-only mode first. In write mode, bbolt scans for free
+	// pages on a separate goroutine. If a damaged page caused a panic there, it could not
+	// be recovered.
 	switch s, err := readStore(path); {
 	case err == nil:
 		if err := s.Close(); err != nil {
@@ -230,8 +232,8 @@ func keysBetween(logs *bbolt.Bucket, min, max uint64) (keys [][]byte) {
 	return keys
 }
 
-// StageCommitIndex saves index for the next StoreLogs to write. If it were written
-// separately, a crash could leave it ahead of the stored entries.
+// StageCommitIndex holds index in memory until the next call to StoreLogs writes it. If the
+// index were written separately, a crash could leave it ahead of the stored entries.
 func (s *store) StageCommitIndex(index uint64) error {
 	s.staged.Store(index)
 	return nil

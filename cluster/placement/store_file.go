@@ -40,9 +40,9 @@ func openFile(path string, readOnly bool) (db *bbolt.DB, err error) {
 }
 
 // Layout of bbolt's meta page (bbolt 1.5.0, internal/common/meta.go). The fields follow a
-// 16-byte page header and use the machine's byte order. The magic, version, page size and
-// flags have 4 bytes each. The root, sequence, freelist, page count, transaction ID and
-// FNV-1a checksum have 8 bytes each.
+// 16-byte page header and use the machine's byte order. The magic number, version, page
+// size and flags are 4 bytes each. The root, sequence, freelist, page count, transaction ID
+// and FNV-1a checksum are 8 bytes each.
 const (
 	metaAt       = 16
 	metaPageSize = 8
@@ -86,8 +86,9 @@ func checkLength(path string, mustExist bool) error {
 }
 
 // requiredLength returns the minimum file size according to the newest valid meta page, or
-// 0 if neither meta page is valid. The offset of the second meta page is the page size,
-// which is stored in the first. If the first page is invalid, common page sizes are tried.
+// 0 if neither meta page is valid. The offset of the second meta page equals the page size,
+// which is stored in the first meta page. If the first meta page is invalid, common page
+// sizes are tried.
 func requiredLength(file io.ReaderAt) int64 {
 	var newest, want uint64
 	readMeta := func(at int64) (pageSize uint32) {

@@ -31,9 +31,9 @@ const (
 	maxAccepted  = 16              // connections waiting for raft to accept them
 )
 
-// Every connection starts with a greeting that consists of greetMagic, the connection kind,
-// and the caller's length-prefixed cluster ID. The ID keeps the logs of two clusters apart,
-// even if they share certificates or use plaintext.
+// Every connection starts with a header called the greeting. It consists of greetMagic, the
+// connection kind and the caller's length-prefixed cluster ID. The ID keeps the logs of two
+// clusters apart, even if the clusters share certificates or use plaintext.
 const (
 	greetMagic = "HWR1"
 	kindRaft   = 'R' // the Raft protocol follows
@@ -57,7 +57,7 @@ type streams struct {
 	cancel   context.CancelFunc
 	loops    sync.WaitGroup
 
-	refused atomic.Uint64 // connections rejected for a bad greeting or at the limit
+	refused atomic.Uint64 // connections rejected because of an invalid greeting or the connection limit
 
 	mu   sync.Mutex
 	open map[net.Conn]struct{} // guarded by mu; nil once closed
@@ -65,7 +65,7 @@ type streams struct {
 
 var _ raft.StreamLayer = (*streams)(nil)
 
-// stream is a tracked connection, which is closed when its streams is closed.
+// stream is a tracked connection. It is closed when its owner's Close method is called.
 type stream struct {
 	net.Conn
 	owner *streams
@@ -264,8 +264,8 @@ func (s *streams) untrack(conn net.Conn) {
 	delete(s.open, conn)
 }
 
-// Close closes the Layer and all connections, and waits for the goroutines to exit. raft's
-// transport would leave idle connections open.
+// Close closes the Layer and all connections, then waits for the goroutines to exit. The
+// connections are closed here because raft's transport would leave idle ones open.
 func (s *streams) Close() error {
 	s.cancel()
 	s.mu.Lock()

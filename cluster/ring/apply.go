@@ -10,8 +10,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// HaltError is the panic value of Apply when a log entry requires a newer version of
-// hawser. The node must stop. If it continued, its ring could silently diverge from the
+// HaltError is the value with which Apply panics when a log entry requires a newer version
+// of hawser. The node must stop. If it continued, its ring could silently diverge from the
 // ring of the other voters.
 type HaltError struct {
 	Index  uint64 // index of the Raft log entry
@@ -29,16 +29,17 @@ func Known(c *clusterv1.Command) bool {
 	return c.GetCommandSet() <= CommandSet && handlerFor(c) != nil
 }
 
-// Apply returns the state that results from command c, and the result for the command's
-// sender. It is a pure function and modifies neither s nor c. A nil s represents the state
-// before the first command. index and term come from the log entry and must never decrease.
+// Apply applies command c to state s. It returns the new state and the result for the
+// command's sender. Apply is a pure function and modifies neither s nor c. A nil s
+// represents the state before the first command. index and term come from the log entry and
+// must never decrease.
 //
-// A rejected command leaves the state unchanged, except that its result is cached under its
-// idempotency key. The new state shares unchanged data with s, so the caller must not
-// modify either state.
+// A rejected command leaves the state unchanged, except that the command's result is cached
+// under its idempotency key. The new state shares unchanged data with s, so the caller must
+// not modify either state.
 //
 // Apply panics with a *HaltError if the cluster's command set allows c but this version
-// does not support it.
+// does not support c.
 func Apply(s *clusterv1.State, index, term uint64, c *clusterv1.Command) (*clusterv1.State, *clusterv1.Result) {
 	if s == nil {
 		s = &clusterv1.State{}
@@ -74,8 +75,8 @@ func checkEnvelope(s *clusterv1.State, c *clusterv1.Command) outcome {
 // applyCommand applies c to a copy of s.
 func applyCommand(s *clusterv1.State, index, term uint64, c *clusterv1.Command) (*clusterv1.State, outcome) {
 	if s.GetClusterId() != "" && c.GetCommandSet() > s.GetCommandSet() {
-		// This check comes before the body is examined, so that old and new versions reject
-		// the command alike.
+		// Check this before examining the body, so that old and new versions reject the
+		// command in the same way.
 		return s, unsupported("the command requires command set %d, but the cluster uses %d; upgrade every voter, then raise the command set", c.GetCommandSet(), s.GetCommandSet())
 	}
 	apply := handlerFor(c)
@@ -141,8 +142,8 @@ func handlerFor(c *clusterv1.Command) func(*change) outcome {
 	return nil
 }
 
-// TargetNode returns the ID of the node that a command targets. The command's if_modify_index
-// is compared with that node's modify_index. The result is "" for commands that target the
+// TargetNode returns the ID of the node that c targets. The command's if_modify_index is
+// compared with that node's modify_index. The result is "" for commands that target the
 // state as a whole.
 func TargetNode(c *clusterv1.Command) string {
 	switch b := c.GetBody().(type) {

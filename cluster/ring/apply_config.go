@@ -9,8 +9,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// bootstrap sets the cluster ID and the initial settings. Repeating it with the same ID has
-// no effect, because any of the initial voters may propose it.
+// bootstrap sets the cluster ID and the initial settings. Any of the initial voters may
+// propose this command, so repeating it with the same ID has no effect.
 func (ch *change) bootstrap(b *clusterv1.Bootstrap) outcome {
 	id := b.GetClusterId()
 	if have := ch.state.GetClusterId(); have != "" {

@@ -8,9 +8,9 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// startDrain marks a node as draining, which removes its points from the ring. The node
-// reads the drain from its own record and moves its sessions, so a drain survives a change
-// of leader.
+// startDrain marks a node as draining, which removes the node's points from the ring. The
+// node finds the drain in its record and moves the sessions itself, so a drain survives a
+// change of leader.
 func (ch *change) startDrain(b *clusterv1.StartDrain) outcome {
 	n := ch.node(b.GetId())
 	if n == nil {

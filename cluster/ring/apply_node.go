@@ -48,8 +48,8 @@ func (ch *change) addNode(b *clusterv1.RegisterNode) outcome {
 	return done
 }
 
-// startNode stores the record of a starting node in the active state, or in the joining
-// state if joining is true.
+// startNode stores the record of a starting node. The node's state is JOINING if the
+// joining parameter is true, and ACTIVE otherwise.
 func (ch *change) startNode(n *clusterv1.Node, joining bool) {
 	n.HealthPermille = cmp.Or(n.GetHealthPermille(), HealthyPermille)
 	to := clusterv1.NodeState_NODE_STATE_ACTIVE
@@ -62,9 +62,9 @@ func (ch *change) startNode(n *clusterv1.Node, joining bool) {
 }
 
 // renewNode handles the registration of a node that already has a record. A higher
-// incarnation is a restart. The same incarnation from the same address is a retry. Any
-// other registration is rejected, because it is either delayed or comes from a second
-// machine with the same ID.
+// incarnation indicates a restart. The same incarnation from the same address indicates a
+// retry. Any other registration is rejected, because it was either delayed or sent by a
+// second machine with the same ID.
 func (ch *change) renewNode(old, requested *clusterv1.Node, joining bool) outcome {
 	same := requested.GetIncarnation() == old.GetIncarnation() && requested.GetPeerAddr() == old.GetPeerAddr() && IsUp(old)
 	if !same && requested.GetIncarnation() <= old.GetIncarnation() {
@@ -96,8 +96,7 @@ func incarnationConflict(old, requested *clusterv1.Node) outcome {
 	return conflict("node %s was last registered with incarnation %d and must register with a higher incarnation, not %d", id, have, requested.GetIncarnation())
 }
 
-// IsUp reports whether n is joining, active or draining, which are the states of a running
-// node.
+// IsUp reports whether n is running, that is, whether it is joining, active or draining.
 func IsUp(n *clusterv1.Node) bool {
 	switch n.GetState() {
 	case clusterv1.NodeState_NODE_STATE_JOINING, clusterv1.NodeState_NODE_STATE_ACTIVE, clusterv1.NodeState_NODE_STATE_DRAINING:
@@ -106,7 +105,7 @@ func IsUp(n *clusterv1.Node) bool {
 	return false
 }
 
-// setNodeState marks a node as active, down or left.
+// setNodeState sets a node's state to ACTIVE, DOWN or LEFT.
 func (ch *change) setNodeState(b *clusterv1.SetNodeState) outcome {
 	n := ch.node(b.GetId())
 	if n == nil {
@@ -135,9 +134,9 @@ func (ch *change) setNodeState(b *clusterv1.SetNodeState) outcome {
 	return done
 }
 
-// checkTransition checks whether SetNodeState may move n to the given state. StartDrain and
-// CancelDrain switch between ACTIVE and DRAINING. A node in LEFT can only return by
-// registering again.
+// checkTransition checks whether SetNodeState may move n to the given state. Only
+// StartDrain and CancelDrain switch between ACTIVE and DRAINING. A node in the LEFT state
+// can return only by registering again.
 func checkTransition(n *clusterv1.Node, to clusterv1.NodeState) outcome {
 	from := n.GetState()
 	switch to {

@@ -44,8 +44,8 @@ func inProgress(r *clusterv1.Rebalance) bool {
 	return r.GetState() == running || r.GetState() == paused
 }
 
-// clonePlan copies the transfers with their progress reset, sorted by source and then by
-// destination.
+// clonePlan returns a copy of the transfers, sorted by source and then by destination. It
+// resets the progress of each copy.
 func clonePlan(transfers []*clusterv1.Transfer) []*clusterv1.Transfer {
 	plan := make([]*clusterv1.Transfer, len(transfers))
 	for i, t := range transfers {

@@ -43,8 +43,8 @@ func (ch *change) deleteJoinToken(id string) outcome {
 	return done
 }
 
-// useToken consumes one use of a join token. The last use deletes the token, because a
-// uses_left of 0 means unlimited.
+// useToken consumes one use of a join token. After the last use, the token is deleted,
+// because a uses_left of 0 would mean unlimited uses.
 func (ch *change) useToken(id string) (*clusterv1.JoinToken, outcome) {
 	i := findToken(ch.state, id)
 	if i < 0 {

@@ -27,8 +27,8 @@ func newChange(s *clusterv1.State, index, term uint64, c *clusterv1.Command) *ch
 }
 
 // shallowCopy returns a shallow copy of s. A test counts the fields of State to catch any
-// that are missing here. Unknown fields from newer releases are preserved, because this
-// node may forward the state to other nodes.
+// field that is missing here. Unknown fields from newer releases are preserved, because
+// this node may forward the state to other nodes.
 func shallowCopy(s *clusterv1.State) *clusterv1.State {
 	shared := &clusterv1.State{
 		ClusterId: s.GetClusterId(), Version: s.GetVersion(), ModifyIndex: s.GetModifyIndex(), Term: s.GetTerm(),

@@ -10,16 +10,17 @@ import (
 )
 
 // Check validates a state that comes from a snapshot, a file or another node. It returns an
-// error if a list is unsorted, a value is out of range, or the ring hash does not match the
-// ring that this version builds. Check builds the ring, so it costs as much as NewView.
-// View.NextChecked validates a state and returns its view in one step.
+// error if a list is unsorted or a value is out of range. It also verifies that the ring
+// hash matches the ring that this version builds. Check has to build the ring, so it costs
+// as much as NewView. To validate a state and get its view in one step, use
+// View.NextChecked.
 func Check(s *clusterv1.State) error {
 	_, err := NewView(nil).NextChecked(s)
 	return err
 }
 
-// NextChecked validates s like Check and returns its view like Next, building at most one ring.
-// If it returns an error, v remains valid.
+// NextChecked combines Check and Next. It validates s and returns the view of s, building
+// at most one ring. If NextChecked returns an error, v remains valid.
 func (v *View) NextChecked(s *clusterv1.State) (*View, error) {
 	if err := checkState(s); err != nil {
 		return nil, err
@@ -31,8 +32,8 @@ func (v *View) NextChecked(s *clusterv1.State) (*View, error) {
 	return next, nil
 }
 
-// checkState performs the checks that do not require the ring, and verifies that the ring
-// can be built.
+// checkState performs the checks that do not require the ring. It also verifies that the
+// ring can be built.
 func checkState(s *clusterv1.State) error {
 	if got := s.GetCommandSet(); got > CommandSet {
 		return fmt.Errorf("ring: the state uses command set %d, but this version supports up to %d; start a newer hawser", got, CommandSet)

@@ -37,7 +37,7 @@ func Diff(before, after *Ring) []Move {
 	return moves
 }
 
-// Moved returns the total share of the ring that changes its owner in moves.
+// Moved returns the total share of the ring that the given moves transfer to new owners.
 func Moved(moves []Move) uint64 {
 	sum := uint64(0)
 	for _, m := range moves {
@@ -58,8 +58,8 @@ func fixOverflow(sum uint64) uint64 {
 	return sum
 }
 
-// arc is a range of hashes, up to and including end, that has a single owner in each of two
-// rings.
+// arc is a range of hashes within which neither of two rings changes its owner. The end
+// field is the last hash in the range.
 type arc struct {
 	end   uint64
 	share uint64

@@ -7,8 +7,8 @@
 //
 //   - State: the result of applying the Raft log (see proto/cluster/v1). Apply returns a
 //     new state and never modifies the previous state.
-//   - Ring: the sorted hash points of all placeable nodes. A point owns the hashes after
-//     the previous point, up to and including its own hash.
+//   - Ring: the sorted hash points of all placeable nodes. A point owns every hash
+//     after the previous point, up to and including the point's own hash.
 //   - View: an immutable State and its Ring, shared by all readers.
 //   - Placeable node: an active node whose weight and health are both above 0.
 //   - Owner: the node that has the first point at or after a key's hash. The node that
@@ -31,8 +31,8 @@
 // moves that even out the load.
 //
 // A change to the ring only affects where new sessions are placed. This package never moves
-// a session. Drains and rebalances are records in the state that the affected nodes carry
-// out.
+// a session. It only records drains and rebalances in the state, and the affected nodes
+// carry them out.
 //
 // # Determinism
 //

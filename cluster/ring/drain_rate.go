@@ -6,11 +6,13 @@ import clusterv1 "hawser/proto/cluster/v1"
 // lets a node with few clients drain quickly.
 const MinDrainRate = 50
 
-// DrainRate returns the rate of a drain, in sessions per second, given the number of
-// sessions when the drain started. If the drain specifies no rate, the result is 2% of the
-// sessions, but at least MinDrainRate. A default drain therefore takes about 50 seconds at
-// most, regardless of the node's size. Apply does not call DrainRate. It is used to pace
-// drains and to estimate their remaining time.
+// DrainRate returns the rate of a drain, in sessions per second. The sessions parameter is
+// the node's session count when the drain started. If the drain specifies no rate, the node
+// moves 2% of that count per second, or MinDrainRate sessions per second if that is more. A
+// default drain therefore takes about 50 seconds at most, regardless of the node's size.
+//
+// DrainRate is used to pace drains and to estimate their remaining time. Apply does not
+// call it.
 func DrainRate(d *clusterv1.Drain, sessions int) int {
 	if configured := d.GetRate(); configured != 0 {
 		return int(configured)

@@ -9,7 +9,8 @@ import (
 )
 
 // MaxCandidates is the number of nodes that an Explanation lists in ring order. The chosen
-// node, the pinned node and the home node are appended if they are not among those nodes.
+// node, the pinned node and the home node are appended to the list if it does not include
+// them.
 const MaxCandidates = 8
 
 // Explanation describes which node a session belongs to and why. The admin API returns it,
@@ -54,9 +55,9 @@ type Candidate struct {
 	Verdict        string `json:"verdict"` // A human-readable explanation of why the node was or was not chosen.
 }
 
-// Explain describes which node a session belongs to in this view, and why. home is the node
-// that currently serves the session, or "" if there is no such node or it is unknown. load
-// may be nil.
+// Explain describes which node a session belongs to in this view, and why. The home
+// parameter is the node that currently serves the session, or "" if there is no such node
+// or it is unknown. The load function may be nil.
 func (v *View) Explain(tenant, session string, load Load, home string) *Explanation {
 	hash := Key(tenant, session)
 	p := v.Place(tenant, session, load)
@@ -76,8 +77,8 @@ func (v *View) Explain(tenant, session string, load Load, home string) *Explanat
 func hex(n uint64) string { return fmt.Sprintf("%016x", n) }
 
 // explainReason returns the reason code and its description. If the session is on a node
-// that would not be chosen now, they explain its current location. Otherwise they explain
-// the placement.
+// that would not be chosen now, the reason explains why the session is there. Otherwise it
+// explains the placement.
 func (v *View) explainReason(p Placement, home string) (Reason, string) {
 	if home == "" || home == p.Node {
 		return p.Reason, p.describe()

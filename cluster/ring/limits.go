@@ -22,7 +22,7 @@ const (
 	MaxTicketKeys = 8
 
 	MaxPointsPerWeight100 = 10_000
-	MaxPointsLimit        = 4_000_000 // upper limit of RingConfig.max_points; uses 96 MB on every node
+	MaxPointsLimit        = 4_000_000 // upper limit of RingConfig.max_points; a ring of this size uses 96 MB on every node
 	MinBoundedLoadPercent = 101
 	MaxBoundedLoadPercent = 1000
 	MaxRate               = 1_000_000 // sessions per second

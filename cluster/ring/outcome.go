@@ -8,7 +8,8 @@ import (
 )
 
 // outcome is the result of a command before the state's version is attached. The message is
-// only for display. No decision depends on it, so its wording may differ between releases.
+// only for display. No decision depends on the message, so its wording may differ between
+// releases.
 type outcome struct {
 	code    clusterv1.Code
 	message string

@@ -1,8 +1,8 @@
 package ring
 
-// Percent returns a node's weight for a load balancer: its number of points as a percentage
-// of the highest number of points of any node. The result is at least 1 for a node that has
-// any points.
+// Percent returns the weight that a load balancer should give to a node. The weight is the
+// node's point count as a percentage of the highest point count in the ring. The result is
+// at least 1 for a node that has any points.
 func (r *Ring) Percent(id string) int {
 	points, most := r.Points(id), 0
 	for _, other := range r.Nodes() {

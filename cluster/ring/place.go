@@ -7,10 +7,10 @@ import (
 )
 
 // Key returns a session's position on the ring, which is the XXH64 hash (seed 0) of
-// "tenant/session". A load balancer that hashes a header with the same text computes the
-// same position.
+// "tenant/session". A load balancer computes the same position if it hashes a header that
+// contains this text.
 func Key(tenant, session string) uint64 {
-	var room [128]byte // avoids a heap allocation unless the key is longer
+	var room [128]byte // avoids a heap allocation if the key fits
 	text := append(append(append(room[:0], tenant...), '/'), session...)
 	return xxhash.Sum64(text)
 }
@@ -19,7 +19,7 @@ func Key(tenant, session string) uint64 {
 func KeyText(tenant, session string) string { return tenant + "/" + session }
 
 // Load is a function that returns a node's session count and session limit (0 means no
-// limit). It is called for placeable nodes and returns (0, 0) for an unknown node. The
+// limit). It is called for placeable nodes. It must return (0, 0) for an unknown node. The
 // counts may be a few seconds old.
 type Load func(node string) (sessions, max int)
 
@@ -89,9 +89,9 @@ func (v *View) Place(tenant, session string, load Load) Placement {
 	return p
 }
 
-// Pinned returns the node that a session is pinned to, or "" if there is no pin or the node
-// is inactive or has health 0. The node's weight is ignored, because a pin is an explicit
-// operator decision.
+// Pinned returns the node that the given session is pinned to. It returns "" if there is no
+// pin, or if the pinned node is inactive or has a health of 0. The node's weight is
+// ignored, because a pin is an explicit operator decision.
 func (v *View) Pinned(tenant, session string) string {
 	if len(v.State.GetPins()) == 0 {
 		return "" // avoid allocating the key
@@ -104,7 +104,8 @@ func (v *View) Pinned(tenant, session string) string {
 }
 
 // applyLoadBound updates p to skip full nodes. Hard limits take priority over load bounds.
-// If no node is below both, the first node below its hard limit gets the session.
+// If no node is below both its hard limit and its load bound, the session goes to the first
+// node that is below its hard limit.
 func (v *View) applyLoadBound(p *Placement, hash uint64, load Load) {
 	b := v.newLoadChecker(load)
 	soft := ""
@@ -169,8 +170,8 @@ func (b *loadChecker) classify(node string) fullness {
 	return notFull
 }
 
-// hardLimit returns the lower of the session limit that a node reported and the limit in
-// its record. Zero means no limit.
+// hardLimit returns a node's session limit, which is the lower of the reported limit and
+// the limit in the node's record. Zero means no limit.
 func hardLimit(reported int, n *clusterv1.Node) int {
 	recorded := int(n.GetMaxSessions())
 	if reported <= 0 || recorded > 0 && recorded < reported {
@@ -179,8 +180,9 @@ func hardLimit(reported int, n *clusterv1.Node) int {
 	return reported
 }
 
-// limit returns a node's load bound, rounded up. The bound is bounded_load_percent of the
-// node's weighted share of all sessions, including the session being placed.
+// limit returns a node's load bound, rounded up. The bound is a percentage
+// (bounded_load_percent) of the node's weighted share of all sessions. The session being
+// placed counts toward the total.
 func (b *loadChecker) limit(node string) uint64 {
 	b.sumSessions()
 	n := b.view.Node(node)

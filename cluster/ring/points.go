@@ -24,8 +24,8 @@ type Ring struct {
 
 	// first is a lookup table indexed by the top bits of a hash. first[h>>shift] is the
 	// index of the first point whose top bits are not less than those of h. Points are
-	// evenly distributed, so a search from there takes one or two steps for any number of
-	// nodes.
+	// evenly distributed, so a search from that index takes one or two steps regardless of
+	// the number of nodes.
 	first []uint32
 	shift uint
 }
@@ -43,10 +43,10 @@ type slot struct {
 	points int
 }
 
-// PointsOf returns the number of points for a node with the given weight and health, which
-// is round(per100 × weight/100 × health/1000). The result is at least 1 unless an argument
-// is 0, so a small weight never rounds down to no points. The product cannot overflow,
-// because the limits keep it below 2^37.
+// PointsOf returns the number of points for a node with the given weight and health. The
+// formula is round(per100 × weight/100 × health/1000). The result is at least 1 unless an
+// argument is 0, so a node with a small weight still gets a point. The product cannot
+// overflow, because the limits keep it below 2^37.
 func PointsOf(per100, weight, healthPermille uint32) int {
 	product := uint64(per100) * uint64(weight) * uint64(healthPermille)
 	if product == 0 {
@@ -96,9 +96,10 @@ func newRing(slots []slot) *Ring {
 	return r
 }
 
-// appendPoints appends the points of a slot. Point i is XXH64("<node>_<i>"), which matches
-// the ring_hash policies of Envoy and gRPC with the node ID as hash_key. A weight change
-// only adds or removes the node's last points and does not affect other nodes.
+// appendPoints appends the points of a slot. Point i is XXH64("<node>_<i>"). This matches
+// the ring_hash policies of Envoy and gRPC if they use the node ID as the hash_key. A
+// weight change adds or removes only the node's last points and does not affect other
+// nodes.
 func appendPoints(points []point, s slot, node uint32) []point {
 	name := append([]byte(s.node), '_')
 	prefix := len(name)
@@ -235,8 +236,8 @@ func (r *Ring) Points(node string) int {
 }
 
 // Share returns how many of the 2^64 hashes a node owns, or 0 if the node is not in the
-// ring. For the only node in a ring it returns 2^64-1, because 2^64 does not fit in a
-// uint64. Permille and PPM convert a share to a fraction.
+// ring. If the node owns the whole ring, Share returns 2^64-1, because 2^64 does not fit in
+// a uint64. Permille and PPM convert a share to a fraction.
 func (r *Ring) Share(node string) uint64 {
 	if i, found := slices.BinarySearch(r.nodes, node); found {
 		return r.shares[i]

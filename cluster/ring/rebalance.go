@@ -18,12 +18,12 @@ const TolerancePermille = 50
 const extraPermille = 50
 
 // PlanRebalance returns the transfers that bring every active node within TolerancePermille
-// of its share, which is proportional to weight × health. The plan makes at most 5% more
-// moves than necessary. If the tolerance is less than one session, the share may be rounded
-// up or down. The result is nil if no sessions need to move.
+// of its share. A node's share is proportional to weight × health. The plan makes at most
+// 5% more moves than necessary. If the tolerance is less than one session, the share may be
+// rounded up or down. The result is nil if no sessions need to move.
 //
-// sessions maps node IDs to session counts. Nodes that are draining, down or unknown are
-// ignored. An active node with weight 0 gives up all of its sessions.
+// The sessions parameter maps node IDs to session counts. Nodes that are draining, down or
+// unknown are ignored. An active node with weight 0 gives up all of its sessions.
 func PlanRebalance(v *View, sessions map[string]int) []*clusterv1.Transfer {
 	p := newPlan(v, sessions)
 	if p.weights == 0 {
@@ -69,15 +69,16 @@ func newPlan(v *View, sessions map[string]int) *plan {
 }
 
 // targetRange returns the range of session counts that is acceptable for a node. The range
-// always includes the node's share rounded down and up, so a plan exists for any tolerance.
+// always includes both the floor and the ceiling of the node's share, so a plan exists for
+// any tolerance.
 func (p *plan) targetRange(h *planNode, tolerance uint64) (least, most uint64) {
 	least = ceilMulDiv(p.total*(1000-tolerance), h.weight, 1000*p.weights)
 	most = mulDiv(p.total*(1000+tolerance), h.weight, 1000*p.weights)
 	return min(least, mulDiv(p.total, h.weight, p.weights)), max(most, ceilMulDiv(p.total, h.weight, p.weights))
 }
 
-// minMoves returns the minimum number of moves that brings all nodes within the tolerance.
-// It is the larger of the total surplus and the total deficit.
+// minMoves returns the minimum number of moves needed to bring all nodes within the
+// tolerance. That number is the larger of the total surplus and the total deficit.
 func (p *plan) minMoves(tolerance uint64) uint64 {
 	give, take := p.excess(tolerance)
 	return max(give, take)
@@ -142,8 +143,8 @@ func (p *plan) spread(amount uint64, sign int64, space func(*planNode) uint64) {
 	}
 }
 
-// buildTransfers matches source nodes with destination nodes, largest changes first. It
-// produces fewer transfers than there are nodes.
+// buildTransfers matches source nodes with destination nodes, starting with the largest
+// changes. It produces fewer transfers than there are nodes.
 func (p *plan) buildTransfers() []*clusterv1.Transfer {
 	var transfers []*clusterv1.Transfer
 	all := p.nodes

@@ -10,14 +10,14 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Restore returns the state of a running cluster combined with the settings from a backup.
-// It restores the ring configuration, the health policy, the freeze, the join tokens, and
-// the weights and pins of current members. absent lists the nodes that exist only in the
-// backup.
+// Restore combines the state of a running cluster with the settings from a backup. It
+// restores the ring configuration, the health policy, the freeze and the join tokens. It
+// also restores the weights and pins of current members. The absent result lists the nodes
+// that exist only in the backup.
 //
-// All information about running processes comes from the current state. A node record in
-// the backup may describe a process that has exited, or a different machine with the same
-// ID.
+// All information about running processes comes from the current state, because a node
+// record in the backup may describe a process that has exited or a different machine with
+// the same ID.
 func Restore(now, backup *clusterv1.State) (restored *clusterv1.State, absent []string, err error) {
 	s := shallowCopy(now)
 	s.Config, s.Health, s.JoinTokens = backup.GetConfig(), backup.GetHealth(), backup.GetJoinTokens()

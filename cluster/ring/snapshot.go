@@ -30,7 +30,7 @@ const magic = "HAWSRING"
 const SnapshotFormat = 1
 
 // maxRecordBytes limits the size of a record. The largest valid record is a base record
-// that contains a rebalance with MaxTransfers transfers.
+// whose rebalance contains the maximum number of transfers (MaxTransfers).
 const maxRecordBytes = 16 << 20
 
 // kind identifies the message type of a record. The values are stored on disk and must
@@ -47,8 +47,8 @@ const (
 	kindAnswer kind = 6 // Answered
 )
 
-// ErrCorrupt is wrapped by the ReadSnapshot errors that indicate a damaged file. Another
-// copy of the same snapshot may still be readable.
+// ErrCorrupt indicates a damaged file. ReadSnapshot returns it wrapped in a more specific
+// error. Another copy of the same snapshot may still be readable.
 var ErrCorrupt = errors.New("the snapshot is damaged; restore another copy, or use a snapshot from another voter")
 
 // WriteSnapshot writes s to w. The encoding is deterministic, so the same state produces

@@ -113,7 +113,7 @@ func checkWeight(weight uint32) outcome {
 }
 
 // checkHealth accepts only the five health levels. With finer levels, measurement noise
-// would move keys.
+// would move keys between nodes.
 func checkHealth(permille uint32) outcome {
 	switch permille {
 	case 0, 250, 500, 750, HealthyPermille:

@@ -21,7 +21,7 @@ type View struct {
 // command.
 func NewView(s *clusterv1.State) *View { return buildView(s, nil) }
 
-// Next is like NewView, but reuses v's ring if s has the same points.
+// Next is like NewView, but reuses v's ring if s produces the same points.
 func (v *View) Next(s *clusterv1.State) *View { return buildView(s, v) }
 
 func buildView(s *clusterv1.State, before *View) *View {
@@ -85,8 +85,8 @@ func nodeOf(s *clusterv1.State, id string) *clusterv1.Node {
 	return nil
 }
 
-// findNode returns the index at which a node's record is or would be inserted, and whether
-// the record exists.
+// findNode returns the index of a node's record and whether the record exists. If the
+// record does not exist, the index is the position at which to insert it.
 func findNode(s *clusterv1.State, id string) (int, bool) {
 	return slices.BinarySearchFunc(s.GetNodes(), id, func(n *clusterv1.Node, id string) int { return cmp.Compare(n.GetId(), id) })
 }
@@ -99,8 +99,8 @@ func (v *View) Pin(key string) string {
 	return ""
 }
 
-// findPin returns the index at which a pin is or would be inserted, and whether the pin
-// exists.
+// findPin returns the index of a pin and whether the pin exists. If the pin does not exist,
+// the index is the position at which to insert it.
 func findPin(s *clusterv1.State, key string) (int, bool) {
 	return slices.BinarySearchFunc(s.GetPins(), key, func(p *clusterv1.Pin, key string) int { return cmp.Compare(p.GetKey(), key) })
 }
