@@ -69,8 +69,8 @@ type key struct {
 	material any
 }
 
-// method returns the signing method for an algorithm, or nil if the key does not support
-// the algorithm.
+// method returns the signing method for alg, or nil if the key does not support that
+// algorithm.
 func (k key) method(alg string) jwt.SigningMethod {
 	for _, m := range k.methods {
 		if m.Alg() == alg {
@@ -101,8 +101,8 @@ func canonical(alg string) string {
 	return alg
 }
 
-// secretKey returns the key for a shared secret. RFC 7518 §3.2 requires the secret to be at
-// least as long as the hash, so a short secret can be used only with HS256.
+// secretKey returns the verification key for a shared secret. RFC 7518 §3.2 requires the
+// secret to be at least as long as the hash, so a short secret can be used only with HS256.
 func secretKey(secret string) key {
 	long := slices.IndexFunc(secretMethods, func(m jwt.SigningMethod) bool {
 		return m.(*jwt.SigningMethodHMAC).Hash.Size() > len(secret)
@@ -120,8 +120,8 @@ const (
 	maxRSABits = 8192
 )
 
-// publicKey returns the key for a public key. It returns an error if the key is weak or has
-// an unsupported type.
+// publicKey wraps a public key as a verification key. It returns an error if the key is
+// weak or has an unsupported type.
 func publicKey(public any) (key, error) {
 	switch k := public.(type) {
 	case *rsa.PublicKey:

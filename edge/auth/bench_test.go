@@ -6,7 +6,7 @@ import (
 	"hawser/actors/ports"
 )
 
-// BenchmarkVerify is one token with a cached key.
+// BenchmarkVerify measures the verification of a token whose key is cached.
 func BenchmarkVerify(b *testing.B) {
 	for _, alg := range KeyAlgorithms() {
 		b.Run(alg, func(b *testing.B) {
@@ -33,8 +33,8 @@ func BenchmarkVerify(b *testing.B) {
 	}
 }
 
-// BenchmarkForged is what a hostile token costs: one with an unknown key id,
-// while no fetch is allowed, and one whose signature is bad.
+// BenchmarkForged measures the cost of rejecting a forged token. It covers a bad signature,
+// and an unknown key ID at a time when no fetch is allowed.
 func BenchmarkForged(b *testing.B) {
 	pair := keyPairs()[ES256]
 	cfg := DefaultConfig()

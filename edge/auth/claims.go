@@ -125,10 +125,10 @@ func (o object) tenants(name string) ([]string, error) {
 	return within.list(last, maxAudiences)
 }
 
-// lookup finds a claim. path is either a claim name, which may be a URL, or a dotted path
-// into nested objects, such as app_metadata.tenant. A claim whose name equals the whole
-// path takes precedence. lookup returns the object that contains the claim, and the claim's
-// name in that object.
+// lookup finds the claim at the given path. The path is either a claim name (possibly a
+// URL) or a dotted path into nested objects, such as app_metadata.tenant. A claim whose
+// name equals the whole path takes precedence. lookup returns the object that contains the
+// claim, and the claim's name in that object.
 func (o object) lookup(path string) (within object, name string) {
 	if _, found := o[path]; found {
 		return o, path
@@ -239,8 +239,8 @@ func (o object) id(name string) (string, error) {
 
 func isDigit(c byte) bool { return c >= '0' && c <= '9' }
 
-// list returns the value of a field that is either a string or a list of strings, such as
-// aud.
+// list returns the value of a field, such as aud, that is either a string or a list of
+// strings.
 func (o object) list(name string, limit int) ([]string, error) {
 	raw, found := o[name]
 	if !found || isNull(raw) {

@@ -32,13 +32,13 @@ const (
 // Config determines which tokens are accepted. Start from DefaultConfig and add at least
 // one source of keys: HMACSecret, PublicKeys or JWKSURL. The sources can be combined.
 type Config struct {
-	// HMACSecret verifies HS256 tokens and must have at least 32 bytes. A secret of 48
-	// bytes also verifies HS384, and a secret of 64 bytes also verifies HS512. Anyone who
-	// has the secret can mint tokens, so prefer a public key if the issuer is a third
-	// party. If it is empty, HMAC tokens are rejected.
+	// HMACSecret verifies HS256 tokens and must be at least 32 bytes long. A secret of at
+	// least 48 bytes also verifies HS384, and a secret of at least 64 bytes also verifies
+	// HS512. Anyone who has the secret can mint tokens, so prefer a public key if the
+	// issuer is a third party. If HMACSecret is empty, HMAC tokens are rejected.
 	HMACSecret string
 	// HMACPrevious is the previous secret after a rotation. Tokens that were signed with it
-	// remain valid. Remove it once all of those tokens have expired.
+	// remain valid. Remove the previous secret once all of those tokens have expired.
 	HMACPrevious string
 
 	// PublicKeys lists up to 16 public keys. An RSA key verifies RS256 through PS512, an EC
@@ -53,9 +53,9 @@ type Config struct {
 	// interval, because a token with an unknown key ID triggers a fetch.
 	JWKSRefresh time.Duration
 	// JWKSMinInterval is the minimum time between fetches that are triggered by unknown key
-	// IDs. The default is 30s and the maximum is 1h. A shorter interval finds a new key
-	// sooner while forged key IDs are arriving. A longer interval reduces the load on the
-	// issuer.
+	// IDs. The default is 30s and the maximum is 1h. With a shorter interval, a new key is
+	// found sooner when forged key IDs are also triggering fetches. A longer interval
+	// reduces the load on the issuer.
 	JWKSMinInterval time.Duration
 	// JWKSTimeout is the timeout for one fetch, including connecting and reading the body.
 	// The default is 5s and the maximum is 1m. Keep it below the clients' connect timeout.
@@ -69,16 +69,16 @@ type Config struct {
 	// accepted.
 	Issuers []string
 	// Audiences lists the accepted audiences. The aud claim must contain one of them. If a
-	// token has no aud, its client_id or azp claim is used instead. When Audiences is set,
-	// the tenant may come from the "tenant" claim as well as from aud. When it is empty,
-	// aud must name the tenant. See the package documentation.
+	// token has no aud claim, its client_id or azp claim is used instead. When Audiences is
+	// set, the tenant may come from either the "tenant" claim or aud. When Audiences is
+	// empty, aud must name the tenant. See the package documentation.
 	Audiences []string
 	// Tenant assigns all tokens to a single tenant. If it is empty, each token names its
 	// own tenant. If JWKSURL is set, Tenant and TenantClaim both require Audiences.
 	Tenant string
-	// TenantClaim is the claim that names the tenant, as a string or a list. It is either a
-	// claim name, which may be a URL, or a dotted path into nested objects. If it is empty,
-	// the rules described for Audiences apply.
+	// TenantClaim identifies the claim that names the tenant. The claim's value may be a
+	// string or a list. TenantClaim is either a claim name (possibly a URL) or a dotted
+	// path into nested objects. If it is empty, the rules described for Audiences apply.
 	TenantClaim string
 	// PermissionsClaim is the claim that holds the channel patterns. It has the same syntax
 	// as TenantClaim. The default is "hw".
@@ -99,24 +99,24 @@ type Config struct {
 	// read.
 	MaxTokenBytes int
 	// PublicClaims lists up to 16 claims that other clients may see, such as name and
-	// picture. Their JSON is limited to MaxPublicBytes in total, and a claim that does not
-	// fit is omitted. By default, no claims are public.
+	// picture. The total size of their JSON encoding is limited to MaxPublicBytes. A claim
+	// that does not fit is omitted. By default, no claims are public.
 	PublicClaims []string
-	// AppClaims lists the claims, such as a role, that the backend receives with each
-	// action of a client. Other clients do not see them.
+	// AppClaims lists the claims, such as a role, that are sent to the backend with each
+	// client action. Other clients do not see these claims.
 	AppClaims []string
 }
 
 // PublicKey is a statically configured key that verifies tokens.
 type PublicKey struct {
-	// ID is the kid of the tokens that this key verifies. If it is empty, the key is tried
-	// for every token with a matching algorithm whose kid does not name another key. At
-	// most 4 keys may have an empty ID. If JWKSURL is set, every key needs an ID, because
-	// an unknown kid then triggers a fetch of the key set.
+	// ID is the key ID (kid) of the tokens that this key verifies. If ID is empty, the key
+	// is tried for every token that has a matching algorithm, unless the token's kid names
+	// another key. At most 4 keys may have an empty ID. If JWKSURL is set, every key needs
+	// an ID, because an unknown kid then triggers a fetch of the key set.
 	ID string
 	// PEM is a PKIX "PUBLIC KEY", a PKCS #1 "RSA PUBLIC KEY" or a "CERTIFICATE". Only the
-	// public key of a certificate is used. The key must be RSA with at least 2048 bits,
-	// P-256, P-384, P-521 or Ed25519.
+	// public key of a certificate is used. The supported key types are RSA with at least
+	// 2048 bits, P-256, P-384, P-521 and Ed25519.
 	PEM string
 }
 
@@ -201,9 +201,9 @@ func isLoopback(host string) bool {
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// checkTenants validates Tenant and TenantClaim. With a key set, both require Audiences,
-// because a provider signs the tokens of other applications with the same keys. Google, for
-// example, uses the same keys for all of its users.
+// checkTenants validates Tenant and TenantClaim. If a key set is configured, both settings
+// require Audiences, because a provider uses the same keys to sign tokens for other
+// applications. Google, for example, uses the same keys for all of its users.
 func (c Config) checkTenants() error {
 	if c.Tenant == "" && c.TenantClaim == "" {
 		return nil
@@ -248,7 +248,7 @@ func (c Config) checkRules() error {
 	return nil
 }
 
-// allows reports whether the configuration permits an algorithm.
+// allows reports whether the configuration permits the given algorithm.
 func (c Config) allows(alg string) bool {
 	return len(c.Algorithms) == 0 || slices.Contains(c.Algorithms, alg)
 }

@@ -33,9 +33,9 @@
 // contain it too. In either case, a token is rejected if its "tenant" claim names a
 // different tenant. An API name is never accepted as a tenant name.
 //
-// If a provider stores the tenant in a different claim, set Config.TenantClaim. If it has
-// no such claim, set Config.Tenant. With either setting, a token that has the audience
-// "hawser:<tenant>" is still accepted, but only for that tenant.
+// If a provider stores the tenant in a different claim, set Config.TenantClaim. If the
+// provider has no such claim, set Config.Tenant. With either setting, a token that has the
+// audience "hawser:<tenant>" is still accepted, but only for that tenant.
 //
 // # Goroutines
 //

@@ -51,8 +51,8 @@ var reasons = [reasonCount]struct{ name, sentence string }{
 	ReasonWrongTenant:     {"wrong_tenant", "the token is not valid for the tenant in the URL path"},
 }
 
-// Reasons returns all reasons, for the documentation and so that their metrics can be
-// created in advance.
+// Reasons returns all reasons. The list is used for the documentation and to create the
+// metrics in advance.
 func Reasons() []Reason {
 	all := make([]Reason, reasonCount)
 	for i := range all {
@@ -116,7 +116,8 @@ func ReasonOf(err error) Reason {
 	return ReasonMalformed
 }
 
-// permanentError returns an Error that retrying with the same token will not resolve.
+// permanentError returns an Error that will recur if the client retries with the same
+// token.
 func permanentError(reason Reason, format string, args ...any) *Error {
 	return &Error{Reason: reason, Message: fmt.Sprintf(format, args...)}
 }

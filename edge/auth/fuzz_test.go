@@ -10,8 +10,8 @@ import (
 	"hawser/proto/names"
 )
 
-// FuzzVerify: any text gets one inline answer, and golang-jwt agrees with
-// whatever is accepted.
+// FuzzVerify verifies that any input produces exactly one synchronous result, and that
+// golang-jwt also accepts every accepted token.
 func FuzzVerify(f *testing.F) {
 	good := signSecret(f, nil, goodClaims())
 	for _, seed := range []string{good, "", "..", good + ".", "eyJhbGciOiJub25lIn0.e30.", flipLast(good),
@@ -28,7 +28,8 @@ func FuzzVerify(f *testing.F) {
 	})
 }
 
-// FuzzClaims gets past the signature: any payload, signed.
+// FuzzClaims signs arbitrary payloads in order to exercise the code after the signature
+// check.
 func FuzzClaims(f *testing.F) {
 	for _, seed := range []string{
 		`{"sub":"ann","aud":"hawser:demo","exp":1790000000}`, `{"sub":"ann","aud":["demo"],"exp":1e10,"hw":{"sub":"a.>","pub":["*"]}}`,
@@ -52,7 +53,8 @@ func FuzzClaims(f *testing.F) {
 	})
 }
 
-// checkRefusal wants a typed error with a short message.
+// checkRefusal verifies that a non-nil err is an *Error with a valid reason and a short
+// message.
 func checkRefusal(t *testing.T, err error) {
 	t.Helper()
 	var e *Error
@@ -61,7 +63,7 @@ func checkRefusal(t *testing.T, err error) {
 	}
 }
 
-// agree fails when golang-jwt would refuse what we took.
+// agree fails the test if golang-jwt rejects a token that the Verifier accepted.
 func agree(t *testing.T, text string) {
 	t.Helper()
 	clock := newTestClock()
@@ -72,7 +74,8 @@ func agree(t *testing.T, text string) {
 	}
 }
 
-// FuzzKeySet: any body parses or does not; what is kept can be used.
+// FuzzKeySet verifies that parsing an arbitrary body never panics and yields only usable
+// keys.
 func FuzzKeySet(f *testing.F) {
 	f.Add(keySet(keyPairs()[ES256], keyPairs()[RS256], keyPairs()[EdDSA]))
 	for _, seed := range []string{`{"keys":[{"kty":"oct","k":"AA"}]}`, `{"keys":[null]}`, `{}`, `{"keys":[{"kty":"EC","crv":"P-256","x":"AA","y":"AA"}]}`} {
@@ -98,7 +101,7 @@ func FuzzKeySet(f *testing.F) {
 	})
 }
 
-// FuzzResumeOpen: no text opens that Issue did not make.
+// FuzzResumeOpen verifies that Open accepts only tokens that Issue created.
 func FuzzResumeOpen(f *testing.F) {
 	r := newResumer(f, ResumeConfig{Secret: testSecret}, newTestClock())
 	good := r.Issue(goodResume())
@@ -114,7 +117,8 @@ func FuzzResumeOpen(f *testing.F) {
 	})
 }
 
-// FuzzResumeBody gets past the tag: any body, sealed.
+// FuzzResumeBody signs arbitrary token bodies in order to exercise the code after the tag
+// check.
 func FuzzResumeBody(f *testing.F) {
 	r := newResumer(f, ResumeConfig{Secret: testSecret}, newTestClock())
 	for _, seed := range []string{"\x01\x07\x80\x80\x80\x80\x80\x80\x80\x01\x01s\x01t\x01u", "\x01", "\x01\xff", "\x01\x00\x00\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"} {

@@ -11,8 +11,9 @@ import (
 const grantPrefix = 'g'
 
 // Grant returns signed proof that the backend has subscribed a session to a channel. The
-// grant is not valid for any other session. since is a number chosen by the caller, such as
-// a timestamp. Unless it is 0, it is stored in the grant after the authentication tag.
+// grant is not valid for any other session. The since argument is a number chosen by the
+// caller, such as a timestamp. If the number is nonzero, it is stored in the grant after
+// the authentication tag.
 func (r *Resumer) Grant(tenant, session, channel string, since int64) string {
 	buf := make([]byte, 0, sha256.Size+binary.MaxVarintLen64)
 	b := r.signers[0].appendTag(buf, grantBody(tenant, session, channel, since))

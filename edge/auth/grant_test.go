@@ -2,7 +2,8 @@ package auth
 
 import "testing"
 
-// TestGrant: a grant is good for its session and channel, also after the secret was changed.
+// TestGrant verifies that a grant is valid only for its own session and channel, and that
+// it stays valid after the secret is rotated.
 func TestGrant(t *testing.T) {
 	old := newResumer(t, ResumeConfig{Secret: "the first secret, which has 32 bytes"}, newTestClock())
 	r := newResumer(t, ResumeConfig{Secret: "the second secret, which has 32 bytes", Previous: "the first secret, which has 32 bytes"}, newTestClock())

@@ -24,9 +24,9 @@ type Inspection struct {
 	Subscribe []string   `json:"subscribe,omitempty"`
 	Publish   []string   `json:"publish,omitempty"`
 
-	// Verified is true if the token was checked against keys, which only Verifier.Inspect
-	// does. If it is false, Accepted is false and Message describes only the token's
-	// format.
+	// Verified is true if the token was checked against keys. Only Verifier.Inspect
+	// performs that check. If Verified is false, Accepted is false and Message describes
+	// only the token's format.
 	Verified bool   `json:"verified"`
 	Accepted bool   `json:"accepted"`
 	Reason   string `json:"reason"`  // the name of a Reason
@@ -73,9 +73,9 @@ func Inspect(text string) Inspection {
 	return in
 }
 
-// Inspect decodes a token and explains why this verifier accepts or rejects it for a
-// tenant. If tenant is empty, the first tenant that the token names is used. If a key must
-// be fetched, Inspect waits for the fetch or until ctx ends.
+// Inspect decodes a token and explains why this verifier accepts or rejects the token for
+// the given tenant. If tenant is empty, the first tenant that the token names is used. If a
+// key must be fetched, Inspect waits until the fetch completes or ctx ends.
 func (v *Verifier) Inspect(ctx context.Context, tenant, text string) Inspection {
 	in, _ := describe(text, v.rules.Load().Config)
 	if tenant == "" && len(in.Tenants) > 0 {

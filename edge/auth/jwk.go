@@ -27,8 +27,9 @@ const (
 	maxExponent = 4 // in bytes; crypto/rsa does not accept a larger public exponent
 )
 
-// maxTried is the maximum number of keys that are tried for one token. It limits both the
-// keys that share an ID and the candidate keys for a token without a key ID.
+// maxTried is the maximum number of keys that are tried for one token. It limits the number
+// of keys that may share an ID, and also the number of candidate keys for a token that has
+// no key ID.
 const maxTried = 4
 
 // jwk is one key of a key set (RFC 7517 §4). It has only the fields that hawser reads or
@@ -50,9 +51,9 @@ type jwk struct {
 	Secret  string `json:"k,omitempty"` // read only in order to reject symmetric keys
 }
 
-// parseKeySet parses a key set. It also returns an error for each key that it skipped. A
-// set with no usable key is an error, because a broken endpoint is far more likely than an
-// issuer that intends to reject all clients.
+// parseKeySet parses a key set. In addition to the keys, it returns an error for each key
+// that was skipped. A set with no usable key is an error, because a broken endpoint is far
+// more likely than an issuer that intends to reject all clients.
 func parseKeySet(body []byte) (keyring, []error, error) {
 	text, err := textfile.Decode(body) // RFC 8259 §8.1: a parser may ignore a byte order mark
 	if err != nil {
@@ -88,8 +89,8 @@ func parseKeySet(body []byte) (keyring, []error, error) {
 	return ring, skipped, nil
 }
 
-// addCertificates reads the alternative format in which Google publishes Firebase keys,
-// which is a JSON object that maps key IDs to PEM certificates.
+// addCertificates reads the alternative format in which Google publishes Firebase keys. The
+// format is a JSON object that maps key IDs to PEM certificates.
 func (r keyring) addCertificates(body []byte) (skipped []error) {
 	var certificates map[string]string
 	if json.Unmarshal(body, &certificates) != nil || len(certificates) > maxSetKeys {
@@ -212,8 +213,8 @@ func (j jwk) ed25519() (ed25519.PublicKey, error) {
 }
 
 // decodeText decodes base64url. It also accepts padding and standard base64, because some
-// issuers use them. Tokens must have a unique encoding, but that rule adds no security for
-// keys.
+// issuers use them. Strict decoding matters for tokens, which must have a unique encoding,
+// but adds no security for keys.
 func decodeText(s string) ([]byte, error) {
 	s = strings.NewReplacer("+", "-", "/", "_").Replace(strings.TrimRight(s, "="))
 	return base64.RawURLEncoding.DecodeString(s)

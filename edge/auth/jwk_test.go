@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// goodJWK is the public key of a pair, to be changed.
+// goodJWK returns the fields of a valid public key, for the test to modify.
 func goodJWK(t testing.TB, alg string) fields {
 	t.Helper()
 	var set struct{ Keys []fields }
@@ -38,7 +38,7 @@ func TestKeySetRoundTrip(t *testing.T) {
 	}
 }
 
-// TestThumbprint is the example of RFC 7638 §3.1.
+// TestThumbprint checks the example from RFC 7638 §3.1.
 func TestThumbprint(t *testing.T) {
 	j := jwk{Type: "RSA", Algorithm: "RS256", ID: "2011-04-29", E: "AQAB",
 		N: "0vx7agoebGcQSuuPiLJXZptN9nndrQmbXEps2aiAFbWhM78LhWx4cbbfAAtVT86zwu1RK7aPFFxuhDR1L6tSoc_BJECPebWKRXjBZCiFV4n3oknjhMstn64tZ_2W-5JsGY4Hc5n9yBXArwl93lqt7_RN5w6Cf0h4QyQ5v-65YGjQR0_FDW2QvzqY368QQMicAtaSqzs8KJZgnYb9c7d0zgdAZHzu6qMQvRL5hajrn1n91CbOpbISD08qNLyrdkt-bFTWhAI4vMQFh6WeZu0fM4lFd2NcRwr3XPksINHaQ-G_xBniIqbw0Ls1jF44-csFCur-kEgU8awapJzKnqDKgw"}
@@ -48,7 +48,8 @@ func TestThumbprint(t *testing.T) {
 	}
 }
 
-// TestKeySetSkips: a bad key is left out, the good one beside it is kept.
+// TestKeySetSkips verifies that an invalid key is skipped while a valid key in the same set
+// is kept.
 func TestKeySetSkips(t *testing.T) {
 	weak, err := bareJWK(weakRSAKey(t))
 	if err != nil {
@@ -141,7 +142,8 @@ func TestKeySetRefuses(t *testing.T) {
 	}
 }
 
-// TestSameIDTwoTypes: RFC 7517 §4.5 allows one id for keys of two types.
+// TestSameIDTwoTypes verifies that keys of different types can share an ID, as RFC 7517
+// §4.5 allows.
 func TestSameIDTwoTypes(t *testing.T) {
 	raw, err := json.Marshal(fields{"keys": []fields{
 		goodJWK(t, ES256).with(fields{"kid": "k"}), goodJWK(t, RS256).with(fields{"kid": "k"}), goodJWK(t, EdDSA).with(fields{"kid": "k"}),

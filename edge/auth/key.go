@@ -114,7 +114,7 @@ func parsePublicBlock(block *pem.Block) (crypto.PublicKey, error) {
 	}
 }
 
-// all returns every key in the ring that supports an algorithm.
+// all returns every key in the ring that supports the given algorithm.
 func (r keyring) all(alg string) []key {
 	if len(r) <= 1 { // common case with only HMAC secrets: avoid copying
 		for _, keys := range r {
@@ -141,8 +141,8 @@ func concat(a, b []key) []key {
 	return slices.Concat(a, b)
 }
 
-// ofAlgorithm returns the keys that support an algorithm. Usually all keys do, and the
-// slice is returned without copying.
+// ofAlgorithm returns the keys that support the given algorithm. In the usual case where
+// all keys do, it returns the original slice without copying.
 func ofAlgorithm(keys []key, alg string) []key {
 	other := slices.IndexFunc(keys, func(k key) bool { return k.method(alg) == nil })
 	if other < 0 {

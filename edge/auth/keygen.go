@@ -20,7 +20,7 @@ import (
 // other algorithms, all fields except Secret are set.
 type KeyPair struct {
 	Algorithm string
-	Secret    string // 32 random bytes in base64url; use the text without decoding it
+	Secret    string // 32 random bytes, base64url-encoded; use the text without decoding it
 	Private   string // PKCS #8 in PEM format, for MintOptions.PrivateKey
 	Public    string // PKIX in PEM format, for PublicKey.PEM
 	ID        string // RFC 7638 thumbprint, which Mint uses as the default kid

@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// maxWaiting is the maximum number of verifications that can wait for a fetch. With
-	// tokens of 16 KiB, they occupy 16 MiB. Completing all of them takes about 0.1 s on one
-	// core (BenchmarkVerify).
+	// maxWaiting is the maximum number of verifications that can wait for a fetch. If each
+	// token is 16 KiB, the waiting verifications occupy 16 MiB. Completing all of them
+	// takes about 0.1 seconds on one core (see BenchmarkVerify).
 	maxWaiting = 1024
 	// maxKeySetBytes is the maximum size of a key set. Typical key sets are 1 to 20 KiB.
 	maxKeySetBytes = 1 << 20
@@ -64,9 +64,9 @@ type remoteKeys struct {
 	mu sync.Mutex
 	// Guarded by mu.
 	waiting []waiter // at most maxWaiting; further verifications fail with ReasonOverflow
-	// missing is a negative cache. It holds the key IDs that waiters needed but that the
-	// last successful fetch did not return. Each successful fetch replaces it, so it has at
-	// most maxWaiting entries.
+	// missing is a negative cache. It holds the key IDs that waiters needed but that were
+	// absent from the last successful fetch. Each successful fetch replaces the whole map,
+	// so the map has at most maxWaiting entries.
 	missing     map[string]struct{}
 	triggeredAt time.Time // when an unknown key ID last triggered a fetch
 	due         bool      // a fetch has been requested but has not started
@@ -122,8 +122,8 @@ func newHTTPClient() *http.Client {
 	}
 }
 
-// checkRedirect applies the same rule to redirects that Config.Validate applies to JWKSURL,
-// so that keys are never fetched from another machine over plain HTTP.
+// checkRedirect validates a redirect target in the same way that Config.Validate validates
+// JWKSURL. This ensures that keys are never fetched from another machine over plain HTTP.
 func checkRedirect(req *http.Request, via []*http.Request) error {
 	if len(via) > maxRedirects {
 		return fmt.Errorf("more than %d redirects", maxRedirects)
@@ -177,13 +177,13 @@ func (r *remoteKeys) snapshot() KeySetStats {
 	return s
 }
 
-// await waits for a key and calls then exactly once. A nil error means that the caller
-// should look up the key again. Any other error is the reason for rejecting the token.
-// settled is false if the key might be newer than the fetched set, so that its absence is
-// inconclusive.
+// await waits for a key and invokes the callback exactly once. A nil error means that the
+// caller should look up the key again. Any other error is the reason for rejecting the
+// token. The settled argument is false if the key might be newer than the fetched set, in
+// which case the key's absence is inconclusive.
 //
-// If no fetch is needed, or no fetch is allowed now, await calls then before it returns.
-// Otherwise refreshLoop calls then after the fetch.
+// If no fetch is needed, or if no fetch is allowed now, await invokes the callback before
+// returning. Otherwise, refreshLoop invokes the callback after the fetch.
 func (r *remoteKeys) await(request keyRequest, then func(settled bool, err error)) {
 	r.mu.Lock()
 	queued, err := r.enqueue(request, then)
@@ -231,15 +231,15 @@ func tooSoon(loaded bool, wait time.Duration) *Error {
 	return temporaryError(reason, "the token's signing key is not known yet; try again in %s", formatDuration(wait+time.Second))
 }
 
-// unavailable returns the client's error for a failed fetch. The cause may contain host
-// names, so it appears only in the log.
+// unavailable returns the error that a client receives after a failed fetch. The cause may
+// contain host names, so it appears only in the log.
 func unavailable() *Error {
 	return temporaryError(ReasonKeysUnavailable, "the token signing keys cannot be fetched at the moment; try again")
 }
 
-// refreshLoop fetches the key set immediately, then after each refresh interval and
-// whenever await requests a fetch. It retries sooner after a failure. It exits when ctx is
-// canceled.
+// refreshLoop fetches the key set immediately. It fetches the set again after each refresh
+// interval and whenever await requests a fetch. After a failure, it retries sooner. The
+// loop exits when ctx is canceled.
 func (r *remoteKeys) refreshLoop(ctx context.Context) {
 	defer close(r.doneCh)
 	timer := time.NewTimer(0)
@@ -271,7 +271,8 @@ func (r *remoteKeys) rejectWaiters() {
 	r.finishFetch(nil, errClosed)
 }
 
-// nextDelay returns the time until the next fetch, unless a token triggers a fetch sooner.
+// nextDelay returns the time until the next scheduled fetch. A token may trigger a fetch
+// sooner.
 func (r *remoteKeys) nextDelay(failures int) time.Duration {
 	if failures == 0 {
 		return r.refresh
@@ -334,10 +335,10 @@ func missingFrom(ring keyring, waiting []waiter) map[string]struct{} {
 	return missing
 }
 
-// complete passes the result of a fetch to a waiter. An issuer publishes a key before it
-// signs with that key, so a fetch that started after the token arrived is conclusive. A
-// fetch that was already in progress is not. In that case the waiter waits for one more
-// fetch, if the rate limit allows it.
+// complete passes the result of a fetch to a waiter. An issuer publishes a key before
+// signing with it, so a fetch that started after the token arrived is conclusive. A fetch
+// that was already in progress is inconclusive. In that case, the waiter waits for one more
+// fetch if the rate limit allows it.
 func (r *remoteKeys) complete(w waiter, ring keyring, err error) {
 	switch {
 	case err != nil:

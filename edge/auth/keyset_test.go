@@ -18,8 +18,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// openVerifier starts a verifier on the server's set and waits for the first
-// fetch to end.
+// openVerifier starts a verifier and waits for its first fetch of the key set to finish.
 func openVerifier(t *testing.T, cfg Config, opts Options) *Verifier {
 	t.Helper()
 	v := newVerifier(t, cfg, opts)
@@ -38,7 +37,8 @@ func verifySoon(t *testing.T, v *Verifier, token string) error {
 	return (<-a).err
 }
 
-// TestKeySetRotation: a new key is found at once, an old one is dropped.
+// TestKeySetRotation verifies that a new key is found immediately and that a withdrawn key
+// is dropped.
 func TestKeySetRotation(t *testing.T) {
 	one, two := newPair(t, ES256), newPair(t, EdDSA)
 	server, clock := newKeyServer(t, one), newTestClock()
@@ -65,8 +65,8 @@ func TestKeySetRotation(t *testing.T) {
 	}
 }
 
-// TestForgedKeyIDs: any number of unknown key ids causes one fetch per
-// interval, and nobody else notices.
+// TestForgedKeyIDs verifies that unknown key IDs cause at most one fetch per interval and
+// do not affect valid tokens.
 func TestForgedKeyIDs(t *testing.T) {
 	pair, forger := newPair(t, ES256), newPair(t, ES256)
 	server, clock := newKeyServer(t, pair), newTestClock()
@@ -79,9 +79,9 @@ func TestForgedKeyIDs(t *testing.T) {
 		wantReason(t, verifySoon(t, v, forge(interval)), ReasonUnknownKey, false)
 		for i := range 200 {
 			_, err := verifyNow(t, v, "demo", forge(1000+i))
-			wantReason(t, err, ReasonUnknownKey, true) // may be younger than the fetch
+			wantReason(t, err, ReasonUnknownKey, true) // the key may be newer than the last fetch
 			_, err = verifyNow(t, v, "demo", forge(interval))
-			wantReason(t, err, ReasonUnknownKey, false) // the fetch was made for it
+			wantReason(t, err, ReasonUnknownKey, false) // this token triggered the fetch, so the result is final
 			if _, err := verifyNow(t, v, "demo", signPair(t, pair)); err != nil {
 				t.Fatal(err)
 			}
@@ -96,8 +96,8 @@ func TestForgedKeyIDs(t *testing.T) {
 	}
 }
 
-// TestConcurrentUnknownKey: one fetch serves all who wait, and only keys by
-// the right name verify.
+// TestConcurrentUnknownKey verifies that waiting verifications share a fetch, and that a
+// token is accepted only if its key ID matches.
 func TestConcurrentUnknownKey(t *testing.T) {
 	one, two := newPair(t, ES256), newPair(t, RS256)
 	server := newKeyServer(t, one)
@@ -122,9 +122,8 @@ func TestConcurrentUnknownKey(t *testing.T) {
 	wg.Wait()
 	close(errs)
 	for err := range errs {
-		// A good token that came after a fetch that only the forged ones
-		// caused is still told to try again; here all keys were published
-		// before.
+		// A valid token can get a temporary error if forged tokens have just triggered a
+		// fetch. That must not happen here, because all keys were published beforehand.
 		t.Error(err)
 	}
 	if got := server.fetches.Load(); got > 3 {
@@ -132,8 +131,8 @@ func TestConcurrentUnknownKey(t *testing.T) {
 	}
 }
 
-// TestLateWaiter: a fetch that began before a token came does not settle
-// whether its key exists.
+// TestLateWaiter verifies that a fetch that began before a token arrived is not taken as
+// proof that the token's key does not exist.
 func TestLateWaiter(t *testing.T) {
 	one, two := newPair(t, ES256), newPair(t, ES256)
 	server := newKeyServer(t, one)
@@ -158,7 +157,7 @@ func TestLateWaiter(t *testing.T) {
 	}
 }
 
-// TestWaitingOverflow: at most maxWaiting verifications wait for a fetch.
+// TestWaitingOverflow verifies that at most maxWaiting verifications can wait for a fetch.
 func TestWaitingOverflow(t *testing.T) {
 	pair := newPair(t, EdDSA)
 	server := newKeyServer(t)
@@ -191,7 +190,7 @@ func TestWaitingOverflow(t *testing.T) {
 	}
 }
 
-// TestStaleKeys: an endpoint that is down costs new keys, not the known ones.
+// TestStaleKeys verifies that known keys remain usable while the key set endpoint is down.
 func TestStaleKeys(t *testing.T) {
 	pair := newPair(t, ES256)
 	server, clock := newKeyServer(t, pair), newTestClock()
@@ -254,7 +253,8 @@ func cutShort(w http.ResponseWriter) {
 	_, _ = io.WriteString(w, `{"keys":[`)
 }
 
-// lockedBuffer is a log that the fetching goroutine writes and a test reads.
+// lockedBuffer is a log buffer that the fetching goroutine can write to while the test
+// reads it.
 type lockedBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer // guarded by mu
@@ -272,8 +272,8 @@ func (l *lockedBuffer) String() string {
 	return l.b.String()
 }
 
-// TestNeverFetched: before the first good fetch tokens wait for it, and are
-// told 503 when it fails.
+// TestNeverFetched verifies that tokens wait for the first fetch and are rejected with 503
+// if that fetch fails.
 func TestNeverFetched(t *testing.T) {
 	testkit.SkipIfShort(t)
 	pair := newPair(t, ES256)
@@ -298,7 +298,7 @@ func TestNeverFetched(t *testing.T) {
 	}
 }
 
-// TestUnnamedSetKey: a set may have a key without an id, for any token.
+// TestUnnamedSetKey verifies that a published key without an ID is tried for every token.
 func TestUnnamedSetKey(t *testing.T) {
 	pair := newPair(t, ES256)
 	server := newKeyServer(t)
@@ -313,8 +313,8 @@ func TestUnnamedSetKey(t *testing.T) {
 	}
 }
 
-// TestKeySetConfusion: no algorithm but that of the published key, and none
-// that Algorithms leaves out.
+// TestKeySetConfusion verifies that a token's algorithm must match the published key and
+// must be allowed by Config.Algorithms.
 func TestKeySetConfusion(t *testing.T) {
 	rsaPair, ecPair := keyPairs()[RS256], keyPairs()[ES256]
 	server := newKeyServer(t, rsaPair, ecPair)
@@ -338,7 +338,7 @@ func TestKeySetConfusion(t *testing.T) {
 	}
 }
 
-// TestCloseRefusesWaiting: Close answers all who wait, and all who come later,
+// TestCloseRefusesWaiting verifies that Close fails both waiting and later verifications,
 // whether or not Open was called.
 func TestCloseRefusesWaiting(t *testing.T) {
 	pair := newPair(t, ES256)
@@ -367,7 +367,8 @@ func TestCloseRefusesWaiting(t *testing.T) {
 	}
 }
 
-// TestContextEnds: the end of Open's context is enough to stop.
+// TestContextEnds verifies that canceling Open's context stops the verifier without a call
+// to Close.
 func TestContextEnds(t *testing.T) {
 	server := newKeyServer(t)
 	server.fail()
@@ -380,7 +381,8 @@ func TestContextEnds(t *testing.T) {
 	})
 }
 
-// roundTrip answers requests without a network, for virtual time.
+// roundTrip responds to requests without using the network, so that tests can use virtual
+// time.
 type roundTrip func(*http.Request) (*http.Response, error)
 
 func (f roundTrip) RoundTrip(req *http.Request) (*http.Response, error) { return f(req) }
@@ -389,8 +391,8 @@ func response(status int, body []byte) *http.Response {
 	return &http.Response{StatusCode: status, Status: http.StatusText(status), Body: io.NopCloser(bytes.NewReader(body))}
 }
 
-// TestSchedule: fetches are JWKSRefresh apart; after a failure they come
-// sooner, doubling from 1 s up to JWKSMinInterval.
+// TestSchedule verifies that fetches occur every JWKSRefresh. After a failure, the retry
+// delay starts at 1 second and doubles up to JWKSMinInterval.
 func TestSchedule(t *testing.T) {
 	pair := keyPairs()[EdDSA]
 	testkit.Bubble(t, func(t *testing.T) {
@@ -420,7 +422,7 @@ func TestSchedule(t *testing.T) {
 	})
 }
 
-// TestSlowEndpoint: a fetch that gets no answer ends after JWKSTimeout, also
+// TestSlowEndpoint verifies that a stalled fetch ends after JWKSTimeout, even if it stalls
 // in the middle of the body.
 func TestSlowEndpoint(t *testing.T) {
 	stuck := func(req *http.Request) (*http.Response, error) {
@@ -471,7 +473,8 @@ type readerFunc func([]byte) (int, error)
 
 func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 
-// TestLogHasNoSecrets: the URL of a key set may carry a secret in its query.
+// TestLogHasNoSecrets verifies that the log omits the query of the key set URL, which may
+// contain a secret.
 func TestLogHasNoSecrets(t *testing.T) {
 	server := newKeyServer(t)
 	cfg := server.config()

@@ -22,13 +22,13 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestMain fails the package when goroutines outlive its tests.
+// TestMain fails the run if the tests leak goroutines.
 func TestMain(m *testing.M) { os.Exit(testkit.Run(m)) }
 
-// epoch is the time of all tests that do not need another.
+// epoch is the default current time in the tests.
 var epoch = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
-// testClock stands still until it is moved.
+// testClock is a clock that advances only when the test advances it.
 type testClock struct{ ns atomic.Int64 }
 
 func newTestClock() *testClock {
@@ -45,7 +45,8 @@ const (
 	previousSecret = "previous-secret-of-at-least-32-bytes"
 )
 
-// keyPairs has one pair of each algorithm, made once: RSA takes a while.
+// keyPairs returns one key pair for each algorithm. The pairs are generated only once,
+// because RSA key generation is slow.
 var keyPairs = sync.OnceValue(func() map[string]KeyPair {
 	pairs := map[string]KeyPair{}
 	for _, alg := range KeyAlgorithms() {
@@ -80,15 +81,15 @@ func newVerifier(t testing.TB, cfg Config, opts Options) *Verifier {
 	return v
 }
 
-// secretConfig accepts HS256 with testSecret.
+// secretConfig returns a Config that accepts HS256 tokens signed with testSecret.
 func secretConfig() Config {
 	cfg := DefaultConfig()
 	cfg.HMACSecret = testSecret
 	return cfg
 }
 
-// fields are the members of a header or payload, to be changed by a test; nil
-// leaves a member out.
+// fields holds the fields of a token's header or payload, for a test to modify. A nil value
+// omits the field.
 type fields map[string]any
 
 func goodClaims() fields {
@@ -112,8 +113,8 @@ func segment(v any) string {
 	return base64.RawURLEncoding.EncodeToString(raw)
 }
 
-// signRaw signs any header and payload, however wrong. The key is a secret for
-// HS256, else a PEM.
+// signRaw signs the given header and payload without validating them. The key is a secret
+// for HS256 and a PEM-encoded private key otherwise.
 func signRaw(t testing.TB, alg, secretOrPEM, head, payload string) string {
 	t.Helper()
 	var material any = []byte(secretOrPEM)
@@ -124,7 +125,8 @@ func signRaw(t testing.TB, alg, secretOrPEM, head, payload string) string {
 		}
 		material = private
 	}
-	// The header may claim another algorithm; the key says what can be done.
+	// The header may name a different algorithm, but the key determines how the token is
+	// signed.
 	method := jwt.GetSigningMethod(alg)
 	if private, ok := material.(crypto.Signer); ok {
 		k, err := publicKey(private.Public())
@@ -147,20 +149,20 @@ func sign(t testing.TB, alg, secretOrPEM string, head, payload fields) string {
 	return signRaw(t, alg, secretOrPEM, segment(fields{"alg": alg, "typ": "JWT"}.with(head)), segment(payload))
 }
 
-// signSecret is the usual HS256 token.
+// signSecret returns an HS256 token that is signed with testSecret.
 func signSecret(t testing.TB, head, payload fields) string {
 	t.Helper()
 	return sign(t, HS256, testSecret, head, payload)
 }
 
-// answer is what done was called with.
+// answer holds the arguments that the done callback received.
 type answer struct {
 	id  ports.Identity
 	err error
 }
 
-// verify returns a channel that gets the answer, and fails the test on a
-// second one.
+// verify starts a verification and returns a channel that receives the result. It fails the
+// test if there is more than one result.
 func verify(t testing.TB, v *Verifier, tenant, token string) <-chan answer {
 	t.Helper()
 	answers := make(chan answer, 1)
@@ -175,7 +177,8 @@ func verify(t testing.TB, v *Verifier, tenant, token string) <-chan answer {
 	return answers
 }
 
-// verifyNow wants the answer before Verify returns.
+// verifyNow verifies a token. It fails the test unless the result arrives before Verify
+// returns.
 func verifyNow(t testing.TB, v *Verifier, tenant, token string) (ports.Identity, error) {
 	t.Helper()
 	select {
@@ -198,7 +201,7 @@ func wantReason(t testing.TB, err error, want Reason, temporary bool) {
 	}
 }
 
-// keyServer is a real endpoint for a key set.
+// keyServer is an HTTP server that serves a key set.
 type keyServer struct {
 	*httptest.Server
 	fetches atomic.Int32
@@ -227,7 +230,7 @@ func (s *keyServer) serve(answer http.HandlerFunc) {
 	s.answer = answer
 }
 
-// publish replaces the set.
+// publish replaces the key set.
 func (s *keyServer) publish(pairs ...KeyPair) {
 	body := keySet(pairs...)
 	s.serve(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(body) })
@@ -256,8 +259,8 @@ func keySet(pairs ...KeyPair) []byte {
 	return raw
 }
 
-// setConfig accepts what the server publishes. The refresh is so rare that
-// only tokens cause fetches, after the first.
+// config returns a Config that accepts the server's keys. The refresh interval is so long
+// that every fetch after the first is triggered by a token.
 func (s *keyServer) config() Config {
 	cfg := DefaultConfig()
 	cfg.JWKSURL = s.URL + "/keys"
@@ -265,13 +268,14 @@ func (s *keyServer) config() Config {
 	return cfg
 }
 
-// signPair signs good claims with a published key.
+// signPair returns a token with valid claims that is signed with the given key pair.
 func signPair(t testing.TB, pair KeyPair) string {
 	t.Helper()
 	return sign(t, pair.Algorithm, pair.Private, fields{"kid": pair.ID}, goodClaims())
 }
 
-// curvePair is a key pair in PEM for an algorithm that GenerateKey has none for.
+// curvePair returns a PEM-encoded key pair for an algorithm that GenerateKey does not
+// support.
 func curvePair(t testing.TB, alg string) (private, public string) {
 	t.Helper()
 	curve := map[string]elliptic.Curve{ES384: elliptic.P384(), ES512: elliptic.P521()}[alg]

@@ -27,8 +27,8 @@ type MintOptions struct {
 	User   string // required
 	// TTL is how long the token is valid. The default is 1h and the maximum is one year.
 	TTL time.Duration
-	// Issuer sets the iss claim. Audience is added to the aud claim, in addition to the
-	// tenant. Both are omitted if they are empty.
+	// Issuer sets the iss claim. Audience is included in the aud claim alongside the
+	// tenant. Each is omitted if it is empty.
 	Issuer, Audience string
 	// Subscribe and Publish are the channel patterns to grant. They are stored in the claim
 	// that PermissionsClaim names, which is "hw" by default.

@@ -15,7 +15,7 @@ import (
 	"hawser/actors/ports"
 )
 
-// TestMintVerifies: what Mint signs, Verify accepts, for each algorithm.
+// TestMintVerifies verifies that tokens from Mint are accepted for each algorithm.
 func TestMintVerifies(t *testing.T) {
 	for alg, pair := range keyPairs() {
 		cfg := DefaultConfig()
@@ -61,7 +61,7 @@ func TestMintAudience(t *testing.T) {
 	}
 }
 
-// TestMintOldPEM: the forms that openssl writes.
+// TestMintOldPEM verifies that Mint accepts the legacy PEM formats that OpenSSL writes.
 func TestMintOldPEM(t *testing.T) {
 	for alg, encode := range map[string]func(any) (string, []byte, error){
 		ES256: ecPEM, RS256: rsaPEM,
@@ -159,7 +159,8 @@ func TestInspectVerdict(t *testing.T) {
 	}
 }
 
-// TestInspectWaits: an Inspect whose keys never come ends with its context.
+// TestInspectWaits verifies that Inspect returns when its context ends, even if the keys
+// never arrive.
 func TestInspectWaits(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.JWKSURL = "https://id.example/keys"
@@ -171,7 +172,7 @@ func TestInspectWaits(t *testing.T) {
 	}
 }
 
-// TestStepsCoverReasons: each refusal belongs to exactly one step.
+// TestStepsCoverReasons verifies that each rejection reason belongs to exactly one step.
 func TestStepsCoverReasons(t *testing.T) {
 	count := map[Reason]int{}
 	for _, step := range steps {

@@ -10,10 +10,10 @@ import (
 	"testing"
 )
 
-// provider is one identity provider: the header and claims of its tokens as its
-// documentation has them, and the settings that take them.
+// provider describes an identity provider. It holds a token header and claims from the
+// provider's documentation, and the settings that accept such a token.
 type provider struct {
-	algorithm string // "": RS256
+	algorithm string // empty means RS256
 	head      fields
 	claims    fields
 	settings  func(*Config)
@@ -23,7 +23,7 @@ type provider struct {
 
 const guid = "0f8fad5b-d9cb-469f-a165-70867728950e"
 
-// groups are what Microsoft Entra puts into a token at most: 200 GUIDs.
+// groups returns n group GUIDs. Microsoft Entra puts up to 200 of them in a token.
 func groups(n int) []string {
 	all := make([]string, n)
 	for i := range all {
@@ -57,7 +57,8 @@ func providers() map[string]provider {
 			settings: func(c *Config) { c.Audiences, c.Tenant = []string{"api://chat"}, "demo" },
 			tenant:   "demo", user: "l3_roISQU222bULS9yi2k0XpqpOiMz5H3ZACo1GeXA",
 		},
-		// docs.aws.amazon.com, "Understanding the access token": there is no aud
+		// docs.aws.amazon.com, "Understanding the access token". These tokens have no aud
+		// claim.
 		"Cognito access": {
 			head: fields{"typ": nil, "kid": "1234example="},
 			claims: of(fields{"sub": guid, "device_key": guid, "cognito:groups": []string{"admin"}, "token_use": "access", "scope": "aws.cognito.signin.user.admin",
@@ -75,7 +76,8 @@ func providers() map[string]provider {
 			},
 			tenant: "acme", user: guid,
 		},
-		// auth0.com/docs, "Create Custom Claims": tokens for an API have claims of one's own under URLs only
+		// auth0.com/docs, "Create Custom Claims". In a token for an API, the name of a
+		// custom claim must be a URL.
 		"Auth0": {
 			head: fields{"typ": "JWT"},
 			claims: of(fields{"iss": "https://my-domain.auth0.com/", "sub": "auth0|5f7c8ec7c33c6c004bbafe82", "aud": []string{"https://api.example.org", "https://my-domain.auth0.com/userinfo"},
@@ -86,7 +88,8 @@ func providers() map[string]provider {
 			},
 			tenant: "acme", user: "auth0|5f7c8ec7c33c6c004bbafe82",
 		},
-		// As a Keycloak server writes it; aud is absent when the user has no role of another client.
+		// This is the format that a Keycloak server produces. The aud claim is absent if
+		// the user has no role in another client.
 		"Keycloak": {
 			head: fields{"typ": "JWT"},
 			claims: of(fields{"jti": guid, "iss": "https://sso.example.org/realms/acme", "aud": []string{"realm-management", "account"}, "sub": guid, "typ": "Bearer",
@@ -138,8 +141,8 @@ func providers() map[string]provider {
 	}
 }
 
-// TestProviders: tokens are good as the providers make them, for their tenant
-// and for the configured audience alone.
+// TestProviders verifies that each provider's tokens are accepted unmodified, but only for
+// their own tenant and the configured audience.
 func TestProviders(t *testing.T) {
 	for name, p := range providers() {
 		t.Run(name, func(t *testing.T) {
@@ -176,7 +179,8 @@ func TestProviders(t *testing.T) {
 	}
 }
 
-// TestTenantOfAudience: the name of an API is no tenant's, unless marked as one.
+// TestTenantOfAudience verifies that a configured audience is not treated as a tenant name
+// unless it has the "hawser:" prefix.
 func TestTenantOfAudience(t *testing.T) {
 	for name, tc := range map[string]struct {
 		change func(*Config)
@@ -212,7 +216,7 @@ func TestTenantOfAudience(t *testing.T) {
 	}
 }
 
-// TestAroundToken: the line end of a file, and the word of a header.
+// TestAroundToken verifies that surrounding whitespace and a "Bearer" prefix are ignored.
 func TestAroundToken(t *testing.T) {
 	v := newVerifier(t, secretConfig(), Options{})
 	good := signSecret(t, nil, goodClaims())
@@ -223,7 +227,8 @@ func TestAroundToken(t *testing.T) {
 	}
 }
 
-// TestNumericUser: many applications have numbers as ids.
+// TestNumericUser verifies that the sub claim may be a number, because many applications
+// use numeric user IDs.
 func TestNumericUser(t *testing.T) {
 	id, err := verifyNow(t, newVerifier(t, secretConfig(), Options{}), "demo", signSecret(t, nil, goodClaims().with(fields{"sub": 9007199254740993})))
 	if err != nil || id.User != "9007199254740993" {
@@ -231,8 +236,9 @@ func TestNumericUser(t *testing.T) {
 	}
 }
 
-// TestKeysAsPublished: padding, plain base64, coordinates without their zeros,
-// a byte order mark, and certificates by key id.
+// TestKeysAsPublished verifies that common deviations in published keys are tolerated.
+// These include padding, standard base64, coordinates without leading zeros, and a byte
+// order mark.
 func TestKeysAsPublished(t *testing.T) {
 	for alg, change := range map[string]func(string) string{
 		RS256: func(n string) string { return strings.NewReplacer("-", "+", "_", "/").Replace(n) + "==" },
@@ -271,7 +277,7 @@ func TestKeysAsPublished(t *testing.T) {
 	}
 
 	for {
-		pair := newPair(t, ES256) // one in 128 has a zero in front of x or y
+		pair := newPair(t, ES256) // one key in 128 has a leading zero in x or y
 		var set struct{ Keys []jwk }
 		if err := json.Unmarshal([]byte(pair.JWKS), &set); err != nil {
 			t.Fatal(err)
@@ -294,7 +300,8 @@ func TestKeysAsPublished(t *testing.T) {
 	}
 }
 
-// TestCertificatesByID is the form of Google's x509 address for Firebase.
+// TestCertificatesByID verifies the format that Google's x509 endpoint uses for Firebase
+// keys.
 func TestCertificatesByID(t *testing.T) {
 	pair := keyPairs()[RS256]
 	server := newKeyServer(t)
@@ -312,8 +319,8 @@ func TestCertificatesByID(t *testing.T) {
 	}
 }
 
-// TestOtherAlgorithms: each key takes those of its type, and the alg of a JWK
-// narrows it to one.
+// TestOtherAlgorithms verifies that a key supports all algorithms of its type, unless the
+// alg field of a JWK restricts the key to one algorithm.
 func TestOtherAlgorithms(t *testing.T) {
 	rsaPair := keyPairs()[RS256]
 	cfg := DefaultConfig()
@@ -341,18 +348,18 @@ func TestOtherAlgorithms(t *testing.T) {
 		_, err := verifyNow(t, v, "demo", flipLast(token))
 		wantReason(t, err, ReasonBadSignature, false)
 	}
-	short := secretConfig() // 35 bytes: RFC 7518 §3.2
+	short := secretConfig() // a 35-byte secret is too short for larger hashes (RFC 7518 §3.2)
 	_, err := verifyNow(t, newVerifier(t, short, Options{}), "demo", sign(t, HS384, testSecret, nil, goodClaims()))
 	wantReason(t, err, ReasonBadSignature, false)
 
-	v = openVerifier(t, newKeyServer(t, rsaPair).config(), Options{}) // its JWK says RS256
+	v = openVerifier(t, newKeyServer(t, rsaPair).config(), Options{}) // the JWK restricts the key to RS256
 	_, err = verifyNow(t, v, "demo", sign(t, PS256, rsaPair.Private, fields{"kid": rsaPair.ID}, goodClaims()))
 	wantReason(t, err, ReasonBadSignature, false)
 }
 
-// TestUnnamedTokenAfterRotation: an issuer that names no keys replaces its one
-// key. Its tokens are good at once, and forged ones cause no more fetches than
-// others.
+// TestUnnamedTokenAfterRotation covers an issuer that uses no key IDs and replaces its only
+// key. Tokens with the new key must be accepted immediately. Fetches that forged tokens
+// trigger must still be rate-limited.
 func TestUnnamedTokenAfterRotation(t *testing.T) {
 	old, next := newPair(t, ES256), newPair(t, ES256)
 	server, clock := newKeyServer(t, old), newTestClock()
@@ -367,7 +374,7 @@ func TestUnnamedTokenAfterRotation(t *testing.T) {
 	}
 	for range 100 {
 		_, err := verifyNow(t, v, "demo", unnamed(old))
-		wantReason(t, err, ReasonUnknownKey, true) // its key may be younger than the fetch
+		wantReason(t, err, ReasonUnknownKey, true) // the key may be newer than the last fetch
 	}
 	if got := server.fetches.Load(); got != 2 {
 		t.Errorf("fetches: got %d, want 2", got)
@@ -376,8 +383,8 @@ func TestUnnamedTokenAfterRotation(t *testing.T) {
 	wantReason(t, verifySoon(t, v, unnamed(old)), ReasonBadSignature, false)
 }
 
-// TestUnnamedTokenManyKeys: with more keys than are tried, a token has to name
-// its own.
+// TestUnnamedTokenManyKeys verifies that a token needs a key ID if there are more than
+// maxTried candidate keys.
 func TestUnnamedTokenManyKeys(t *testing.T) {
 	var pairs []KeyPair
 	for range maxTried + 1 {

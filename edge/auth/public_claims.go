@@ -51,8 +51,9 @@ func (v *Verifier) attachClaims(r *rules, t token, id *ports.Identity, err error
 }
 
 // selectClaims returns a JSON object with the named claims, or nil if the token has none of
-// them. A claim that does not fit, such as an inline image, is omitted and counted, so that
-// the user can still connect. The other claims are kept.
+// them. A claim that does not fit, such as an inline image, is omitted so that the user can
+// still connect. The other claims are kept. selectClaims also returns the number of omitted
+// claims.
 func selectClaims(names []string, payload []byte) (claims []byte, omitted int) {
 	if len(names) == 0 {
 		return nil, 0
@@ -72,8 +73,8 @@ func (v *Verifier) FiltersClaims() bool {
 	return len(r.PublicClaims)+len(r.AppClaims) > 0
 }
 
-// SplitClaims implements actors.ClaimFilter. A null value in claims removes the private
-// claim of the same name.
+// SplitClaims implements actors.ClaimFilter. A null value in the claims argument removes
+// the private claim of the same name.
 func (v *Verifier) SplitClaims(claims, private []byte) (public, updated []byte) {
 	r := v.rules.Load()
 	public, omitted := selectClaims(r.PublicClaims, claims)
@@ -97,7 +98,7 @@ func (o object) extract(names []string) (claims []byte, omitted int) {
 		if !found || isNull(value) {
 			continue
 		}
-		delete(o, name) // names may contain duplicates
+		delete(o, name) // the names list may contain duplicates
 		member, ok := encodeMember(name, value)
 		if !ok || len("{}")+len(claims)+len(member) > MaxPublicBytes {
 			omitted++

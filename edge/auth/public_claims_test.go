@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestPublicClaims: other clients see the claims that the configuration names,
-// and nothing else of a token.
+// TestPublicClaims verifies that other clients see only the claims that the configuration
+// lists.
 func TestPublicClaims(t *testing.T) {
 	long := strings.Repeat("x", MaxPublicBytes)
 	for name, c := range map[string]struct {
@@ -47,7 +47,7 @@ func TestPublicClaims(t *testing.T) {
 	}
 }
 
-// TestAppClaims: applications hear of claims that no other client sees.
+// TestAppClaims verifies that the backend receives claims that other clients cannot see.
 func TestAppClaims(t *testing.T) {
 	cfg := secretConfig()
 	cfg.PublicClaims, cfg.AppClaims = []string{"name"}, []string{"role", "level"}
@@ -57,7 +57,7 @@ func TestAppClaims(t *testing.T) {
 	}
 }
 
-// TestPublicClaimsOfRefused: a refused client has none.
+// TestPublicClaimsOfRefused verifies that no claims are returned for a rejected token.
 func TestPublicClaimsOfRefused(t *testing.T) {
 	cfg := secretConfig()
 	cfg.PublicClaims = []string{"name"}

@@ -32,8 +32,8 @@ const MaxNodeBytes = 64
 //   - the authentication tag
 const (
 	resumeVersion = 2
-	// resumeWithoutNode is the previous version, which can still appear during a rolling
-	// upgrade. Such a token is decoded with an empty node.
+	// resumeWithoutNode is the previous token version, which can still appear during a
+	// rolling upgrade. Such a token is decoded with an empty node ID.
 	resumeWithoutNode = 1
 	// resumeTagBytes is the length of the authentication tag. The tag is the first half of
 	// an HMAC-SHA256, which is the minimum that RFC 2104 §5 recommends. An online attacker
@@ -45,8 +45,8 @@ const (
 	MaxResumeTokenBytes = (maxResumeBody+resumeTagBytes)*4/3 + 1
 )
 
-// resumeLabel is used to derive the signing key, so that the key differs from any other use
-// of the same secret, such as HS256.
+// resumeLabel is used to derive the signing key. The label ensures that the key is distinct
+// even if the same secret is used for another purpose, such as HS256.
 const resumeLabel = "hawser resume token v1"
 
 // ResumeConfig holds the secrets that sign resume tokens. All nodes of a cluster must use
@@ -56,7 +56,7 @@ type ResumeConfig struct {
 	// secret is used, so tokens are valid only in this process.
 	Secret string
 	// Previous is the previous secret after a rotation. Tokens that were signed with it
-	// remain valid. Remove it once the resume window has passed.
+	// remain valid. Remove the previous secret once the resume window has passed.
 	Previous string
 }
 
@@ -143,10 +143,10 @@ func (r *Resumer) Issue(c ResumeClaims) string {
 	return base64url.EncodeToString(r.signers[0].appendTag(b, b))
 }
 
-// Open verifies a resume token and returns its claims. The error is an *Error with
-// ReasonTooLong, ReasonMalformed, ReasonBadSignature or ReasonExpired. With ReasonExpired,
-// the claims are returned too, because a live session can outlast its token. The caller
-// must still check that the tenant and user match the new connection.
+// Open verifies a resume token and returns its claims. Any error is an *Error with
+// ReasonTooLong, ReasonMalformed, ReasonBadSignature or ReasonExpired. For an expired
+// token, Open returns the claims along with the error, because a live session can outlast
+// its token. The caller must still check that the tenant and user match the new connection.
 func (r *Resumer) Open(text string) (ResumeClaims, error) {
 	if len(text) > MaxResumeTokenBytes {
 		return ResumeClaims{}, permanentError(ReasonTooLong, "resume token has %d bytes; the limit is %d", len(text), MaxResumeTokenBytes)

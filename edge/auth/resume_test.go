@@ -55,8 +55,8 @@ func TestResumeRoundTrip(t *testing.T) {
 	}
 }
 
-// TestResumeOpensVersionBefore: tokens of nodes that are not upgraded yet open,
-// without a node.
+// TestResumeOpensVersionBefore verifies that a token in the previous format is accepted and
+// has an empty node ID.
 func TestResumeOpensVersionBefore(t *testing.T) {
 	r := newResumer(t, ResumeConfig{Secret: testSecret}, newTestClock())
 	body := binary.AppendUvarint([]byte{resumeWithoutNode, 7}, uint64(epoch.Add(time.Minute).UnixMilli()))
@@ -98,7 +98,7 @@ func TestResumeRotation(t *testing.T) {
 	wantReason(t, err, ReasonBadSignature, false)
 }
 
-// TestResumeBitFlips: no single changed bit gets through.
+// TestResumeBitFlips verifies that changing any single bit invalidates a token.
 func TestResumeBitFlips(t *testing.T) {
 	r := newResumer(t, ResumeConfig{Secret: testSecret}, newTestClock())
 	raw, err := base64.RawURLEncoding.DecodeString(r.Issue(goodResume()))
@@ -149,7 +149,7 @@ func TestResumeRefuses(t *testing.T) {
 	}
 }
 
-// seal gives any body a good tag.
+// seal returns a token that consists of the given body and a valid tag.
 func seal(r *Resumer, body string) string {
 	return base64.RawURLEncoding.EncodeToString(r.signers[0].appendTag([]byte(body), []byte(body)))
 }

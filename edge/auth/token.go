@@ -32,8 +32,8 @@ type header struct {
 var base64url = base64.RawURLEncoding.Strict()
 
 // parseToken splits a token into its parts and decodes them. It checks the length and the
-// number of dots first, because splitting a token that consists only of dots was the cause
-// of CVE-2025-30204.
+// number of dots before splitting. This avoids CVE-2025-30204, which was caused by
+// splitting a token that consists only of dots.
 func parseToken(s string, maxBytes int) (token, error) {
 	s = bareToken(s)
 	if len(s) > maxBytes {

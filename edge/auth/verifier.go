@@ -27,7 +27,7 @@ type Options struct {
 	// invalid grant. If it is nil, nothing is logged.
 	Log *slog.Logger
 	// Observe is called with the result of each verification, just before the done callback
-	// and on the same goroutine. It may be nil.
+	// and on the same goroutine. Observe may be nil.
 	Observe func(Reason)
 	// Omitted is called with the number of claims that were omitted from a valid token
 	// because they were too large. See Config.PublicClaims. It may be nil.
@@ -97,8 +97,8 @@ func newRules(cfg Config) (*rules, error) {
 	return &rules{Config: cfg, keys: keys, algorithms: usableAlgorithms(cfg, keys)}, nil
 }
 
-// usableAlgorithms returns the algorithms that any key could support. A token with a
-// different algorithm is rejected before its key is looked up.
+// usableAlgorithms returns the algorithms that at least one key could support. A token with
+// any other algorithm is rejected before its key is looked up.
 func usableAlgorithms(cfg Config, keys keyring) []string {
 	var algs []string
 	for _, alg := range Algorithms() {
@@ -116,7 +116,7 @@ func isSymmetric(alg string) bool { return strings.HasPrefix(alg, "HS") }
 
 // Open starts fetching the key set, if one is configured. Fetching continues until Close is
 // called or ctx is canceled. Open does not wait for the first fetch, but verifications that
-// need the key set do. It panics if it is called twice or after Close.
+// need the key set will wait. Open panics if it is called twice or after Close.
 func (v *Verifier) Open(ctx context.Context) {
 	if v.remote != nil {
 		v.remote.open(ctx)
@@ -158,10 +158,10 @@ func (v *Verifier) Stats() KeySetStats {
 	return v.remote.snapshot()
 }
 
-// Verify implements ports.Authenticator. It calls done exactly once, with an *Error if the
-// token is rejected. Normally, done is called before Verify returns. If the token's key
-// must be fetched first, done is called later on the fetching goroutine, so it must not
-// block.
+// Verify implements ports.Authenticator. It calls done exactly once, passing an *Error if
+// the token is rejected. Normally, done is called before Verify returns. If the token's key
+// must be fetched first, done is called later on the fetching goroutine. The callback must
+// therefore not block.
 func (v *Verifier) Verify(tenant, text string, done func(ports.Identity, error)) {
 	r := v.rules.Load()
 	if text == "" {
@@ -191,8 +191,8 @@ func (v *Verifier) Verify(tenant, text string, done func(ports.Identity, error))
 	v.finish(done, id, err)
 }
 
-// verifyLater verifies a token after the key set has been fetched. It is separate from
-// Verify so that the common path does not allocate its closure.
+// verifyLater verifies a token after the key set has been fetched. It is a separate
+// function so that the common path through Verify does not allocate a closure.
 func (v *Verifier) verifyLater(r *rules, t token, tenant string, guess bool, done func(ports.Identity, error)) {
 	v.remote.await(keyRequest{t.header.keyID, guess}, func(settled bool, err error) {
 		var id ports.Identity
@@ -231,8 +231,8 @@ func (r *rules) checkAnonymous() error {
 }
 
 // findKeys returns the candidate keys for a token. If it returns no keys and no error, the
-// key is not known yet. guess is true if the token does not identify a specific key, so
-// that a newer key set might contain the right key.
+// key is not known yet. The guess result is true if the token does not identify a specific
+// key, which means that a newer key set might contain the right key.
 func (v *Verifier) findKeys(r *rules, h header) (keys []key, guess bool, err error) {
 	if !slices.Contains(r.algorithms, h.alg) {
 		return nil, false, r.algorithmError(h.alg)
@@ -352,8 +352,8 @@ func (r *rules) checkIssuer(c claims) error {
 	return nil
 }
 
-// checkAudience checks the aud claim against Config.Audiences. If aud is absent, it checks
-// the client that the token was issued to instead.
+// checkAudience checks the aud claim against Config.Audiences. If aud is absent, it instead
+// checks the OAuth client that the token was issued to.
 func (r *rules) checkAudience(c claims) error {
 	if len(r.Audiences) == 0 {
 		return nil
@@ -397,8 +397,8 @@ func (r *rules) checkTenant(c claims, tenant string) error {
 		quoteFirst(c.audience), names.Clip(tenant), names.Clip(audiencePrefix+tenant))
 }
 
-// checkOnlyTenant applies Config.Tenant. It accepts any valid token for that tenant, unless
-// the token's aud explicitly names only other tenants.
+// checkOnlyTenant applies Config.Tenant. Any valid token is accepted for that tenant,
+// unless the token's aud claim explicitly names other tenants and omits this one.
 func (r *rules) checkOnlyTenant(c claims, tenant string) error {
 	marked := slices.DeleteFunc(slices.Clone(c.audience), func(a string) bool { return !strings.HasPrefix(a, audiencePrefix) })
 	if tenant == r.Tenant && (len(marked) == 0 || slices.Contains(marked, audiencePrefix+tenant)) {
@@ -416,8 +416,8 @@ func namesTenant(audience []string, tenant string) bool {
 	})
 }
 
-// quoteFirst formats a client-supplied list for an error message. It quotes the first entry
-// and counts the remaining entries.
+// quoteFirst formats a client-supplied list for an error message. The result contains the
+// first entry in quotes and the number of remaining entries.
 func quoteFirst(list []string) string {
 	switch len(list) {
 	case 0:

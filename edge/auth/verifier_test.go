@@ -80,7 +80,7 @@ func TestVerifyAccepts(t *testing.T) {
 	}
 }
 
-// TestVerifyRefuses has a line for each way in which a token can be wrong.
+// TestVerifyRefuses has a test case for each way in which a token can be invalid.
 func TestVerifyRefuses(t *testing.T) {
 	at := func(d time.Duration) int64 { return epoch.Add(d).Unix() }
 	tooMany := make([]string, maxPatterns+1)
@@ -92,7 +92,7 @@ func TestVerifyRefuses(t *testing.T) {
 		head    fields
 		claims  fields
 		want    Reason
-		message string // a part of it
+		message string // expected substring of the error message
 	}{
 		"expired":           {claims: fields{"exp": at(-3 * time.Minute)}, want: ReasonExpired, message: "token expired 3m ago"},
 		"expired at leeway": {claims: fields{"exp": at(-30 * time.Second)}, want: ReasonExpired, message: "30s ago"},
@@ -162,7 +162,7 @@ func TestVerifyRefuses(t *testing.T) {
 	}
 }
 
-// TestVerifyForm is about texts that are no tokens at all.
+// TestVerifyForm verifies that input that is not a well-formed JWT is rejected.
 func TestVerifyForm(t *testing.T) {
 	v := newVerifier(t, secretConfig(), Options{})
 	good := signSecret(t, nil, goodClaims())
@@ -211,8 +211,8 @@ func TestVerifyForm(t *testing.T) {
 	}
 }
 
-// strayBits sets bits below the last whole byte of the signature: lenient
-// decoders drop them, so one token would have several spellings.
+// strayBits sets the unused trailing bits in the signature's encoding. Lenient decoders
+// ignore these bits, which would give one token several valid encodings.
 func strayBits(token string) string {
 	const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 	last := strings.IndexByte(alphabet, token[len(token)-1])
@@ -258,15 +258,15 @@ func TestVerifyEachAlgorithm(t *testing.T) {
 		_, err := verifyNow(t, v, "demo", flipLast(sign(t, alg, key, head, goodClaims())))
 		wantReason(t, err, ReasonBadSignature, false)
 	}
-	// RFC 9864 renames EdDSA.
+	// RFC 9864 renames EdDSA to Ed25519.
 	renamed := sign(t, EdDSA, keyPairs()[EdDSA].Private, fields{"alg": "Ed25519", "kid": keyPairs()[EdDSA].ID}, goodClaims())
 	if _, err := verifyNow(t, v, "demo", renamed); err != nil {
 		t.Errorf("Ed25519: %v", err)
 	}
 }
 
-// TestAlgorithmConfusion is CVE-2015-9235: a token signed with HS256, the
-// public key being the secret.
+// TestAlgorithmConfusion verifies that an HS256 token is rejected if it uses the public key
+// as its secret (CVE-2015-9235).
 func TestAlgorithmConfusion(t *testing.T) {
 	pair := keyPairs()[RS256]
 	publicOnly := DefaultConfig()
@@ -283,7 +283,7 @@ func TestAlgorithmConfusion(t *testing.T) {
 			}
 		}
 	}
-	// A good key, and the header of another algorithm.
+	// The signing key is valid, but the header names a different algorithm.
 	v := newVerifier(t, withSecret, Options{})
 	_, err := verifyNow(t, v, "demo", sign(t, RS256, pair.Private, fields{"kid": pair.ID, "alg": HS256}, goodClaims()))
 	wantReason(t, err, ReasonBadSignature, false)
@@ -302,13 +302,13 @@ func TestVerifyKeyIDs(t *testing.T) {
 		_, err := verifyNow(t, v, "demo", token(kid))
 		wantReason(t, err, ReasonUnknownKey, false)
 	}
-	// A token without one means the key that there is.
+	// A token without a key ID is checked against the only key.
 	for _, kid := range []any{nil, ""} {
 		if _, err := verifyNow(t, v, "demo", token(kid)); err != nil {
 			t.Fatalf("kid %v: %v", kid, err)
 		}
 	}
-	// Keys without an id are tried for any.
+	// Keys without an ID are tried for every token.
 	cfg.PublicKeys = []PublicKey{{PEM: b.Public}, {PEM: a.Public}}
 	v = newVerifier(t, cfg, Options{})
 	for _, kid := range []any{nil, "a", "whatever"} {
@@ -387,7 +387,7 @@ func TestReasons(t *testing.T) {
 	}
 }
 
-// TestValidate breaks each field once.
+// TestValidate verifies that an invalid value is rejected for each field.
 func TestValidate(t *testing.T) {
 	set := func(c *Config) { c.JWKSURL = "https://id.example/keys" }
 	pair := keyPairs()[ES256]
@@ -451,7 +451,7 @@ func TestValidate(t *testing.T) {
 	}
 }
 
-// weakRSA is a public key of 1024 bits; only its size matters.
+// weakRSA returns a 1024-bit public key. Only its size matters.
 func weakRSA(t *testing.T) string {
 	t.Helper()
 	public := weakRSAKey(t)

@@ -56,8 +56,8 @@ func adminConfig(c config.Config, listener string) admin.Config {
 }
 
 // allowsManagement reports whether the admin API is served on the admin listener. Remote
-// callers need a token or a certificate, so if neither is configured, the API is served
-// only on a loopback address.
+// callers need a token or a certificate. If neither is configured, the API is served only
+// if the listener has a loopback address.
 func allowsManagement(c config.Config, listener string) bool {
 	return c.Admin.Guarded() || config.IsLocal(listener)
 }

@@ -61,7 +61,7 @@ func (n *Node) serveApp(cfg config.Config, l net.Listener, m *metrics.Metrics) (
 	return stop, nil
 }
 
-// appAccess returns the API keys and the channel rules that c configures.
+// appAccess returns the API keys and the channel rules that are configured in c.
 func appAccess(c config.Config) (a appapi.Access, err error) {
 	for _, r := range c.Rules() {
 		a.Rules = append(a.Rules, appapi.Rule{Pattern: r.Pattern, Presence: r.Presence, Bytes: r.Data == config.BytesData})

@@ -33,7 +33,8 @@ func postToAPI(t *testing.T, n *Node, key, method, body string) string {
 	return string(text)
 }
 
-// TestLargeCallsFitSmallQueues sends much more in one call than the queues to NATS hold.
+// TestLargeCallsFitSmallQueues verifies that a single call can send far more data than the
+// NATS queues can hold.
 func TestLargeCallsFitSmallQueues(t *testing.T) {
 	testkit.SkipIfShort(t)
 	n := startDev(t, func(c *config.Config) {
@@ -59,7 +60,7 @@ func TestLargeCallsFitSmallQueues(t *testing.T) {
 
 func TestWrongAPIKeyIsATrouble(t *testing.T) {
 	n := startDev(t, nil)
-	n.appFailures[appapi.FailureUnauthenticated].Record(time.Now().Add(-5*time.Second), io.EOF) // instead of waiting for 5 s
+	n.appFailures[appapi.FailureUnauthenticated].Record(time.Now().Add(-5*time.Second), io.EOF) // backdated to avoid a 5-second wait
 	for range 2 {
 		postToAPI(t, n, "hwk_secret", "publish", `{}`)
 	}

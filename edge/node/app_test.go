@@ -16,8 +16,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestApplicationByHTTP: what an application does by HTTP reaches a client, and
-// says what the cluster knows of it.
+// TestApplicationByHTTP verifies that a backend's HTTP calls reach a client and that the
+// responses reflect the state of the cluster.
 func TestApplicationByHTTP(t *testing.T) {
 	ctx := t.Context()
 	n := startDev(t, nil)
@@ -75,14 +75,14 @@ func TestApplicationByHTTP(t *testing.T) {
 			t.Errorf("%s %s: got %s, want %s", method, body, answer, part)
 		}
 	}
-	for range 2 { // the second is the same one again
+	for range 2 { // the second publication is a duplicate
 		if answer := call("publish", `"channel":"chat","data":{"n":1},"idempotency_key":"1"`); answer != "{}" {
 			t.Fatalf("publish: got %s", answer)
 		}
 	}
 	call("send", `"user":"ann","data":2`)
 	call("publish", `"channel":"chat","data":3`)
-	all := []string{<-got, <-got, <-got} // between channels and direct messages there is no order
+	all := []string{<-got, <-got, <-got} // publications and direct messages can arrive in any order
 	slices.Sort(all)
 	if want := []string{"3", "direct 2", `{"n":1}`}; !slices.Equal(all, want) {
 		t.Errorf("got %q, want %q", all, want)
@@ -93,7 +93,7 @@ func TestApplicationByHTTP(t *testing.T) {
 	want("sessions", `"user":"ann"`, `"node":"one"`)
 	want("channels", `"pattern":"*"`, `{"channels":[{"channel":"chat","subscribers":1}],"more":false}`)
 
-	// What the application begins, once it is answered, delivers.
+	// A subscription that the backend creates is active as soon as the call returns.
 	want("subscribe", `"user":"ann","channels":["given"]`, `{"sessions":1,"refusals":[]}`)
 	if answer := call("publish", `"channel":"given","data":4`); answer != "{}" {
 		t.Fatalf("publish: got %s", answer)

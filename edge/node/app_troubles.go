@@ -37,7 +37,7 @@ func (n *Node) reportAppFailure(kind appapi.Failure, cause error) {
 	n.appFailures[kind].Record(time.Now(), cause)
 }
 
-// appTroubles returns a problem report for each kind of API failure that persists.
+// appTroubles returns a problem report for each kind of API failure that keeps occurring.
 func (n *Node) appTroubles() (all []*clusterv1.Trouble) {
 	for _, failures := range n.appFailures {
 		all = append(all, failures.Troubles(time.Now())...)

@@ -72,8 +72,9 @@ func (n *Node) publishRing(ctx context.Context, cfg config.Config, clients, appl
 	t.Run(ctx, asked.SetRing)
 }
 
-// Beside sets the addresses of all nodes that run in this process. Without it, xDS clients
-// are sent this node's client and API ports for every node. It must be called before Run.
+// Beside sets the addresses of all nodes that run in this process. If Beside is not called,
+// xDS clients are told that every node uses the same client and API ports as this node.
+// Beside must be called before Run.
 func (n *Node) Beside(all map[string]Addrs) {
 	n.localNodes = make(map[string]place.Listeners, len(all))
 	for id, at := range all {

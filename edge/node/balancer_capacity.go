@@ -13,8 +13,8 @@ import (
 const capacityExpiry = 10 * time.Second
 
 // capacities holds the leader's latest report of which nodes can accept new clients. A
-// leader that runs an older release does not report capacity. In that case, no node diverts
-// load balancer traffic.
+// leader that runs an older release does not report capacity. In that case, nodes keep
+// receiving load balancer traffic even when they are full.
 type capacities struct {
 	mu       sync.Mutex
 	loads    *clusterv1.Loads // guarded by mu
@@ -66,15 +66,16 @@ func (n *Node) storeLoads(loads *clusterv1.Loads) {
 }
 
 // divertsClients reports whether load balancers should avoid this node because it is at
-// capacity. It returns false if all other nodes are at capacity too. Otherwise, commands
-// for open event streams (SSE) would not reach any node.
+// capacity. It returns false if all other nodes are also at capacity. If load balancers
+// avoided every node, clients could no longer send commands for their open event streams
+// (SSE).
 func (n *Node) divertsClients() bool {
 	now := time.Now()
 	return n.edge.Saturated(now) && n.balancing.capacities.hasCapacityElsewhere(now, n.member.View(), n.member.Self)
 }
 
-// acceptsClients returns the result for /ws/health. The node must be ready and must not be
-// diverting clients for lack of capacity.
+// acceptsClients returns the result of the /ws/health check. The check passes if the node
+// is ready and is not turning clients away for lack of capacity.
 func (n *Node) acceptsClients() error {
 	if err := n.Ready(); err != nil {
 		return err

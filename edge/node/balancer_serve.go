@@ -29,8 +29,9 @@ type balancing struct {
 	capacities capacities
 }
 
-// prepareBalancing initializes n.balancing and must be called before heartbeats start.
-// previous is this node's record in the last stored placement ring, or nil.
+// prepareBalancing initializes n.balancing. It must be called before heartbeats start. The
+// previous argument is this node's record in the last stored placement ring, and may be
+// nil.
 func (n *Node) prepareBalancing(cfg config.Config, l listeners, previous *clusterv1.Node, registry prometheus.Registerer) {
 	b := &n.balancing
 	b.dropped = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "hawser_edge_balancer_dropped_total",
@@ -70,9 +71,9 @@ func (n *Node) serveBalancers(ctx context.Context, cfg config.Config, l listener
 	return server
 }
 
-// endUndrain waits until every load balancer has had time to clear its HAProxy drain state
-// for this node. It then stops sending the undrain signal and records that in the data
-// directory.
+// endUndrain stops signaling HAProxy to clear its drain state for this node. It first waits
+// until every load balancer has had time to receive the signal. Afterward, it records in
+// the data directory that the signal was sent.
 func (n *Node) endUndrain(ctx context.Context, dataDir string) {
 	if n.balancing.undrains.Load() {
 		select {

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestBalancerParts: each part that the RUNBOOK names works, and there are no others.
+// TestBalancerParts verifies that each component listed in the runbook can be checked, and
+// that other names are unknown.
 func TestBalancerParts(t *testing.T) {
 	n := startNode(t, func(c *config.Config) { c.Edge.Shards = 2 })
 	for name, want := range map[string]bool{"nats": true, "raft": true, "disk": true, "shard/0": true, "shard/1": true,

@@ -16,8 +16,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestBlockHolds: a blocked user is kept out by every node, also after a restart and by a
-// node that comes later, until it is unblocked.
+// TestBlockHolds verifies that every node rejects a blocked user until the block is lifted.
+// This includes a restarted node and a node that joins later.
 func TestBlockHolds(t *testing.T) {
 	testkit.SkipIfShort(t)
 	cfg := config.Dev()
@@ -69,9 +69,9 @@ func TestBlockHolds(t *testing.T) {
 	}
 }
 
-// TestEndedWhileAway: a subscription that the application has begun, and ended while its client
-// was away, does not come back with the client, also when the node was restarted meanwhile.
-// Others do.
+// TestEndedWhileAway verifies that a backend-initiated subscription is not restored if the
+// backend ended it while the client was offline, even after a node restart. The client's
+// other subscriptions are restored.
 func TestEndedWhileAway(t *testing.T) {
 	testkit.SkipIfShort(t)
 	cfg := config.Dev()
@@ -80,9 +80,9 @@ func TestEndedWhileAway(t *testing.T) {
 	cfg.Node.ID, cfg.Node.DataDir = "one", t.TempDir()
 	cfg.Channels = []config.ChannelRule{{Pattern: ">", Subscribe: config.Refuse, Publish: config.Refuse}}
 	n, stop := start(t, cfg)
-	var at atomic.Value // where the node is; empty: the client does not get there
+	var at atomic.Value // the node's address; empty makes the node unreachable
 	at.Store(n.Addrs().Edge)
-	var last atomic.Value // connection
+	var last atomic.Value // the most recent connection
 	given := make(chan *client.Subscription, 2)
 	c, err := client.New(client.Config{URL: n.Addrs().WebSocket("demo"),
 		Token: func(context.Context, client.TokenReason) (string, error) {
@@ -146,7 +146,7 @@ func TestEndedWhileAway(t *testing.T) {
 		t.Errorf("got session %+v, want %s to go on", now, session)
 	}
 
-	// The application may begin it anew, and that holds.
+	// The backend can create the subscription again, and the new subscription persists.
 	if done, err := (apiCluster{n}).Change(t.Context(), &clusterv1.ChangeAsk{Tenant: "demo", User: "ann", Subscribe: []string{"ended"}}); done.Sessions != 1 || err != nil {
 		t.Fatalf("subscribe again: got %+v, %v", done, err)
 	}

@@ -11,8 +11,8 @@ import (
 	"hawser/edge/node/config"
 )
 
-// TestExplainChannel asks a real node about a channel and about the session
-// that is subscribed to it.
+// TestExplainChannel queries a real node about a channel and about the session that is
+// subscribed to that channel.
 func TestExplainChannel(t *testing.T) {
 	n := startNode(t, func(c *config.Config) {
 		c.Channels = []config.ChannelRule{

@@ -13,12 +13,12 @@ import (
 )
 
 // degradeInterval is how often the node checks whether it is degraded. The fabric sends a
-// canary message every second and allows 3 s for it (CanaryTimeout), so clients are
-// notified within 5 s of a failure.
+// test message through NATS every second and waits up to 3 seconds for it (CanaryTimeout).
+// Clients are therefore notified within 5 seconds of a failure.
 const degradeInterval = 200 * time.Millisecond
 
-// degradeLoop notifies clients when this node becomes unable to deliver messages and when
-// it recovers. Operators find the details in the readiness check.
+// degradeLoop notifies clients when this node becomes unable to deliver messages, and again
+// when the node recovers. The readiness check gives operators the details.
 func (n *Node) degradeLoop(ctx context.Context) {
 	told := n.conditions.New(conditions.Kind{Began: "node is degraded; clients stay connected and have been notified", Over: "node is no longer degraded; clients have been notified",
 		Brief: "node was degraded briefly; clients were notified", Grace: conditions.DefaultGrace}, "node", n.member.Self)

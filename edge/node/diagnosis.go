@@ -18,8 +18,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// silentAfter is how long a node can go without a heartbeat before requests stop waiting
-// for it.
+// silentAfter is how long a node can go without sending a heartbeat before other nodes stop
+// waiting for its responses.
 const silentAfter = 2500 * time.Millisecond
 
 // diagnosis detects why clients or backends cannot use this node. It does not run on a
@@ -52,7 +52,7 @@ func (n *Node) openDiagnosis(l *listeners, registry prometheus.Registerer, m *me
 	}
 }
 
-// subscribeToProbes accepts requests from other nodes to probe their ports, until stop is
+// subscribeToProbes handles requests to probe the ports of other nodes, until stop is
 // called.
 func (n *Node) subscribeToProbes() (stop func(), err error) {
 	if !n.host.isReal() {
@@ -72,8 +72,8 @@ func (n *Node) clientTroubles() []*clusterv1.Trouble {
 	return slices.Concat(full, n.diagnosis.ports.Troubles(), n.diagnosis.rejections.Troubles())
 }
 
-// isSilent reports whether a node has stopped sending heartbeats. Only voters receive
-// heartbeats, so it always returns false on other nodes.
+// isSilent reports whether the given node has stopped sending heartbeats. Only voters
+// receive heartbeats, so isSilent always returns false on a node that is not a voter.
 func (n *Node) isSilent(node string) bool {
 	select {
 	case <-n.started:

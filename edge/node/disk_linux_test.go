@@ -1,8 +1,8 @@
 //go:build !race
 
-// nats-server 2.15.2 has a data race when JetStream is started again (its
-// jsAPIRoutedReqs are replaced without a lock), which does no harm: its old and new
-// queues are both served.
+// This file is excluded from race builds because nats-server 2.15.2 has a data race when
+// JetStream restarts: jsAPIRoutedReqs is replaced without a lock. The race is harmless,
+// because both the old and the new queue are served.
 
 package node
 
@@ -22,8 +22,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestFullDisk: a node whose disk is full says so to balancers and clients, and
-// all works again once there is space, without a restart.
+// TestFullDisk verifies that a node reports a full disk to load balancers and clients, and
+// that it recovers without a restart once space is available.
 func TestFullDisk(t *testing.T) {
 	testkit.SkipIfShort(t)
 	dir := t.TempDir()
@@ -65,7 +65,8 @@ func TestFullDisk(t *testing.T) {
 	if err := publish(); !errors.As(err, &refused) || !refused.Temporary || !strings.Contains(refused.Message, "disk is full") {
 		t.Errorf("got %v, want that the disk is full", err)
 	}
-	// The node may have measured before the last blocks were written, or freed some since.
+	// The node may have measured the free space before the last blocks were written, or it
+	// may have freed some blocks since then.
 	await(t, func() bool {
 		_, rest, _ := strings.Cut(page(t, n, "/metrics"), `hawser_node_disk_free_bytes{setting="node.data_dir"} `)
 		var free float64
@@ -82,7 +83,7 @@ func TestFullDisk(t *testing.T) {
 	}
 }
 
-// page is what the admin endpoint answers.
+// page returns the admin endpoint's response body for the given path.
 func page(t *testing.T, n *Node, path string) string {
 	t.Helper()
 	resp, err := http.Get("http://" + n.Addrs().Admin + path)

@@ -1,7 +1,7 @@
 // Package node assembles a hawser node from its components: NATS, cluster membership, the
 // actor system, the client transports, the backend integrations, metrics and the admin
-// endpoint. It contains the wiring and the process lifecycle. The rules are in the packages
-// that it imports.
+// endpoint. It contains the wiring and the process lifecycle. The logic itself is in the
+// packages that it imports.
 //
 // Subpackage config defines and loads the configuration. Subpackage offline works on the
 // files of a stopped node.
@@ -32,5 +32,5 @@
 //
 // # Queues
 //
-// Node.failed has a buffer slot for every sender. The first error stops the node.
+// The Node.failed channel has a buffer slot for every sender. The first error stops the node.
 package node

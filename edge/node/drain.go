@@ -13,16 +13,16 @@ import (
 )
 
 // ErrAllStop is the cancellation cause for Run's context when all nodes of a cluster stop
-// together, as in hawser dev. The node then does not move sessions to other nodes or
-// announce its departure, because those nodes are stopping too.
+// together, as they do in hawser dev. In that case, the node does not announce its
+// departure or move its sessions, because the other nodes are stopping too.
 var ErrAllStop = errors.New("node: all nodes in the cluster are stopping")
 
-// drain removes all connections from the node. why is the reason that the node is stopping.
-// /readyz fails from the start, so that load balancers stop sending clients.
+// drain removes all connections from the node. The why argument is the reason for stopping.
+// /readyz fails as soon as the drain begins, so that load balancers stop sending clients.
 //
-// In a cluster, the sessions move to other nodes, which is invisible to users of an SDK. If
-// no other node can take them, drain closes the connections at the configured rate with
-// cause.Shutdown. Each client receives its own reconnect delay.
+// In a cluster, the sessions move to other nodes, and the SDKs hide the move from the
+// application. If no other node can take the sessions, drain closes the connections at the
+// configured rate with cause.Shutdown. Each client receives its own reconnect delay.
 func (n *Node) drain(why error) {
 	cfg := n.currentConfig().Node
 	n.draining.Store(true)
@@ -65,8 +65,9 @@ func (n *Node) drain(why error) {
 	}
 }
 
-// leaveRing requests the removal of this node from the placement ring, after which the
-// mover moves the sessions. It returns an error if there is no other node or no leader.
+// leaveRing requests that this node be removed from the placement ring. The removal causes
+// the mover to move the node's sessions. leaveRing returns an error if there is no other
+// node or no leader.
 func (n *Node) leaveRing(ctx context.Context, cfg config.Node) error {
 	if n.placer.Alone() {
 		return errors.New("there is no other node")
@@ -80,15 +81,15 @@ func (n *Node) leaveRing(ctx context.Context, cfg config.Node) error {
 
 // electionWait returns how long a stopping node waits for a leader before it closes its
 // connections. Voters need up to two leader timeouts to detect that the leader is gone, and
-// up to two more for each election round. The result allows for two rounds, but uses at
-// most half of the drain timeout.
+// up to two more for each election round. The result allows for two rounds, but is capped
+// at half of the drain timeout.
 func electionWait(leaderTimeout, drainTimeout time.Duration) time.Duration {
 	return min(max(6*leaderTimeout, 3*time.Second), drainTimeout/2)
 }
 
-// awaitMoved waits until all sessions have moved and all clients that this node relays have
-// reconnected directly to their home nodes. If ctx is done first, it closes the remaining
-// connections.
+// awaitMoved waits until all sessions have moved. It also waits for the clients that this
+// node relays to reconnect directly to their home nodes. If ctx is done first, awaitMoved
+// closes the remaining connections.
 func (n *Node) awaitMoved(ctx context.Context) error {
 	err := ticks.Await(ctx, drainPollInterval, func() bool { return n.system.Conns()+n.edge.Tunnels() == 0 })
 	if err != nil {
@@ -123,14 +124,14 @@ func drainRate(conns int, cfg config.Node) float64 {
 	return max(rate, needed)
 }
 
-// kickPaced closes rate connections per second until all of conns are closed or ctx is
-// done.
+// kickPaced closes the given connections until all are closed or ctx is done. The rate is
+// in connections per second.
 func kickPaced(ctx context.Context, conns []*actors.Conn, rate float64) {
 	forEachPaced(ctx, conns, rate, func(c *actors.Conn) { c.Kick(cause.Shutdown, actors.DefaultRetryAfter) })
 }
 
-// forEachPaced calls do for each connection, rate times per second. It returns early if ctx
-// is done.
+// forEachPaced calls the do callback for each connection, at the given rate in calls per
+// second. It returns early if ctx is done.
 func forEachPaced(ctx context.Context, conns []*actors.Conn, rate float64, do func(*actors.Conn)) {
 	const step = 10 * time.Millisecond
 	ticker := time.NewTicker(step)

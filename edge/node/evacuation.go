@@ -11,8 +11,8 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// newEvacuator returns the node's evacuator. It is called before the actor system and the
-// transport server exist, so the evacuator reaches them through closures.
+// newEvacuator returns the node's evacuator. The actor system and the transport server do
+// not exist yet at this point, so the evacuator accesses them through closures.
 func (n *Node) newEvacuator() *evacuate.Evacuator {
 	return evacuate.New(evacuate.Deps{Self: n.member.Self, View: n.member.View, Web: n.web, Log: n.log, Delivers: n.servesClients,
 		Conns:               func() []*actors.Conn { return n.system.Snapshot() },
@@ -31,7 +31,7 @@ func (n *Node) newEvacuator() *evacuate.Evacuator {
 func (n *Node) servesClients() bool { return n.brokerErr() == nil && !n.member.IsEvicted() }
 
 // catchUpLoop applies the changes that the node missed while it was paused, partitioned or
-// evicted. Client connections stay open in the meantime. It runs until ctx is done.
+// evicted. Client connections stay open in the meantime. The loop runs until ctx is done.
 func (n *Node) catchUpLoop(ctx context.Context) {
 	var rules home.CatchUp
 	for range ticks.Each(ctx, degradeInterval) {
@@ -49,8 +49,8 @@ func (n *Node) catchUpLoop(ctx context.Context) {
 	}
 }
 
-// reauthorize requests every client to reconnect so that it is authorized again. The SDKs
-// do this without interrupting the session.
+// reauthorize asks all clients to reconnect so that they are authorized again. The SDKs
+// reconnect without interrupting the session.
 func (n *Node) reauthorize(ctx context.Context, within time.Duration) {
 	const spread = 5 // seconds
 	conns := n.system.Snapshot()

@@ -13,8 +13,8 @@ import (
 	"hawser/edge/node/config"
 )
 
-// TestEventOfAnotherNode: operators see what the failure detector suspects
-// whichever node they ask, and not only at the leader, which runs it.
+// TestEventOfAnotherNode verifies that failure detector events are visible on every node,
+// although only the leader runs the detector.
 func TestEventOfAnotherNode(t *testing.T) {
 	cfg := config.Dev()
 	cfg.Edge.Listen, cfg.Admin.Listen, cfg.Cluster.Listen, cfg.NATS.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
@@ -29,9 +29,9 @@ func TestEventOfAnotherNode(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	told := make(chan struct{})
-	go func() { // joined below
+	go func() { // the test waits for this goroutine below
 		defer close(told)
-		again := time.NewTicker(50 * time.Millisecond) // until second has joined and listens
+		again := time.NewTicker(50 * time.Millisecond) // repeat until the second node has joined and is listening
 		defer again.Stop()
 		for ctx.Err() == nil {
 			first.member.BroadcastEvent(detector.Event{Kind: detector.Suspect, Node: "third", Reason: "3 heartbeats missed"}, first.events.Event)

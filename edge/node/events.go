@@ -7,8 +7,8 @@ import (
 )
 
 // eventRelay forwards cluster events to the admin server, which streams them to operators.
-// It is needed because the admin server is opened after the components that produce the
-// events. The zero value is ready to use, and the methods are safe for concurrent use.
+// The relay is needed because the admin server is opened after the components that produce
+// the events. The zero value is ready to use, and the methods are safe for concurrent use.
 type eventRelay struct {
 	mu     sync.Mutex // held while forwarding, so that leader changes stay in order
 	admin  eventSink  // nil until Attach is called
@@ -22,7 +22,8 @@ type eventSink interface {
 	HealthChanged(node, what, reason string)
 }
 
-// Attach starts forwarding events to a. If a leader is already known, it is reported first.
+// Attach starts forwarding events to the given sink. If the leader is already known, the
+// first event reports that leader.
 func (s *eventRelay) Attach(a eventSink) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

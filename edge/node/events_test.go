@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestLeaderBeforeTheStream: a leader that is known before there is an admin endpoint
-// is its first event.
+// TestLeaderBeforeTheStream verifies that a leader elected before the admin endpoint opens
+// is reported in the first event.
 func TestLeaderBeforeTheStream(t *testing.T) {
 	s, got := new(eventRelay), new(leaders)
 	s.LeaderChanged("n1")

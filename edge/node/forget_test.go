@@ -15,8 +15,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestCacheClearedForAbsentSession: a request that names a disconnected session clears the
-// cached hook decisions of its user, and keeps those of other users.
+// TestCacheClearedForAbsentSession verifies that a request naming a disconnected session
+// clears the cached hook decisions for that session's user, but not for other users.
 func TestCacheClearedForAbsentSession(t *testing.T) {
 	var requests atomic.Int32
 	application := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -32,7 +32,7 @@ func TestCacheClearedForAbsentSession(t *testing.T) {
 	n := startDev(t, func(c *config.Config) {
 		c.Hooks.URL, c.Hooks.Connect, c.Hooks.Headers = application.URL, true, []string{"Cookie"}
 	})
-	// visit connects and disconnects. It reports whether the application was called.
+	// visit connects and disconnects. It reports whether the backend was called.
 	visit := func(user string) (session string, called bool) {
 		before := requests.Load()
 		c, err := client.New(client.Config{URL: n.Addrs().WebSocket("demo"), Header: http.Header{"Cookie": {"sid=" + user}}})

@@ -19,17 +19,17 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestHistoryFromStreamToClient has the real parts in one process: a stream in
-// the embedded NATS, fabric, actors, engine and SDK. While publications come,
-// the reader is moved, disconnected, and its hot buffer taken away; it sees
-// each of them once, in order, and hears of no gap.
+// TestHistoryFromStreamToClient tests history end to end in one process, using embedded
+// NATS, the fabric, the actors, the transport and the SDK. While messages are being
+// published, the reader is moved and disconnected, and the in-memory history buffer
+// overflows. The reader must receive each message once, in order, with no gap reported.
 func TestHistoryFromStreamToClient(t *testing.T) {
 	testkit.SkipIfShort(t)
 	n := startNode(t, func(c *config.Config) {
 		c.Channels = []config.ChannelRule{{Pattern: ">", Subscribe: "allow", Publish: "allow", PublishTo: "channel", Class: config.History}}
 		c.Edge.HotBytes, c.Edge.HotTotalBytes = 2*config.KiB, 2*config.KiB
 		c.Edge.RateMessages = 0
-		c.Journal.Mode = config.JournalOff // the story wants the reader back within 15 publications
+		c.Journal.Mode = config.JournalOff // the reader must reconnect within 15 publications
 	})
 	ctx := t.Context()
 	var mu sync.Mutex
@@ -60,7 +60,7 @@ func TestHistoryFromStreamToClient(t *testing.T) {
 			})
 		case 25:
 			n.eachOf(reader, func(c shifted) { c.Disconnect(cause.Overload, 0, "") })
-		case 39: // the rest came while the reader was away, and more than memory has
+		case 39: // the reader missed more publications than the in-memory buffer holds
 			await(t, func() bool {
 				mu.Lock()
 				defer mu.Unlock()
@@ -80,7 +80,7 @@ func TestHistoryFromStreamToClient(t *testing.T) {
 	}
 }
 
-// await returns when condition holds.
+// await waits until condition returns true.
 func await(t *testing.T, condition func() bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
@@ -96,13 +96,13 @@ func await(t *testing.T, condition func() bool) {
 	}
 }
 
-// shifted is what the test does to a connection.
+// shifted lists the operations that the test performs on a connection.
 type shifted interface {
 	Move(*clientv1.Move)
 	Disconnect(code cause.Code, retryAfter time.Duration, url string)
 }
 
-// eachOf calls do with the connections of a client's session.
+// eachOf calls the do callback for each connection of the client's session.
 func (n *Node) eachOf(c *client.Client, do func(shifted)) {
 	for _, conn := range n.system.Snapshot() {
 		if _, session, _, ok := conn.Session(); ok && session == c.Session().ID {
@@ -111,7 +111,8 @@ func (n *Node) eachOf(c *client.Client, do func(shifted)) {
 	}
 }
 
-// startNode runs a node until the test ends. It returns once the node has its streams.
+// startNode runs a node until the test ends. It returns once the node's JetStream streams
+// are available.
 func startNode(t *testing.T, change func(*config.Config)) *Node {
 	t.Helper()
 	cfg := config.Dev()
@@ -137,7 +138,7 @@ func startNode(t *testing.T, change func(*config.Config)) *Node {
 	case err := <-done:
 		t.Fatal(err)
 	}
-	await(t, func() bool { // of the channels with history
+	await(t, func() bool { // wait for the JetStream streams that store history
 		return !slices.ContainsFunc(n.fabric.Streams(), func(s history.StreamState) bool { return s.Err != nil })
 	})
 	return n

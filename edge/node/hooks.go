@@ -24,20 +24,21 @@ func (n *Node) openHooks(cfg config.Config, m *metrics.Metrics) (decider ports.D
 		"url", names.RedactURLs(h.URL), "outage", h.Outage)
 	n.hooks, err = hooks.New(hooks.Config{URL: h.URL, Token: h.Token.Reveal(), Timeout: h.Timeout, MaxInFlight: h.MaxInFlight,
 		AllowOutage: h.Outage == config.AllowOutage, RequestNATS: n.askByNATS, Headers: h.Headers, Methods: h.RPC, ClaimFilter: n.verifier, Log: n.conditions.Slog(),
-		// Only sessions trigger hook requests, so the actor system exists when this is
-		// called.
+		// Hook requests are triggered only by sessions, so the actor system exists by the
+		// time this function is called.
 		Claims: func(session string) []byte { return n.system.PrivateClaims(session) }}, m, func(err error) { failing.Report(err) })
 	return n.hooks, err
 }
 
-// askByNATS sends a hook request over NATS. It implements hooks.Ask.
+// askByNATS sends a hook request over NATS. It implements hooks.NATSRequestFunc.
 func (n *Node) askByNATS(subject, trace string, data []byte, done func([]byte, error)) {
 	n.fabric.RequestBackend(subject, trace, data, func(reply []byte, err error) { done(reply, classifyNATSError(err)) })
 }
 
 // classifyNATSError distinguishes the node's own errors from the errors that the hook
-// service returned. Several of them have code 503, but a full queue must not count as an
-// outage, because clients can fill the queue.
+// service returned. Several of the node's errors have code 503, so the code alone is not
+// enough. In particular, a full queue must not count as an outage, because clients can fill
+// the queue.
 func classifyNATSError(err error) error {
 	e, ok := errors.AsType[*status.Error](err)
 	if !ok || e.FromService || e.Code == status.CodeTooLarge {
@@ -73,8 +74,8 @@ func (n *Node) closeHooks() {
 	}
 }
 
-// forget discards the cached approvals for a user, or for the session of an anonymous
-// client, so that the backend has to approve the next request again.
+// forget discards the cached approvals for a user or an anonymous session, so that the next
+// request goes to the backend for approval.
 func (n *Node) forget(tenant, user, session string) {
 	if n.hooks != nil {
 		n.hooks.Invalidate(tenant, user, session)

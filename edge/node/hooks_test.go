@@ -25,10 +25,10 @@ import (
 	"hawser/tests/testkit"
 )
 
-// devSecret signs the tokens of a node of startDev.
+// devSecret signs the tokens for nodes that startDev starts.
 const devSecret = "0123456789abcdef0123456789abcdef"
 
-// startDev runs a node like that of hawser dev, on free ports, until the test ends.
+// startDev runs a node with the hawser dev configuration on free ports until the test ends.
 func startDev(t *testing.T, change func(*config.Config)) *Node {
 	t.Helper()
 	cfg := config.Dev()
@@ -62,8 +62,8 @@ func startDev(t *testing.T, change func(*config.Config)) *Node {
 	return n
 }
 
-// TestLoginByCookie: a client without a token is known to the application by its
-// cookie, which then decides what it may follow and publish.
+// TestLoginByCookie verifies that the backend can identify a client by its cookie when
+// there is no token, and can control where that client may subscribe and publish.
 func TestLoginByCookie(t *testing.T) {
 	testkit.SkipIfShort(t)
 	var bobs atomic.Int32
@@ -89,7 +89,7 @@ func TestLoginByCookie(t *testing.T) {
 	}))
 	defer application.Close()
 	n := startDev(t, func(cfg *config.Config) {
-		cfg.Auth = config.Default().Auth // no key at all
+		cfg.Auth = config.Default().Auth // no token keys are configured
 		cfg.Hooks.URL, cfg.Hooks.Connect, cfg.Hooks.Headers = application.URL+"/hawser", true, []string{"cookie"}
 		cfg.Channels = []config.ChannelRule{{Pattern: ">", Subscribe: config.ByApp, Publish: config.ByApp, PublishTo: config.ToChannel}}
 	})

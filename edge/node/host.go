@@ -15,9 +15,9 @@ import (
 	"hawser/edge/transport/tcp"
 )
 
-// Host provides a node's access to the network. The zero value uses the real machine, and
-// the simulator supplies its own functions. Dial is responsible for name resolution. TLS is
-// layered on top in both cases.
+// Host provides a node's access to the network. The zero value uses the real machine. The
+// simulator supplies its own functions instead. Dial is responsible for name resolution. In
+// both cases, the node adds TLS on top of the connections.
 type Host struct {
 	// Listen opens a TCP listener. If it is nil, the operating system's network is used.
 	Listen func(network, address string) (net.Listener, error)
@@ -96,8 +96,8 @@ func (l listeners) close() {
 	}
 }
 
-// listen opens the listener for a configuration key. If clients is true, it applies the
-// socket options for client connections.
+// listen opens the listener for the given configuration key. If the clients argument is
+// true, it applies the socket options for client connections.
 func (h Host) listen(cfg config.Config, key, address string, clients bool) (net.Listener, error) {
 	if h.Listen != nil {
 		return h.Listen("tcp", address)
@@ -139,8 +139,8 @@ func (h Host) transport(c config.Cluster) *http.Transport {
 	return transport
 }
 
-// listen opens a TCP listener for a configuration key. Its errors include the key and the
-// address.
+// listen opens a TCP listener for the given configuration key. Its errors include the key
+// and the address.
 func listen(lc *net.ListenConfig, key, address string) (net.Listener, error) {
 	l, err := lc.Listen(context.Background(), "tcp", address)
 	if errors.Is(err, syscall.EADDRINUSE) {

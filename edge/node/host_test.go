@@ -11,8 +11,8 @@ import (
 	"hawser/edge/transport/admission"
 )
 
-// TestConnectionsWithinFiles: what the node promises is what it can hold, and
-// the operator hears of the difference.
+// TestConnectionsWithinFiles verifies that edge.max_connections is capped by the open file
+// limit, and that the node logs a warning if the configured value is too high.
 func TestConnectionsWithinFiles(t *testing.T) {
 	files := admission.FileLimit()
 	if files == 0 {

@@ -7,18 +7,18 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// skipTakenChapters handles the case in which an earlier process with the same node ID has
-// already written the journal chapter for this incarnation. It starts a new incarnation
-// after all such chapters, without disconnecting clients. It returns false if the chapter
-// belongs to this process.
-func (n *Node) skipTakenChapters(ctx context.Context, incarnation uint64) bool {
+// skipTakenSegments handles the case in which an earlier process with the same node ID has
+// already written the journal segment for this incarnation. Without disconnecting any
+// clients, it switches to an incarnation that is later than all such segments. It returns
+// false if the segment belongs to this process.
+func (n *Node) skipTakenSegments(ctx context.Context, incarnation uint64) bool {
 	j := n.journal()
 	if !j.IsTaken(incarnation) {
 		return false
 	}
 	for n.member.Incarnation() == incarnation && !n.member.HasLeft() {
-		// Wait while the node is draining or not registered. A new incarnation would cancel
-		// the drain, or displace the process that owns the node's record.
+		// Wait while the node is draining or not yet registered. Starting a new incarnation
+		// now would cancel the drain or displace the process that owns the node's record.
 		if n.drainErr() == nil && n.member.Ready() == nil {
 			if last, err := j.LastIncarnation(ctx); err == nil {
 				n.log.Info("the journal has records from an earlier node with the same ID; continuing with a later incarnation", "node", n.member.Self, "incarnation", last)

@@ -80,7 +80,7 @@ func (n *Node) newSessionJournal(cfg config.Config) ports.Journal {
 	return n.sessionJournal
 }
 
-// openJournal opens the session journal and starts the chapter for this incarnation.
+// openJournal opens the session journal and starts the segment for this incarnation.
 func (n *Node) openJournal(cfg config.Config) error {
 	if n.sessionJournal == nil {
 		return nil
@@ -108,7 +108,7 @@ func (n *Node) closeJournal() {
 }
 
 // openProbe loads the eBPF probe that reports why client TCP connections break. If the
-// process is not allowed to load it, the node runs without it.
+// process lacks permission to load the probe, the node runs without it.
 func (n *Node) openProbe(cfg config.Config, clients net.Listener, m *metrics.Metrics) {
 	if cfg.Edge.EBPF == "off" || !n.host.isReal() {
 		return
@@ -159,15 +159,15 @@ func (n *Node) journal() *journal.Journal {
 	return n.sessionJournal.journal.Load()
 }
 
-// reregisterLoop starts a new incarnation whenever another node seals the journal chapter
-// of the current one. It runs until ctx is done.
+// reregisterLoop starts a new incarnation whenever another node seals the current
+// incarnation's journal segment. It runs until ctx is done.
 func (n *Node) reregisterLoop(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case incarnation := <-n.fencedAt:
-			if !n.skipTakenChapters(ctx, incarnation) {
+			if !n.skipTakenSegments(ctx, incarnation) {
 				n.reregister(ctx, incarnation)
 			}
 		}
@@ -175,8 +175,8 @@ func (n *Node) reregisterLoop(ctx context.Context) {
 }
 
 // reregister starts a new incarnation after another node has sealed this incarnation's
-// journal chapter. It does nothing if the failure detector has already handled the
-// eviction. It also does nothing if the placement ring has a later incarnation. That
+// journal segment. It does nothing if the failure detector has already handled the
+// eviction. It also does nothing if the placement ring lists a later incarnation. That
 // incarnation belongs to another process with the same node ID, which is about to replace
 // this process.
 func (n *Node) reregister(ctx context.Context, incarnation uint64) {
@@ -185,7 +185,7 @@ func (n *Node) reregister(ctx context.Context, incarnation uint64) {
 		n.member.View().Node(n.member.Self).GetIncarnation() > incarnation {
 		return
 	}
-	n.onEvicted("another node sealed this node's journal chapter")
+	n.onEvicted("another node sealed this node's journal segment")
 	if err := n.member.Reregister(ctx); err != nil {
 		n.log.Error("cannot register the new incarnation yet; retrying", "node", n.member.Self, "err", err)
 	}

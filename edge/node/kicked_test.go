@@ -14,7 +14,7 @@ import (
 	"hawser/tests/wsconform"
 )
 
-// connected opens a connection with a resume token, and returns what the node says.
+// connected opens a connection with the given resume token and returns the node's response.
 func connected(t *testing.T, n *Node, resumeToken string) (answer struct {
 	Session     string `json:"session"`
 	ResumeToken string `json:"resume_token"`
@@ -35,7 +35,7 @@ func connected(t *testing.T, n *Node, resumeToken string) (answer struct {
 	if _, err := conn.Write(frame.AppendMasked(nil, frame.Text, []byte(command), [4]byte{1, 2, 3, 4})); err != nil {
 		t.Fatal(err)
 	}
-	head := make([]byte, 4) // the answer has 126 bytes to 64 KiB
+	head := make([]byte, 4) // frame header for a payload of 126 bytes to 64 KiB
 	if _, err := io.ReadFull(conn, head); err != nil {
 		t.Fatal(err)
 	}
@@ -50,14 +50,14 @@ func connected(t *testing.T, n *Node, resumeToken string) (answer struct {
 	return answer
 }
 
-// TestKickHolds: a kicked session stays so when the node starts again, and on a node
-// that comes into the ring afterwards.
+// TestKickHolds verifies that a kicked session cannot be resumed after the node restarts,
+// or on a node that joins the cluster later.
 func TestKickHolds(t *testing.T) {
 	testkit.SkipIfShort(t)
 	cfg := config.Dev()
 	cfg.Edge.Listen, cfg.Admin.Listen, cfg.Cluster.Listen, cfg.NATS.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
 	cfg.Node.ID, cfg.Node.DataDir, cfg.Auth.ResumeSecret = "first", t.TempDir(), "a secret that both nodes of this know"
-	cfg.Node.DrainTimeout = time.Second // the clients of this test never move
+	cfg.Node.DrainTimeout = time.Second // the clients in this test ignore move requests
 	first, stop := start(t, cfg)
 	kept, kicked := connected(t, first, ""), connected(t, first, "")
 	if first.registry.EndSession(t.Context(), "demo", kicked.Session).Node == "" {

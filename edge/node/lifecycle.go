@@ -18,9 +18,9 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// Run starts the node and serves clients until ctx is done. It then drains the node, closes
-// it and returns nil. It returns an error if the node cannot start, a required component
-// fails, or the node is removed or restarted by an operator.
+// Run starts the node and serves clients until ctx is done. It then drains and closes the
+// node and returns nil. Run returns an error if the node cannot start, if a required
+// component fails, or if an operator removes or restarts the node.
 func (n *Node) Run(ctx context.Context) (err error) {
 	cfg := n.currentConfig()
 	defer func() {
@@ -69,7 +69,8 @@ type part struct {
 	open  func() error
 	close func() // called only if open succeeded; may be nil
 
-	// closeLate delays close until all parts without this flag are closed.
+	// closeLate delays the call to close until all parts without this flag have been
+	// closed.
 	closeLate bool
 }
 
@@ -181,7 +182,7 @@ func (n *Node) closePart(name string, close func(context.Context) error) {
 }
 
 // serve starts the background loops and the servers, and blocks until the node has to stop.
-// It drains the node before it returns, unless a component has failed.
+// Unless a component has failed, serve drains the node before returning.
 func (n *Node) serve(ctx context.Context, s *startup) error {
 	cfg, l := s.cfg, s.listeners
 	n.addrs = s.addrs
@@ -242,9 +243,9 @@ func (n *Node) serve(ctx context.Context, s *startup) error {
 	return nil
 }
 
-// startLoops starts the node's background loops. Most use the running context, which lasts
-// until the drain has finished. The others use serving, which is also canceled as soon as
-// Run's context is done.
+// startLoops starts the node's background loops. Most loops use the context named running,
+// which lasts until the drain has finished. The rest use the context named serving, which
+// is canceled as soon as Run's context is done.
 func (n *Node) startLoops(running, serving context.Context, s *startup) {
 	start := func(ctx context.Context, loops ...func(context.Context)) {
 		for _, loop := range loops {

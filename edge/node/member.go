@@ -21,7 +21,7 @@ func membershipConfig(c config.Config, addrs Addrs, version string) membership.C
 }
 
 // memberDeps returns the dependencies of the cluster member. The member is opened before
-// most other components, so its callbacks may run before the journal exists.
+// most other components, so these callbacks may run before the journal exists.
 func (n *Node) memberDeps() membership.Deps {
 	return membership.Deps{Fabric: n.fabric, Web: n.web, Log: n.conditions, Leader: &n.leader, Listen: n.host.Listen, Dial: n.host.Dial,
 		OnLeader: n.events.LeaderChanged, OnEntered: func(ctx context.Context) {
@@ -54,15 +54,16 @@ func (n *Node) heartbeatStats() membership.HeartbeatStats {
 }
 
 // onEvicted is called when the node detects that the cluster has evicted it. The node keeps
-// its connections. Sessions that have resumed elsewhere are fenced by their new nodes, and
-// catchUpLoop applies the other changes that the node missed.
+// its connections. If a session has resumed elsewhere, its new node tells this node to
+// close the old connection. The other changes that this node missed are applied by
+// catchUpLoop.
 func (n *Node) onEvicted(reason string) {
 	n.log.Error("evicted while running; the node keeps its connections and registers again", "node", n.member.Self, "connections", n.system.Conns(), "reason", reason)
 }
 
 // onReplaced is called when a newer process has registered with this node's ID, for example
 // because two machines share an ID or a data directory. This process stops, because the two
-// would otherwise compete for every session.
+// processes would otherwise compete for every session.
 func (n *Node) onReplaced(incarnation uint64) {
 	n.log.Error("stopping because another process has the same node ID; give each node its own node.id and node.data_dir",
 		"node", n.member.Self, "incarnation", n.member.Incarnation(), "theirs", incarnation)
@@ -70,8 +71,9 @@ func (n *Node) onReplaced(incarnation uint64) {
 	n.failed <- errors.New("another process has the same node ID")
 }
 
-// isForwarder reports whether this node is the cluster's forwarder. The forwarder
-// republishes messages that were sent to the wrong one of a channel's two NATS subjects.
+// isForwarder reports whether this node is the cluster's forwarder. Each channel has two
+// possible NATS subjects, and the forwarder republishes the messages that were sent to the
+// wrong subject.
 func (n *Node) isForwarder() bool {
 	select {
 	case <-n.started:

@@ -38,7 +38,8 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// Compile-time checks for interfaces whose packages do not import each other.
+// These compile-time checks cover types whose packages do not import the interfaces that
+// they implement.
 var (
 	_ ports.Broker    = (*fabric.Fabric)(nil)
 	_ fabric.Receiver = (*receiver)(nil)
@@ -89,15 +90,15 @@ type Node struct {
 	config config.Config // guarded by mu; updated by Reload
 }
 
-// lifecycle holds the state that coordinates startup and shutdown. Only started is ever
-// closed.
+// lifecycle holds the state that coordinates startup and shutdown. The started channel is
+// the only channel that is ever closed.
 type lifecycle struct {
 	started  chan struct{}           // closed when the node starts serving
 	killed   context.Context         // canceled by Kill
 	kill     context.CancelCauseFunc // cancels killed
 	failed   chan error              // fatal errors; one slot for each of five servers and for onReplaced
 	restarts chan struct{}           // restart requests from operators; capacity 1
-	fencedAt chan uint64             // incarnation whose journal chapter another node sealed; capacity 1
+	fencedAt chan uint64             // incarnation whose journal segment was sealed by another node; capacity 1
 	draining atomic.Bool             // set when shutdown begins
 	loops    sync.WaitGroup          // goroutines that Run waits for
 }
@@ -203,8 +204,8 @@ func (n *Node) currentConfig() config.Config {
 	return n.config
 }
 
-// Reload applies the keys in next that can change at run time. Changed keys that require a
-// restart keep their current values and are listed in the log.
+// Reload applies the configuration keys in next that can change at run time. If a changed
+// key requires a restart, Reload keeps the current value and lists the key in the log.
 func (n *Node) Reload(next config.Config) error {
 	if err := next.Validate(); err != nil {
 		return err
@@ -217,7 +218,7 @@ func (n *Node) Reload(next config.Config) error {
 	live, restart := n.config.Changed(next)
 	c := n.config.WithLive(next)
 	if !reflect.DeepEqual(n.streams, c.Streams()) {
-		restart = append(restart, "channels[].class") // also its pattern and limits, because the JetStream streams already exist
+		restart = append(restart, "channels[].class") // also covers the pattern and limits, which are fixed once the JetStream streams exist
 	}
 	verifier, err := c.Verifier()
 	if err != nil {

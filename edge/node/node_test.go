@@ -67,8 +67,8 @@ func TestSmoke(t *testing.T) {
 	c.Close(context.Background())
 }
 
-// TestDamagedLog: a node whose log is cut off says so, and what to do, instead
-// of dying of what it had begun.
+// TestDamagedLog verifies that Run returns a CorruptError with the file's path if the Raft
+// log is truncated.
 func TestDamagedLog(t *testing.T) {
 	cfg := config.Dev()
 	cfg.Edge.Listen, cfg.Admin.Listen, cfg.NATS.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"

@@ -94,8 +94,8 @@ func (n *Node) openAuth(ctx context.Context, cfg config.Config, m *metrics.Metri
 	return nil
 }
 
-// openSystem creates the actor system and the components that it calls or that act on its
-// sessions.
+// openSystem creates the actor system, the components that the system depends on, and the
+// components that act on its sessions.
 func (n *Node) openSystem(cfg config.Config, m *metrics.Metrics) error {
 	resumer, err := auth.NewResumer(auth.ResumeConfig{Secret: cfg.Auth.ResumeSecret.Reveal()}, nil)
 	if err != nil {
@@ -194,13 +194,14 @@ func (n *Node) openEdge(cfg config.Config, m *metrics.Metrics) (err error) {
 	return err
 }
 
-// newStreamRouter returns a router for commands to event streams (SSE) on other nodes.
+// newStreamRouter returns a router that forwards client commands to event streams (SSE) on
+// other nodes.
 func (n *Node) newStreamRouter() *streamRouter {
 	return &streamRouter{Self: n.member.Self, View: n.member.View, Fabric: n.fabric, Pending: &n.loops}
 }
 
 // subscribeToPeers subscribes to the NATS subjects on which this node receives messages
-// from other nodes, until stop is called.
+// from other nodes. The stop function ends the subscriptions.
 func (n *Node) subscribeToPeers() (stop func(), err error) {
 	return membership.ListenAll(
 		n.member.Listen,

@@ -11,15 +11,15 @@ import (
 	"hawser/proto/names"
 )
 
-// overview holds the state that only the console and hawser trace use.
+// overview holds state that is used only by the console and the hawser trace command.
 type overview struct {
 	traffic  traffic.History
 	tracer   *registry.TracePublisher
 	balancer *balancer.Server // nil if edge.balancer_listen is not set
 }
 
-// openOverview returns the data sources that the registry needs for the console and hawser
-// trace.
+// openOverview returns the data sources that the registry needs for the console and the
+// hawser trace command.
 func (n *Node) openOverview() registry.Overview {
 	n.overview.tracer = registry.NewTracePublisher(n.member.Self, n.system.SetLiveTraces, registry.NewTraceSender(n.fabric))
 	return registry.Overview{Steps: n.overview.traffic.Steps, Links: n.links, NATS: func() *api.NATS { return n.natsGroup.State() },

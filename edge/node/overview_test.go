@@ -11,7 +11,7 @@ import (
 	"hawser/edge/node/config"
 )
 
-// happenings collects what a stream of the admin endpoint shows.
+// happenings collects the events from a stream of the admin API.
 type happenings struct {
 	mu  sync.Mutex
 	all []string
@@ -29,8 +29,8 @@ func (h *happenings) has(text string) bool {
 	return strings.Contains(strings.Join(h.all, "\n")+"\n", text+"\n")
 }
 
-// TestFollowed follows a channel of a real node, publishes to it as an operator, and asks
-// afterwards what became of the publication.
+// TestFollowed traces a channel on a real node, publishes to the channel as an operator,
+// and then queries the publication's delivery outcome.
 func TestFollowed(t *testing.T) {
 	n := startNode(t, func(c *config.Config) {
 		c.Channels = []config.ChannelRule{{Pattern: "live", Subscribe: config.Allow}, {Pattern: "news", Subscribe: config.Allow, Class: config.History}}
@@ -59,14 +59,14 @@ func TestFollowed(t *testing.T) {
 	}
 	await(t, func() bool { return traced.has("subscribed news") })
 	for _, channel := range []string{"live", "news"} {
-		await(t, func() bool { // a watch may begin a moment later
+		await(t, func() bool { // retry, because the watch may not have started yet
 			if _, err := n.registry.Publish(ctx, "demo", channel, "key", []byte(`"hello"`)); err != nil {
 				t.Fatal(err)
 			}
-			return watched.has(channel+" hello") || channel == "news" // of which a second one with the key is not stored
+			return watched.has(channel+" hello") || channel == "news" // a history channel discards a retry with the same key
 		})
 	}
-	await(t, func() bool { // null is no string, and not taken for an empty one
+	await(t, func() bool { // JSON null must not be treated as an empty string
 		if _, err := n.registry.Publish(ctx, "demo", "live", "", []byte("null")); err != nil {
 			t.Fatal(err)
 		}
@@ -93,12 +93,12 @@ func TestFollowed(t *testing.T) {
 	}
 }
 
-// TestTopology: a real node has its place on the map, with its client.
+// TestTopology verifies that a real node and its client appear in the topology.
 func TestTopology(t *testing.T) {
 	n := startNode(t, func(*config.Config) {})
 	connect(t, client.Config{URL: n.Addrs().WebSocket("demo")})
 	var top *api.Topology
-	await(t, func() (there bool) { // once the ring has the node
+	await(t, func() (there bool) { // wait for the node to appear in the placement ring
 		var err error
 		top, err = n.registry.Topology(t.Context())
 		return err == nil && len(top.Unanswered) == 0 && len(top.Links) > 1

@@ -58,9 +58,9 @@ func rulesOf(c config.Config) []actors.Rule {
 	return rules
 }
 
-// accesses and slowPolicies map configuration values to the constants of package actors.
-// Values that are not listed map to the zero value, which denies access or disconnects the
-// slow client.
+// accesses and slowPolicies map configuration values to the constants of package actors. An
+// unlisted value maps to zero, which denies access in accesses and disconnects the slow
+// client in slowPolicies.
 var (
 	accesses     = map[config.Access]actors.Access{config.Allow: actors.Allow, config.ByToken: actors.ByToken, config.ByApp: actors.ByApp}
 	slowPolicies = map[config.SlowPolicy]actors.SlowPolicy{config.DropOldest: actors.SlowDropOldest, config.Conflate: actors.SlowConflate}
@@ -158,7 +158,8 @@ func certificateFiles(c config.Config) []host.CertificateFile {
 	}
 }
 
-// channelRule returns the first rule in c that matches a channel, or nil if none matches.
+// channelRule returns the first rule in c that matches the given channel, or nil if none
+// matches.
 func channelRule(c config.Config, channel string) *api.ChannelRule {
 	r, number := c.RuleOf(channel)
 	if number == 0 {

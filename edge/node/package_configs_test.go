@@ -8,8 +8,8 @@ import (
 	"hawser/edge/node/config"
 )
 
-// TestCompressionSwitch: on and off are words, not the booleans that YAML 1.1
-// made of them, and reach the edge.
+// TestCompressionSwitch verifies that the values on and off are parsed as strings, not as
+// YAML 1.1 booleans, and that the setting reaches the transport configuration.
 func TestCompressionSwitch(t *testing.T) {
 	for _, test := range []struct {
 		text string

@@ -9,9 +9,9 @@ import (
 	"hawser/edge/node/config"
 )
 
-// TestPagesOfANode has the real parts in one process: pages of a stream in the
-// embedded NATS come through fabric, actors, engine and SDK, in both forms, and
-// from memory and from the stream they are the same.
+// TestPagesOfANode tests history pages end to end in one process, using embedded NATS, the
+// fabric, the actors, the transport and the SDK. In both encodings, a page must be the same
+// whether it comes from memory or from JetStream.
 func TestPagesOfANode(t *testing.T) {
 	n := startNode(t, func(c *config.Config) {
 		c.Channels = []config.ChannelRule{{Pattern: ">", Subscribe: config.Allow, Publish: config.Allow, PublishTo: config.ToChannel, Class: config.History}}
@@ -48,8 +48,8 @@ func TestPagesOfANode(t *testing.T) {
 	}
 }
 
-// TestSDKWithoutDemo: the README's import works on any node, and the demo page
-// stays off.
+// TestSDKWithoutDemo verifies that a node serves the JavaScript SDK, which the README
+// imports, even when the demo page is disabled.
 func TestSDKWithoutDemo(t *testing.T) {
 	n := startNode(t, func(c *config.Config) { c.Edge.Demo = false })
 	for path, want := range map[string]int{"/hawser.js": http.StatusOK, "/hawser.tgz": http.StatusOK, "/": http.StatusNotFound} {

@@ -16,8 +16,9 @@ import (
 	"hawser/edge/node/config"
 )
 
-// TestPaths: clients connect to more than their tenant where an entry allows it, find the
-// channels of that entry only, and the application learns the path.
+// TestPaths verifies that a client can connect to a URL path below its tenant if the paths
+// setting allows it. The client can use only the channels of the matching entry, and the
+// backend receives the path.
 func TestPaths(t *testing.T) {
 	paths := make(chan string, 10)
 	application := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

@@ -9,7 +9,8 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Compile-time checks for interfaces whose packages do not import each other.
+// These compile-time checks cover types whose packages do not import the interfaces that
+// they implement.
 var (
 	_ ports.Presence = (*presence.Service)(nil)
 	_ presence.Sink  = (*receiver)(nil)

@@ -11,8 +11,8 @@ import (
 	"hawser/edge/node/config"
 )
 
-// TestRollCallOfApplications: "nobody is there" and "nobody counts" are two
-// answers.
+// TestRollCallOfApplications verifies that the NATS presence service distinguishes an empty
+// channel from a channel that has presence disabled.
 func TestRollCallOfApplications(t *testing.T) {
 	n := startNode(t, func(c *config.Config) {
 		c.Channels = []config.ChannelRule{{Pattern: "room.*", Subscribe: config.Allow, Presence: true}, {Pattern: "news", Subscribe: config.Allow}}

@@ -48,7 +48,8 @@ func (n *Node) drainErr() error {
 	return nil
 }
 
-// deliveryErr returns the reason that the node cannot deliver messages, or nil if it can.
+// deliveryErr returns an error that explains why the node cannot deliver messages, or nil
+// if delivery works.
 func (n *Node) deliveryErr() error {
 	select {
 	case <-n.started:

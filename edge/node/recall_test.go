@@ -11,7 +11,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// start runs a node until the returned function, which waits for its end.
+// start runs a node. The returned function stops the node and waits for it to exit.
 func start(t *testing.T, cfg config.Config) (*Node, func()) {
 	t.Helper()
 	n, err := New(cfg, slog.New(slog.DiscardHandler))
@@ -34,8 +34,8 @@ func start(t *testing.T, cfg config.Config) (*Node, func()) {
 	}
 }
 
-// TestNewDisk: a node that comes back with an empty disk is a later start to the
-// others, though it can remember none, and is let in.
+// TestNewDisk verifies that a node can rejoin with an empty disk. The cluster treats it as
+// a later incarnation, even though the node has no record of its earlier incarnations.
 func TestNewDisk(t *testing.T) {
 	testkit.SkipIfShort(t)
 	cfg := config.Dev()

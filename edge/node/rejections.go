@@ -12,9 +12,10 @@ import (
 
 const rejectedRunbook = "clients-are-turned-away"
 
-// watchRejections registers the reasons for rejecting or closing clients that an operator
+// watchRejections registers the causes of rejected and closed connections that an operator
 // can fix. It leaves out the backend's decisions, such as kicking a session or denying a
-// user. The node's own limits come first, because a heartbeat carries at most 16 problems.
+// user. The node's own limits are registered first, because a heartbeat carries at most 16
+// problems.
 func (n *Node) watchRejections(r *host.Rejections, m *metrics.Metrics) {
 	add := func(runbook, message string, count, accepted func() uint64) {
 		r.Kinds = append(r.Kinds, host.Rejection{Message: message, Runbook: runbook, Count: count, Accepted: accepted})

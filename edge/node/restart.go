@@ -10,7 +10,7 @@ import (
 var ErrRestart = errors.New("an operator requested a restart of this node")
 
 // Supervised declares that a supervisor restarts the process whenever it exits. A node that
-// is not supervised rejects restart requests. It must be called before Run.
+// is not supervised rejects restart requests. Supervised must be called before Run.
 func (n *Node) Supervised() { n.supervised = true }
 
 // restart implements admin.Deps.Restart.

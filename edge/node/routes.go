@@ -13,13 +13,13 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// openRoutes creates the RPC router. The router sends a call to its route if it has one,
-// and otherwise to the rpc hook if hooks.rpc matches the method. The remaining calls go to
-// the broker. openHooks must be called first.
+// openRoutes creates the RPC router. A call that matches a route is sent to that route.
+// Otherwise, it is sent to the rpc hook if hooks.rpc matches the method. All remaining
+// calls go to the broker. openHooks must be called before openRoutes.
 //
-// openRoutes also returns broker wrapped in a limiter, which restricts each user and each
-// tenant to a share of nats.max_requests. Routes to NATS subjects use the same limiter. A
-// simulated machine has neither routes nor a limiter.
+// openRoutes also returns the given broker wrapped in a limiter, which restricts each user
+// and each tenant to a share of nats.max_requests. Routes to NATS subjects use the same
+// limiter. A simulated machine has neither routes nor a limiter.
 func (n *Node) openRoutes(cfg config.Config, m *metrics.Metrics, broker ports.Broker) (ports.Router, ports.Broker, error) {
 	var deps route.Deps
 	if n.hooks != nil {
@@ -86,9 +86,9 @@ func (n *Node) closeRoutes() {
 	}
 }
 
-// reloadAuthAndRoutes reloads the token verifier and the routes. It chooses the order so
-// that anonymous clients are never admitted while the route that authenticates them is
-// missing, even if the first reload fails.
+// reloadAuthAndRoutes reloads the token verifier and the routes. Anonymous clients must
+// never be admitted while the route that authenticates them is missing. The order of the
+// two reloads guarantees this, even if the first reload fails.
 func (n *Node) reloadAuthAndRoutes(c config.Config, verifier auth.Config) error {
 	first, second := func() error { return n.verifier.Reload(verifier) }, func() error { return n.reloadRoutes(c) }
 	if slices.ContainsFunc(c.Routes, func(r config.Route) bool { return r.Authenticates }) {
@@ -100,7 +100,7 @@ func (n *Node) reloadAuthAndRoutes(c config.Config, verifier auth.Config) error 
 	return second()
 }
 
-// reloadRoutes applies the routes of c, and reads their descriptor sets again.
+// reloadRoutes applies the routes in c and rereads their descriptor sets.
 func (n *Node) reloadRoutes(c config.Config) error {
 	if n.routes == nil {
 		return nil
@@ -126,7 +126,7 @@ func (b fairBroker) Request(tenant, method, user, session, path, trace string, d
 	}
 }
 
-// acquire reserves a request slot and returns a function that releases the slot and then
+// acquire reserves a request slot. It returns a function that releases the slot and then
 // calls done. If no slot is available, acquire calls done with the error and returns false.
 func (b fairBroker) acquire(c route.Caller, done func([]byte, error)) (finish func([]byte, error), ok bool) {
 	if err := b.limiter.Acquire(c); err != nil {

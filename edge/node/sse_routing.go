@@ -22,8 +22,8 @@ const (
 	// streamTimeout limits how long a client's request waits for the node that holds its
 	// event stream.
 	streamTimeout = 6 * time.Second
-	// maxStreamCommands limits the number of concurrent requests from other nodes. Further
-	// requests get a busy response, and their clients retry.
+	// maxStreamCommands limits the number of concurrent requests from other nodes. Requests
+	// beyond the limit get a busy response, which causes the client to retry.
 	maxStreamCommands = 256
 )
 
@@ -47,7 +47,7 @@ type streamRouter struct {
 
 var _ sse.Forwarder = (*streamRouter)(nil)
 
-// Command implements sse.Others.
+// Command implements sse.Forwarder.
 func (n *streamRouter) Command(ctx context.Context, node, tenant, id string, commands []byte) error {
 	if n.View().Node(node) == nil {
 		return sse.ErrNoStream
@@ -58,7 +58,7 @@ func (n *streamRouter) Command(ctx context.Context, node, tenant, id string, com
 	refused := new(status.Error)
 	switch {
 	case errors.As(err, &refused) && refused.Code == status.CodeUnavailable:
-		return sse.ErrNoStream // the node is gone, or its release has no event streams
+		return sse.ErrNoStream // the node is gone, or its release does not support event streams
 	case err != nil:
 		return err
 	case string(answer) == streamGone:
@@ -70,8 +70,8 @@ func (n *streamRouter) Command(ctx context.Context, node, tenant, id string, com
 }
 
 // Listen receives commands that other nodes forward to this node's event streams, until
-// stop is called. It calls run in a new goroutine for each request. run must return
-// sse.ErrNoStream if the event stream does not exist.
+// stop is called. Each request is passed to the run callback in a new goroutine. The
+// callback must return sse.ErrNoStream if the event stream does not exist.
 func (n *streamRouter) Listen(run func(tenant, id string, commands []byte) error) (stop func(), err error) {
 	places := make(chan struct{}, maxStreamCommands)
 	return n.Fabric.Listen("node."+n.Self+streamSubject, "", func(_ string, data []byte, reply func([]byte)) {

@@ -26,7 +26,7 @@ const (
 // StillStarting is the log message that reports what a slow startup is waiting for.
 const StillStarting = "still starting"
 
-// startLoop logs a message when the node first becomes ready. If that takes a long time, it
+// startLoop logs a message when the node first becomes ready. If startup is slow, it also
 // logs what the node is waiting for. It returns when the node is ready or ctx is done.
 func (n *Node) startLoop(ctx context.Context) {
 	began := time.Now()
@@ -56,9 +56,9 @@ func (n *Node) StartupErr() error {
 	return err
 }
 
-// FullyReady returns nil if the node is ready and the JetStream streams for all channels with
-// history are available. hawser dev waits for this before it prints its banner. Load
-// balancers only need Ready.
+// FullyReady returns nil if the node is ready and all JetStream streams that store channel
+// history are available. The hawser dev command waits for this state before it prints its
+// banner. Load balancers only need Ready.
 func (n *Node) FullyReady() error {
 	if err := n.StartupErr(); err != nil {
 		return err

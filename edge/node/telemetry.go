@@ -11,8 +11,8 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// openTelemetry creates the OpenTelemetry exporter for metrics and traces if a collector is
-// configured.
+// openTelemetry creates the OpenTelemetry exporter for metrics and traces. It does nothing
+// if no collector is configured.
 func (n *Node) openTelemetry(cfg config.Config, registry *prometheus.Registry, m *metrics.Metrics) {
 	if !cfg.Telemetry.Enabled() {
 		return

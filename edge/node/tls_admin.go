@@ -81,9 +81,10 @@ func loadClientAuthorities(c config.Config) (*clientAuthorities, error) {
 	return known, nil
 }
 
-// verify requires node certificates to be signed by the cluster's authority, and all other
-// certificates by the operators' authority. Without this check, the operators' authority
-// could issue a node certificate, and a node is allowed to act on behalf of any caller.
+// verify requires node certificates to be signed by the cluster's CA, and all other
+// certificates to be signed by the operators' CA. Without this check, the operators' CA
+// could issue a node certificate. That would be dangerous, because a node may act on behalf
+// of any caller.
 func (k *clientAuthorities) verify(s tls.ConnectionState) error {
 	if len(s.PeerCertificates) == 0 {
 		return nil // the client may authenticate with a token
@@ -103,9 +104,9 @@ func (k *clientAuthorities) verify(s tls.ConnectionState) error {
 // adminTLS returns the TLS configuration for admin.listen.
 //
 // If admin.tls_client_ca_file is set, the server requests a client certificate but does not
-// require one. The CA files are read for each connection. While they are unreadable, no
-// certificate is requested and tokens continue to work. Session tickets are disabled so
-// that the client certificate is validated on every connection.
+// require one. The CA files are read for each connection. If they cannot be read, the
+// server requests no certificate, but tokens continue to work. Session tickets are disabled
+// so that the client certificate is validated on every connection.
 func adminTLS(c config.Config, log *slog.Logger) (*tls.Config, error) {
 	base, err := newTLS("admin", c.Admin.TLSCertFile, c.Admin.TLSKeyFile, log)
 	if err != nil || c.Admin.TLSClientCAFile == "" {

@@ -17,8 +17,8 @@ import (
 	"hawser/edge/node/config"
 )
 
-// TestAdminTransport reaches an admin endpoint by a certificate of hawser
-// cert, before and after the authority was replaced on disk.
+// TestAdminTransport verifies that the transport trusts an admin endpoint whose certificate
+// comes from hawser cert, both before and after the CA file is replaced on disk.
 func TestAdminTransport(t *testing.T) {
 	dir := t.TempDir()
 	caFile := filepath.Join(dir, "trusted.crt")
@@ -54,8 +54,8 @@ type server struct {
 	ca  []byte
 }
 
-// tlsServer serves with a certificate of a new authority, which the loader of
-// the listeners has read.
+// tlsServer starts a server with a certificate from a new CA. The certificate is loaded in
+// the same way as for a node's listeners.
 func tlsServer(t *testing.T, dir string) server {
 	t.Helper()
 	ca, err := peer.NewCA("test", time.Now(), time.Hour)
@@ -79,7 +79,7 @@ func tlsServer(t *testing.T, dir string) server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.Listener = tls.NewListener(s.Listener, served) // StartTLS would add a certificate of its own
+	s.Listener = tls.NewListener(s.Listener, served) // StartTLS would add its own certificate
 	s.Config.ErrorLog = log.New(io.Discard, "", 0)
 	s.Start()
 	t.Cleanup(s.Close)

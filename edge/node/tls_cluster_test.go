@@ -16,9 +16,9 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestClientCertificates: a certificate gives its role at each node, also where
-// a node has to vouch for it to the leader; and one that names a node is
-// believed only of the cluster's own authority.
+// TestClientCertificates verifies that a client certificate grants its role on every node,
+// including when the request is forwarded to the leader. It also verifies that a node
+// certificate is trusted only if the cluster's own CA signed it.
 func TestClientCertificates(t *testing.T) {
 	testkit.SkipIfShort(t)
 	dir, other := t.TempDir(), t.TempDir()
@@ -36,7 +36,7 @@ func TestClientCertificates(t *testing.T) {
 	own("first")
 	first, stop := start(t, cfg)
 	defer stop()
-	own("second") // which joins without a token, by its certificate
+	own("second") // joins with its certificate instead of a token
 	cfg.Cluster.Join, cfg.Cluster.Voter, cfg.NATS.URL = []string{"https://" + first.Addrs().Admin}, false, first.Addrs().NATS
 	second, leave := start(t, cfg)
 	defer leave()
@@ -55,9 +55,9 @@ func TestClientCertificates(t *testing.T) {
 	}{
 		{other, "ann", http.StatusOK},
 		{other, "bob", http.StatusUnauthorized},
-		{dir, "ann", 0}, // of an authority that signs nodes only
+		{dir, "ann", 0}, // this CA is trusted only for node certificates
 		{other, "second", 0},
-		{dir, "second", http.StatusForbidden}, // nodes are viewers
+		{dir, "second", http.StatusForbidden}, // nodes have the viewer role
 		{"", "", http.StatusUnauthorized},
 	} {
 		for _, n := range []*Node{first, second} {
@@ -68,7 +68,7 @@ func TestClientCertificates(t *testing.T) {
 	}
 }
 
-// makePKI makes an authority in dir, and certificates of people and nodes.
+// makePKI creates a CA in dir and issues certificates for operators and nodes.
 func makePKI(t *testing.T, dir string, nodes ...string) {
 	t.Helper()
 	_, err := offline.NewCA(dir, "test", time.Now(), time.Hour)
@@ -87,8 +87,8 @@ func makePKI(t *testing.T, dir string, nodes ...string) {
 	}
 }
 
-// freeze asks a node for what operators may, and returns the status; 0 when the
-// node did not take the certificate.
+// freeze sends a request that requires the operator role and returns the HTTP status. It
+// returns 0 if the node rejected the certificate.
 func freeze(ctx context.Context, t *testing.T, n *Node, caFile, dir, name string) int {
 	t.Helper()
 	roots := x509.NewCertPool()
@@ -110,7 +110,7 @@ func freeze(ctx context.Context, t *testing.T, n *Node, caFile, dir, name string
 			return 0
 		}
 		answer.Body.Close()
-		if answer.StatusCode != http.StatusServiceUnavailable || ctx.Err() != nil { // the leader was asked
+		if answer.StatusCode != http.StatusServiceUnavailable || ctx.Err() != nil { // retry on 503 until the request reaches the leader
 			return answer.StatusCode
 		}
 	}

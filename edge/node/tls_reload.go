@@ -59,7 +59,8 @@ func (c *certificateReloader) get(*tls.ClientHelloInfo) (*tls.Certificate, error
 	return c.loaded, nil
 }
 
-// logReloadFailure logs err unless it was also the previous error. The caller must hold mu.
+// logReloadFailure logs err unless it is the same as the previous error. The caller must
+// hold mu.
 func (c *certificateReloader) logReloadFailure(err error) {
 	if c.failure == err.Error() {
 		return

@@ -11,8 +11,8 @@ import (
 	"hawser/cluster/peer"
 )
 
-// TestHalfReplacedCertificate: a certificate without its key leaves the old pair in
-// use, and the log says so once.
+// TestHalfReplacedCertificate verifies that the old key pair stays in use if only the
+// certificate is replaced, and that the problem is logged once.
 func TestHalfReplacedCertificate(t *testing.T) {
 	ca, err := peer.NewCA("test", time.Now(), time.Hour)
 	if err != nil {
@@ -42,7 +42,7 @@ func TestHalfReplacedCertificate(t *testing.T) {
 			err = os.WriteFile(path, text, 0o600)
 		}
 		if err == nil {
-			err = os.Chtimes(path, time.Time{}, time.Now().Add(time.Hour)) // another time on every file system
+			err = os.Chtimes(path, time.Time{}, time.Now().Add(time.Hour)) // ensures a different modification time on any file system
 		}
 		if err != nil {
 			t.Fatal(err)

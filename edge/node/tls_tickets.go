@@ -8,8 +8,8 @@ import (
 	"hawser/edge/node/config"
 )
 
-// openTickets shares TLS session ticket keys across the cluster if edge.tls_tickets is set
-// to do so. Clients can then resume a TLS session on any node.
+// openTickets shares TLS session ticket keys across the cluster if edge.tls_tickets enables
+// sharing. Clients can then resume a TLS session on any node.
 func (n *Node) openTickets(cfg config.Config, c *tls.Config) (err error) {
 	if cfg.Edge.TLSTickets != config.ClusterTickets {
 		return nil

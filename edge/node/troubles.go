@@ -12,9 +12,9 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// troubles returns the problems on this node that an operator should fix, including the
-// readiness error unready. They are sent with each heartbeat, so hawser doctor can get the
-// problems of all nodes from any voter.
+// troubles returns the problems on this node that an operator should fix. The list includes
+// the unready argument, which is the node's readiness error. The problems are sent with
+// each heartbeat, so hawser doctor can query any voter for the problems of all nodes.
 func (n *Node) troubles(now time.Time, unready error) []*clusterv1.Trouble {
 	var all []*clusterv1.Trouble
 	if unready != nil {
@@ -26,8 +26,9 @@ func (n *Node) troubles(now time.Time, unready error) []*clusterv1.Trouble {
 	return slices.Concat(all, n.routeTroubles(), n.appTroubles(), n.balancerTroubles(now), n.certificates.Troubles(now), n.clock.Troubles(), n.fileTroubles(), n.disks.Troubles(), n.goroutines.Troubles(), n.clientTroubles())
 }
 
-// newGoroutineBudget returns the monitor for goroutine leaks. It allows for the goroutines
-// that serve clients in the transport server and backends in the embedded NATS server.
+// newGoroutineBudget returns the monitor that detects goroutine leaks. The budget includes
+// the transport server's goroutines for clients and the embedded NATS server's goroutines
+// for backends.
 func (n *Node) newGoroutineBudget(cfg config.Config) *host.GoroutineBudget {
 	return host.NewGoroutineBudget(filepath.Join(cfg.Node.DataDir, "recordings"), n.conditions,
 		host.GoroutineOwner{Needs: n.edge.Goroutines, Code: []string{"hawser/edge/transport.", "hawser/edge/transport/internal/h2.",

@@ -9,8 +9,9 @@ import (
 // modulePath is the module path in go.mod.
 const modulePath = "hawser"
 
-// Version returns the version of hawser in this binary. It is the module version if there
-// is one, otherwise the commit that the binary was built from, and otherwise "devel".
+// Version returns the version of hawser in this binary. This is the module version or,
+// failing that, the commit that the binary was built from. If neither is known, Version
+// returns "devel".
 func Version() string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
@@ -19,9 +20,9 @@ func Version() string {
 	return versionIn(info)
 }
 
-// versionIn returns hawser's version from the build information of this module or of a
-// program that depends on it. Because the module path has no host, such a program needs a
-// replace directive, and the version comes from the replacement.
+// versionIn extracts hawser's version from build information. The main module may be hawser
+// itself or a program that depends on hawser. Such a program needs a replace directive,
+// because hawser's module path has no host. The version then comes from the replacement.
 func versionIn(info *debug.BuildInfo) string {
 	module := &info.Main
 	for _, dep := range info.Deps {

@@ -8,7 +8,7 @@ import (
 func TestVersion(t *testing.T) {
 	revision := []debug.BuildSetting{{Key: "vcs.revision", Value: "0123456789abcdef0123"}}
 	repository := &debug.Module{Path: "git.example.org/team/hawser.git", Version: "v0.2.0"}
-	const none = "v0.0.0-00010101000000-000000000000" // what go get writes for a replaced module
+	const none = "v0.0.0-00010101000000-000000000000" // the version that go get writes for a replaced module
 	for name, test := range map[string]struct {
 		info debug.BuildInfo
 		want string

@@ -25,7 +25,7 @@ func (a *watchdog) check(now time.Time) error {
 	if last == nil {
 		return nil
 	}
-	if still := now.Sub(*last); still > maxTickStall { // monotonic time; a pause of the whole machine also triggers this, once
+	if still := now.Sub(*last); still > maxTickStall { // monotonic time; pausing the whole machine also causes a single failure
 		return fmt.Errorf("node: the actor system has not ticked for %v", still.Round(time.Millisecond))
 	}
 	return nil

@@ -45,8 +45,8 @@ func (n *Node) openWebhooks(cfg config.Config) error {
 	return nil
 }
 
-// watchChannels sets the patterns of the channels whose occupancy the journal records for
-// webhooks.
+// watchChannels sets the channel patterns that webhooks watch. The journal records when a
+// matching channel becomes occupied or vacant.
 func (n *Node) watchChannels(receivers []webhook.Receiver) {
 	var patterns []string
 	for _, r := range receivers {
@@ -63,7 +63,7 @@ func (n *Node) closeWebhooks() {
 	}
 }
 
-// reloadWebhooks applies the webhook receivers of c, and reads their secrets again.
+// reloadWebhooks applies the webhook receivers in c and rereads their secrets.
 func (n *Node) reloadWebhooks(c config.Config) error {
 	if n.webhooks == nil {
 		return nil
@@ -89,9 +89,9 @@ func (n *Node) webhookStates(ctx context.Context) (*api.Webhooks, error) {
 	return webhookAdmin{Service: n.webhooks}.Webhooks(ctx)
 }
 
-// webhookFabric is the broker that the actors use. It wraps the fabric, and records in the
-// journal when the node subscribes to or unsubscribes from a channel that a webhook
-// watches.
+// webhookFabric is the broker that the actors use. It wraps the fabric. Whenever the node
+// subscribes to or unsubscribes from a channel that a webhook watches, webhookFabric
+// records the change in the journal.
 type webhookFabric struct {
 	*fabric.Fabric
 	Journal  func() *journal.Journal   // does not return nil once Patterns is set
@@ -120,7 +120,8 @@ func (f *webhookFabric) Unsubscribe(tenant, channel string) {
 	f.Fabric.Unsubscribe(tenant, channel)
 }
 
-// watched reports whether a webhook watches the channel. If so, the node has a journal.
+// watched reports whether a webhook watches the channel. A result of true implies that the
+// node has a journal.
 func (f *webhookFabric) watched(channel string) bool {
 	patterns := f.Patterns.Load()
 	return patterns != nil && slices.ContainsFunc(*patterns, func(p string) bool { return names.Match(p, channel) })
@@ -171,10 +172,11 @@ func (j webhookJournal) Extent(ctx context.Context) (webhook.Extent, error) {
 	return webhook.Extent(e), err
 }
 
-// webhookMarks adapts the journal's progress store to the webhook.Marks interface.
+// webhookMarks adapts the journal's progress store to the webhook.CheckpointStore
+// interface.
 type webhookMarks struct{ *journal.Marks }
 
-// Save implements webhook.Marks.
+// Save implements webhook.CheckpointStore.
 func (m webhookMarks) Save(ctx context.Context, receiver string, text []byte, number uint64) (uint64, error) {
 	number, err := m.Marks.Save(ctx, receiver, text, number)
 	if errors.Is(err, journal.ErrMarkConflict) {

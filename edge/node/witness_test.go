@@ -18,7 +18,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// until waits for a condition.
+// until waits for a condition to become true.
 func until(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	ticker := time.NewTicker(20 * time.Millisecond)
@@ -32,7 +32,7 @@ func until(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-// readyz is the answer of a node's admin endpoint.
+// readyz returns the node's response to GET /readyz.
 func readyz(t *testing.T, n *Node) (status int, why string) {
 	t.Helper()
 	answer, err := http.Get("http://" + n.Addrs().Admin + "/readyz")
@@ -47,7 +47,8 @@ func readyz(t *testing.T, n *Node) (status int, why string) {
 	return answer.StatusCode, string(body)
 }
 
-// memberConfig is a node with a NATS server of its own, on free ports.
+// memberConfig returns the configuration of a node that runs its own NATS server and
+// listens on free ports.
 func memberConfig(t *testing.T, id string, join ...string) config.Config {
 	cfg := config.Dev()
 	cfg.Edge.Listen, cfg.Admin.Listen, cfg.Cluster.Listen, cfg.NATS.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
@@ -56,9 +57,9 @@ func memberConfig(t *testing.T, id string, join ...string) config.Config {
 	return cfg
 }
 
-// TestWrongNATS: a node that was started without the nats.url of its cluster is
-// red and says why, and gets no place in the ring: neither a new one nor one that
-// was in it. The other one stays green.
+// TestWrongNATS verifies that a node started without its cluster's nats.url is not ready,
+// reports the reason, and is kept out of the placement ring. This applies to both new and
+// returning nodes. The other node stays ready.
 func TestWrongNATS(t *testing.T) {
 	testkit.SkipIfShort(t)
 	first, stop := start(t, memberConfig(t, "first"))
@@ -80,7 +81,7 @@ func TestWrongNATS(t *testing.T) {
 			if !admitted {
 				break
 			}
-			if tries == 3 { // the first node may be too busy to be asked in time, and is right to let it in then
+			if tries == 3 { // admission is legitimate if the first node was too busy to respond in time
 				t.Fatal("it was admitted three times")
 			}
 			// A node reports its departure only after its registration has been confirmed.
@@ -113,12 +114,12 @@ func TestWrongNATS(t *testing.T) {
 	refused()
 }
 
-// TestFoundedApart: three nodes found a cluster, each with a NATS of its own. They
-// get into the ring before there is anybody to ask. At most one, the first, stays
-// green: nobody can say that it is the wrong one.
+// TestFoundedApart bootstraps a cluster from three nodes that use separate NATS servers.
+// The nodes enter the placement ring before their NATS connections can be verified. At most
+// one node, the first, may stay ready, because nothing shows that it is misconfigured.
 func TestFoundedApart(t *testing.T) {
 	testkit.SkipIfShort(t)
-	var doors [3]atomic.Pointer[Node] // to the admin endpoints, whose ports are known later
+	var doors [3]atomic.Pointer[Node] // targets of the admin proxies; the nodes' ports are not known yet
 	var join []string
 	for i := range doors {
 		door := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -150,7 +151,8 @@ func TestFoundedApart(t *testing.T) {
 	})
 }
 
-// TestWitnessGone: a node whose only other one is gone is green after a restart.
+// TestWitnessGone verifies that a node becomes ready after a restart even if the only other
+// node is gone.
 func TestWitnessGone(t *testing.T) {
 	testkit.SkipIfShort(t)
 	cfg := memberConfig(t, "first")

@@ -17,8 +17,9 @@ func (n *Node) newSpreader() *zones.Spreader {
 		OnChange: func() { _ = n.fabric.Tell(subjectReplicasMoved, nil) }}
 }
 
-// spreadReplicas spreads stream replicas across zones while this node is the leader. On
-// every node, it refreshes the stream state after replicas have moved.
+// spreadReplicas spreads the replicas of JetStream streams across zones while this node is
+// the leader. Whether or not the node is the leader, spreadReplicas refreshes its stream
+// state after replicas have moved.
 func (n *Node) spreadReplicas(ctx context.Context) {
 	stop, err := n.fabric.Listen(subjectReplicasMoved, "", func(string, []byte, func([]byte)) { n.refreshStreams() })
 	if err != nil {

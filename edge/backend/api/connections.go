@@ -11,16 +11,16 @@ import (
 
 const (
 	// connectionsPerCall is the size of each of the two connection pools, as a multiple of
-	// MaxCalls. It is greater than 1 because callers keep connections open between calls.
-	// It also guarantees that a full pool contains an idle connection to evict.
+	// MaxCalls. It is greater than 1 because callers keep connections open between calls. A
+	// value above 1 also guarantees that a full pool contains an idle connection to evict.
 	connectionsPerCall = 4
 	// minConnections is the minimum size of a connection pool.
 	minConnections = 64
 
 	// An HTTP/2 connection can carry many requests that hold no call slot, such as rejected
-	// calls, health checks and reflection. Each connection is always allowed
-	// streamsPerConnection such requests. It is allowed more as long as the total across
-	// all connections is below sharedStreams.
+	// calls, health checks and reflection. Every connection may have up to
+	// streamsPerConnection such requests in progress. A connection may exceed that limit as
+	// long as the total across all connections is below sharedStreams.
 	streamsPerConnection = 4
 	sharedStreams        = 1024
 )
@@ -39,8 +39,8 @@ var Evictions = []Eviction{EvictedUnauthenticated, EvictedIdle}
 
 // connections limits the number of open connections without ever rejecting a new
 // connection. A connection starts in the unauthenticated pool and moves to the
-// authenticated pool when it presents a valid key. When a pool is full, its least recently
-// used idle connection is closed. Because the pools are separate, unauthenticated
+// authenticated pool when the caller presents a valid key. When a pool is full, its least
+// recently used idle connection is closed. Because the pools are separate, unauthenticated
 // connections cannot displace authenticated connections.
 type connections struct {
 	// Immutable after newConnections.
@@ -124,7 +124,8 @@ func (cs *connections) authenticate(c *connection) {
 	cs.evict(victim, EvictedIdle)
 }
 
-// beginCall protects the authenticated connection c from eviction until end is called.
+// beginCall protects the authenticated connection c from eviction until the returned
+// function is called.
 func (cs *connections) beginCall(c *connection) (end func()) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -139,8 +140,9 @@ func (cs *connections) beginCall(c *connection) (end func()) {
 	}
 }
 
-// beginStream counts a request that holds no call slot, until end is called. It returns
-// false if too many such requests are in progress.
+// beginStream registers a request that holds no call slot. The request counts against the
+// limit until the returned function is called. The allowed result is false if too many such
+// requests are already in progress.
 func (cs *connections) beginStream(c *connection) (end func(), allowed bool) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()

@@ -34,8 +34,8 @@ const (
 
 // normalizeContentType rewrites the Content-Type of r to the exact spelling that package
 // connect expects. Parameters are ignored, because JSON is always UTF-8 (RFC 8259 §8.1). If
-// the type is not supported, it returns an error and sets the type to JSON, so that the
-// error response is sent as JSON.
+// the type is not supported, normalizeContentType returns an error. It also sets the type
+// to JSON in that case, so that the error response is sent as JSON.
 func normalizeContentType(r *http.Request, streaming bool) error {
 	kind := r.Header.Get("Content-Type")
 	if i := strings.IndexAny(kind, ";,"); i >= 0 { // fetch joins a repeated header with commas
@@ -120,7 +120,8 @@ func decodeRequest(raw []byte, q proto.Message, encodings []encoding) (encoding,
 	return encodings[0], err
 }
 
-// hasStringData reports whether a request, or a command in it, has a JSON string as its data.
+// hasStringData reports whether the data field of a request, or of any command in a batch,
+// is a JSON string.
 func hasStringData(q proto.Message) bool {
 	switch q := q.(type) {
 	case *appv1.BatchRequest:

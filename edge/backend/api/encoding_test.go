@@ -24,7 +24,8 @@ func withBearer(bearer string) connect.ClientOption {
 
 var protocols = map[string]connect.ClientOption{"Connect": connect.WithClientOptions(), "gRPC": connect.WithGRPC(), "gRPC-Web": connect.WithGRPCWeb()}
 
-// TestProtobufJSON calls the service with generated-style clients that use protobuf's JSON mapping.
+// TestProtobufJSON calls the service in the same way as generated clients that use the
+// protobuf JSON mapping.
 func TestProtobufJSON(t *testing.T) {
 	c := &cluster{}
 	url, key, _ := serve(t, Config{}, c)
@@ -49,8 +50,8 @@ func TestProtobufJSON(t *testing.T) {
 	}
 }
 
-// TestJSONFormSelection checks which form of JSON each path reads, including the requests that earlier
-// releases accepted on the path of the gRPC service.
+// TestJSONFormSelection verifies which JSON format each path accepts. It includes the
+// requests that earlier releases accepted on the gRPC service path.
 func TestJSONFormSelection(t *testing.T) {
 	c := &cluster{}
 	bearer, key := newKey(t, "demo")

@@ -65,9 +65,9 @@ func (s *Server) recordFailure(c *caller, err error) {
 	s.report(kind, fmt.Errorf("%s from %s%s: %w", c.method, c.source, key, err))
 }
 
-// recordItem records the result of one item in a broadcast, batch or count. It returns the
-// item's error status, or nil if the item succeeded. The call as a whole succeeds, so a
-// failed item would otherwise go unnoticed.
+// recordItem records the result of one item in a broadcast, batch or count call. It returns
+// the item's error status, or nil if the item succeeded. A failed item would otherwise go
+// unnoticed, because the call as a whole still succeeds.
 func (s *Server) recordItem(ctx context.Context, err error) *clientv1.Error {
 	status := statusOf(err)
 	if status != nil {

@@ -29,7 +29,7 @@ var errShuttingDown = errors.New("the node is shutting down")
 type controllerKey struct{}
 
 // addHealth registers the grpc.health.v1 service. The service requires no API key, because
-// health probes do not send a key.
+// health probes do not send one.
 func (s *Server) addHealth() {
 	const check, watch = "/" + healthService + "/Check", "/" + healthService + "/Watch"
 	options := standardOptions("grpc.health.v1.HealthCheckRequest")

@@ -62,7 +62,7 @@ func (x *exchange) WriteHeader(status int) {
 // Unwrap gives http.ResponseController access to the underlying ResponseWriter.
 func (x *exchange) Unwrap() http.ResponseWriter { return x.ResponseWriter }
 
-// readFailureStatus translates the status that package connect sends when it cannot read a
+// readFailureStatus translates the status that package connect sends for an unreadable
 // request. Such a failure is never the node's fault, so the result is always below 500.
 func readFailureStatus(status int) int {
 	switch status {
@@ -125,8 +125,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// serveWithoutSlot runs respond for a request that holds no call slot, or resets the HTTP/2 stream
-// if too many such requests are in progress.
+// serveWithoutSlot runs the respond callback for a request that holds no call slot. If too
+// many such requests are in progress, it resets the HTTP/2 stream instead.
 func (s *Server) serveWithoutSlot(w http.ResponseWriter, r *http.Request, respond func()) {
 	end, allowed := s.conns.beginStream(connectionOf(r.Context()))
 	if !allowed {
@@ -136,8 +136,8 @@ func (s *Server) serveWithoutSlot(w http.ResponseWriter, r *http.Request, respon
 	defer end()
 	respond()
 	if r.ProtoMajor == 2 {
-		// The write blocks if the peer is not reading, so flush now, while the request
-		// still counts against the limit.
+		// The write blocks if the peer is not reading. Flush now, so that any blocking
+		// happens while the request still counts against the limit.
 		control := http.NewResponseController(w)
 		_ = control.SetWriteDeadline(time.Now().Add(shortWriteTimeout)) // always supported on HTTP/2
 		_ = control.Flush()                                             // fails if the peer has disconnected
@@ -176,7 +176,7 @@ func (s *Server) reject(x *exchange, r *http.Request, err error) {
 	x.status = int(e.GetCode())
 	if x.status == http.StatusUnauthorized {
 		x.Header().Set("WWW-Authenticate", "Bearer")
-		if r.ProtoMajor < 2 { // a proxy may carry the calls of other keys on the same HTTP/2 connection
+		if r.ProtoMajor < 2 { // a proxy may send calls with other keys over the same HTTP/2 connection
 			x.Header().Set("Connection", "close")
 		}
 	}

@@ -46,7 +46,7 @@ func NewKey(name, tenant string, scopes []Scope) (bearer string, k Key, err erro
 	return bearer, k, k.check()
 }
 
-// check returns an error if the result of k.String could not be parsed by ParseKey.
+// check returns an error if ParseKey would be unable to parse the result of k.String.
 func (k Key) check() error {
 	if !names.IsToken(k.Name) {
 		return fmt.Errorf("API key %q: the name must consist of letters, digits, _ and -", names.Clip(k.Name))
@@ -114,9 +114,9 @@ func ReadKeys(path string) (keys []Key, err error) {
 	return keys, nil
 }
 
-// findKey returns the key that matches a bearer token, or nil if no key matches. To prevent
-// timing attacks, it compares hashes instead of tokens, and compares against every key in
-// constant time.
+// findKey returns the key that matches the given bearer token, or nil if no key matches. To
+// prevent timing attacks, it compares hashes rather than tokens, uses a constant-time
+// comparison, and always checks every key.
 func findKey(keys []Key, bearer string) (found *Key) {
 	hash := sha256.Sum256([]byte(bearer))
 	for i := range keys {

@@ -113,7 +113,7 @@ func TestStreamsWithoutAKeyAreLimited(t *testing.T) {
 	c := &cluster{}
 	s, url := serveKeys(t, Config{}, c)
 	s.conns.mu.Lock()
-	s.conns.streams = sharedStreams // as if other connections held them
+	s.conns.streams = sharedStreams // pretend that other connections hold all shared streams
 	s.conns.mu.Unlock()
 	watch := func(web *http.Client) bool {
 		stream, err := connect.NewClient[wrapperspb.StringValue, wrapperspb.UInt32Value](web, url+"/grpc.health.v1.Health/Watch", connect.WithGRPC()).
@@ -135,7 +135,8 @@ func TestStreamsWithoutAKeyAreLimited(t *testing.T) {
 	}
 }
 
-// TestOneCallerLeavesSlotsForOthers fills the share of the tenant greedy by each transport.
+// TestOneCallerLeavesSlotsForOthers verifies that other callers are still served when the
+// tenant "greedy" has used up its share. It tests each transport.
 func TestOneCallerLeavesSlotsForOthers(t *testing.T) {
 	own, ownKey := newKey(t, "greedy")
 	sibling, siblingKey := newKey(t, "greedy")
@@ -182,8 +183,8 @@ func TestOneCallerLeavesSlotsForOthers(t *testing.T) {
 	}
 }
 
-// TestSlotShares takes as many slots as possible with several keys of one tenant, and with one key for
-// several tenants.
+// TestSlotShares verifies how many slots can be held by several keys of one tenant, and by
+// one key across several tenants.
 func TestSlotShares(t *testing.T) {
 	for name, keyOf := range map[string]func(byte) *Key{
 		"one tenant": func(i byte) *Key { return &Key{Tenant: "demo", Hash: [32]byte{i}} },
@@ -208,8 +209,8 @@ func TestSlotShares(t *testing.T) {
 	}
 }
 
-// TestPendingBudgetPacesMessages completes messages only when no more arrive, and so sees the most
-// that the server has pending at once.
+// TestPendingBudgetPacesMessages measures the maximum number of messages that the server
+// keeps pending. To do so, it completes messages only after new messages stop arriving.
 func TestPendingBudgetPacesMessages(t *testing.T) {
 	channels := `"channels":["news"` + strings.Repeat(`,"news"`, 99) + `]`
 	for _, c := range []struct {
@@ -240,7 +241,8 @@ func TestPendingBudgetPacesMessages(t *testing.T) {
 	}
 }
 
-// slowBroker also holds direct messages, and needs 7 s to block a user.
+// slowBroker is a cluster that also holds back direct messages and takes 7 seconds to block
+// a user.
 type slowBroker struct{ cluster }
 
 func (b *slowBroker) SendUser(_, _ string, _ []byte, done func(bool, error)) {
@@ -290,7 +292,8 @@ func TestPendingBudgetIsFairBetweenTenants(t *testing.T) {
 	})
 }
 
-// TestBatchStopsAtItsDeadline checks that the response tells finished, interrupted and skipped commands apart.
+// TestBatchStopsAtItsDeadline verifies that the response distinguishes between finished,
+// interrupted and skipped commands.
 func TestBatchStopsAtItsDeadline(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		b := &slowBroker{}

@@ -61,8 +61,8 @@ func await[T any](ctx context.Context, done <-chan result[T]) (T, error) {
 	}
 }
 
-// start starts executing a request and returns without waiting for the result. A
-// publication or a direct message may first block until s.pending has room for it.
+// start begins executing a request and returns without waiting for the result. For a
+// publication or a direct message, start may first block until s.pending has room.
 func (s *Server) start(ctx context.Context, k *Key, q proto.Message) future {
 	if q, ok := q.(*appv1.BatchRequest); ok {
 		return s.batch(ctx, k, q)
@@ -156,7 +156,8 @@ func (s *Server) publish(ctx context.Context, tenant string, q *appv1.PublishReq
 	return s.publishTo(ctx, tenant, q.GetChannel(), q)
 }
 
-// publishTo starts a publication that passed checkPublication.
+// publishTo starts a publication. The publication must already have passed
+// checkPublication.
 func (s *Server) publishTo(ctx context.Context, tenant, channel string, q publication) future {
 	if _, err := s.access.Load().rule(channel); err != nil {
 		return failed(err)
@@ -237,8 +238,8 @@ func (s *Server) batch(ctx context.Context, k *Key, q *appv1.BatchRequest) futur
 	}
 	for i, command := range q.GetCommands() {
 		body := requestOf(command)
-		// A command in the users scope changes which sessions receive publications, so it
-		// must not overlap with other commands.
+		// A command that requires ScopeUsers changes which sessions receive publications,
+		// so it must not overlap with other commands.
 		alone := body != nil && scopeOf(body) == ScopeUsers
 		if alone {
 			finish(i)

@@ -12,9 +12,10 @@ import (
 	"hawser/proto/trace"
 )
 
-// ServeNATS serves an API request that arrived over NATS for the given tenant. Such requests
-// are authorized by NATS permissions instead of an API key. carrier is the request's trace
-// context, or "". reply is called exactly once, on any goroutine.
+// ServeNATS serves an API request that arrived over NATS for the given tenant. Such
+// requests are authorized by NATS permissions instead of an API key. The carrier argument
+// is the request's trace context, and may be empty. The reply callback is called exactly
+// once, on any goroutine.
 func (s *Server) ServeNATS(tenant, method, carrier string, data []byte, reply func([]byte)) {
 	began := time.Now()
 	c := &caller{method: method, source: "NATS", key: &Key{Name: "nats", Tenant: tenant, Scopes: Scopes}}

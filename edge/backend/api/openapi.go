@@ -5,7 +5,7 @@ import (
 	"net/http"
 )
 
-// document is the OpenAPI document. TestOpenAPI generates it from the schema when run with
+// document is the OpenAPI document. To regenerate it from the schema, run TestOpenAPI with
 // -rewrite.
 //
 //go:embed openapi.json

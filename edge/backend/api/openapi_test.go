@@ -34,7 +34,8 @@ func TestOpenAPI(t *testing.T) {
 // object is a JSON object; encoding/json sorts its keys.
 type object = map[string]any
 
-// buildDocument describes the short paths, with the comments of the schema.
+// buildDocument generates the OpenAPI document for the /v1/ paths, using the comments in
+// the schema as descriptions.
 func buildDocument(t *testing.T) []byte {
 	t.Helper()
 	compiler := protocompile.Compiler{SourceInfoMode: protocompile.SourceInfoStandard,
@@ -80,7 +81,8 @@ func buildDocument(t *testing.T) []byte {
 
 func reference(name string) object { return object{"$ref": "#/components/schemas/" + name} }
 
-// valueSchemas describes the members whose JSON differs from their protobuf type.
+// valueSchemas describes the fields whose JSON representation differs from their protobuf
+// type.
 var valueSchemas = object{
 	"UserId": object{"description": "A user ID. An integer is converted to its decimal string.",
 		"oneOf": []object{{"type": "string"}, {"type": "integer", "format": "int64"}}},
@@ -97,7 +99,7 @@ var valueSchemas = object{
 		"oneOf": []object{{"type": "string"}, {"type": "number"}, {"type": "boolean"}, {"type": "array", "items": reference("TagValue")}, reference("Comparisons")}},
 }
 
-// requiredMembers lists the members without which a request is rejected.
+// requiredMembers lists the fields that a request must contain.
 var requiredMembers = map[protoreflect.Name][]string{
 	"PublishRequest": {"channel"}, "BroadcastRequest": {"channels"}, "BatchRequest": {"commands"}, "HistoryRequest": {"channel"},
 	"PresenceRequest": {"channel"}, "CountRequest": {"channels"}, "SessionsRequest": {"user"}, "SubscribeRequest": {"channels"},
@@ -105,16 +107,18 @@ var requiredMembers = map[protoreflect.Name][]string{
 	"Position": {"incarnation", "seq"},
 }
 
-// neverEmpty lists the string members that every response has. Other strings are omitted if empty.
+// neverEmpty lists the string fields that are always present in a response. Other string
+// fields are omitted if they are empty.
 var neverEmpty = []string{"Publication.channel", "Member.session", "Position.incarnation", "Error.message", "BlockedResponse.User.user",
 	"ChannelsResponse.Channel.channel", "SessionsResponse.Session.session", "SessionsResponse.Session.node",
 	"SubscribeResponse.Refusal.session", "SubscribeResponse.Refusal.channel"}
 
-// schemaOf adds the schema of a message and of the messages in it to all, and returns a reference.
+// schemaOf adds the schemas of m and its nested messages to the given map, and returns a
+// reference to the schema of m.
 func schemaOf(m protoreflect.MessageDescriptor, request bool, all object) object {
 	name := strings.TrimPrefix(strings.TrimPrefix(string(m.FullName()), "hawser.app.v1."), "hawser.client.v1.")
 	description := commentOf(m)
-	if name == "Sender" && request { // its user may be a number only in a request
+	if name == "Sender" && request { // only in a request can the user field be a number
 		name, description = "SenderInput", "The client on whose behalf the application publishes."
 	}
 	if all[name] != nil {
@@ -191,9 +195,9 @@ func commentOf(d protoreflect.Descriptor) string {
 	return protocolVersion.ReplaceAllString(text, "")
 }
 
-// TestOpenAPIRequiredMembers compares the document with the server, using the examples of the manual.
-// A request member is required if and only if the server rejects its absence, and a response has all
-// required members.
+// TestOpenAPIRequiredMembers compares the document with the server's behavior, using the
+// examples from the manual. A request field must be marked as required if and only if the
+// server rejects a request without it. A response must contain all required fields.
 func TestOpenAPIRequiredMembers(t *testing.T) {
 	var parsed struct {
 		Components struct {
@@ -234,7 +238,7 @@ func TestOpenAPIRequiredMembers(t *testing.T) {
 		fields := m.Input().Fields()
 		for j := range fields.Len() {
 			member := string(fields.Get(j).Name())
-			if member == "user" && fields.ByName("session") != nil { // either of them is required
+			if member == "user" && fields.ByName("session") != nil { // either user or session is required
 				continue
 			}
 			required := slices.Contains(parsed.Components.Schemas[string(m.Input().Name())].Required, member)

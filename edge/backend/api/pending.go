@@ -43,9 +43,9 @@ func newPendingBudget(maxBytes, maxPublications, maxSends int) *pendingBudget {
 		publicationMin: (maxBytes + maxPublications - 1) / maxPublications, sendMin: (maxBytes + maxSends - 1) / maxSends}
 }
 
-// reservePublication waits until there is room for a publication with size bytes of data.
-// The caller must call release exactly once, when the Broker has finished. It returns
-// errNotStarted if ctx ends first.
+// reservePublication waits until there is room for a publication of the given size in
+// bytes. The caller must call release exactly once, when the Broker has finished. If ctx
+// ends before there is room, reservePublication returns errNotStarted.
 func (b *pendingBudget) reservePublication(ctx context.Context, tenant string, size int) (release func(), err error) {
 	return b.reserve(ctx, tenant, max(size, b.publicationMin))
 }
@@ -106,9 +106,10 @@ func (b *pendingBudget) release(t *tenantBudget, cost int) {
 	b.grantWaiting()
 }
 
-// grantWaiting grants waiting reservations while there is room. It skips a tenant that has
-// reached its own limit. It does not skip a message that is too large for the remaining
-// budget, because smaller messages would then starve it. The caller must hold mu.
+// grantWaiting grants waiting reservations as long as there is room. It skips any tenant
+// that has reached its own limit. It does not skip a message that is too large for the
+// remaining budget, because smaller messages could then delay that message indefinitely.
+// The caller must hold mu.
 func (b *pendingBudget) grantWaiting() {
 	for i := 0; i < len(b.turns); {
 		t := b.turns[i]

@@ -9,12 +9,12 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Broker is the part of the fabric that the API uses. Each method calls done exactly once,
-// on any goroutine, possibly before the method returns. Its errors carry the status to
-// return to the caller.
+// Broker is the part of the fabric that the API uses. Each method calls its done callback
+// exactly once, on any goroutine, possibly before the method returns. The errors carry the
+// status to return to the caller.
 type Broker interface {
-	// Publish sends p to the subscribers of its channel, and calls done once p has been
-	// sent. If the channel has history, done is called once JetStream has stored p, and a
+	// Publish sends p to the subscribers of its channel and then calls done. If the channel
+	// has history, done is called only after JetStream has stored p. In that case, a
 	// non-empty key prevents p from being stored twice.
 	Publish(tenant, key string, p *clientv1.Publication, done func(error))
 	// SendUser sends data to every connection of a user. SendSession sends data to one
@@ -34,13 +34,14 @@ type Cluster interface {
 	// Sessions returns up to 1000 sessions of a user, sorted by ID, starting after the
 	// given ID. It queries all nodes and returns an error if any node does not respond.
 	Sessions(ctx context.Context, tenant, user, after string) (*appv1.SessionsResponse, error)
-	// InvalidateApprovals discards the cached approvals for a user, or for the user of a session, so
-	// that the backend has to approve the next request again.
+	// InvalidateApprovals discards the cached approvals for the given user, or for the user
+	// that the given session belongs to. The next request then goes to the backend for
+	// approval.
 	InvalidateApprovals(ctx context.Context, tenant, user, session string)
-	// Kick ends a session. had is false if the session was not found on any node.
+	// Kick ends a session. It returns false if the session was not found on any node.
 	Kick(ctx context.Context, tenant, session string) (had bool, err error)
-	// Change subscribes, unsubscribes or refreshes one session, or the sessions of a user
-	// on all nodes.
+	// Change subscribes, unsubscribes or refreshes either a single session or all sessions
+	// of a user, on whichever nodes they are connected to.
 	Change(ctx context.Context, request *clusterv1.ChangeAsk) (*clusterv1.ChangeAnswer, error)
 	// Block prevents a user from connecting until the given time, and returns the number of
 	// connections that it closed. Unblock lifts a block and reports whether the user was
@@ -56,9 +57,10 @@ type Cluster interface {
 
 // Recorder updates metrics. Its methods are cheap and safe for concurrent use.
 type Recorder interface {
-	// AppCallCompleted records a completed call. method is one of Methods, or "unknown". code is 200
-	// or an error code from proto/PROTOCOL.md. trace is the traceparent that the caller
-	// sent, and has not been validated.
+	// AppCallCompleted records a completed call. The method is one of the names that
+	// Methods returns, or "unknown". The code is 200 or an error code from
+	// proto/PROTOCOL.md. The trace is the caller's traceparent header, which has not been
+	// validated.
 	AppCallCompleted(method string, code int, took time.Duration, trace string)
 	// AppPublished counts a publication that the Broker accepted.
 	AppPublished()

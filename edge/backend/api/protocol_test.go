@@ -27,8 +27,8 @@ func readExamples(t *testing.T) map[string][]string {
 	return rows
 }
 
-// TestProtocolPage: the manual has an example of each method, which the schema
-// takes.
+// TestProtocolPage verifies that the manual has an example for each method and that the
+// examples match the schema.
 func TestProtocolPage(t *testing.T) {
 	rows := readExamples(t)
 	methods := appv1.File_app_v1_app_proto.Services().ByName("App").Methods()

@@ -14,10 +14,10 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
-// standardDescriptors holds the descriptors of the health and reflection services.
-// TestStandardDescriptors compiles them from the files in grpcschema when run with
-// -rewrite. The services use dynamic messages, because generated types would conflict with
-// grpc-go's types in any program that links both.
+// standardDescriptors holds the descriptors of the health and reflection services. To
+// recompile them from the files in grpcschema, run TestStandardDescriptors with -rewrite.
+// The services use dynamic messages, because generated types would conflict with grpc-go's
+// types in any program that links both.
 //
 //go:embed grpcschema/descriptors.binpb
 var standardDescriptors []byte

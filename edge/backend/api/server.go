@@ -24,12 +24,12 @@ import (
 )
 
 // MaxRequestBytes is the maximum size of a request, both before and after decompression. It
-// is enough for the largest publication that NATS accepts by default, encoded in base64,
-// with room left for a batch.
+// is large enough for the base64 encoding of the largest publication that NATS accepts by
+// default, with room to spare for a batch.
 const MaxRequestBytes = 2 << 20
 
-// DefaultMaxCalls is the default limit on calls in progress. That many requests of the
-// maximum size occupy 1 GiB.
+// DefaultMaxCalls is the default limit on calls in progress. At this limit, requests of the
+// maximum size occupy a total of 1 GiB.
 const DefaultMaxCalls = 512
 
 // callTimeout is the timeout for a single call. The operations within a call have shorter
@@ -45,9 +45,9 @@ type Config struct {
 	// with 503. The default is DefaultMaxCalls.
 	MaxCalls int
 	// MaxPublications, MaxSends and MaxPendingBytes limit the publications and direct
-	// messages that the Broker has not yet completed. Additional messages wait, so the
-	// limits must be lower than the Broker's capacity. The defaults are 4096, 2048 and 8
-	// MiB.
+	// messages that the Broker has not yet completed. Messages beyond a limit wait instead
+	// of failing, provided that the limits are lower than the Broker's capacity. The
+	// defaults are 4096 publications, 2048 direct messages and 8 MiB.
 	MaxPublications, MaxSends, MaxPendingBytes int
 }
 
@@ -60,9 +60,9 @@ type Deps struct {
 	// Ready returns nil if the node should receive calls. It determines the gRPC health
 	// status.
 	Ready func() error
-	// Evacuating reports whether the node is sending its clients to other nodes. While it
-	// returns true, each connection is closed after its response, so that the next call
-	// goes through the load balancer again.
+	// Evacuating reports whether the node is sending its clients to other nodes. During an
+	// evacuation, each connection is closed after its response, so that the next call goes
+	// through the load balancer again.
 	Evacuating func() bool
 	// Report is called for each failure that may need an operator's attention. The cause
 	// never contains a bearer token. Report must be cheap and safe for concurrent use.
@@ -83,8 +83,8 @@ type Rule struct {
 	Bytes    bool // treat data as binary, even if it looks like text
 }
 
-// rule returns the rule for a channel. It returns an error if the name is invalid or no
-// rule matches.
+// rule returns the rule for the given channel. It returns an error if the name is invalid
+// or no rule matches.
 func (a *Access) rule(channel string) (Rule, error) {
 	if err := names.CheckChannel(channel); err != nil {
 		return Rule{}, newError(400, err.Error())

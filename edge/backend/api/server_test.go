@@ -25,17 +25,17 @@ import (
 	"hawser/proto/trace"
 )
 
-// cluster is a Broker and a Cluster: it has the channels news, with history and
-// presence, and raw, whose data is bytes; and the user ann with two sessions.
+// cluster is a fake Broker and Cluster. The channel "news" has history and presence, and
+// the channel "raw" carries binary data. The user ann has two sessions.
 type cluster struct {
-	held chan func() // when it is not nil, publications wait in it
+	held chan func() // if not nil, publications are held here until the test completes them
 
 	mu        sync.Mutex
 	published []string
 	kicked    []string
-	calls     []string // method and code
-	events    []string // the other metrics
-	reports   []string // kind and cause
+	calls     []string // method and status code of each call
+	events    []string // all other recorded metrics
+	reports   []string // kind and cause of each reported failure
 	last      *clientv1.Publication
 	query     *clientv1.GetHistory
 	unready   error
@@ -145,7 +145,7 @@ func (c *cluster) note(list *[]string, words ...any) {
 	*list = append(*list, strings.TrimSpace(fmt.Sprintln(words...)))
 }
 
-// noted returns a copy of a list of c.
+// noted returns a copy of one of c's lists.
 func (c *cluster) noted(list *[]string) []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -177,7 +177,8 @@ func depsOf(c backend) Deps {
 	return Deps{Broker: c, Cluster: c, Recorder: c, Logger: slog.New(slog.DiscardHandler), Ready: c.ready, Report: c.report}
 }
 
-// serve runs a server with the bearer tokens all, of every tenant, and reader.
+// serve runs a server and returns two bearer tokens. The first is valid for all tenants and
+// scopes, and the second is read-only.
 func serve(t *testing.T, cfg Config, c backend) (url string, all, reader string) {
 	t.Helper()
 	all, one, err := NewKey("all", AnyTenant, Scopes)
@@ -215,14 +216,14 @@ func newHTTP2Client(t *testing.T) *http.Client {
 	return &http.Client{Transport: transport}
 }
 
-// post returns the status and the body of the answer.
+// post sends a request and returns the status and body of the response.
 func post(t *testing.T, url, bearer, body string, headers ...string) (int, string) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url, strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.Header.Set("Content-Type", "application/x-www-form-urlencoded") // as curl -d
+	r.Header.Set("Content-Type", "application/x-www-form-urlencoded") // the default of curl -d
 	r.Header.Set("Authorization", "Bearer "+bearer)
 	for i := 0; i < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])
@@ -286,10 +287,10 @@ func TestMethods(t *testing.T) {
 	}
 }
 
-// ordered notes in which order things are done.
+// ordered records the order of the operations that it receives.
 type ordered struct {
 	cluster
-	did []string // by one call at a time
+	did []string // needs no lock, because calls are sequential
 }
 
 func (o *ordered) Publish(_, _ string, p *clientv1.Publication, done func(error)) {
@@ -302,7 +303,8 @@ func (o *ordered) Change(_ context.Context, c *clusterv1.ChangeAsk) (*clusterv1.
 	return &clusterv1.ChangeAnswer{Sessions: 1}, nil
 }
 
-// TestBatchOrder: who is subscribed in a batch hears what is published behind that.
+// TestBatchOrder verifies that a subscribe command in a batch takes effect between the
+// publications before and after it.
 func TestBatchOrder(t *testing.T) {
 	o := &ordered{}
 	url, key, _ := serve(t, Config{}, o)
@@ -390,7 +392,7 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// zipped is a small body that becomes n bytes.
+// zipped returns a small gzip body that decompresses to n bytes.
 func zipped(t *testing.T, n int) string {
 	t.Helper()
 	var b bytes.Buffer
@@ -402,7 +404,8 @@ func zipped(t *testing.T, n int) string {
 	return b.String()
 }
 
-// TestBusy: a call too many is refused at once, and the one under way is answered.
+// TestBusy verifies that a call beyond the limit is rejected immediately, and that the call
+// in progress still completes.
 func TestBusy(t *testing.T) {
 	c := &cluster{held: make(chan func())}
 	url, key, _ := serve(t, Config{MaxCalls: 1}, c)
@@ -422,7 +425,7 @@ func TestBusy(t *testing.T) {
 	}
 }
 
-// TestGRPC: the same methods, by gRPC without TLS and by gRPC-Web.
+// TestGRPC verifies that the methods are available over plaintext gRPC and over gRPC-Web.
 func TestGRPC(t *testing.T) {
 	c := &cluster{}
 	url, key, _ := serve(t, Config{}, c)
@@ -452,7 +455,8 @@ func TestGRPC(t *testing.T) {
 	}
 }
 
-// TestNATS: the same by NATS, for the tenant of the subject.
+// TestNATS verifies that the methods are available over NATS, where the subject determines
+// the tenant.
 func TestNATS(t *testing.T) {
 	c := &cluster{}
 	s := New(Config{MaxCalls: 1}, depsOf(c), Access{Rules: []Rule{{Pattern: "news", Presence: true}}})
@@ -475,7 +479,7 @@ func TestNATS(t *testing.T) {
 	}
 }
 
-// TestUserAsNumber sends a number in every member that names a user.
+// TestUserAsNumber verifies that every user ID field accepts a number.
 func TestUserAsNumber(t *testing.T) {
 	c := &cluster{}
 	url, key, _ := serve(t, Config{}, c)
@@ -514,7 +518,8 @@ func TestTraceReachesPublication(t *testing.T) {
 	}
 }
 
-// TestFailureReports checks which failures reach the operator, and that no report contains a bearer token.
+// TestFailureReports verifies which failures are reported to the operator, and that no
+// report contains a bearer token.
 func TestFailureReports(t *testing.T) {
 	c := &cluster{}
 	url, key, reader := serve(t, Config{}, c)

@@ -18,10 +18,10 @@ const (
 // Rejections lists all reasons for a rejection.
 var Rejections = []Rejection{RejectedNodeLimit, RejectedShare, RejectedStreamLimit}
 
-// callSlots limits the number of calls in progress, and prevents one caller from using all
-// slots. An account may hold at most a fixed multiple of the number of slots that remain
-// free, so a busy caller always leaves slots for other callers. An account with no calls in
-// progress may always take a free slot.
+// callSlots limits the number of calls in progress and prevents one caller from using all
+// slots. The number of slots that an account may hold is a fixed multiple of the number
+// that remain free. A busy caller therefore always leaves slots for other callers. An
+// account with no calls in progress may always take a free slot.
 type callSlots struct {
 	limit int // immutable
 
@@ -46,8 +46,8 @@ const (
 )
 
 // multiple returns the number of slots that the account may hold for each free slot. On an
-// otherwise idle node, one key can use 3/4 of the slots for one tenant. All keys of a
-// tenant can use 7/8 of the slots together, and the same limit applies to one key across
+// otherwise idle node, one key can use 3/4 of the slots for a single tenant. All keys of a
+// tenant together can use 7/8 of the slots. The same 7/8 limit applies to one key across
 // all tenants.
 func (a account) multiple() int {
 	if a.scope == keyInTenant {

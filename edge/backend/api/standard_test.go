@@ -50,7 +50,8 @@ func TestStandardDescriptors(t *testing.T) {
 	}
 }
 
-// TestHealth uses wrapper messages, which have the same encoding as the messages of grpc.health.v1.
+// TestHealth verifies the gRPC health service. It uses wrapper messages, which have the
+// same encoding as the messages of grpc.health.v1.
 func TestHealth(t *testing.T) {
 	c := &cluster{}
 	s, url := serveKeys(t, Config{}, c)

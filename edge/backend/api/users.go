@@ -19,8 +19,8 @@ import (
 // maxBlock is the maximum duration of a block, which is one leap year.
 const maxBlock = 366 * 24 * time.Hour
 
-// maxSessionBytes is the maximum length of a session ID. The ID is used as a token in a
-// NATS subject.
+// maxSessionBytes is the maximum length of a session ID. The length is limited because the
+// ID becomes part of a NATS subject.
 const maxSessionBytes = 128
 
 // target is a request that applies either to all sessions of a user or to one session.
@@ -29,8 +29,8 @@ type target interface {
 	GetSession() string
 }
 
-// checkTarget returns an error unless the request has either a valid user ID or a valid
-// session ID, but not both.
+// checkTarget verifies that the request contains either a valid user ID or a valid session
+// ID, but not both.
 func checkTarget(q target) error {
 	user, session := q.GetUser(), q.GetSession()
 	switch {
@@ -51,7 +51,8 @@ func checkUser(user string) error {
 	return nil
 }
 
-// checkAfter rejects a page cursor that is longer than any user id, session id or channel name.
+// checkAfter rejects a page cursor that is too long to be a user ID, a session ID or a
+// channel name.
 func checkAfter(after string) error {
 	if len(after) > names.MaxUserBytes {
 		return newError(400, fmt.Sprintf("after is too long (%d bytes); it must be the last item of the previous page", len(after)))
@@ -59,8 +60,8 @@ func checkAfter(after string) error {
 	return nil
 }
 
-// change returns a future that sends request to the cluster and converts the result with
-// reply.
+// change returns a future that sends the request to the cluster. The reply callback
+// converts the result to a response.
 func (s *Server) change(request *clusterv1.ChangeAsk, reply func(*clusterv1.ChangeAnswer) proto.Message) future {
 	return func(ctx context.Context) (proto.Message, error) {
 		done, err := s.cluster.Change(ctx, request)
@@ -71,8 +72,8 @@ func (s *Server) change(request *clusterv1.ChangeAsk, reply func(*clusterv1.Chan
 	}
 }
 
-// checkSubscription returns an error unless the request names a user or a session, and
-// every channel matches a rule.
+// checkSubscription verifies that the request names a user or a session, and that every
+// channel matches a rule.
 func (s *Server) checkSubscription(q target, channels []string) error {
 	if err := cmp.Or(checkTarget(q), checkItems("channels", len(channels), MaxCounted)); err != nil {
 		return err

@@ -24,12 +24,12 @@ const (
 )
 
 // cache stores the decisions that have cache_ms set. When the cache is full, it evicts the
-// oldest entry of the largest tenant. When a user exceeds maxOwnerEntries, it evicts one of
-// that user's entries.
+// oldest entry of the largest tenant. When a user exceeds maxOwnerEntries, the cache evicts
+// one of that user's entries.
 //
-// Evicting an approval costs only an extra request. Evicting a denial could let
-// hooks.outage approve a request that the backend has denied, so the cache passes each
-// evicted denial to the evicted callback.
+// Evicting an approval costs only an extra request. Evicting a denial is riskier, because
+// hooks.outage could then approve a request that the backend has denied. The cache
+// therefore reports each evicted denial through a callback.
 type cache struct {
 	// Immutable after newCache.
 	seed    maphash.Seed
@@ -58,8 +58,8 @@ type tenantCache struct {
 	owners map[owner]map[*entry]struct{}
 }
 
-// owner is the user or anonymous session that a cache entry belongs to. The zero value is
-// the owner of connect decisions that name no user.
+// owner is the user or anonymous session that a cache entry belongs to. Connect decisions
+// that do not name a user belong to the zero owner.
 type owner struct{ user, session string }
 
 type entry struct {
@@ -125,8 +125,8 @@ func (c *cache) find(r *request, now time.Time) (decision, cacheSlot) {
 }
 
 // store caches a decision that has cache_ms set. It does nothing if the tenant's entries
-// were invalidated after find was called, because the decision may predate the change that
-// caused the invalidation.
+// have been invalidated since the call to find, because the decision may then be out of
+// date.
 func (c *cache) store(slot cacheSlot, r *request, d decision, now time.Time) {
 	if !slot.cacheable {
 		return

@@ -63,8 +63,8 @@ type Client struct {
 	running sync.WaitGroup // requests and probes in progress; see addRequest
 }
 
-// New returns a Client. The Client calls report for each failure that may need an
-// operator's attention.
+// New returns a Client. The Client passes each failure that may need an operator's
+// attention to the report callback.
 func New(cfg Config, r Recorder, report func(error)) (*Client, error) {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
@@ -140,8 +140,9 @@ func (c *Client) Decide(q ports.DecisionRequest, done func(data []byte, err erro
 	c.submit(r)
 }
 
-// Call sends a client's RPC to the rpc hook if the method matches Config.Methods, and reports
-// whether it did. It does not block, and calls call.Answer exactly once if it returns true.
+// Call sends a client's RPC to the rpc hook if the method matches Config.Methods, and
+// reports whether the RPC was sent. It does not block. If Call returns true, call.Respond
+// is called exactly once.
 func (c *Client) Call(call ports.Call) bool {
 	if !slices.ContainsFunc(c.cfg.Methods, func(pattern string) bool { return names.Match(pattern, call.Method) }) {
 		return false
@@ -168,5 +169,6 @@ func (c *Client) privateClaims(session string) []byte {
 }
 
 // Invalidate removes the cached decisions for a user or a session. If user is "" and the
-// session is not known to be anonymous, it removes all of the tenant's cached approvals.
+// session is not known to be anonymous, Invalidate removes all of the tenant's cached
+// approvals.
 func (c *Client) Invalidate(tenant, user, session string) { c.cache.invalidate(tenant, user, session) }

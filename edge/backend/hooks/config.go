@@ -31,7 +31,7 @@ type Config struct {
 	// RequestNATS sends the requests if URL has the scheme nats.
 	RequestNATS NATSRequestFunc
 	// Claims returns a session's backend-only claims as a JSON object, or nil if the
-	// session has none. The function may be nil.
+	// session has none. This field may be nil.
 	Claims func(session string) []byte
 	// ClaimFilter filters the claims in connect decisions. If it is nil, all claims are
 	// public.
@@ -42,12 +42,13 @@ type Config struct {
 	Methods []string
 	// Token, if not empty, is sent as a bearer token in the Authorization header.
 	Token string
-	// Timeout is the time that the backend has to respond to a request.
+	// Timeout is how long the backend may take to respond to a request.
 	Timeout time.Duration
 	// MaxInFlight is the maximum number of concurrent requests to the backend.
 	MaxInFlight int
-	// AllowOutage approves subscriptions, publications, and connections with a valid token
-	// during an outage. If it is false, clients receive a temporary error and can retry.
+	// AllowOutage causes requests to be approved during an outage. It applies to
+	// subscriptions, to publications, and to connections that have a valid token. If
+	// AllowOutage is false, clients receive a temporary error and can retry.
 	AllowOutage bool
 	// Log receives warnings about responses, and must rate-limit them. It may be nil.
 	Log *slog.Logger

@@ -49,9 +49,9 @@ var (
 	errOwnQueueFull  = &Failure{Busy, errors.New("too many requests are queued for one user or IP address")}
 )
 
-// denial is the error that a client receives when the backend denies its request. Error
-// returns the backend's message unchanged for logs and traces. Status fills in a default
-// code and message if the backend omitted them.
+// denial is the error that a client receives when the backend denies its request. The Error
+// method returns the backend's message unchanged, for logs and traces. The Status method
+// fills in a default code and message if the backend omitted them.
 type denial struct{ err *clientv1.Error }
 
 var _ ports.StatusError = denial{}

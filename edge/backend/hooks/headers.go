@@ -12,13 +12,14 @@ import (
 )
 
 // maxForwardedBytes keeps the total size of a request's headers below 8 KiB, the default
-// limit of nginx, Apache, Gunicorn and gRPC servers. A header that does not fit is sent
-// only in the body.
+// limit of nginx, Apache, Gunicorn and gRPC servers. A header that does not fit is still
+// listed in the request body, but is not sent as a header.
 const maxForwardedBytes = 7 << 10
 
 // listHeaders returns the handshake headers sorted by name, so that equal requests have the
-// same cache key. The node always captures the trace headers for its own use. They differ
-// in every handshake, so they are included only if they are configured explicitly.
+// same cache key. The node always captures the trace headers for its own use. Because those
+// headers differ in every handshake, they are listed only if the configuration names them
+// explicitly.
 func listHeaders(all map[string]string, configured []string) (list []*appv1.ConnectHook_Header) {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if (name == trace.Header || name == trace.StateHeader) && !slices.Contains(configured, name) {
@@ -29,8 +30,8 @@ func listHeaders(all map[string]string, configured []string) (list []*appv1.Conn
 	return list
 }
 
-// selectForwarded returns the handshake headers that a connect request sends as HTTP
-// headers or gRPC metadata, in addition to listing them in the body. It logs a warning for
+// selectForwarded returns the handshake headers to send as HTTP headers or gRPC metadata
+// with a connect request. These headers are also listed in the body. It logs a warning for
 // each header that is omitted because its value is too large or invalid.
 func (c *Client) selectForwarded(r *request) (forwarded []*appv1.ConnectHook_Header) {
 	connect, ok := r.message.(*appv1.ConnectHook)
@@ -71,9 +72,9 @@ func setHeaders(ctx context.Context, h http.Header, r *request, token string) {
 	trace.Inject(trace.CarrierOf(ctx), h.Set)
 }
 
-// reservedHeaders and reservedPrefixes list the headers that are never forwarded. They
-// would let a client change how the request is framed, routed or authenticated, or disguise
-// its origin.
+// reservedHeaders and reservedPrefixes list the headers that are never forwarded. These
+// headers would let a client disguise its origin or change how the request is framed,
+// routed or authenticated.
 var (
 	reservedHeaders = []string{"accept", "accept-encoding", "authorization", "connection", "expect", "forwarded", "host", "idempotency-key", "keep-alive",
 		"origin", "range", "te", "traceparent", "tracestate", "trailer", "transfer-encoding", "upgrade", "via", "x-method-override", "x-real-ip", "x-rewrite-url"}

@@ -11,8 +11,8 @@ const (
 	// A hook is considered failing if its latest request failed, or if at least
 	// troubleFailures of its last 32 requests failed.
 	troubleFailures = 3
-	// A failure is reported for troubleTime. If a later request has succeeded, the failure
-	// is reported only for recoveryTime.
+	// A failure is reported for the duration of troubleTime. If a later request succeeds,
+	// this period is shortened to recoveryTime.
 	troubleTime, recoveryTime = 2 * time.Minute, 15 * time.Second
 )
 
@@ -24,7 +24,7 @@ type health struct {
 }
 
 type hookHealth struct {
-	history  uint32 // state bit per request, set if it failed; bit 0 is the latest
+	history  uint32 // one bit per request, set if the request failed; bit 0 is the latest request
 	failure  *Failure
 	failedAt time.Time
 }

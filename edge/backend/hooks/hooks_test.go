@@ -26,7 +26,7 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(testkit.Run(m)) }
 
-// counted is a Recorder, and remembers the last outage.
+// counted is a Recorder that also stores the last reported failure.
 type counted struct {
 	mu       sync.Mutex
 	outcomes map[Outcome]int
@@ -66,7 +66,7 @@ func (c *counted) report(err error) {
 	c.outage = err
 }
 
-// asking is a Client of an application.
+// asking returns a Client whose backend is the given handler.
 func asking(t *testing.T, handler http.Handler, change func(*Config)) (*Client, *counted) {
 	t.Helper()
 	s := httptest.NewUnstartedServer(handler)
@@ -112,7 +112,7 @@ func decide(c *Client, q ports.DecisionRequest) ([]byte, error) {
 	return a.data, a.err
 }
 
-// codeOf is the code that a client gets; 0: none.
+// codeOf returns the error code that a client would receive, or 0 if there is none.
 func codeOf(err error) uint32 {
 	var status ports.StatusError
 	if !errors.As(err, &status) {
@@ -122,7 +122,7 @@ func codeOf(err error) uint32 {
 	return code
 }
 
-// application is one as its author writes it: JSON in, JSON out.
+// application returns a typical backend that accepts and returns JSON.
 func application(t *testing.T) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /hooks/connect", func(w http.ResponseWriter, r *http.Request) {
@@ -175,8 +175,8 @@ func TestHTTP(t *testing.T) {
 	}
 }
 
-// TestNothing: what many frameworks write for a member that is not set, and for an answer
-// without any. Some have another status for it, too.
+// TestNothing verifies that the ways in which frameworks commonly encode unset fields and
+// empty responses count as approvals. A success status other than 200 is accepted too.
 func TestNothing(t *testing.T) {
 	for _, nothing := range []string{`{"error": null, "data": null}`, "null\n", "[]"} {
 		c, r := asking(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -189,7 +189,8 @@ func TestNothing(t *testing.T) {
 	}
 }
 
-// TestTrace: a question is part of the trace that it comes from.
+// TestTrace verifies that a hook request carries the trace context of the action that
+// triggered it.
 func TestTrace(t *testing.T) {
 	const trace = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 	got := make(chan string, 1)
@@ -204,10 +205,10 @@ func TestTrace(t *testing.T) {
 	}
 }
 
-// TestIdleConnectionEnds: an application that closes an idle connection while a question
-// is on its way there gets it again.
+// TestIdleConnectionEnds verifies that a request is retried if the backend closes an idle
+// connection while the request is in transit.
 func TestIdleConnectionEnds(t *testing.T) {
-	var seen sync.Map // the addresses of connections
+	var seen sync.Map // remote addresses of the connections seen so far
 	c, r := asking(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		if _, again := seen.LoadOrStore(r.RemoteAddr, true); again {
 			panic(http.ErrAbortHandler)
@@ -220,7 +221,7 @@ func TestIdleConnectionEnds(t *testing.T) {
 	}
 }
 
-// TestTLS: both protocols by TLS, and a scheme in capitals.
+// TestTLS verifies HTTP and gRPC over TLS, including a URL whose scheme is in uppercase.
 func TestTLS(t *testing.T) {
 	mux := http.NewServeMux()
 	mux.Handle("/hawser.app.v1.Hooks/Subscribe", connect.NewUnaryHandler("/hawser.app.v1.Hooks/Subscribe",
@@ -247,7 +248,7 @@ func TestTLS(t *testing.T) {
 	}
 }
 
-// TestGRPC: a server of the schema gives the same results.
+// TestGRPC verifies that a gRPC backend yields the same results as an HTTP backend.
 func TestGRPC(t *testing.T) {
 	mux := http.NewServeMux()
 	mux.Handle("/hawser.app.v1.Hooks/Connect", connect.NewUnaryHandler("/hawser.app.v1.Hooks/Connect",
@@ -278,7 +279,7 @@ func TestGRPC(t *testing.T) {
 	}
 }
 
-// service is an application on NATS.
+// service simulates a backend that serves hooks over NATS.
 func service(subject, _ string, data []byte, done func([]byte, error)) {
 	switch {
 	case subject == "shop.hooks.connect":
@@ -294,7 +295,8 @@ func service(subject, _ string, data []byte, done func([]byte, error)) {
 	}
 }
 
-// TestNATS: a service on NATS gives the same results, and its error headers refuse.
+// TestNATS verifies that a NATS service yields the same results as an HTTP backend, and
+// that its error headers deny a request.
 func TestNATS(t *testing.T) {
 	c, r := asking(t, nil, func(cfg *Config) {
 		cfg.URL, cfg.RequestNATS, cfg.Methods = "nats://shop.hooks", service, []string{"cart.*"}
@@ -328,10 +330,10 @@ func TestNATS(t *testing.T) {
 	}
 }
 
-// TestAppClaims: each question has what applications alone hear of the user, and an answer
-// that is kept is for those claims only.
+// TestAppClaims verifies that each request includes the user's backend-only claims, and
+// that a cached decision applies only to requests with the same claims.
 func TestAppClaims(t *testing.T) {
-	var asked []string // by one question at a time
+	var asked []string // needs no lock, because requests are sequential
 	role := "admin"
 	c, _ := asking(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var q struct {
@@ -372,8 +374,8 @@ func TestAppClaims(t *testing.T) {
 	}
 }
 
-// TestCache: an answer is used again for as long as the application allows, for the same
-// question only, and until it changes its mind.
+// TestCache verifies that a decision is reused only for identical requests, and only until
+// it expires or the backend invalidates it.
 func TestCache(t *testing.T) {
 	var asked atomic.Int32
 	c, r := asking(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

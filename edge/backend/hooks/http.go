@@ -41,8 +41,9 @@ func (h *httpCaller) call(ctx context.Context, r *request) result {
 	setHeaders(ctx, post.Header, r, h.token)
 	post.Header.Set("Content-Type", "application/json")
 	// A header without values is not sent, but it makes net/http treat the request as
-	// idempotent. The request is then retried if the backend closes an idle connection at
-	// the same moment. Most servers close idle connections after a few seconds.
+	// idempotent. The request is then retried if the backend closes an idle connection just
+	// as the request is being sent. Most servers close idle connections after a few
+	// seconds.
 	post.Header["Idempotency-Key"] = []string{}
 	response, err := h.client.Do(post)
 	if err != nil {

@@ -19,8 +19,8 @@ const (
 	maxExpiresMs = 100 * 365 * 24 * 3600 * 1000
 )
 
-// validate checks the values in a connect decision. It drops any grant with an invalid
-// channel name instead of failing, so that the user can still connect.
+// validate checks the values in a connect decision. If a grant has an invalid channel name,
+// validate drops the grant instead of failing, so that the user can still connect.
 func (c *Client) validate(r *request, res result) result {
 	d, ok := res.decision.(*appv1.ConnectDecision)
 	if !ok || d.Error != nil {

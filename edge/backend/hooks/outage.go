@@ -9,18 +9,20 @@ import (
 )
 
 const (
-	// largeRequestBytes is the size above which a request may fail because of its size.
+	// largeRequestBytes is the threshold above which a request's size is a plausible cause
+	// of failure.
 	largeRequestBytes = 4 << 10
 	// A requester is flooding if its recent rate exceeds floodRequests per floodTime. A
-	// request that overlaps another request from the same requester counts parallelWeight
-	// times.
+	// request that overlaps another request from the same requester is given a weight of
+	// parallelWeight.
 	floodRequests, floodTime, parallelWeight = 50, time.Minute, 3
 	// overloadRequests is the number of requests in flight at which slow responses are
 	// treated as a sign of overload.
 	overloadRequests = 16
 	// confirmedTime is how long an outage counts as confirmed after a probe has failed.
 	confirmedTime = time.Minute
-	// slowTime is how long a timeout outside an outage counts against the requester.
+	// slowTime is how long a timeout counts against the requester if it occurs while there
+	// is no outage.
 	slowTime = 10 * time.Minute
 	// maxRecords is the maximum number of requesters that are tracked.
 	maxRecords = 1 << 17
@@ -38,8 +40,8 @@ const (
 //   - None of the requester's requests failed as the outage began, because such a request
 //     may have crashed or blocked the backend. A single small request that times out is
 //     exempt from this rule.
-//   - The outage did not begin with a large request. The sender of that request could
-//     return as a different user.
+//   - The outage did not begin with a large request from any requester, because the sender
+//     of that request could return as a different user.
 //   - No denial for the requester has been evicted from the cache.
 type outageDetector struct {
 	// Immutable after newOutageDetector.
@@ -48,20 +50,20 @@ type outageDetector struct {
 	sendProbe func(done func(result)) // does not block, and calls done later
 
 	mu sync.Mutex // guards all other fields, and all attempts, probes and records
-	// clock is a logical clock that orders events. respondedAt is its value at the latest
-	// response. provenAt is the latest send time of any request that has received a
-	// response.
+	// clock is a logical clock that orders events. respondedAt is the clock's value at the
+	// latest response. provenAt is the latest clock value at which a request was sent that
+	// has since received a response.
 	clock, respondedAt, provenAt uint64
 	inFlight                     list.List // holds *attempt, oldest first
 	silent                       bool      // a request timed out, and no response has arrived since it was sent
 	probe                        *probe    // nil if no probe is in flight
 	confirmed                    Reason    // why the latest probe failed; reset to "" by any response
 	confirmedAt                  time.Time
-	largeLostAt                  uint64 // clock value when a large request last failed and may have caused an outage
+	largeLostAt                  uint64 // clock value at the last failure of a large request that may have caused an outage
 	overloadedUntil              time.Time
 	records                      map[requester]*record
-	pruneAt                      int       // size of records at which expired entries are removed
-	untrackedUntil               time.Time // records overflowed, so nothing is approved until this time
+	pruneAt                      int       // expired entries are removed when the records map reaches this size
+	untrackedUntil               time.Time // after the records map overflows, nothing is approved until this time
 }
 
 // attempt is a request that has been sent.
@@ -171,8 +173,8 @@ func (o *outageDetector) recordOverload(now time.Time) {
 	}
 }
 
-// recordLoss records a failed request that may have caused the backend to fail. first is
-// true if no other request is known to have failed before it.
+// recordLoss records a failed request that may have caused the backend to fail. The first
+// argument is true if no other request is known to have failed earlier.
 func (o *outageDetector) recordLoss(a *attempt, first bool) {
 	o.clock++
 	a.record.lostAt = o.clock
@@ -208,8 +210,8 @@ func (o *outageDetector) recordTimeout(a *attempt, now time.Time) {
 // isSilent reports whether the probe was sent and has received no response. p may be nil.
 func (p *probe) isSilent() bool { return p != nil && (p.reason == "" || p.reason == Timeout) }
 
-// requestProbe attaches a probe to an attempt, and starts a new probe if none is in flight.
-// It does nothing if the backend has responded since the attempt was sent.
+// requestProbe attaches a probe to an attempt, starting a new probe if none is in flight.
+// It does nothing if the backend has responded to any request since the attempt was sent.
 func (o *outageDetector) requestProbe(a *attempt) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -262,9 +264,9 @@ func (o *outageDetector) approves(ctx context.Context, a *attempt, reason Reason
 	return reason == Unreachable || !r.isFlooding(now)
 }
 
-// awaitOthers waits for the requests that are currently in flight, and for the probe if the
-// failure requires a probe. It returns false if the backend responds, or if the attempt's
-// timeout expires first.
+// awaitOthers waits for the requests that are currently in flight. If the failure requires
+// a probe, it waits for the probe too. It returns false if the backend responds or if the
+// attempt's timeout expires first.
 func (o *outageDetector) awaitOthers(ctx context.Context, a *attempt, reason Reason) bool {
 	ctx, cancel := context.WithDeadline(ctx, a.began.Add(o.timeout))
 	defer cancel()
@@ -292,8 +294,7 @@ func (o *outageDetector) awaitOthers(ctx context.Context, a *attempt, reason Rea
 	return false
 }
 
-// exclude prevents a requester's requests from being approved during an outage, until the
-// given time.
+// exclude disables outage approval for the given requester until the given time.
 func (o *outageDetector) exclude(from requester, until time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -17,7 +17,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// modelApp stands in for the network and the application, so that tests can use the fake clock.
+// modelApp simulates the network and the backend, so that tests can use the fake clock.
 type modelApp func(ctx context.Context, channel string) result
 
 func (m modelApp) call(ctx context.Context, r *request) result {
@@ -31,7 +31,8 @@ func (m modelApp) call(ctx context.Context, r *request) result {
 	return m(ctx, "")
 }
 
-// withModel runs a test against a client with hooks.outage: allow and the default limits.
+// withModel runs a test against a Client that has the default limits and approves requests
+// during an outage.
 func withModel(t *testing.T, test func(t *testing.T, start func(modelApp) *Client)) {
 	testkit.Bubble(t, func(t *testing.T) {
 		test(t, func(app modelApp) *Client {
@@ -64,7 +65,8 @@ func work(ctx context.Context, d time.Duration, res result) result {
 	}
 }
 
-// flood sends many subscriptions at once, and returns how many are approved.
+// flood sends many subscribe requests concurrently and returns the number that were
+// approved.
 func flood(c *Client, users, sessions, channels int) int {
 	var approved atomic.Int64
 	var all sync.WaitGroup
@@ -97,7 +99,7 @@ func TestHangingApplicationIsAnOutage(t *testing.T) {
 func TestSlowRequestIsNoOutage(t *testing.T) {
 	withModel(t, func(t *testing.T, start func(modelApp) *Client) {
 		var stuck atomic.Int32
-		c := start(func(ctx context.Context, channel string) result { // three workers, which "slow" blocks for ever
+		c := start(func(ctx context.Context, channel string) result { // three workers; a request for "slow" blocks a worker forever
 			if stuck.Load() >= 3 || channel == "slow" && stuck.Add(1) > 0 {
 				return hang(ctx)
 			}
@@ -138,7 +140,7 @@ func TestOverloadIsNoOutage(t *testing.T) {
 		withModel(t, func(t *testing.T, start func(modelApp) *Client) {
 			var mu sync.Mutex
 			var freeAt time.Time
-			c := start(func(ctx context.Context, _ string) result { // a queue that also works on abandoned requests
+			c := start(func(ctx context.Context, _ string) result { // a queue that keeps processing abandoned requests
 				mu.Lock()
 				freeAt = later(freeAt, time.Now()).Add(20 * time.Millisecond)
 				wait := time.Until(freeAt)
@@ -224,7 +226,7 @@ func TestClientThatCrashesTheApplicationIsNotApproved(t *testing.T) {
 	s.Start()
 	defer s.Close()
 	c, r := asking(t, nil, func(cfg *Config) { cfg.URL, cfg.AllowOutage = s.URL, true })
-	if err := subscribe(c, "eve", "doc"); err != nil { // net/http retries on a connection that has been used
+	if err := subscribe(c, "eve", "doc"); err != nil { // net/http retries only on a reused connection
 		t.Fatal(err)
 	}
 	for _, channel := range []string{"crash", "secret"} {

@@ -13,9 +13,9 @@ import (
 	"hawser/proto/trace"
 )
 
-// requester is the party whose limits a request counts against. For a user, tenant and user
-// are set. For the anonymous sessions of a tenant, only tenant is set. For a client that
-// connects without a token, only address is set.
+// requester is the party whose limits a request counts against. For a user, the tenant and
+// user fields are set. For the anonymous sessions of a tenant, only the tenant field is
+// set. For a client that connects without a token, only the address field is set.
 type requester struct {
 	tenant, user string
 	address      netip.Prefix
@@ -49,8 +49,8 @@ type request struct {
 	optional bool
 	// fresh is true if the request must bypass the cache.
 	fresh bool
-	// done receives either an approving decision or the error for the client. Both are nil
-	// if the request was approved because of an outage.
+	// done receives either an approving decision or the error to send to the client. Both
+	// arguments are nil if the request was approved because of an outage.
 	done func(decision, error)
 
 	exchange exchange // updated by caller.call
@@ -94,8 +94,8 @@ func (c *Client) addRequest() bool {
 }
 
 // send sends a request to the backend. After a timeout, it responds to the client but keeps
-// waiting. The backend is still working on the request, so the request must continue to
-// count against the limits.
+// waiting for the backend. The backend is still working on the request, so the request must
+// continue to count against the limits.
 func (c *Client) send(r *request, slot cacheSlot) {
 	r.forwarded = c.selectForwarded(r)
 	a := c.outages.begin(r)
@@ -123,8 +123,8 @@ func (c *Client) send(r *request, slot cacheSlot) {
 	}
 }
 
-// await waits for the result or the timeout, and requests a probe halfway to the timeout.
-// ended is false if the call is still running.
+// await waits until the result arrives or the request times out. Halfway through the
+// timeout, it requests a probe. The ended result is false if the call is still running.
 func (c *Client) await(a *attempt, results <-chan result) (res result, ended bool) {
 	timer := time.NewTimer(c.cfg.Timeout / 2)
 	defer timer.Stop()

@@ -19,8 +19,8 @@ import (
 	"hawser/proto/names"
 )
 
-// maxResponseBytes is the maximum size of a response. It is enough for the largest
-// publication that NATS accepts by default, encoded in base64.
+// maxResponseBytes is the maximum size of a response. It is large enough for the base64
+// encoding of the largest publication that NATS accepts by default.
 const maxResponseBytes = 2 << 20
 
 // decision is one of the response messages of hooks.proto.
@@ -53,9 +53,9 @@ func newDenial(hook string, e *clientv1.Error) decision {
 	return &appv1.ConnectDecision{Error: e}
 }
 
-// result is the outcome of a request. It has a decision, a failure, or both. For example, a
-// 500 response with an error object denies the request and is also reported to the
-// operator.
+// result is the outcome of a request. It holds a decision, a failure, or both. An example
+// of both is a 500 response with an error object, which denies the request and is also
+// reported to the operator.
 type result struct {
 	decision decision
 	failure  *Failure
@@ -140,8 +140,8 @@ func readVerdict(name string, value json.RawMessage) (isVerdict, approves bool) 
 	return false, false
 }
 
-// explainVerdict returns a more specific error than err if a field such as "ok" or "status"
-// has an invalid value.
+// explainVerdict replaces err with a more specific error if a field such as "ok" or
+// "status" has an invalid value.
 func explainVerdict(members map[string]json.RawMessage, err error) error {
 	for _, name := range slices.Sorted(maps.Keys(members)) {
 		if slices.Contains(booleanVerdicts, name) {
@@ -155,8 +155,8 @@ func explainVerdict(members map[string]json.RawMessage, err error) error {
 }
 
 // findDuplicateMember returns a field name that appears twice in a JSON object. Decoders
-// keep the last value, which could turn a denial into an approval. Names are compared as
-// loosely as the decoder matches them, so expires_ms and expiresMs are the same name.
+// keep the last value, which could turn a denial into an approval. Names are compared by
+// the decoder's own loose rules, so expires_ms and expiresMs count as the same name.
 func findDuplicateMember(body []byte) (name string, found bool) {
 	d := json.NewDecoder(bytes.NewReader(body))
 	if first, _ := d.Token(); first != json.Delim('{') {
@@ -224,7 +224,7 @@ func readError(value json.RawMessage) *clientv1.Error {
 func denyWithStatus(hook string, e *clientv1.Error, status int) decision {
 	e.Code = cmp.Or(e.Code, uint32(status))
 	if e.Code == http.StatusTooManyRequests || e.Code == http.StatusRequestTimeout || e.Code/100 == 5 {
-		e.Temporary = true // otherwise a client whose connect is denied would stop retrying
+		e.Temporary = true // otherwise a client whose connection is denied would stop retrying
 	}
 	return newDenial(hook, e)
 }

@@ -40,8 +40,8 @@ func subscribe(c *Client, user, channel string) error {
 
 var ann = ports.LoginRequest{Tenant: "demo", Identity: ports.Identity{User: "ann"}}
 
-// TestOnlyUnavailabilityIsAnOutage lists what a client gets with hooks.outage: allow. The code 0
-// means that it is admitted.
+// TestOnlyUnavailabilityIsAnOutage verifies the error code that a client receives for each
+// backend response when hooks.outage is allow. Code 0 means that the request is approved.
 func TestOnlyUnavailabilityIsAnOutage(t *testing.T) {
 	const no = `{"error":{"code":403,"message":"no"}}`
 	for _, test := range []struct {

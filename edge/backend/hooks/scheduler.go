@@ -10,8 +10,9 @@ import (
 const (
 	// maxPerSession is the maximum number of requests in flight for one session.
 	maxPerSession = 8
-	// The queue of the whole node holds nodeQueueFactor times its limit of requests in
-	// flight. The queue of one requester holds laneQueueFactor times the requester's limit.
+	// These factors determine the queue sizes. The node's queue holds nodeQueueFactor times
+	// the node's limit on requests in flight. A requester's queue holds laneQueueFactor
+	// times that requester's limit.
 	nodeQueueFactor, laneQueueFactor = 16, 32
 	// queueUnitBytes limits the memory that the queues use. A queued request counts as one
 	// additional request for every queueUnitBytes of its message.
@@ -23,8 +24,8 @@ const (
 //
 //   - A session may have maxPerSession requests.
 //   - A user or an IP address may have 1/32 of the total, and the anonymous sessions of a
-//     tenant may have 1/8. Each of these limits is raised to at least 16, and then capped
-//     at a quarter of the total.
+//     tenant may have 1/8. Each of these limits is raised to 16 if it is lower, and is then
+//     capped at a quarter of the total.
 //   - A tenant may have three quarters of the capacity that other tenants are not using.
 //     The same limit applies to all anonymous clients together, because they can claim any
 //     tenant.
@@ -70,9 +71,9 @@ func newScheduler(capacity int, maxWait time.Duration) *scheduler {
 	return &scheduler{capacity: capacity, maxWait: maxWait, tenants: make(map[string]*usage), lanes: make(map[requester]*lane)}
 }
 
-// submit schedules a request, and calls exactly one of start and reject. start must not
-// block or call the scheduler. The release function that start receives must be called when
-// the request ends.
+// submit schedules a request. It calls either the start callback or the reject callback,
+// but never both. The start callback must not block or call the scheduler. It receives a
+// release function, which must be called when the request ends.
 func (s *scheduler) submit(r *request, start func(release func()), reject func(*Failure)) {
 	if f := s.admit(&ticket{request: r, start: start, reject: reject}); f != nil {
 		reject(f)
@@ -111,8 +112,8 @@ func (s *scheduler) admit(t *ticket) *Failure {
 func (t *ticket) weight() int { return 1 + t.bytes/queueUnitBytes }
 
 // isFairShare reports whether a pool that already holds the given number of units may take
-// another free unit. It reserves a quarter of the units, and at least one unit, for other
-// pools.
+// another free unit. A quarter of the units, or one unit if that is more, is reserved for
+// other pools.
 func isFairShare(held, free int) bool { return free > 0 && (held == 0 || held < 3*(free-1)) }
 
 // attach finds or creates the lane and the pools of a ticket.

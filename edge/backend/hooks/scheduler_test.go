@@ -81,7 +81,8 @@ func TestCloseRejectsAllRequests(t *testing.T) {
 	})
 }
 
-// TestSchedulerInvariants submits and releases requests at random.
+// TestSchedulerInvariants checks the scheduler's invariants while submitting and releasing
+// requests at random.
 func TestSchedulerInvariants(t *testing.T) {
 	for _, capacity := range []int{1, 2, 7, 100} {
 		random := rand.New(rand.NewPCG(1, uint64(capacity)))

@@ -43,8 +43,8 @@ func newCaller(cfg Config) (caller, *outbound.Transport, error) {
 }
 
 // exchange records how far a request progressed. The error alone does not show this,
-// because net/http retries a request when its connection closes. A request that crashes the
-// backend therefore ends with "connection refused".
+// because net/http retries a request when the connection closes. For example, a request
+// that crashes the backend ends with "connection refused".
 type exchange struct {
 	sent     atomic.Bool           // the request was written at least once
 	received atomic.Bool           // the first byte of a response arrived
@@ -54,8 +54,8 @@ type exchange struct {
 
 type exchangeKey struct{}
 
-// observe returns a context that makes an observedClient record the progress of its request
-// in x.
+// observe returns a context for use with an observedClient. The client records the
+// request's progress in x.
 func (x *exchange) observe(ctx context.Context) context.Context {
 	return httptrace.WithClientTrace(context.WithValue(ctx, exchangeKey{}, x), &httptrace.ClientTrace{
 		WroteHeaders:         func() { x.sent.Store(true) },
@@ -99,8 +99,8 @@ func (x *exchange) describeTimeout(timeout time.Duration) *Failure {
 	return fail(Timeout, "no response within hooks.timeout (%s)", timeout)
 }
 
-// isMisconfiguredTLS reports whether the server responded to the TLS handshake, but the
-// client or the server rejected its peer.
+// isMisconfiguredTLS reports whether err means that the server was reachable but one side
+// rejected the other during the TLS handshake.
 func isMisconfiguredTLS(err error) bool {
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	_, notTLS := errors.AsType[tls.RecordHeaderError](err)

@@ -8,17 +8,17 @@ import (
 	"time"
 )
 
-// deadAfter is how long a connection may go without responding to any check before it is
+// deadAfter is how long a connection may fail to respond to health checks before it is
 // closed.
 const deadAfter = 10 * time.Second
 
 // checkKey is the context key that pins a health check's requests to one destination.
 type checkKey struct{}
 
-// Check runs an application-level health check against all endpoints concurrently. Any
-// request that check sends through t with the given context goes to the endpoint under
-// test. Such requests must have a deadline, and a healthy server must respond to them
-// immediately.
+// Check runs an application-level health check against all endpoints concurrently. When the
+// check callback sends a request through t with the context that it was given, the request
+// goes to the endpoint under test. Such requests must have a deadline, and a healthy server
+// must respond to them immediately.
 //
 // An endpoint that fails receives no ordinary requests until it passes a later Check. Check
 // returns the number of healthy endpoints and an error that lists the unhealthy endpoints.
@@ -68,7 +68,7 @@ func (t *Transport) checkEndpoint(ctx context.Context, e *endpoint, check func(c
 	connected := used != nil && len(used.conns) > 0 && !e.unhealthy
 	t.mu.Unlock()
 	err := check(ctx)
-	if err != nil && connected && ctx.Err() == nil { // only the connection may be broken, so retry on a new connection
+	if err != nil && connected && ctx.Err() == nil { // the fault may lie with the connection alone, so retry on a new connection
 		t.retire(used)
 		err = check(ctx)
 	}

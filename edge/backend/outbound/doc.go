@@ -19,8 +19,8 @@
 //   - If a request reaches its deadline and its connection has been silent, the pool is
 //     retired. Other requests on the connection continue, because the backend may merely be
 //     slow.
-//   - If the function passed to Transport.Check fails, the pool is retired. A connection
-//     that remains silent during the next 10 seconds of checks is closed.
+//   - If the function passed to Transport.Check fails, the pool is retired. If a connection
+//     in that pool responds to no checks for the next 10 seconds, it is closed.
 //   - TCP keepalive and, on Linux, TCP_USER_TIMEOUT close a connection whose peer has not
 //     acknowledged anything for 30 seconds.
 //   - An HTTP/2 connection with open requests is pinged after 5 minutes of silence.

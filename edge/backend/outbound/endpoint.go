@@ -17,8 +17,8 @@ const (
 	staleAfter    = 30 * time.Second
 	staleWait     = 500 * time.Millisecond
 	lookupTimeout = 10 * time.Second
-	// avoidFor is how long an endpoint is tried last after it was unreachable or
-	// unresponsive.
+	// avoidFor is how long an unreachable or unresponsive endpoint stays at the end of the
+	// order in which endpoints are tried.
 	avoidFor = 10 * time.Second
 )
 

@@ -12,8 +12,8 @@ import (
 
 const (
 	// pingAfter is how long an HTTP/2 connection may be silent before it is pinged. By
-	// default, a gRPC server allows one ping every 5 minutes, and no pings unless a call is
-	// open (gRPC proposal A8).
+	// default, a gRPC server allows one ping every 5 minutes while a call is open, and no
+	// pings at other times (gRPC proposal A8).
 	pingAfter   = 5*time.Minute + 5*time.Second
 	pingTimeout = 20 * time.Second
 	// idleTimeout is how long an unused connection stays open. It is much shorter than
@@ -71,9 +71,9 @@ func (t *Transport) newPool(e *endpoint) *pool {
 	return p
 }
 
-// acquire returns the pool that a request should use, and counts the request in it. It
-// returns nil if t is closed, or if the destination is a retired pool whose last request
-// has ended.
+// acquire returns the pool that a request should use, and increments that pool's request
+// count. It returns nil if t is closed, or if the destination is a retired pool whose last
+// request has ended.
 func (t *Transport) acquire(to destination) *pool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -18,8 +18,8 @@ type destination struct {
 	pool     *pool // a retired pool that is being checked; nil selects the endpoint's current pool
 }
 
-// attempt is a request to one endpoint. It lasts until the response body has been read or
-// closed.
+// attempt is a request to one endpoint. The attempt lasts until the response body has been
+// read or closed.
 type attempt struct {
 	transport *Transport
 	pool      *pool
@@ -108,8 +108,8 @@ func (a *attempt) finish(complete bool) {
 }
 
 // handleTimeout retires the pool if c received nothing during the second half of the
-// request. Data received in the first half is not enough, because the connection may have
-// died since then.
+// request's duration. Data that arrived in the first half does not count, because the
+// connection may have died since then.
 func (a *attempt) handleTimeout(c *conn) {
 	end := now()
 	middle := a.began + (end-a.began)/2

@@ -19,17 +19,17 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestMain fails the package if goroutines are left after its tests.
+// TestMain fails the run if the tests leak goroutines.
 func TestMain(m *testing.M) { os.Exit(testkit.Run(m)) }
 
 var schemes = []string{"http", "https", "grpc", "grpcs"}
 
-// server is an application whose connections can go silent. Its paths are:
+// server is a test backend whose connections can go silent. It serves these paths:
 //
-//	/        responds with the server's address and the body of the request
+//	/        responds with the server's address and the request body
 //	/slow    never responds
-//	/stream  sends a byte for each value of ticks
-//	/flood   sends as fast as it can
+//	/stream  sends one byte for each value received from the ticks channel
+//	/flood   sends data as fast as possible
 type server struct {
 	*httptest.Server
 	ticks   chan struct{}
@@ -125,7 +125,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// mute makes the connections that exist now silent.
+// mute silences all existing connections.
 func (s *server) mute() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -134,7 +134,8 @@ func (s *server) mute() {
 	}
 }
 
-// newTransport returns a Transport for s, under a name that resolves to ips.
+// newTransport returns a Transport for s that uses a host name resolving to the given IP
+// addresses.
 func newTransport(t *testing.T, scheme string, s *server, ips ...string) *Transport {
 	t.Helper()
 	_, port, _ := net.SplitHostPort(s.address())

@@ -15,7 +15,8 @@ import (
 )
 
 // failoverTimeout is the dial timeout that applies while there are other endpoints to try.
-// It leaves a hook request most of its default timeout of 3 seconds.
+// It is short enough that a hook request still has most of its default 3-second timeout
+// left.
 const failoverTimeout = time.Second
 
 var (
@@ -41,8 +42,8 @@ type Config struct {
 }
 
 // UnreachableError reports that a request failed because no connection could be
-// established. The host name did not resolve, the dial or the TLS handshake failed or timed
-// out, or no endpoint is healthy.
+// established. Possible causes are a failed host name lookup, a dial or TLS handshake that
+// failed or timed out, and the lack of a healthy endpoint.
 type UnreachableError struct{ Err error }
 
 // Error returns the message of the underlying error.
@@ -133,7 +134,7 @@ func (t *Transport) Close() {
 }
 
 // RoundTrip implements http.RoundTripper. The caller must close the response body. A
-// request fails over to another endpoint only if it has no body or its GetBody field is
+// request that has a body can fail over to another endpoint only if its GetBody field is
 // set.
 func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Scheme != t.origin.Scheme || !strings.EqualFold(strings.TrimSuffix(r.URL.Host, ":"), strings.TrimSuffix(t.origin.Host, ":")) {

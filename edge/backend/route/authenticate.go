@@ -24,7 +24,7 @@ func (t *Table) authorize(c ports.Call, e *entry) error {
 		return errAuthenticating
 	case e != nil && e.Authenticates:
 		return nil
-	case c.Unauthenticated, c.User == "" && t.Authenticates() && !t.accepted[c.Conn]: // the second case is a client that connected before a reload
+	case c.Unauthenticated, c.User == "" && t.Authenticates() && !t.accepted[c.Conn]: // the second case is a client that connected before a reload enabled authentication
 		return session.ErrUnauthenticated
 	}
 	return nil

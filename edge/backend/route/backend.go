@@ -37,8 +37,8 @@ type backend struct {
 	file     atomic.Pointer[schema] // schema from the descriptor set; if nil, reflection is used
 	unusable atomic.Pointer[error]  // why the backend cannot serve calls; holds nil if it can
 
-	// users is a reference count. It is the number of calls in progress, plus one while any
-	// route refers to the backend. It is guarded by Table.mu.
+	// users is a reference count. Each call in progress holds one reference, and the
+	// backend's routes together hold one more. The count is guarded by Table.mu.
 	users int
 
 	// Guarded by mu.
@@ -169,10 +169,13 @@ type reflectionResult struct {
 	at          time.Time
 }
 
-// schema returns the schema that contains a service. A schema obtained by reflection is
-// reloaded in two cases. The first is that a new connection has been opened, which may lead
-// to a different version of the service. The second is that the cached schema equals
-// outdated, which the caller passes if a client's method or field was not found in it.
+// schema returns the schema that contains the given service. A schema that was obtained by
+// reflection is reloaded in two cases:
+//
+//   - A new connection has been opened, which may lead to a different version of the
+//     service.
+//   - The cached schema is the one passed as outdated. Callers pass a schema that lacks a
+//     method or field that a client used.
 func (b *backend) schema(ctx context.Context, service protoreflect.FullName, outdated *schema) (*schema, error) {
 	if s := b.file.Load(); s != nil {
 		return s, nil

@@ -58,8 +58,8 @@ func (c *call) applyFlowControl(messages int, end bool) {
 	}
 }
 
-// run calls the gRPC service and returns the final response. For a streaming RPC, it sends
-// the earlier messages to the client directly.
+// run calls the gRPC service and returns the final response. For a streaming RPC, run
+// itself sends the preceding messages to the client.
 func (c *call) run() ports.Response {
 	data, metadata, err := c.invoke()
 	interrupted := context.Cause(c.ctx)

@@ -23,8 +23,8 @@ type Route struct {
 	// RPC is a method pattern, such as shop.order or shop.*.
 	RPC string
 	// Subject is the NATS subject to forward calls to. A trailing * is replaced by the last
-	// part of the client's method name. If Subject is set, Service, Descriptors, Token and
-	// Timeout are ignored.
+	// part of the client's method name. If Subject is set, the fields Service, Descriptors,
+	// Token and Timeout are ignored.
 	Subject string
 	// Service is the gRPC service to forward calls to, in the form
 	// grpc://host:port/package.Service, optionally followed by /Method. If no method is
@@ -37,8 +37,8 @@ type Route struct {
 	Token string
 	// Timeout is the timeout for a unary call.
 	Timeout time.Duration
-	// MaxInFlight is the maximum number of calls in progress. Zero means that the route has
-	// no limit of its own.
+	// MaxInFlight is the maximum number of calls in progress. Zero means that there is no
+	// per-route limit.
 	MaxInFlight int
 	// Authenticates requires anonymous clients to call this route before they send any
 	// other command. If the call fails, the connection is closed.
@@ -111,7 +111,7 @@ func CheckService(text string) error {
 }
 
 // Check validates the route's destination. If the route has a descriptor set, Check reads
-// it and verifies that it contains the route's service and method.
+// the set and verifies that it contains the route's service and method.
 func (r Route) Check() error {
 	if r.Subject != "" {
 		return CheckSubject(r.Subject)

@@ -2,7 +2,7 @@ package route
 
 import "testing"
 
-// running is the shop of the test that runs.
+// running is the shop server of the current test.
 var running *shop
 
 // StartShop runs a grpcserver until the test ends, and returns its address.
@@ -12,7 +12,7 @@ func StartShop(t *testing.T, with ...string) string {
 	return running.address
 }
 
-// ShopSays waits for the next line of the grpcserver.
+// ShopSays waits for the next line of output from the grpcserver and returns it.
 func ShopSays(t *testing.T) string {
 	t.Helper()
 	return running.line()

@@ -23,7 +23,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// startRaw starts a gRPC server whose handler serves the methods that end in suffix.
+// startRaw starts a gRPC server. The given handler serves the methods whose names end with
+// the given suffix.
 func startRaw(t *testing.T, suffix string, handler http.HandlerFunc) *shop {
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/grpc")
@@ -48,7 +49,7 @@ func envelope(message []byte) []byte {
 	return append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message))), message...)
 }
 
-// callAs begins a call with the given members, and returns its responses.
+// callAs starts the given call and returns a channel of its responses.
 func callAs(routes *Table, c ports.Call) <-chan ports.Response {
 	answers := make(chan ports.Response, 100)
 	c.Respond, c.HasRoom = func(a ports.Response) { answers <- a }, func(int) bool { return true }

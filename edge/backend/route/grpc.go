@@ -69,9 +69,8 @@ const (
 	statusField   = 1
 )
 
-// checkHealth runs a gRPC health check against one server. A server that does not implement
-// grpc.health.v1, or that denies the node access to it, is considered healthy as long as it
-// responds.
+// checkHealth runs a gRPC health check against one server. If the server does not implement
+// grpc.health.v1 or denies the node access to that service, any response counts as healthy.
 func checkHealth(ctx context.Context, health *client, token bearer) error {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
@@ -95,8 +94,9 @@ func checkHealth(ctx context.Context, health *client, token bearer) error {
 }
 
 // reflections lists the service names of gRPC reflection. Older servers support only
-// v1alpha. Both versions use the same messages. They are encoded by hand here, because the
-// module with their generated types is larger than all other gRPC code in this program.
+// v1alpha. Both versions use the same messages. The messages are encoded by hand here,
+// because the module that provides their generated types is larger than all other gRPC code
+// in this program.
 var reflections = []string{"grpc.reflection.v1.ServerReflection", "grpc.reflection.v1alpha.ServerReflection"}
 
 // Field numbers of ServerReflectionRequest, ServerReflectionResponse and their nested
@@ -178,7 +178,7 @@ func fetchSchema(ctx context.Context, c *client, token bearer, service protorefl
 	return s, err
 }
 
-// missingImports returns the paths that the given files import but that are not in the map.
+// missingImports returns the paths of the imported files that are missing from the map.
 func missingImports(files map[string]*descriptorpb.FileDescriptorProto) (paths []string) {
 	for _, f := range files {
 		for _, path := range f.Dependency {
@@ -190,7 +190,7 @@ func missingImports(files map[string]*descriptorpb.FileDescriptorProto) (paths [
 	return paths
 }
 
-// requestFiles sends one reflection request and adds the returned files to files.
+// requestFiles sends one reflection request and adds the returned files to the given map.
 func requestFiles(stream *connect.BidiStreamForClient[raw, raw], field protowire.Number, value string, files map[string]*descriptorpb.FileDescriptorProto) error {
 	request := protowire.AppendString(protowire.AppendTag(nil, field, protowire.BytesType), value)
 	if err := stream.Send(&raw{request}); err != nil && !errors.Is(err, io.EOF) { // after io.EOF, Receive returns the actual error

@@ -1,14 +1,14 @@
 //go:build ignore
 
 // Grpcserver is a test server that implements testdata/shop.proto with grpc-go. Its module
-// files are in testdata, because adding grpc-go to hawser's own module would force newer
-// versions of the dependencies that they share.
+// files are in testdata, because adding grpc-go to hawser's own module would force upgrades
+// of shared dependencies.
 //
 //	grpcserver DESCRIPTORS ADDRESS [reflection] [health]
 //
-// It prints its address and exits when its standard input is closed. The item field of a
-// request selects the behavior; see order and prices. With the health argument, it reports
-// NOT_SERVING after it reads a line of input.
+// The server prints its address at startup and exits when its standard input is closed. The
+// item field of a request selects the behavior; see the order and prices functions. With
+// the health argument, the server reports NOT_SERVING after it reads a line of input.
 package main
 
 import (

@@ -21,14 +21,14 @@ const (
 var Limits = [...]Limit{LimitTotal, LimitUser, LimitAnonymous, LimitTenant}
 
 // These constants set how many slots a group of callers may hold for each slot that remains
-// free. On an otherwise idle node, a single user can take 1/2 of the slots, the anonymous
-// clients of a tenant 4/5, and a tenant 9/10.
+// free. On an otherwise idle node, a single user can take 1/2 of the slots. The anonymous
+// clients of a tenant can take 4/5, and a whole tenant can take 9/10.
 const (
 	heldPerFreeAnonymous = 4
 	heldPerFreeTenant    = 9
-	// streamWeight multiplies the number of free slots that a streaming RPC requires.
-	// Streaming RPCs have no timeout, so they are limited sooner, to leave room for the
-	// group's other calls.
+	// streamWeight is the factor by which a streaming RPC needs more free slots than a
+	// unary call. Streaming RPCs have no timeout, so they get a stricter limit that leaves
+	// room for the group's other calls.
 	streamWeight = 2
 )
 
@@ -62,8 +62,8 @@ type Limiter struct {
 	held        map[group]int
 }
 
-// NewLimiter returns a Limiter with the given number of slots. If rejected is not nil, it is
-// called for each rejected call.
+// NewLimiter returns a Limiter with the given number of slots. The rejected callback, which
+// may be nil, is called for each call that exceeds a limit.
 func NewLimiter(slots int, rejected func(Limit)) *Limiter {
 	return &Limiter{slots: slots, rejected: rejected, held: make(map[group]int)}
 }

@@ -7,7 +7,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// fill takes slots until one is rejected, and returns how many it got.
+// fill acquires slots until a request is rejected, and returns the number of slots
+// acquired.
 func fill(l *Limiter, stream bool, caller func(i int) Caller) (n int) {
 	for ; l.Acquire(caller(n)) == nil; n++ {
 		if stream && l.checkStream(caller(n)) != nil {

@@ -24,9 +24,9 @@ type dataError struct{ error }
 
 func badData(format string, args ...any) error { return dataError{fmt.Errorf(format, args...)} }
 
-// encode converts a client's data to the protobuf request message of a method. The data is
-// either JSON or an Any that contains the request type. packed is true if the data was a
-// binary Any, in which case the response must also be packed in an Any.
+// encode converts a client's data to the protobuf request message of method m. The data is
+// either JSON or an Any that contains the request type. The packed result is true if the
+// data was a binary Any, in which case the response must also be packed in an Any.
 func (s *schema) encode(data []byte, m protoreflect.MethodDescriptor) (message []byte, packed bool, err error) {
 	in := m.Input()
 	switch {
@@ -72,8 +72,8 @@ func checkType(url string, want protoreflect.MessageDescriptor) error {
 	return nil
 }
 
-// decode converts a response to JSON, or packs it in an Any. The JSON includes fields with
-// zero values, because a client without the schema cannot tell that an omitted field is
+// decode converts a response to JSON or packs it in an Any. The JSON includes fields with
+// zero values, because a client that lacks the schema cannot tell that an omitted field is
 // zero.
 func (s *schema) decode(message []byte, m protoreflect.MethodDescriptor, packed bool) ([]byte, error) {
 	if packed {

@@ -43,8 +43,8 @@ func (c *call) setMetadata(h http.Header) {
 	h.Set("X-Request-Id", hex.EncodeToString(parent.Trace[:]))
 }
 
-// headerText escapes text as printable ASCII, which gRPC requires for metadata. All other
-// bytes, the percent sign, and a leading or trailing space are written as %XX.
+// headerText escapes text as printable ASCII, which gRPC requires for metadata. Bytes
+// outside that range, percent signs, and a leading or trailing space are written as %XX.
 func headerText(text string) string {
 	var b strings.Builder
 	for i := range len(text) {

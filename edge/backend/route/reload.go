@@ -8,7 +8,7 @@ import (
 )
 
 // Reload replaces the routes and rereads their descriptor sets. Calls in progress continue,
-// and still count against the limit of the new route that has the same pattern. If Reload
+// and they count against the limit of the new route with the same pattern. If Reload
 // returns an error, the routes are unchanged.
 func (t *Table) Reload(routes []Route) error {
 	entries, files, err := readRoutes(routes)

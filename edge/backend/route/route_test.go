@@ -26,7 +26,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// built are the program and the descriptors that all tests share.
+// built holds the paths of the server binary and the descriptor set that all tests share.
 var built struct{ server, descriptors string }
 
 func TestMain(m *testing.M) {
@@ -39,14 +39,14 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	code := testkit.Run(m)
-	_ = os.RemoveAll(dir) // a temporary directory
+	_ = os.RemoveAll(dir) // best-effort cleanup of a temporary directory
 	os.Exit(code)
 }
 
 func build(dir string) error {
 	built.server, built.descriptors = filepath.Join(dir, "grpcserver"), filepath.Join(dir, "shop.binpb")
 	command := exec.Command("go", "build", "-modfile=testdata/grpcserver.mod", "-ldflags=-s -w", "-o", built.server, "grpcserver.go")
-	command.Env = append(os.Environ(), "CGO_ENABLED=0") // as without the race detector, so that it is compiled once
+	command.Env = append(os.Environ(), "CGO_ENABLED=0") // same setting with and without -race, so the server is compiled only once
 	if out, err := command.CombinedOutput(); err != nil {
 		return fmt.Errorf("%w:\n%s", err, out)
 	}
@@ -109,13 +109,13 @@ func (s *shop) line() string {
 	return strings.TrimSpace(line)
 }
 
-// kill may be called again.
+// kill stops the server. It is safe to call more than once.
 func (s *shop) kill() {
 	_ = s.command.Process.Kill()
-	_ = s.command.Wait() // it was killed
+	_ = s.command.Wait() // the error only reports the kill
 }
 
-// counted is a Recorder, and remembers how the backend is.
+// counted is a Recorder that also stores the backend's latest health status.
 type counted struct {
 	mu      sync.Mutex
 	codes   []uint32
@@ -141,7 +141,7 @@ func (c *counted) well() bool {
 	return c.looks > 0 && c.trouble == nil
 }
 
-// table is a Table with one route, shop.*, to a shop.
+// table returns a Table with a single route, which forwards shop.* to the given server.
 func table(t *testing.T, s *shop, change func(*Route)) (*Table, *counted) {
 	t.Helper()
 	r := Route{RPC: "shop.*", Service: "grpc://" + s.address + "/shop.v1.Shop", Token: "hush", Timeout: testkit.Patience, MaxInFlight: 10}
@@ -157,7 +157,7 @@ func table(t *testing.T, s *shop, change func(*Route)) (*Table, *counted) {
 	return routes, c
 }
 
-// begin is a call of ann's, with its answers.
+// begin starts a call as the user ann and returns a channel of its responses.
 func begin(t *testing.T, routes *Table, method, data string, stream int) <-chan ports.Response {
 	t.Helper()
 	answers := make(chan ports.Response, 1000)
@@ -182,8 +182,8 @@ func codeOf(err error) uint32 {
 	return code
 }
 
-// TestOrder: a server of grpc-go answers clients that know nothing of gRPC, by reflection
-// and by a descriptor set.
+// TestOrder verifies that clients can call a grpc-go server without using gRPC themselves.
+// The schema comes either from reflection or from a descriptor set.
 func TestOrder(t *testing.T) {
 	for name, test := range map[string]struct {
 		with   []string
@@ -216,7 +216,8 @@ func TestOrder(t *testing.T) {
 	}
 }
 
-// TestAny: a client may send the message itself, but no other one.
+// TestAny verifies that a client can send the request as an Any, but only if the Any
+// contains the method's request type.
 func TestAny(t *testing.T) {
 	routes, _ := table(t, startShop(t, "127.0.0.1:0", "reflection"), nil)
 	packed := func(name string) string {
@@ -241,7 +242,8 @@ func TestAny(t *testing.T) {
 	}
 }
 
-// TestRefusals: what a service says reaches the client as a code of the client protocol.
+// TestRefusals verifies that a service's errors are mapped to error codes of the client
+// protocol.
 func TestRefusals(t *testing.T) {
 	routes, counted := table(t, startShop(t, "127.0.0.1:0", "reflection"), func(r *Route) { r.Authenticates = true })
 	for _, test := range []struct {
@@ -273,7 +275,7 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// TestLimits: calls that take too long, and too many of them.
+// TestLimits verifies the timeout and the limit on concurrent calls.
 func TestLimits(t *testing.T) {
 	s := startShop(t, "127.0.0.1:0", "reflection")
 	routes, counted := table(t, s, func(r *Route) { r.Timeout, r.MaxInFlight = 100*time.Millisecond, 2 })
@@ -292,7 +294,7 @@ func TestLimits(t *testing.T) {
 	}
 	routes.Leave(t)
 	s.line()
-	s.line() // both streams have ended at the shop
+	s.line() // both streams have ended on the server
 	for _, answers := range streams {
 		<-answers
 	}
@@ -302,7 +304,8 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// TestStream: answers come in order, as many as the client allows, and it can end them.
+// TestStream verifies that streamed responses arrive in order and never exceed the client's
+// credit, and that the client can end the stream.
 func TestStream(t *testing.T) {
 	s := startShop(t, "127.0.0.1:0", "reflection")
 	routes, _ := table(t, s, nil)
@@ -345,8 +348,8 @@ func TestStream(t *testing.T) {
 	}
 }
 
-// TestReload: a backend is judged by the routes that there are, and not by a mistake that
-// was mended.
+// TestReload verifies that a backend's health depends only on the current routes, so that
+// correcting a route clears the error.
 func TestReload(t *testing.T) {
 	testkit.SkipIfShort(t)
 	s := startShop(t, "127.0.0.1:0", "reflection")
@@ -363,8 +366,8 @@ func TestReload(t *testing.T) {
 	testkit.Eventually(t, "the shop is well", counted.well)
 }
 
-// TestRestart: a backend that was away is found again, and one that does not serve gets no
-// calls.
+// TestRestart verifies that calls succeed again after a backend restarts, and that a
+// backend receives no calls while it reports NOT_SERVING.
 func TestRestart(t *testing.T) {
 	testkit.SkipIfShort(t)
 	s := startShop(t, testkit.Host(t)+":0", "reflection", "health")

@@ -88,11 +88,11 @@ func (s *schema) service(name protoreflect.FullName) (protoreflect.ServiceDescri
 	return nil, schemaError{fmt.Errorf("unknown service %s%s", name, spell.DidYouMean(string(name), all))}
 }
 
-// errNoMethod is returned if the service does not have the method that an RPC names.
+// errNoMethod is returned if an RPC names a method that the service does not have.
 var errNoMethod = errors.New("unknown method")
 
-// method looks up a method by name. A client may spell GetOrder in the style of its own
-// language, such as getOrder or get_order, unless that spelling is ambiguous.
+// method looks up a method by name. A client may spell the name in the style of its own
+// language, such as getOrder or get_order for GetOrder, unless that spelling is ambiguous.
 func (s *schema) method(service protoreflect.FullName, name protoreflect.Name) (protoreflect.MethodDescriptor, error) {
 	in, err := s.service(service)
 	if err != nil {
@@ -128,8 +128,8 @@ func foldName(name protoreflect.Name) string {
 	}, string(name))
 }
 
-// verify returns an error if the schema lacks the route's service, or the route's method if
-// the route names a method.
+// verify returns an error if the schema lacks the route's service. If the route names a
+// method, the schema must contain that method too.
 func (s *schema) verify(t target) error {
 	if _, err := s.service(t.service); err != nil || t.method == "" {
 		return err

@@ -20,8 +20,8 @@ const (
 	maxPause   = 100 * time.Millisecond
 )
 
-// forwardStream forwards the messages of a streaming RPC to the client. Before each
-// message, it waits until the client has room. It returns the response's headers and
+// forwardStream forwards the messages of a streaming RPC to the client. It sends each
+// message only when the client has room for it. It returns the response's headers and
 // trailers.
 func (c *call) forwardStream(procedure *client, request *connect.Request[raw], decode func([]byte) ([]byte, error)) ([]http.Header, error) {
 	c.streaming.Store(true)
@@ -82,10 +82,10 @@ const prefixBytes = 5
 // pacerKey is the context key under which backend.Do finds the pacer of a streaming RPC.
 type pacerKey struct{}
 
-// pacer wraps the response body of a streaming RPC. After it reads the prefix of a message,
-// it waits until the client can accept the message. A stalled stream therefore buffers one
-// HTTP/2 window but never a whole message. The end of the stream still reaches a client
-// that has no credit left.
+// pacer wraps the response body of a streaming RPC. After reading the prefix of a message,
+// the pacer waits until the client can accept that message. A stalled stream therefore
+// buffers one HTTP/2 window but never a whole message. The end of the stream is delivered
+// even if the client has no credit left.
 type pacer struct {
 	io.ReadCloser
 	call      *call

@@ -30,8 +30,8 @@ type Deps struct {
 	Recorder Recorder
 	// Rejected is called for each call that exceeds a limit. It may be nil.
 	Rejected func(Limit)
-	// Condition returns a function that receives the result of each health check of the
-	// named backend. The result is nil if the backend is healthy. See also IsPermanent.
+	// Condition returns a function that is called with the result of each health check of
+	// the named backend. The result is nil if the backend is healthy. See also IsPermanent.
 	Condition func(backend string) (report func(error))
 	// Request sends a request to a NATS subject. It must not block, and must call done
 	// exactly once.
@@ -55,7 +55,7 @@ type Table struct {
 	mu       sync.Mutex
 	routes   []*entry
 	calls    map[any][]*call // calls in progress, by connection
-	accepted map[any]bool    // connections that a service has accepted without naming a user
+	accepted map[any]bool    // connections that a service has authenticated without naming a user
 	backends map[backendKey]*backend
 }
 

@@ -36,7 +36,7 @@ func section(t *testing.T) string {
 	return harness.MustRead(t, "../../../deploy/manual/apps/grpc-services.md")
 }
 
-// block is the first code block of a kind.
+// block returns the first code block of the given kind.
 func block(t *testing.T, text, kind string) string {
 	t.Helper()
 	_, text, found := strings.Cut(text, "```"+kind+"\n")
@@ -47,7 +47,7 @@ func block(t *testing.T, text, kind string) string {
 	return text
 }
 
-// startNode runs a node as hawser dev does, with a file of settings.
+// startNode runs a node with the hawser dev configuration plus the given YAML settings.
 func startNode(t *testing.T, settings string) *node.Node {
 	t.Helper()
 	n, _ := startNodeWithConfig(t, settings)
@@ -90,7 +90,7 @@ func startNodeWithConfig(t *testing.T, settings string) (*node.Node, config.Conf
 	return n, cfg
 }
 
-// ann is a token of hers.
+// ann returns a token for the user ann.
 func ann(t *testing.T) (string, error) {
 	t.Helper()
 	return jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": "ann", "aud": "demo", "role": "admin", "exp": time.Now().Add(time.Hour).Unix()}).
@@ -110,7 +110,8 @@ func dial(t *testing.T, n *node.Node, p client.Protocol) *client.Client {
 	return c
 }
 
-// TestTutorial does what PROTOCOL.md says about gRPC services, to the letter.
+// TestTutorial runs the example from the manual page about gRPC services exactly as
+// written.
 func TestTutorial(t *testing.T) {
 	text := section(t)
 	address := route.StartShop(t, "reflection")
@@ -130,8 +131,9 @@ func TestTutorial(t *testing.T) {
 	}
 }
 
-// TestClients: a stream reaches the SDK in order, however long it is, and leaving it ends it
-// at the service. A route may lead to NATS, and a service may end a connection.
+// TestClients verifies that the SDK receives a long stream in order, and that abandoning
+// the stream cancels it on the server. It also covers a route to NATS and a service that
+// closes the client's connection.
 func TestClients(t *testing.T) {
 	testkit.SkipIfShort(t)
 	address := route.StartShop(t, "reflection")
@@ -154,7 +156,7 @@ routes:
 	}
 	for _, p := range harness.Protocols {
 		c := dial(t, n, p)
-		const all, bytes = 500, 4096 // more than fit the outbox
+		const all, bytes = 500, 4096 // more data than the outbox can hold
 		next := 1
 		for data, err := range c.Stream(testkit.Context(t), "shop.prices", []byte(`{"item": "tea", "messages": 500, "bytes": 4096}`)) {
 			var price struct {
@@ -200,7 +202,7 @@ routes:
 	}
 }
 
-// typed is a client that speaks hawser.typed.v1, and keeps what comes.
+// typed is a hawser.typed.v1 client that records the frames it receives.
 type typed struct {
 	gws.BuiltinEventHandler
 	frames chan []byte
@@ -219,8 +221,9 @@ func (c *typed) OnClose(_ *gws.Conn, err error) {
 	close(c.closed)
 }
 
-// TestTypedFrames: a type byte and an Any reach a service, and one that authenticates lets
-// a connection do nothing before, and ends it when it says no.
+// TestTypedFrames verifies that a frame consisting of a type byte and an Any reaches a
+// service. If a route authenticates, the connection can do nothing else before calling that
+// route, and is closed if the call fails.
 func TestTypedFrames(t *testing.T) {
 	address := route.StartShop(t, "reflection")
 	n := startNode(t, `routes:
@@ -240,7 +243,7 @@ func TestTypedFrames(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		go ws.ReadLoop() // ends with the connection
+		go ws.ReadLoop() // returns when the connection closes
 		if err := ws.WriteMessage(gws.OpcodeBinary, frame(1, "OrderRequest", "\x0a"+string(rune(len(item)))+item)); err != nil {
 			t.Fatal(err)
 		}
@@ -270,7 +273,7 @@ func TestTypedFrames(t *testing.T) {
 		t.Errorf("a refused token: want the close %d", cause.BadToken)
 	}
 
-	// Another protocol is no way around the service that authenticates.
+	// A client cannot bypass the authenticating route by using another protocol.
 	stranger, err := client.New(client.Config{URL: n.Addrs().WebSocket("demo")})
 	if err != nil {
 		t.Fatal(err)
@@ -288,11 +291,11 @@ func TestTypedFrames(t *testing.T) {
 	if err := call("frame.0x01"); err != nil {
 		t.Error(err)
 	}
-	harness.WantSDKError(t, call("frame.0x02"), 400) // it answers with a stream
+	harness.WantSDKError(t, call("frame.0x02"), 400) // this is a streaming method
 }
 
-// TestLoginWithTheSDK checks on a whole node that the session belongs to the user that the
-// service named.
+// TestLoginWithTheSDK uses a real node to verify that the session belongs to the user that
+// the service named.
 func TestLoginWithTheSDK(t *testing.T) {
 	address := route.StartShop(t, "reflection")
 	n := startNode(t, `channels:
@@ -333,8 +336,9 @@ routes:
 	})
 }
 
-// TestFailedReloadAdmitsNobody: a reload that allows anonymous clients together with a route
-// that authenticates them must not apply the first change if the route cannot be loaded.
+// TestFailedReloadAdmitsNobody covers a reload that both allows anonymous clients and adds
+// a route to authenticate them. If the route cannot be loaded, anonymous clients must still
+// be rejected.
 func TestFailedReloadAdmitsNobody(t *testing.T) {
 	n, cfg := startNodeWithConfig(t, "auth: {hmac_secret: 0123456789abcdef0123456789abcdef, allow_anonymous: false}")
 	cfg.Auth.AllowAnonymous = true

@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// stalledAfter is how long a user or tenant that has used up its share of the queue may
-// block the journal reader without any of its events being delivered.
+// stalledAfter applies to a user or tenant that has used up its share of the queue. It
+// limits how long that user or tenant may block the journal reader while none of its events
+// are being delivered.
 const stalledAfter = 2 * time.Second
 
 // Names of the pseudo-users that hold a tenant's anonymous sessions and its channels. No
@@ -31,22 +32,22 @@ const (
 	noScope
 )
 
-// idOf returns the ID under which a checkpoint stores the scope s of o. The ID is a hash,
-// so that it has a fixed length.
+// idOf returns the ID under which a checkpoint stores the origin's tenant, user or lane, as
+// selected by s. The ID is a hash, so it has a fixed length.
 func (o origin) idOf(s scope) string {
 	sum := sha256.Sum256([]byte([...]string{"t" + o.tenant, "u" + o.tenant + "/" + o.user, "l" + o.lane}[s]))
 	return base64.RawURLEncoding.EncodeToString(sum[:12])
 }
 
-// checkRoom reports whether the queue can accept the next event from an origin. If fits is
-// false and overflowing is noScope, the caller should wait for deliveries to free up room.
-// Any other value of overflowing names a scope that is failing and has used up its share.
-// That scope's events should stay in the journal.
+// checkRoom reports whether the queue can accept the next event from the given origin. If
+// fits is false and overflowing is noScope, the caller should wait for deliveries to free
+// up room. Any other value of overflowing names a scope that is failing and has used up its
+// share. That scope's events should stay in the journal.
 //
 // The shares depend on the free space, so that no scope can fill the queue. A user may have
-// as many events as there are free places, and a tenant may have nine times as many. Scopes
-// narrower than narrowest are not checked. The size of each scope is multiplied by factor
-// before the comparison.
+// as many queued events as the queue has free slots. A tenant may have nine times that
+// number. The narrowest argument is the narrowest scope to check. The size of each scope is
+// multiplied by the factor argument before the comparison.
 func (q *queue) checkRoom(o origin, narrowest scope, factor int, now time.Time) (fits bool, overflowing scope) {
 	free := q.capacity - q.len()
 	t := q.tenants[o.tenant]
@@ -57,8 +58,8 @@ func (q *queue) checkRoom(o origin, narrowest scope, factor int, now time.Time) 
 		return false, laneScope
 	}
 	if u := t.users[o.user]; u != nil && narrowest >= userScope {
-		// A failing named user gets a smaller share, so that the queue has room for several
-		// such users.
+		// A failing user gets a smaller share, so that the queue has room for several such
+		// users. This does not apply to the shared pseudo-users.
 		fails := !u.isShared() && (u.breaker.isOpen() || u.failedLanes >= openAfter)
 		if size := factor * u.size; fails && 4*size >= free || size >= free && q.isStuck(&u.group, now) {
 			return false, userScope
@@ -75,8 +76,8 @@ func (q *queue) checkRoom(o origin, narrowest scope, factor int, now time.Time) 
 	return false, noScope
 }
 
-// isStuck reports whether a group is making no progress, so that waiting for it would delay
-// deliverable events of other groups.
+// isStuck reports whether a group is making no progress. Waiting for such a group would
+// delay the deliverable events of other groups.
 func (q *queue) isStuck(g *group, now time.Time) bool {
 	return !q.unreachable && (g.breaker.isOpen() || now.Sub(g.progress) >= stalledAfter)
 }

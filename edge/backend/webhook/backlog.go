@@ -10,15 +10,16 @@ import (
 )
 
 const (
-	// maxBacklogs is the maximum number of backlogs per receiver. Lanes may use half of
-	// them, and users three quarters. Beyond those limits, the backlog is created for a
-	// wider scope, or the journal reader waits.
+	// maxBacklogs is the maximum number of backlogs per receiver. Backlogs for lanes may
+	// use up to half of this number, and backlogs for users up to three quarters. Beyond
+	// those limits, either the backlog is created for a wider scope or the journal reader
+	// waits.
 	maxBacklogs = 100
 	// roomCheckInterval is how often a journal reader that is waiting for room checks
 	// whether a scope has stalled.
 	roomCheckInterval = 100 * time.Millisecond
 	// The pause after a catch-up pass is four times the duration of that pass, clamped to
-	// these limits. Passes are spaced out because each one reads the whole journal.
+	// these limits. Passes are spaced out because each pass reads the whole journal.
 	minCatchUpPause, maxCatchUpPause = time.Second, time.Minute
 )
 
@@ -29,7 +30,7 @@ const (
 type backlog struct {
 	from   position // position of the scope's first event that has not been queued
 	scope  scope
-	origin *origin // origin of one of the events; origin and scope are unset until an event is read
+	origin *origin // origin of one of the events; this field and scope are unset until an event is read
 	active bool    // the current catch-up pass includes this backlog
 }
 
@@ -74,8 +75,8 @@ func (t *term) narrowestBacklog() scope {
 }
 
 // awaitRoom waits until the queue has room for an event, and then returns noScope. If one
-// of the event's scopes overflows first, it returns that scope. The caller must hold mu,
-// which awaitRoom releases while it waits.
+// of the event's scopes overflows first, awaitRoom returns that scope instead. The caller
+// must hold mu, which is released during the wait.
 func (t *term) awaitRoom(ctx context.Context, o origin) (overflowing scope, err error) {
 	for {
 		fits, overflowing := t.queue.checkRoom(o, t.narrowestBacklog(), 1, time.Now())
@@ -117,8 +118,8 @@ func (t *term) catchUpLoop(ctx context.Context) {
 }
 
 // activateBacklogs selects the backlogs for the next catch-up pass, and reports whether it
-// selected any. A scope must have drained to half of its share, so that the pass makes
-// progress.
+// selected any. To ensure that the pass makes progress, a backlog is selected only if its
+// scope is using at most half of its share of the queue.
 func (t *term) activateBacklogs(now time.Time) (found bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -141,9 +142,9 @@ func (t *term) activateBacklogs(now time.Time) (found bool) {
 // errCaughtUp ends a catch-up pass.
 var errCaughtUp = errors.New("webhook: catch-up pass complete")
 
-// catchUp makes one pass over the journal. It ends when no backlog is active, or when it
-// reaches the position of readLoop. In the second case, the active backlogs are removed and
-// readLoop handles their scopes again.
+// catchUp makes one pass over the journal. The pass ends when no backlog is active or when
+// the pass has caught up with readLoop. In the latter case, the active backlogs are
+// removed, and readLoop takes over their scopes again.
 func (t *term) catchUp(ctx context.Context) {
 	events := newEventReader(t.receiver)
 	t.follow(ctx, func(from, batch uint64, b *clusterv1.JournalBatch) error {
@@ -204,8 +205,8 @@ func (t *term) addFromBacklog(ctx context.Context, c candidate) error {
 }
 
 // countLostFromBacklogs is called when the journal has discarded the batches in [from,
-// batch). It reports the batches that an active backlog still needed. The caller must hold
-// mu.
+// batch). If an active backlog still needed any of those batches, they are reported as
+// lost. The caller must hold mu.
 func (t *term) countLostFromBacklogs(from, batch uint64) {
 	needed := batch
 	for _, b := range t.backlogs {

@@ -18,7 +18,8 @@ func as(tenant, user string, r *clusterv1.JournalRecord) *clusterv1.JournalRecor
 	return r
 }
 
-// rejectBad makes the target reject sessions whose ids begin with "bad", until it is repaired.
+// rejectBad makes the target reject sessions whose IDs begin with "bad", until the returned
+// flag is set.
 func rejectBad(x *target) (repaired *atomic.Bool) {
 	repaired = new(atomic.Bool)
 	x.reply(func(w http.ResponseWriter, _ *http.Request, all []message) bool {
@@ -31,9 +32,10 @@ func rejectBad(x *target) (repaired *atomic.Bool) {
 	return repaired
 }
 
-// TestFullQueue: a session, a user or a tenant with more failing events than fit into the
-// queue does not block other events. Another node continues without repeating those, and
-// delivers the failing events in order once the receiver accepts them.
+// TestFullQueue verifies that a session, user or tenant does not block other events when it
+// has more failing events than the queue can hold. A second node then takes over without
+// repeating the delivered events. It delivers the failing events in order once the receiver
+// accepts them.
 func TestFullQueue(t *testing.T) {
 	const connections = 300
 	for name, c := range map[string]struct {
@@ -66,7 +68,8 @@ func TestFullQueue(t *testing.T) {
 			}
 			n.end()
 
-			// An earlier release reads only these members, and must not skip an undelivered event.
+			// An earlier release reads only these fields and must not skip an undelivered
+			// event.
 			var released struct{ Next storedPosition }
 			text, _, _ := w.Load(t.Context(), "crm")
 			if err := json.Unmarshal(text, &released); err != nil || released.Next != (storedPosition{1, 0}) {
@@ -103,8 +106,8 @@ func checkOrder(t *testing.T, x *target) {
 	}
 }
 
-// TestBacklogCatchesUp: the same node delivers a backlog in order while new events of its
-// user keep arriving.
+// TestBacklogCatchesUp verifies that a node delivers its backlog in order while new events
+// for the same user keep arriving.
 func TestBacklogCatchesUp(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
@@ -128,8 +131,8 @@ func TestBacklogCatchesUp(t *testing.T) {
 	checkOrder(t, x)
 }
 
-// TestManyFailingEventsInMark: if one user has more undelivered events than a mark can list,
-// a new sender does not repeat the events of other users.
+// TestManyFailingEventsInMark verifies that a new sender does not repeat other users'
+// events when one user has more undelivered events than a checkpoint can list.
 func TestManyFailingEventsInMark(t *testing.T) {
 	t.Parallel()
 	w, x := newWorld(), newTarget(t)
@@ -152,7 +155,8 @@ func TestManyFailingEventsInMark(t *testing.T) {
 	}
 }
 
-// TestReleasedMark: a mark in the format of the previous release is continued exactly.
+// TestReleasedMark verifies that delivery resumes at exactly the right place from a
+// checkpoint in the previous release's format.
 func TestReleasedMark(t *testing.T) {
 	w, x := newWorld(), newTarget(t)
 	w.write("node-1", opened("sent", 1, 1, ""), opened("owed", 2, 1, ""), opened("dead", 3, 1, ""))
@@ -170,7 +174,7 @@ func TestReleasedMark(t *testing.T) {
 	}
 }
 
-// TestMarkFits: the largest mark with backlogs is no larger than the largest without.
+// TestMarkFits verifies that backlogs do not increase the maximum size of a checkpoint.
 func TestMarkFits(t *testing.T) {
 	far := storedPosition{1 << 30, 1 << 61}
 	plain, exact := new(checkpoint), &checkpoint{Failing: strings.Repeat("x", maxStatusBytes), Deferred: maxBacklogs}

@@ -8,8 +8,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// BenchmarkTakeover is how long a new sender reads per record of the journal before it
-// knows what the next one means, without NATS.
+// BenchmarkTakeover measures the time per record that a new sender needs to reread the
+// journal. It does not use NATS.
 func BenchmarkTakeover(b *testing.B) {
 	w := newWorld()
 	for i := range uint64(b.N/256 + 1) {
@@ -29,7 +29,8 @@ func BenchmarkTakeover(b *testing.B) {
 	})
 }
 
-// BenchmarkSend is the whole way of an event to a receiver that answers at once.
+// BenchmarkSend measures the end-to-end delivery of an event to a receiver that responds
+// immediately.
 func BenchmarkSend(b *testing.B) {
 	for _, batch := range []int{1, 100} {
 		b.Run(fmt.Sprintf("batch=%d", batch), func(b *testing.B) {

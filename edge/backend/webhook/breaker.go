@@ -11,18 +11,18 @@ const (
 	// An open circuit breaker allows one probe after each pause. The pause starts at
 	// minProbePause and doubles up to maxProbePause.
 	minProbePause, maxProbePause = time.Second, time.Minute
-	// An event that is unrelated to the earlier failures will probably succeed, so its
-	// pause is shorter. The limit is probeNew if the event arrived after the last probe,
-	// and probeUntried otherwise.
+	// An event that is unrelated to the earlier failures will probably succeed, so the
+	// pause before it is sent is shorter. The pause is at most probeNew if the event
+	// arrived after the last probe, and at most probeUntried otherwise.
 	probeNew, probeUntried = 2 * time.Second, 10 * time.Second
 )
 
 // breaker is a circuit breaker. It limits the requests of a user, a tenant or a whole
-// receiver while all of those requests are failing. Any success resets it to the zero
-// value.
+// receiver while all of those requests are failing. Any success resets the breaker to its
+// zero value.
 type breaker struct {
 	// failures is the number of sessions, users or tenants that have started failing since
-	// the last success. A repeated failure is not counted, because it is no evidence that
+	// the last success. A repeated failure is not counted, because it does not suggest that
 	// other sessions, users or tenants will fail.
 	failures int
 	since    time.Time // time of the first counted failure
@@ -55,8 +55,8 @@ func (b *breaker) startProbe(now time.Time) {
 	}
 }
 
-// probeAt returns the time at which the breaker allows the next probe, with the pause
-// capped at longest. It returns the zero time if the breaker is closed.
+// probeAt returns the time at which the breaker allows the next probe. The longest argument
+// caps the pause. If the breaker is closed, probeAt returns the zero time.
 func (b *breaker) probeAt(longest time.Duration) time.Time {
 	if !b.isOpen() {
 		return time.Time{}
@@ -64,8 +64,9 @@ func (b *breaker) probeAt(longest time.Duration) time.Time {
 	return earlier(b.retryAt, b.probed.Add(longest))
 }
 
-// pauseFor returns the maximum pause before a probe may carry an event that arrived at the
-// given time. suspect is true if the event belongs to a failing session or user.
+// pauseFor returns the maximum pause before an event can be sent as a probe, given the
+// event's arrival time. The suspect argument is true if the event belongs to a failing
+// session or user.
 func (b *breaker) pauseFor(arrived time.Time, suspect bool) time.Duration {
 	switch {
 	case suspect:
@@ -76,8 +77,9 @@ func (b *breaker) pauseFor(arrived time.Time, suspect bool) time.Duration {
 	return probeNew
 }
 
-// backOff returns an exponential backoff delay. The delay starts at first and doubles with
-// each try, up to limit. A random jitter of up to half the delay is subtracted.
+// backOff returns an exponential backoff delay. The delay starts at the first argument and
+// doubles with each try until it reaches the limit. A random jitter of up to half the delay
+// is subtracted.
 func backOff(first, limit time.Duration, tries int) time.Duration {
 	d := limit
 	if tries < 20 {

@@ -25,8 +25,8 @@ type nodeIncarnation struct {
 	incarnation uint64
 }
 
-// change records that a channel became occupied or vacant. index is the event's index in
-// the batch, and does not depend on the changes to other channels.
+// change records that a channel became occupied or vacant. The index field is the event's
+// index in the batch. It does not depend on the changes to other channels.
 type change struct {
 	channelKey
 	kind  string
@@ -93,8 +93,8 @@ func (c *channels) removeNode(all []change, from nodeIncarnation, key channelKey
 }
 
 // indexOf returns the index of a channel's event in a batch. The index is greater than that
-// of any session record. A channel appears at most once in a batch, so a hash of its name
-// is sufficient.
+// of any session record. A channel appears at most once in a batch, so a hash of the
+// channel's name is enough to identify the event.
 func indexOf(key channelKey) int {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(key.tenant + " " + key.channel)) // never fails

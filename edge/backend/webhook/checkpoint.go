@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// maxOwed is the maximum number of undelivered events before Next that a checkpoint
-	// lists. If there are more, Next is moved back.
+	// maxOwed limits the length of a checkpoint's list of undelivered events before Next.
+	// If there are more such events, Next is moved back.
 	maxOwed = 1000
 	// maxOwedWithBacklogs replaces maxOwed if there are backlogs, so that the checkpoint
 	// stays within its size limit.
@@ -29,11 +29,11 @@ type checkpoint struct {
 	// Owed lists the events before Next that have not been delivered.
 	Owed []storedPosition `json:"owed,omitempty"`
 	// Exact supersedes Next and Owed if there are backlogs. Next is then set to the first
-	// undelivered event, so an earlier release that ignores Exact repeats events but does
-	// not lose any.
+	// undelivered event. As a result, an earlier release that ignores Exact repeats some
+	// events but does not lose any.
 	Exact *progress `json:"exact,omitempty"`
 	// Dead lists the events whose delivery was abandoned. Replay lists the dead letters
-	// that an operator has requested to send again.
+	// that are to be sent again at an operator's request.
 	Dead   []deadRange `json:"dead,omitempty"`
 	Replay []deadRange `json:"replay,omitempty"`
 
@@ -48,8 +48,8 @@ type checkpoint struct {
 	Deferred  int       `json:"deferred,omitempty"` // number of backlogs
 }
 
-// progress identifies the undelivered events. They are all events from Next onward, the
-// events in Owed, and the events of each backlog from its position onward.
+// progress identifies the undelivered events. These consist of all events from Next onward,
+// the events in Owed, and the events of each backlog from that backlog's position onward.
 type progress struct {
 	Next     storedPosition            `json:"next"`
 	Owed     []storedPosition          `json:"owed,omitempty"`
@@ -131,8 +131,8 @@ func (m *checkpoint) addDeadLetter(e *event) {
 	}
 }
 
-// replayRequested reports whether the event at p is a dead letter that is to be replayed,
-// and returns the time of the replay request.
+// replayRequested reports whether the event at p is a dead letter that is marked for
+// replay. If so, it also returns the time of the replay request.
 func (m *checkpoint) replayRequested(p position) (requestedAt time.Time, ok bool) {
 	i := slices.IndexFunc(m.Replay, func(l deadRange) bool { return l.contains(p) })
 	if i < 0 {

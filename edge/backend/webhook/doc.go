@@ -16,8 +16,8 @@
 //     one user, and the channels of a tenant count as another.
 //   - A circuit breaker limits a user, a tenant or the whole receiver to occasional probe
 //     requests while all of its requests are failing.
-//   - A backlog is the set of events that a failing scope leaves in the journal after it
-//     has used up its share of the queue.
+//   - A backlog is the set of events that stay in the journal because their scope is
+//     failing and has used up its share of the queue.
 //   - A checkpoint is the saved state of a receiver. It holds the delivery position, the
 //     earlier events that are still undelivered, and the dead letters.
 //   - A dead letter is an event whose delivery was abandoned. Only its position is stored,
@@ -27,10 +27,10 @@
 // # Single sender
 //
 // The cluster leader delivers all events. It saves checkpoints with a compare-and-swap, so
-// a node that has been replaced as the sender detects this on its next save or check. A new
-// sender reads the journal from the beginning, because the meaning of a record depends on
-// earlier connections. It resumes delivery at the checkpoint. Events that were delivered
-// after the last checkpoint are sent again, with the same IDs.
+// a former leader detects on its next save or check that it has been replaced. A new sender
+// reads the journal from the beginning, because the meaning of a record depends on earlier
+// connections. It resumes delivery at the checkpoint. Events that were delivered after the
+// last checkpoint are sent again, with the same IDs.
 //
 // # Isolation
 //
@@ -43,8 +43,9 @@
 //
 //   - Service.Run, which runs on the caller's goroutine, starts and stops the terms and
 //     waits for them.
-//   - Each term has four goroutines. They read the journal, reread it for backlogs, start
-//     requests, and save checkpoints. Each request also runs in its own goroutine.
+//   - Each term has four goroutines. The first reads the journal, the second rereads it for
+//     backlogs, the third starts requests, and the fourth saves checkpoints. Each request
+//     also runs in its own goroutine.
 //
 // # Limits
 //

@@ -46,7 +46,7 @@ type event struct {
 	origin
 	at     position
 	id     string
-	time   time.Time // start of the event's age: when it occurred, or when its replay was requested
+	time   time.Time // when the event occurred or its replay was requested; its age is measured from here
 	body   json.RawMessage
 	replay bool // the event is a replayed dead letter
 
@@ -60,7 +60,7 @@ type event struct {
 // specification recommends.
 type message struct {
 	Type      string  `json:"type"`
-	ID        string  `json:"id"` // equals the webhook-id header if the request has only this event
+	ID        string  `json:"id"` // equals the webhook-id header if this is the only event in the request
 	Timestamp string  `json:"timestamp"`
 	Data      session `json:"data"`
 }

@@ -7,9 +7,9 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// ledger tracks the newest connection of each session, which determines the event type of
-// each record. It must be given the journal from the beginning. It is not safe for
-// concurrent use.
+// ledger tracks the newest connection of each session in order to determine the event type
+// of each record. It must be fed all records from the beginning of the journal. It is not
+// safe for concurrent use.
 type ledger struct {
 	seed     maphash.Seed
 	sessions map[uint64]sessionState // keyed by a hash of tenant and session, because there may be millions

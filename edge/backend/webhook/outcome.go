@@ -77,9 +77,9 @@ func (q *queue) recordFailure(r *request, f *failure, now time.Time) {
 	}
 }
 
-// countFailure marks the lanes and users of a failed request, and updates the circuit
-// breakers. The events of a failed batch are retried individually, because it is not known
-// which event caused the failure.
+// countFailure marks the lanes and users of a failed request as failing, and updates the
+// circuit breakers. The events of a failed batch are retried individually, because it is
+// not known which event caused the failure.
 func (q *queue) countFailure(r *request, f *failure, now time.Time) {
 	l, u, t := r.lanes[0], r.users[0], r.users[0].tenant
 	countForTenant := func() {

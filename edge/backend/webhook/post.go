@@ -15,8 +15,7 @@ import (
 )
 
 const (
-	// maxResponseBytes is the amount of a response body that is read. The content is
-	// ignored.
+	// maxResponseBytes limits how much of a response body is read. The content is ignored.
 	maxResponseBytes = 4 << 10
 	userAgent        = "hawser-webhook"
 	jsonType         = "application/json"
@@ -26,12 +25,12 @@ const (
 type failure struct {
 	err         error
 	unreachable bool          // no connection could be established
-	unavailable bool          // the status usually indicates a problem with the receiver, not with the events
-	wait        time.Duration // how long the receiver requested to wait before a retry
+	unavailable bool          // the HTTP status suggests a problem with the receiver rather than with the events
+	wait        time.Duration // retry delay that the receiver requested
 }
 
-// post sends events of one tenant to a receiver. It returns nil if the receiver accepted
-// them.
+// post sends a group of events to a receiver. The events must belong to the same tenant.
+// post returns nil if the receiver accepted them.
 func post(ctx context.Context, client *http.Client, r Receiver, events []*event) *failure {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()

@@ -40,7 +40,8 @@ func (c *silenceableConn) Read(b []byte) (int, error) {
 	}
 }
 
-// TestSilentConnection: an HTTP/2 connection that has gone silent is replaced after a timeout.
+// TestSilentConnection verifies that an HTTP/2 connection that has gone silent is replaced
+// after a timeout.
 func TestSilentConnection(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()

@@ -8,8 +8,9 @@ import (
 )
 
 const (
-	// minSummarized is the minimum number of undelivered events at which a checkpoint may
-	// record a user or tenant as a backlog instead of listing each event.
+	// minSummarized is the number of undelivered events that a user or tenant must have
+	// before a checkpoint may record them as a backlog instead of listing them
+	// individually.
 	minSummarized = 20
 	// maxStatusBytes is the maximum length of each error message in a checkpoint.
 	maxStatusBytes = 600
@@ -47,7 +48,8 @@ func statusText(err error) string {
 	return text[:min(len(text), maxStatusBytes)]
 }
 
-// progress returns the undelivered events before next. The caller must hold mu.
+// progress returns the undelivered events that precede the given position. The caller must
+// hold mu.
 func (t *term) progress(next storedPosition, now time.Time) progress {
 	p := progress{Next: next, Backlogs: make(map[string]storedPosition)}
 	for id, b := range t.backlogs {

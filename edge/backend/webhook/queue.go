@@ -10,7 +10,8 @@ import (
 const maxWaiting = 10_000
 
 // queue holds the undelivered events of one receiver, grouped by tenant, user and lane. It
-// neither reads the clock nor locks. The caller passes the time and provides the locking.
+// does not read the clock or take locks. The caller must pass in the time and handle the
+// locking.
 type queue struct {
 	concurrency, batch int
 	capacity           int // maximum number of events
@@ -30,7 +31,7 @@ type queue struct {
 	hold        time.Time // no request starts before this time
 	unreachable bool      // the last request could not connect
 	succeeded   time.Time // when the last request succeeded
-	hasUsers    bool      // an event of a named user has been queued
+	hasUsers    bool      // an event has been queued for a real user, as opposed to a pseudo-user
 	down        error     // why the receiver accepts no events, or nil
 	downSince   time.Time
 	failing     map[*user]bool // users that have a failed lane
@@ -171,8 +172,8 @@ func (l *lane) isSuspect() bool {
 	return l.failed || u.breaker.isOpen() || u.failedLanes > 0 && u.lastFailed && !u.isShared()
 }
 
-// move appends a lane to the given list, after removing it from its current list. to may be
-// nil. move also updates the ready lists.
+// move removes a lane from its current list and appends it to the given list, which may be
+// nil. It also updates the ready lists.
 func (q *queue) move(l *lane, to *list.List) {
 	if l.list != nil {
 		l.list.Remove(l.element)
@@ -185,8 +186,8 @@ func (q *queue) move(l *lane, to *list.List) {
 	t.setReady(&q.ready, t, t.ready.Len() > 0)
 }
 
-// setReady adds owner to the given ready list if ready is true, and removes it otherwise.
-// owner is the tenant or user that embeds g.
+// setReady adds owner to the given ready list or removes it from that list, depending on
+// the ready argument. The owner is the tenant or user that embeds g.
 func (g *group) setReady(turns *list.List, owner any, ready bool) {
 	switch {
 	case ready && g.turn == nil:
@@ -249,8 +250,9 @@ func (q *queue) drop(e *event) {
 	}
 }
 
-// removeExpired removes and returns the events that are older than the given time and have
-// either failed or are held back by an open circuit breaker.
+// removeExpired removes and returns the expired events. An event has expired if it is older
+// than the given time and it has either failed or been held back by an open circuit
+// breaker.
 func (q *queue) removeExpired(before time.Time) (expired []*event) {
 	for at := q.waiting.Front(); at != nil; {
 		e := at.Value.(*event)

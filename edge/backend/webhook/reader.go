@@ -6,17 +6,17 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// candidate is an event that passes the receiver's filters but whose body has not been
-// built yet.
+// candidate is an event that has passed the receiver's filters. Its body has not been built
+// yet.
 type candidate struct {
 	origin
 	at    position
 	build func() *event
 }
 
-// eventReader converts journal batches to events. It must be given the journal from the
-// beginning, because the meaning of a record depends on earlier records. It is not safe for
-// concurrent use.
+// eventReader converts journal batches to events. It must be fed all batches from the
+// beginning of the journal, because the meaning of a record depends on earlier records. It
+// is not safe for concurrent use.
 type eventReader struct {
 	receiver Receiver
 	ledger   *ledger

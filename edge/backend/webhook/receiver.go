@@ -23,8 +23,8 @@ type Receiver struct {
 	// Events and Tenants restrict the receiver to the listed event types and tenants. An
 	// empty list allows all.
 	Events, Tenants []string
-	// Channels lists the patterns of the channels whose events are sent. If it is empty, no
-	// channel events are sent.
+	// Channels lists channel patterns. Channel events are sent only for matching channels,
+	// so an empty list disables channel events.
 	Channels []string
 	// Batch is the maximum number of events per request. If it is 1, each event is sent in
 	// its own request.
@@ -33,8 +33,8 @@ type Receiver struct {
 	Concurrency int
 	// Timeout is the timeout for a request, including reading the response.
 	Timeout time.Duration
-	// GiveUp is the age at which an event that the receiver keeps rejecting becomes a dead
-	// letter.
+	// GiveUp is how long to retry an event that the receiver keeps rejecting. An event of
+	// this age becomes a dead letter.
 	GiveUp time.Duration
 }
 
@@ -60,7 +60,7 @@ func NewSecret() string {
 }
 
 // ParseSecret parses a secret in the Standard Webhooks format, which is whsec_ followed by
-// 24 to 64 bytes in base64. Its errors never include the secret.
+// the base64 encoding of 24 to 64 bytes. Its errors never include the secret.
 func ParseSecret(text string) ([]byte, error) {
 	encoded, ok := strings.CutPrefix(strings.TrimSpace(text), secretPrefix)
 	if !ok {

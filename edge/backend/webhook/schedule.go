@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// lookAhead is the number of lanes that are examined for each event that a batch can hold.
+// lookAhead limits the search for events to add to a batch. The number of lanes examined is
+// at most lookAhead times the batch size.
 const lookAhead = 4
 
-// rescanAfter is how long a tenant with an open circuit breaker is skipped after none of
-// its users was eligible. This keeps the search through its users from slowing down other
-// tenants.
+// rescanAfter is how long to skip a tenant whose circuit breaker is open when a search
+// finds no eligible user. This keeps repeated searches from slowing down other tenants.
 const rescanAfter = 50 * time.Millisecond
 
 // request is one HTTP request. It holds events of a single tenant, in journal order.
@@ -61,8 +61,8 @@ func (q *queue) nextRequest(now time.Time) (r *request, next time.Time) {
 // request that hangs occupies its slot until it times out.
 
 // slotsOf returns the number of requests that a tenant may have in flight. One slot is
-// reserved for other tenants, unless too few slots would remain to isolate the tenant's own
-// users from each other.
+// reserved for other tenants, unless that would leave too few slots to isolate the tenant's
+// own users from each other.
 func (q *queue) slotsOf(t *tenant) int {
 	switch {
 	case t.breaker.isOpen() && q.concurrency >= 4:
@@ -73,7 +73,7 @@ func (q *queue) slotsOf(t *tenant) int {
 	return q.concurrency
 }
 
-// hasSlot reports whether a user may start another request. A named user may take at most
+// hasSlot reports whether a user may start another request. A real user may take at most
 // half of the slots that the tenant's other users are not using. A shared pseudo-user may
 // take all slots except one.
 func (q *queue) hasSlot(u *user) bool {
@@ -84,8 +84,8 @@ func (q *queue) hasSlot(u *user) bool {
 	return u.inFlight == 0 || u.inFlight < slots-u.tenant.inFlight
 }
 
-// nextLane returns one of the user's lanes that can be sent now. If there is none, it
-// returns the earliest time at which a lane can be sent.
+// nextLane returns one of the user's lanes whose events can be sent now. If there is no
+// such lane, it returns the earliest time at which a lane will be ready.
 func (q *queue) nextLane(u *user, now time.Time) (l *lane, next time.Time) {
 	if !q.hasSlot(u) {
 		return nil, time.Time{}
@@ -110,8 +110,8 @@ func (q *queue) nextLane(u *user, now time.Time) (l *lane, next time.Time) {
 	return nil, next
 }
 
-// allowedFrom returns the time at which the circuit breakers allow a request for a lane.
-// possible is false if another request must end first.
+// allowedFrom returns the time at which the circuit breakers allow a request for the given
+// lane. The possible result is false if another request must end first.
 func (q *queue) allowedFrom(l *lane) (from time.Time, possible bool) {
 	u, t := l.user, l.user.tenant
 	if (l.failed || u.breaker.isOpen()) && q.suspects >= max(1, q.concurrency/2) {

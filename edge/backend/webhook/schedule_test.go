@@ -18,7 +18,7 @@ type simulation struct {
 	respond   func(e *event) (*failure, time.Duration) // a batch gets the response of its first failing event
 	inFlight  []flight
 	requests  int
-	queued    map[string]time.Time     // by lane
+	queued    map[string]time.Time     // keyed by lane
 	delivered map[string]time.Duration // how long each lane waited
 }
 
@@ -83,8 +83,9 @@ var faults = map[string]struct {
 	"timeout": {failure{err: errors.New("timeout")}, simulatedTimeout},
 }
 
-// TestFailuresAreIsolated: however many failing sessions a user, the anonymous clients or a
-// tenant open, the events of others are delivered within the pause for a new event.
+// TestFailuresAreIsolated verifies that failing sessions delay unrelated events by no more
+// than the probe pause for a new event. The failing sessions belong to one user, to the
+// anonymous clients or to one tenant, and their number does not matter.
 func TestFailuresAreIsolated(t *testing.T) {
 	for who, bad := range map[string]func(i int) (tenant, user string){
 		"one user":          func(int) (string, string) { return "demo", "deleted" },
@@ -100,7 +101,7 @@ func TestFailuresAreIsolated(t *testing.T) {
 						}
 						return nil, 0
 					})
-					for i := range 900 { // a burst of 300, and then two a second
+					for i := range 900 { // a burst of 300, then two per second
 						tenant, user := bad(i)
 						if s.open(tenant, user, fmt.Sprint("bad", i)); i < 300 {
 							continue
@@ -127,8 +128,9 @@ func TestFailuresAreIsolated(t *testing.T) {
 	}
 }
 
-// TestNewEventIsTheNextProbe: if only failing sessions have been seen for a long time, the
-// first event of another user, or of another session of the same user, is still sent soon.
+// TestNewEventIsTheNextProbe verifies that a new session's first event is sent promptly
+// even after a long period in which all sessions failed. The new session may belong to a
+// failing user or to another user.
 func TestNewEventIsTheNextProbe(t *testing.T) {
 	for _, users := range [][]string{{""}, {"ann"}, {"a", "b", "c", "d", "e"}} {
 		for name, fault := range faults {
@@ -155,8 +157,8 @@ func TestNewEventIsTheNextProbe(t *testing.T) {
 	}
 }
 
-// TestOutageIsProbedGently: a receiver that fails for everyone is reported as down, gets few
-// requests, and gets all events soon after it recovers.
+// TestOutageIsProbedGently verifies that a receiver that rejects all events is reported as
+// down and receives few requests. Once it recovers, all events must be delivered promptly.
 func TestOutageIsProbedGently(t *testing.T) {
 	testkit.SkipIfShort(t)
 	all := map[string]failure{"500": faults["500"].failure, "503": faults["503"].failure, "unreachable": {err: errors.New("refused"), unreachable: true}}
@@ -194,8 +196,8 @@ func TestOutageIsProbedGently(t *testing.T) {
 	}
 }
 
-// TestRetryAfter: Retry-After pauses all requests, unless the receiver is known to accept
-// the events of other users.
+// TestRetryAfter verifies that Retry-After pauses all requests, unless the receiver is
+// known to accept the events of other users.
 func TestRetryAfter(t *testing.T) {
 	s := newSimulation(1, func(e *event) (*failure, time.Duration) {
 		if e.user == "limited" {

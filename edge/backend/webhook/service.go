@@ -27,8 +27,8 @@ type Extent struct {
 type Journal interface {
 	// Extent returns the current extent of the journal.
 	Extent(ctx context.Context) (Extent, error)
-	// Follow calls fn for each batch in order, starting at batch number from. It returns
-	// when it reaches the end of the journal.
+	// Follow calls fn for each batch in order, starting at the given batch number. It
+	// returns when it reaches the end of the journal.
 	Follow(ctx context.Context, from uint64, fn func(number uint64, b *clusterv1.JournalBatch) error) error
 }
 
@@ -37,8 +37,8 @@ type CheckpointStore interface {
 	// Load returns a receiver's checkpoint and its revision number. The number is 0 if
 	// there is no checkpoint.
 	Load(ctx context.Context, receiver string) (text []byte, number uint64, err error)
-	// Save replaces the checkpoint if its revision number still equals number, and returns
-	// the new revision number. Otherwise it returns ErrConflict.
+	// Save replaces the checkpoint and returns the new revision number. If the stored
+	// revision no longer matches the given number, Save returns ErrConflict instead.
 	Save(ctx context.Context, receiver string, text []byte, number uint64) (uint64, error)
 }
 
@@ -59,8 +59,8 @@ type Deps struct {
 	IsLeader    func() bool // reports whether this node is the sender
 	Journal     Journal
 	Checkpoints CheckpointStore
-	// Condition creates a Condition for a receiver. began is the message to log when the
-	// problem begins.
+	// Condition creates a Condition for the given receiver. The began argument is the
+	// message to log when the problem begins.
 	Condition func(began, receiver string) Condition
 	Logger    *slog.Logger // must rate-limit repeated lines
 
@@ -308,7 +308,8 @@ func (s *Service) Statuses(ctx context.Context) ([]Status, error) {
 var ErrUnknown = errors.New("unknown webhook")
 
 // replayTries is the number of times that Replay tries to update the checkpoint. An attempt
-// can conflict with the sending node, which saves the checkpoint every saveInterval.
+// can conflict with a write by the sending node, which saves the checkpoint every
+// saveInterval.
 const replayTries = 10
 
 // Replay marks a receiver's dead letters for redelivery by the sending node, and returns

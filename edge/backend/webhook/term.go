@@ -19,9 +19,9 @@ const (
 	// are sent again.
 	saveInterval = 200 * time.Millisecond
 	saveAfter    = 200 // events
-	// idleCheckInterval is how often the loops run when they are idle. sendLoop then checks
-	// for expired events, and saveLoop checks whether another node has changed the
-	// checkpoint.
+	// idleCheckInterval is how often the loops run when they are idle. On each such run,
+	// sendLoop checks for expired events, and saveLoop checks whether another node has
+	// changed the checkpoint.
 	idleCheckInterval = time.Second
 	// shutdownGrace is how long requests in flight may continue after a term ends. It is
 	// also the timeout for the final save.
@@ -40,9 +40,9 @@ type term struct {
 
 	mu         sync.Mutex
 	queue      *queue              // this and all following fields are guarded by mu
-	checkpoint *checkpoint         // as loaded, except for Dead and Replay; Next is taken from Exact if present
+	checkpoint *checkpoint         // as loaded, except that Dead and Replay are updated and Next comes from Exact if present
 	number     uint64              // revision of the checkpoint, for the next Save
-	read       position            // each earlier event is delivered, dead, queued, owed or in a backlog
+	read       position            // every event before this position is delivered, abandoned, queued, in owed or in a backlog
 	owed       map[position]bool   // undelivered events from the checkpoint that have not been reread yet
 	replays    int                 // number of replayed dead letters in queue
 	changed    bool                // the state has changed since the last Save
@@ -128,9 +128,10 @@ func (t *term) load(ctx context.Context) error {
 	return nil
 }
 
-// follow calls read for each journal batch, starting at the beginning and continuing as new
-// batches are written. It returns when ctx is canceled or read returns errCaughtUp. The
-// from argument of read is the batch number that was expected.
+// follow calls the read callback for each journal batch, starting at the beginning and
+// continuing as new batches are written. It returns when ctx is canceled or the callback
+// returns errCaughtUp. The callback's from argument is the batch number that was expected
+// next.
 func (t *term) follow(ctx context.Context, read func(from, batch uint64, b *clusterv1.JournalBatch) error) {
 	from, pause := uint64(1), time.NewTimer(0)
 	defer pause.Stop()

@@ -13,8 +13,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestSessionOfALostNode: the client of a node that died is back before the records of
-// the node are closed, which does not end its session.
+// TestSessionOfALostNode covers a client that reconnects after a node crash, before its old
+// connection is recorded as closed. The late close record must not end the session.
 func TestSessionOfALostNode(t *testing.T) {
 	w, x := newWorld(), newTarget(t)
 	w.write("node-1", opened("before", 1, 1, ""))
@@ -32,8 +32,8 @@ func TestSessionOfALostNode(t *testing.T) {
 	}
 }
 
-// TestChannels: a channel is occupied while any node follows it, and vacated by the end
-// of the last, also when that died.
+// TestChannels verifies that a channel is occupied while any node has a subscriber, and is
+// vacated when the last such node unsubscribes or crashes.
 func TestChannels(t *testing.T) {
 	c, number := newChannels([]string{"room.*"}), uint64(0)
 	for _, step := range []struct {
@@ -60,7 +60,8 @@ func TestChannels(t *testing.T) {
 	}
 }
 
-// TestAppClaims: an event has the claims that applications hear of, whichever node wrote them.
+// TestAppClaims verifies that an event includes the backend-only claims from the journal
+// record, and omits them if they are absent or invalid.
 func TestAppClaims(t *testing.T) {
 	for claims, want := range map[string]string{`{"role":"admin"}`: `"app_claims":{"role":"admin"}`, "": `"node":"n1"}`, "{broken": `"node":"n1"}`} {
 		r := &clusterv1.JournalRecord{Tenant: "demo", Session: "s", AppClaims: []byte(claims)}
@@ -70,7 +71,7 @@ func TestAppClaims(t *testing.T) {
 	}
 }
 
-// TestSign: the example of Standard Webhooks' libraries.
+// TestSign checks the signature against the example from the Standard Webhooks libraries.
 func TestSign(t *testing.T) {
 	secret, err := ParseSecret("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw")
 	if err != nil {
@@ -82,8 +83,8 @@ func TestSign(t *testing.T) {
 	}
 }
 
-// TestFaults: whatever a receiver does for a while, it has each event in the end, those
-// of a session in order.
+// TestFaults verifies that every event is eventually delivered after a temporary receiver
+// fault, and that each session's events arrive in order.
 func TestFaults(t *testing.T) {
 	elsewhere := newTarget(t)
 	for name, fault := range map[string]func(http.ResponseWriter, *http.Request){
@@ -136,7 +137,8 @@ func TestFaults(t *testing.T) {
 	})
 }
 
-// TestGone: after 410 there is no request, until an operator wants one.
+// TestGone verifies that no further requests are sent after a 410 response until an
+// operator requests a replay.
 func TestGone(t *testing.T) {
 	testkit.SkipIfShort(t)
 	w, x := newWorld(), newTarget(t)
@@ -164,7 +166,8 @@ func TestGone(t *testing.T) {
 	x.await(t, 2)
 }
 
-// TestReload: a receiver that moves gets what the old place did not take.
+// TestReload verifies that undelivered events go to the new URL when a receiver's URL
+// changes.
 func TestReload(t *testing.T) {
 	w, x, next := newWorld(), newTarget(t), newTarget(t)
 	n := w.begin(t, x.Receiver)
@@ -183,8 +186,8 @@ func TestReload(t *testing.T) {
 	}
 }
 
-// TestBadEvent: an event that the receiver refuses holds up its own session only. It is
-// given up in time, and a replay sends it.
+// TestBadEvent verifies that a rejected event delays only its own session. The event
+// eventually becomes a dead letter, and a replay delivers it.
 func TestBadEvent(t *testing.T) {
 	testkit.SkipIfShort(t)
 	w, x := newWorld(), newTarget(t)
@@ -218,8 +221,8 @@ func TestBadEvent(t *testing.T) {
 	}
 }
 
-// TestTwoSenders: nodes that lead by turns, and at times both, send each event, those of
-// a session in order.
+// TestTwoSenders verifies that every event is delivered, in order for each session, while
+// leadership alternates between two nodes and sometimes overlaps.
 func TestTwoSenders(t *testing.T) {
 	testkit.SkipIfShort(t)
 	w, x := newWorld(), newTarget(t)
@@ -257,6 +260,6 @@ func answerRaw(w http.ResponseWriter, text string) {
 	if err != nil {
 		panic(err)
 	}
-	_, _ = conn.Write([]byte(text)) // the client may have gone
+	_, _ = conn.Write([]byte(text)) // the client may have disconnected
 	_ = conn.Close()
 }

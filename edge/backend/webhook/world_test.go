@@ -17,14 +17,14 @@ import (
 	"hawser/tests/testkit"
 )
 
-// patience is how long a test waits for what must come.
+// patience is how long a test waits for an expected result.
 const patience = 30 * time.Second
 
-// world is a journal with marks, as all nodes have them.
+// world is a fake journal and checkpoint store that all nodes in a test share.
 type world struct {
 	mu      sync.Mutex
-	first   uint64                    // guarded by mu, as all below
-	batches []*clusterv1.JournalBatch // from first on
+	first   uint64                    // guarded by mu, as are the fields below
+	batches []*clusterv1.JournalBatch // batches[0] has the number in the first field
 	marks   map[string]savedMark
 	number  uint64
 
@@ -64,14 +64,14 @@ func (w *world) Follow(_ context.Context, from uint64, fn func(uint64, *clusterv
 	}
 }
 
-// Load implements Marks.
+// Load implements CheckpointStore.
 func (w *world) Load(_ context.Context, name string) ([]byte, uint64, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.marks[name].text, w.marks[name].number, nil
 }
 
-// Save implements Marks.
+// Save implements CheckpointStore.
 func (w *world) Save(_ context.Context, name string, text []byte, number uint64) (uint64, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -96,7 +96,7 @@ func (w *world) mark(t testing.TB) *checkpoint {
 	return m
 }
 
-// write adds a batch of a node.
+// write appends a batch from the given node to the journal.
 func (w *world) write(node string, records ...*clusterv1.JournalRecord) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -113,14 +113,14 @@ func closed(session string, conn, generation uint64, code uint32) *clusterv1.Jou
 		Generation: generation, TimeMs: time.Now().UnixMilli(), Cause: code}
 }
 
-// node is one process that may send.
+// node is a simulated process that can act as the sender.
 type node struct {
 	*Service
 	leads atomic.Bool
-	end   func() // as a stop does
+	end   func() // stops the service gracefully
 }
 
-// start runs a service for some receivers on a node that leads.
+// start runs a Service for the given receivers on a node that is the leader.
 func (w *world) start(t testing.TB, receivers ...Receiver) *node {
 	t.Helper()
 	n := new(node)
@@ -135,7 +135,8 @@ func (w *world) start(t testing.TB, receivers ...Receiver) *node {
 	return n
 }
 
-// begin is start, once the receivers have a mark: what is written then is theirs.
+// begin is like start, but waits for the receiver's first checkpoint. Records that are
+// written afterward are delivered to the receiver.
 func (w *world) begin(t testing.TB, r Receiver) *node {
 	t.Helper()
 	n := w.start(t, r)
@@ -147,12 +148,12 @@ type quiet struct{}
 
 func (quiet) Report(error, ...any) {}
 
-// target is a receiver with what it got.
+// target is a test receiver that records the events it accepts.
 type target struct {
 	Receiver
 	mu     sync.Mutex
 	got    []message                                                // guarded by mu
-	answer func(http.ResponseWriter, *http.Request, []message) bool // guarded by mu; false: the events do not count; nil: 204
+	answer func(http.ResponseWriter, *http.Request, []message) bool // guarded by mu; returns false to discard the events; if nil, the response is 204
 }
 
 func newTarget(t testing.TB) *target {
@@ -189,7 +190,7 @@ func (x *target) reply(answer func(http.ResponseWriter, *http.Request, []message
 	x.answer = answer
 }
 
-// events are those that the target took, each once.
+// events returns the events that the target accepted, without duplicates.
 func (x *target) events() (all []message) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -203,7 +204,7 @@ func (x *target) events() (all []message) {
 	return all
 }
 
-// of are the types of the events of one session.
+// of returns the event types for the given session.
 func (x *target) of(session string) (all []string) {
 	for _, m := range x.events() {
 		if m.Data.Session == session {
@@ -213,7 +214,7 @@ func (x *target) of(session string) (all []string) {
 	return all
 }
 
-// await waits for so many events.
+// await waits for n events. It fails the test if there are more.
 func (x *target) await(t testing.TB, n int) {
 	t.Helper()
 	await(t, "the events", func() bool { return len(x.events()) >= n })

@@ -1,6 +1,6 @@
-// Package offline implements the commands that work on files instead of a running node. It
-// issues certificates, and it inspects and recovers the Raft log of a stopped voter. It
-// starts no goroutines.
+// Package offline implements the commands that operate on files rather than on a running
+// node. These commands issue certificates, and inspect or recover the Raft log of a stopped
+// voter. The package starts no goroutines.
 package offline
 
 import (
@@ -37,9 +37,9 @@ func InspectRaft(dir string) (*RaftReport, error) { return placement.Inspect(raf
 // RecoverRaft replaces the set of voters in the Raft log of a stopped voter. Use it when a
 // majority of the voters is permanently lost. See placement.Recover for the other steps.
 //
-// dir is the same as for InspectRaft. id is the voter's node ID. If it is empty, it is read
-// from the data directory. peers lists the IDs of the new voters. If it is empty, this node
-// becomes the only voter.
+// dir has the same meaning as in InspectRaft. id is the voter's node ID. If id is empty,
+// the ID is read from the data directory. peers lists the IDs of the new voters. If peers
+// is empty, this node becomes the only voter.
 func RecoverRaft(dir, id string, peers []string, log *slog.Logger) error {
 	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	if id == "" {
@@ -76,8 +76,8 @@ func NewCA(dir, name string, now time.Time, valid time.Duration) (files []string
 }
 
 // IssueNode signs a node certificate with the CA in dir and writes ID.crt and ID.key to the
-// same directory. It never overwrites a file. hosts lists the host names and IP addresses
-// that callers other than nodes use to reach the node.
+// same directory. It never overwrites a file. hosts lists the node's host names and IP
+// addresses, which are needed only by callers that are not nodes.
 func IssueNode(dir, cluster, id string, hosts []string, now time.Time, valid time.Duration) (files []string, err error) {
 	return issue(dir, id, func(ca *peer.CA) (peer.Pair, error) {
 		return ca.IssueNode(peer.Identity{Cluster: cluster, Node: id}, slices.Clone(hosts), now, valid)
@@ -85,7 +85,7 @@ func IssueNode(dir, cluster, id string, hosts []string, now time.Time, valid tim
 }
 
 // IssueClient is like IssueNode, but issues a client certificate for the admin API. To
-// grant it access, list it as CN:name in admin.certificates.
+// grant access to the certificate's holder, add CN:name to admin.certificates.
 func IssueClient(dir, name string, now time.Time, valid time.Duration) (files []string, err error) {
 	return issue(dir, name, func(ca *peer.CA) (peer.Pair, error) { return ca.IssueClient(name, now, valid) })
 }

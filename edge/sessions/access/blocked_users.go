@@ -17,24 +17,25 @@ const blocksFile = "blocked.jsonl" // in node.data_dir
 // rejected with error 429.
 type blockLimits struct {
 	perTenant int
-	// Once the cluster has at least shared blocks, only tenants with fewer than reserved
-	// blocks can add more. This keeps a few large tenants from using up the whole list.
+	// Once the cluster's block count reaches the shared limit, a tenant can add a block
+	// only if it is below the reserved limit. This keeps a few large tenants from using up
+	// the whole list.
 	shared, reserved int
 	total            int
 }
 
 var defaultBlockLimits = blockLimits{perTenant: 10_000, shared: 100_000, reserved: 100, total: 150_000}
 
-// blockedUsers is the list of blocked users. A lifted block stays in the list until its
-// original expiry time, or until the space is needed, so that the unblock reaches the other
-// nodes.
+// blockedUsers is the list of blocked users. A lifted block stays in the list so that the
+// change reaches the other nodes. It is removed at its original expiry time, or earlier if
+// the space is needed.
 type blockedUsers struct {
 	blockList
 	limits blockLimits
 }
 
-// newBlockedUsers returns an empty list. Its capacity is twice the limits, because the
-// nodes on each side of a network partition enforce the limits separately.
+// newBlockedUsers returns an empty list. The list can hold twice as many entries as the
+// limits allow, because each side of a network partition enforces the limits separately.
 func newBlockedUsers(dir string, limits blockLimits) *blockedUsers {
 	return &blockedUsers{blockList{name: "blocked users", perTenant: 2 * limits.perTenant, capacity: 2 * limits.total,
 		file: listFile{path: filepath.Join(dir, blocksFile)}}, limits}
@@ -128,7 +129,8 @@ func (l *blockedUsers) expire(now time.Time) (ended []*clusterv1.Block) {
 	return ended
 }
 
-// newBlock returns an entry that blocks a user, or error 429 if a limit has been reached.
+// newBlock returns an entry that blocks the given user. It returns error 429 if a limit has
+// been reached.
 func (l *blockedUsers) newBlock(tenant, user string, until, now time.Time) (*clusterv1.Block, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -142,8 +144,8 @@ func (l *blockedUsers) newBlock(tenant, user string, until, now time.Time) (*clu
 	return blockOf(tenant, user, entry{since: max(now.UnixMilli(), known.since+1), until: until.UnixMilli()}), nil
 }
 
-// checkLimits returns the reason that a tenant cannot block another user, or "" if it can.
-// The caller holds mu.
+// checkLimits returns the reason why the tenant cannot block another user, or "" if no
+// limit has been reached. The caller holds mu.
 func (l *blockedUsers) checkLimits(tenant string) string {
 	own, all := 0, l.size
 	for name, t := range l.tenants {

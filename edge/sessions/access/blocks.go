@@ -7,7 +7,7 @@ import (
 )
 
 // Block blocks a user on this node until the given time. It returns the entry to send to
-// all nodes and the number of connections that it closed. It fails with error 429 if a
+// all nodes, and the number of connections that were closed. It fails with error 429 if a
 // limit has been reached.
 func (a *Lists) Block(tenant, user string, until time.Time) (b *clusterv1.Block, sessions int, err error) {
 	a.blocking.Lock() // so that concurrent calls cannot exceed the limits
@@ -28,8 +28,8 @@ func (a *Lists) NewUnblock(tenant, user string) (b *clusterv1.Block, wasBlocked 
 	return a.blocks.newUnblock(tenant, user, time.Now())
 }
 
-// Blocked returns up to limit blocked users of a tenant, sorted by name. The page starts
-// after the given user.
+// Blocked returns one page of the tenant's blocked users, sorted by name. The page starts
+// after the given user and holds at most limit entries.
 func (a *Lists) Blocked(tenant, after string, limit int) (blocks []*clusterv1.Block, more bool) {
 	return a.blocks.list(tenant, after, limit, time.Now())
 }
@@ -64,7 +64,8 @@ func (a *Lists) expireBlocks(now time.Time) {
 	}
 }
 
-// HandleBlocks responds to a request on BlocksTopic. New blocks are on disk before it returns.
+// HandleBlocks responds to a request on BlocksTopic. It writes new blocks to disk before
+// returning.
 func (a *Lists) HandleBlocks(ask *clusterv1.BlocksAsk) *clusterv1.BlocksAnswer {
 	if ask.GetChannels() {
 		if a.Grants == nil {

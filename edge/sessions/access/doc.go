@@ -2,15 +2,16 @@
 // kicked sessions. Every node holds all three lists in memory and on disk.
 //
 //   - A blocked user cannot connect to any node until the block expires or is lifted.
-//   - A grant proves that the backend subscribed a session to a channel. It is revoked when
-//     the backend ends the subscription, so a resumed session cannot restore it.
+//   - A grant proves that the backend subscribed a session to a channel. The grant is
+//     revoked when the backend ends the subscription, so that a resumed session cannot
+//     restore the subscription.
 //   - A kicked session was ended by an operator or by the backend, and cannot be resumed.
 //   - A cutoff replaces a tenant's oldest revocations or kicks when a list is full. It
-//     rejects everything that those entries rejected, and also other grants or resume
-//     tokens of the same age.
+//     rejects everything that those entries rejected. As a side effect, it also rejects
+//     other grants or resume tokens of the same age.
 //
 // [Grants] checks grants and resume tokens for the actor system. [Lists] applies changes to
-// this node's sessions, writes them to disk and syncs with other nodes. Package registry
+// this node's sessions, writes the lists to disk and syncs with other nodes. Package registry
 // sends new entries to all nodes and implements [Peers].
 //
 // The package starts no goroutines.

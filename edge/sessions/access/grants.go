@@ -13,10 +13,10 @@ import (
 
 // Sealer signs and verifies grants. Package auth implements it.
 type Sealer interface {
-	// Grant returns a signed grant that contains the value since.
+	// Grant returns a signed grant that contains the since argument.
 	Grant(tenant, session, channel string, since int64) string
-	// VerifyGrant returns the since value in a grant. ok is false if the grant is not valid for
-	// the session and the channel.
+	// VerifyGrant returns the since value that is stored in the grant. ok is false if the
+	// grant is not valid for the given session and channel.
 	VerifyGrant(tenant, session, channel, grant string) (since int64, ok bool)
 }
 
@@ -28,8 +28,8 @@ type Grants struct {
 	window  time.Duration // auth.resume_window
 	revoked *revocationList
 	kicked  *revocationList
-	// trustedMs is the last time that this node accepted an expired resume token without
-	// checking with the issuing node, in Unix milliseconds.
+	// trustedMs is the time, in Unix milliseconds, at which this node last accepted an
+	// expired resume token without consulting the issuing node.
 	trustedMs atomic.Int64
 }
 
@@ -38,21 +38,22 @@ var _ ports.Grants = (*Grants)(nil)
 const (
 	revocationsFile = "withdrawn.jsonl" // in node.data_dir
 	// revocationMargin is how long a revocation stays active beyond the resume window. A
-	// node with an affected session extends the revocation, and the extension must reach
-	// the other nodes within half of this time.
+	// node that holds an affected session extends the revocation. The extension must reach
+	// the other nodes within half of this margin.
 	revocationMargin = 5 * time.Minute
 )
 
-// NewGrants returns a Grants with empty lists that are stored in dir. window is the resume
-// window.
+// NewGrants returns a Grants whose lists are initially empty and are stored in dir. The
+// window argument is the resume window.
 func NewGrants(sealer Sealer, window time.Duration, dir string) *Grants {
 	return &Grants{sealer: sealer, window: window,
 		revoked: newRevocationList("revoked subscriptions", dir, revocationsFile), kicked: newRevocationList("kicked sessions", dir, kicksFile)}
 }
 
-// Grant implements ports.Grants. The grant contains the time of an earlier revocation
-// instead of the current time, so clock skew cannot make it survive a later revocation. A
-// grant from an RPC login contains the bitwise complement of that time.
+// Grant implements ports.Grants. The grant is stamped with the time of an earlier
+// revocation rather than with the current time. Clock skew therefore cannot cause the grant
+// to survive a later revocation. For a grant from an RPC login, the stamp is the bitwise
+// complement of that time.
 func (g *Grants) Grant(s ports.GrantScope) string {
 	_, since := g.revocationTimes(s)
 	if s.ByLogin {
@@ -92,10 +93,10 @@ func (g *Grants) revocationTimes(s ports.GrantScope) (revoked, issued int64) {
 	return revoked, revoked
 }
 
-// activeFor returns how long a revocation stays active unless it is extended.
+// activeFor returns how long a revocation stays active if it is not extended.
 func (g *Grants) activeFor() time.Duration { return g.window + revocationMargin }
 
-// newRevocations returns the entries for the subscriptions that a request ends.
+// newRevocations returns a revocation entry for each subscription that the request ends.
 func (g *Grants) newRevocations(ask *clusterv1.ChangeAsk, now time.Time) (all []*clusterv1.Block) {
 	since := g.revoked.nextTimestamp(now)
 	for _, channel := range ask.GetUnsubscribe() {
@@ -114,8 +115,8 @@ type sessionFinder interface {
 	AbsentSessions() []ports.SessionRef
 }
 
-// extendRevocations extends the revocations that affect a session on this node. The session
-// may be connected, or disconnected but still resumable.
+// extendRevocations extends each revocation that affects a session on this node. This
+// includes sessions that are disconnected but can still be resumed.
 func (g *Grants) extendRevocations(sessions sessionFinder, now time.Time) {
 	from, to := now.UnixMilli(), now.Add(g.activeFor()/2).UnixMilli()
 	if now.Sub(time.UnixMilli(g.trustedMs.Load())) < 3*syncInterval {
@@ -139,8 +140,8 @@ func (g *Grants) extendRevocations(sessions sessionFinder, now time.Time) {
 	}
 }
 
-// NewRevocations returns the entries for the subscriptions that a change ends. It returns
-// nil if resuming is disabled.
+// NewRevocations returns a revocation entry for each subscription that the change ends. It
+// returns nil if resuming is disabled.
 func (a *Lists) NewRevocations(ask *clusterv1.ChangeAsk) []*clusterv1.Block {
 	if a.Grants == nil {
 		return nil
@@ -148,7 +149,7 @@ func (a *Lists) NewRevocations(ask *clusterv1.ChangeAsk) []*clusterv1.Block {
 	return a.Grants.newRevocations(ask, time.Now())
 }
 
-// Revoke adds revocations to the list. They take effect immediately, and the returned
+// Revoke adds revocations to the list, where they take effect immediately. The returned
 // function writes them to disk.
 func (a *Lists) Revoke(entries []*clusterv1.Block) (save func()) {
 	if a.Grants == nil || len(entries) == 0 {
@@ -158,7 +159,8 @@ func (a *Lists) Revoke(entries []*clusterv1.Block) (save func()) {
 	return func() { a.saveList(&a.Grants.revoked.blockList) }
 }
 
-// unsubscribeTimeout limits how long one page of missed revocations waits for sessions.
+// unsubscribeTimeout limits the wait for sessions to unsubscribe when a page of missed
+// revocations is applied.
 const unsubscribeTimeout = 2500 * time.Millisecond
 
 // applyMissedRevocations merges revocations from another node's list. It ends the affected
@@ -174,8 +176,8 @@ func (a *Lists) applyMissedRevocations(ctx context.Context, blocks []*clusterv1.
 	}
 }
 
-// Guard returns a Resumer that also rejects the tokens of kicked sessions. If g is nil,
-// Guard returns tokens.
+// Guard wraps the given Resumer so that it rejects the tokens of kicked sessions. If g is
+// nil, Guard returns the Resumer unchanged.
 func (g *Grants) Guard(tokens ports.Resumer) ports.Resumer {
 	if g == nil {
 		return tokens
@@ -203,7 +205,7 @@ func (r guardedResumer) Open(token string) (ports.ResumeState, error) {
 	}
 	if _, cutoff := g.revoked.checkSession(s.Tenant, s.Session); s.Issued.UnixMilli() <= max(cutoff, kickCutoff) {
 		// The session may have been revoked. It can resume only if this node or the issuing
-		// node still has a record of it, as is the case during a drain.
+		// node still has a record of it. This is the case during a drain, for example.
 		s.Stale, s.CheckIssuer, s.MustConfirm = true, s.CheckIssuer || !s.Stale, true
 	}
 	if now := time.Now(); !s.Stale && now.Sub(s.Issued) > g.window {
@@ -212,8 +214,8 @@ func (r guardedResumer) Open(token string) (ports.ResumeState, error) {
 	return s, nil
 }
 
-// checkSession reports whether the session has been kicked, and returns the tenant's resume
-// cutoff.
+// checkSession reports whether the session has been kicked. It also returns the tenant's
+// resume cutoff.
 func (l *revocationList) checkSession(tenant, session string) (kicked bool, cutoff int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -61,8 +61,8 @@ func (a *Lists) applyMissedKicks(blocks []*clusterv1.Block) {
 }
 
 // Earlier releases store and exchange kicks as a snapshot, which is a JSON array of the
-// newest kicks. This release reads and writes the snapshot too, to support upgrades and
-// downgrades.
+// newest kicks. To support upgrades and downgrades, this release still reads and writes the
+// snapshot.
 const (
 	snapshotFile = "kicked.json" // in node.data_dir
 	// maxSnapshotKicks keeps a snapshot below the NATS message size limit.
@@ -79,7 +79,7 @@ type kickedRecord struct {
 func (a *Lists) snapshotPath() string { return filepath.Join(a.DataDir, snapshotFile) }
 
 // KickSnapshot returns the newest kicks within the resume window, in the snapshot format of
-// earlier releases. It is the response on SnapshotTopic.
+// earlier releases. The node sends this snapshot in response to a request on SnapshotTopic.
 func (a *Lists) KickSnapshot() []byte {
 	records := []kickedRecord{}
 	if g := a.Grants; g != nil {

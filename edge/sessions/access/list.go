@@ -54,7 +54,7 @@ func listEntryOf(b *clusterv1.Block) entry {
 	return entry{b.GetSinceMs(), b.GetUntilMs(), b.GetLifted()}
 }
 
-// supersedes reports whether e replaces an existing entry with the same key.
+// supersedes reports whether e should replace the given entry, which has the same key.
 func (e entry) supersedes(known entry) bool {
 	switch {
 	case e.since != known.since:
@@ -93,7 +93,8 @@ func blockOf(tenant, key string, e entry) *clusterv1.Block {
 	return &clusterv1.Block{Tenant: tenant, User: user, Session: session, Channel: channel, SinceMs: e.since, UntilMs: e.until, Lifted: e.lifted}
 }
 
-// get returns the entry for a key, or the zero entry if there is none. The caller holds mu.
+// get returns the entry for the given key, or the zero entry if there is none. The caller
+// holds mu.
 func (l *blockList) get(tenant, key string) (e entry, found bool) {
 	if t := l.tenants[tenant]; t != nil {
 		e, found = t.byKey[key]
@@ -155,7 +156,7 @@ func (l *blockList) updateTotals(tenant, key string, e entry, change int) {
 	}
 }
 
-// sizeOf returns the number of entries that a tenant has. The caller holds mu.
+// sizeOf returns the number of entries for the given tenant. The caller holds mu.
 func (l *blockList) sizeOf(tenant string) int {
 	if t := l.tenants[tenant]; t != nil {
 		return len(t.byKey)
@@ -178,9 +179,9 @@ func (l *blockList) digest() []byte {
 	return slices.Clone(l.sum[:])
 }
 
-// page returns the entries after a cursor, to be sent to another node. A tenant's keys are
-// sorted once for all of its pages, so an entry that is added during paging may be missed
-// until the next sync.
+// page returns the entries that follow the given cursor, for sending to another node. A
+// tenant's keys are sorted once for all of its pages, so an entry that is added during
+// paging may be missed until the next sync.
 func (l *blockList) page(after string) (blocks []*clusterv1.Block, more bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -214,8 +215,8 @@ func (l *blockList) page(after string) (blocks []*clusterv1.Block, more bool) {
 	return blocks, false
 }
 
-// overflowLog counts the entries that did not fit in a list. It limits the warnings about
-// them to one a minute.
+// overflowLog counts the entries that did not fit in a list. It allows at most one overflow
+// warning per minute.
 type overflowLog struct {
 	entries uint64
 	tenant  string // tenant of the latest overflow; empty once it has been logged

@@ -14,8 +14,8 @@ import (
 	"hawser/proto/textfile"
 )
 
-// spareLines is the number of obsolete lines that a file may contain, in addition to one
-// obsolete line for each entry.
+// spareLines is the fixed allowance of obsolete lines in a file. In addition, the file may
+// contain one obsolete line for each entry.
 const spareLines = 1000
 
 // listFile is the file that stores a blockList, with one JSON object on each line. New
@@ -100,9 +100,9 @@ func appendSynced(path string, text []byte) error {
 	return errors.Join(err, file.Sync(), file.Close())
 }
 
-// readFile loads the valid entries from the file. It includes expired entries, because they
-// may supersede earlier lines. It skips lines that cannot be parsed, such as a line
-// truncated by a crash, and returns an error for the first such line.
+// readFile loads the valid entries from the file. Expired entries are loaded too, because
+// they may supersede earlier lines. Lines that cannot be parsed, such as a line truncated
+// by a crash, are skipped. The returned error describes the first such line.
 func (l *blockList) readFile(isValid func(*clusterv1.Block) bool) error {
 	f := &l.file
 	f.mu.Lock()

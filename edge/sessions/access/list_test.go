@@ -15,7 +15,7 @@ import (
 
 var smallLimits = blockLimits{perTenant: 20, shared: 40, reserved: 2, total: 44}
 
-// block blocks a user until a time, and reports whether the block was accepted.
+// block blocks a user until the given time and reports whether the block was accepted.
 func block(l *blockedUsers, tenant, user string, until, now time.Time) bool {
 	b, err := l.newBlock(tenant, user, until, now)
 	return err == nil && len(l.merge([]*clusterv1.Block{b}, now)) == 1
@@ -41,7 +41,8 @@ func reloadBlocks(t *testing.T, dir string, now time.Time) (*blockedUsers, []*cl
 	return l, blocks
 }
 
-// copyPages passes all pages of a list to apply, as a comparison between nodes does.
+// copyPages passes each page of a list to the apply callback, simulating a sync between
+// nodes.
 func copyPages(t *testing.T, from *blockList, apply func([]*clusterv1.Block)) {
 	t.Helper()
 	for after, more := "", true; more; {
@@ -55,8 +56,8 @@ func copyPages(t *testing.T, from *blockList, apply func([]*clusterv1.Block)) {
 	}
 }
 
-// TestBlockLists: nodes that receive the same entries in any order have the same list,
-// also after a restart.
+// TestBlockLists verifies that nodes end up with the same list regardless of the order in
+// which they receive entries, and that the list survives a restart.
 func TestBlockLists(t *testing.T) {
 	now, random := time.Now(), rand.New(rand.NewPCG(1, 2))
 	from := newBlockedUsers(t.TempDir(), defaultBlockLimits)
@@ -86,8 +87,8 @@ func TestBlockLists(t *testing.T) {
 	}
 }
 
-// TestBlockLimits: a tenant at its limit does not affect the others, and a few large
-// tenants leave room for small ones.
+// TestBlockLimits verifies that a tenant at its limit does not affect other tenants, and
+// that a few large tenants leave room for small tenants.
 func TestBlockLimits(t *testing.T) {
 	now := time.Now()
 	l := newBlockedUsers(t.TempDir(), smallLimits)
@@ -114,8 +115,8 @@ func TestBlockLimits(t *testing.T) {
 	}
 }
 
-// TestMergedBlocksAreBounded: entries from other nodes neither exceed the capacity nor
-// displace a block that is in force.
+// TestMergedBlocksAreBounded verifies that entries from other nodes neither exceed the
+// capacity nor displace an active block.
 func TestMergedBlocksAreBounded(t *testing.T) {
 	now := time.Now()
 	l := newBlockedUsers(t.TempDir(), smallLimits)
@@ -128,8 +129,8 @@ func TestMergedBlocksAreBounded(t *testing.T) {
 	}
 }
 
-// TestPagesCoverAllTenants: paging copies every entry, also if one tenant's name is a
-// prefix of another's.
+// TestPagesCoverAllTenants verifies that paging copies every entry, even if one tenant's
+// name is a prefix of another's.
 func TestPagesCoverAllTenants(t *testing.T) {
 	now := time.Now()
 	from, to := newBlockedUsers(t.TempDir(), defaultBlockLimits), newBlockedUsers(t.TempDir(), defaultBlockLimits)
@@ -142,8 +143,8 @@ func TestPagesCoverAllTenants(t *testing.T) {
 	}
 }
 
-// TestBlockIsAppended: saving a block adds one line to the same file, and obsolete lines do
-// not accumulate.
+// TestBlockIsAppended verifies that saving a block appends one line to the existing file,
+// and that obsolete lines do not accumulate.
 func TestBlockIsAppended(t *testing.T) {
 	now, dir := time.Now(), t.TempDir()
 	l := newBlockedUsers(dir, defaultBlockLimits)
@@ -156,7 +157,8 @@ func TestBlockIsAppended(t *testing.T) {
 		t.Errorf("the file was replaced, or grew from %d to %d bytes", before.Size(), after.Size())
 	}
 
-	// The shorter block has ended at the restart, and must still supersede the longer one.
+	// The shorter block has expired by the time of the restart, but must still supersede
+	// the longer block.
 	block(l, "demo", "bob", now.Add(time.Minute), now)
 	must(t, l.save())
 	if _, blocks := reloadBlocks(t, dir, now.Add(2*time.Minute)); len(blocks) != 1 || blocks[0].GetUser() != "ann" {
@@ -172,7 +174,8 @@ func TestBlockIsAppended(t *testing.T) {
 	}
 }
 
-// TestSaveRecovers: neither a line that a crash cut short nor a failed write loses other entries.
+// TestSaveRecovers verifies that no other entries are lost when a crash truncates a line or
+// a write fails.
 func TestSaveRecovers(t *testing.T) {
 	now, dir := time.Now(), t.TempDir()
 	l := newBlockedUsers(dir, defaultBlockLimits)
@@ -199,9 +202,9 @@ func TestSaveRecovers(t *testing.T) {
 	}
 }
 
-// TestReleasedFiles: the files in testdata/release were written by the previous release.
-// They load completely, and are written back with the same lines, so that release can read
-// them again.
+// TestReleasedFiles verifies compatibility with the previous release, which wrote the files
+// in testdata/release. The files must load completely and must be written back with the
+// same lines, so that the previous release can still read them.
 func TestReleasedFiles(t *testing.T) {
 	now, dir := time.UnixMilli(1798253482000), t.TempDir()
 	must(t, os.CopyFS(dir, os.DirFS("testdata/release")))

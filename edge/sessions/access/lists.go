@@ -16,12 +16,12 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// A new entry is sent to all nodes immediately. A node that misses it receives it later,
-// when it syncs its lists with another node.
+// A new entry is sent to all nodes immediately. If a node misses the entry, it catches up
+// the next time it syncs its lists with another node.
 const (
 	// syncInterval is how often a node syncs its lists with a randomly chosen node.
 	syncInterval = 20 * time.Second
-	// maxSyncAttempts is the number of nodes that Sync tries.
+	// maxSyncAttempts is the maximum number of nodes that Sync tries to contact.
 	maxSyncAttempts = 5
 )
 
@@ -34,7 +34,7 @@ const (
 
 // Peers sends requests to the other nodes of the cluster.
 type Peers interface {
-	// OtherNodes returns the IDs of the other nodes that may have sessions.
+	// OtherNodes returns the IDs of the other nodes that may hold sessions.
 	OtherNodes() []string
 	// Request sends a request to the given nodes in parallel and returns the responses by
 	// node ID. Nodes that do not respond in time are omitted.
@@ -78,7 +78,8 @@ func (a *Lists) lists() []*blockList {
 }
 
 // Load reads the blocked users, revoked subscriptions and kicked sessions from the data
-// directory. If a file cannot be read, Load logs a warning and the node starts anyway.
+// directory. If a file cannot be read, Load logs a warning but does not prevent the node
+// from starting.
 func (a *Lists) Load() {
 	now := time.Now()
 	check := func(path string, err error) {
@@ -168,7 +169,8 @@ func (a *Lists) Sync(ctx context.Context, peers Peers) {
 	}
 }
 
-// syncWith merges the lists of another node, and reports whether it received all of them.
+// syncWith merges the lists of the given node into the local lists. It reports whether all
+// lists were received.
 func (a *Lists) syncWith(ctx context.Context, peers Peers, node string) bool {
 	ok := syncList(ctx, peers, node, BlocksTopic, &clusterv1.BlocksAsk{Digest: a.blocks.digest()}, func(blocks []*clusterv1.Block) { a.applyBlocks(blocks) })
 	if !ok || a.Grants == nil {

@@ -20,8 +20,8 @@ const (
 	maxRevocationsPerTenant = 50_000
 	maxRevocations          = 200_000
 	// minShare is the minimum number of entries that each tenant keeps in a full list. If
-	// there are too many tenants for that, the least recently active tenants are replaced
-	// by cutoffs that apply to all tenants.
+	// there are too many tenants for that, the entries of the least recently active tenants
+	// are replaced by cutoffs that apply to all tenants.
 	minShare = 4
 )
 
@@ -31,12 +31,12 @@ const maxSessionBytes = 64
 // A cutoff is an entry without a user or session. Its SinceMs only increases. It is stored
 // and replicated like any other entry, and earlier releases ignore it.
 const (
-	// grantCutoff replaces the subscription revocations up to its time. All of the tenant's
-	// grants from before that time are rejected.
+	// grantCutoff is the key of the cutoff that stands in for all subscription revocations
+	// up to a point in time. All of the tenant's grants from before that time are rejected.
 	grantCutoff = "\x00\x00>"
-	// resumeCutoff replaces the entries whose sessions all ended before its time. A resume
-	// token from before that time is accepted only if a node still has a record of the
-	// session.
+	// resumeCutoff is the key of the cutoff that stands in for the entries whose sessions
+	// all ended before a point in time. A resume token from before that time is accepted
+	// only if a node still has a record of the session.
 	resumeCutoff = "\x00\x00*"
 	// allTenants is the tenant name for cutoffs that apply to every tenant.
 	allTenants = "*"
@@ -44,13 +44,13 @@ const (
 
 // revocationList holds revoked subscriptions or kicked sessions.
 //
-// Entries do not expire, because a node accepts resume tokens of any age shortly after the
-// issuing node has restarted or failed. An entry is removed only when a cutoff rejects
+// Entries do not expire, because resume tokens of any age are accepted for a short time
+// after the issuing node restarts or fails. An entry is removed only when a cutoff rejects
 // everything that the entry rejected.
 //
-// No session affected by an entry has received a resume token after the entry's UntilMs.
-// Nodes extend UntilMs as long as such a session exists. An entry is active if it revokes a
-// subscription and its UntilMs has not passed.
+// An entry's UntilMs is an upper bound on the issue time of the resume tokens of the
+// affected sessions. Nodes keep extending UntilMs as long as such a session exists. An
+// entry is active if it revokes a subscription and its UntilMs has not passed.
 type revocationList struct{ blockList }
 
 func newRevocationList(name, dir, file string) *revocationList {
@@ -64,8 +64,8 @@ func isActive(key string, e entry, now time.Time) bool {
 	return !strings.HasSuffix(key, "\x00") && e.until > now.UnixMilli() // the key of a kick ends with an empty channel
 }
 
-// isRevocation reports whether b is a valid entry. Invalid names can be ignored, because no
-// grant or token is ever issued for them.
+// isRevocation reports whether b is a valid entry. An entry with an invalid name can safely
+// be ignored, because no grant or token is ever issued for such a name.
 func isRevocation(b *clusterv1.Block) bool {
 	session, validTenant := b.GetSession(), names.CheckTenant(b.GetTenant()) == nil
 	switch {
@@ -90,8 +90,8 @@ func (l *revocationList) load(now time.Time) error {
 	return err
 }
 
-// merge stores the entries that are new. It returns the new revocations, which excludes
-// cutoffs and extensions of existing entries.
+// merge stores the entries that are new and returns the new revocations. The result
+// excludes cutoffs and entries that merely extend an existing entry.
 func (l *revocationList) merge(blocks []*clusterv1.Block, now time.Time) (revoked []*clusterv1.Block) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -124,12 +124,12 @@ func (l *revocationList) cutoffsOf(tenant string) cutoffs {
 	return cutoffs{grant: timeOf(grantCutoff), resume: timeOf(resumeCutoff)}
 }
 
-// cover reports whether the cutoffs make an entry redundant.
+// cover reports whether the cutoffs make the given entry redundant.
 func (c cutoffs) cover(key string, e entry, now time.Time) bool {
 	return !isCutoff(key) && (e.since <= c.grant || e.until <= c.resume && !isActive(key, e, now))
 }
 
-// extend raises the cutoffs so that they cover an entry.
+// extend advances the cutoffs far enough to make the given entry redundant.
 func (c *cutoffs) extend(key string, e entry, now time.Time) {
 	switch {
 	case key == resumeCutoff:
@@ -150,8 +150,8 @@ func (l *revocationList) putCutoffs(tenant string, c cutoffs) {
 	}
 }
 
-// removeCovered removes a tenant's entries that its cutoffs make redundant. If tenant is
-// allTenants, it does this for every tenant. The caller holds mu.
+// removeCovered removes the entries that are made redundant by the tenant's cutoffs. If
+// tenant is allTenants, it does this for every tenant. The caller holds mu.
 func (l *revocationList) removeCovered(tenant string, now time.Time) {
 	affected := []string{tenant}
 	if tenant == allTenants {
@@ -163,9 +163,9 @@ func (l *revocationList) removeCovered(tenant string, now time.Time) {
 	}
 }
 
-// enforceLimits shrinks a tenant or the whole list to 95% of its limit if the limit is
-// exceeded. When the whole list is full, only tenants with more than an equal share lose
-// entries. The caller holds mu.
+// enforceLimits checks the size limits of the tenant and of the whole list. If a limit is
+// exceeded, it removes entries until the size is 95% of that limit. When the whole list is
+// full, only tenants with more than an equal share lose entries. The caller holds mu.
 func (l *revocationList) enforceLimits(tenant string, now time.Time) {
 	if l.sizeOf(tenant) > l.perTenant {
 		l.shrink(tenant, l.perTenant-l.perTenant/20, now)
@@ -200,8 +200,8 @@ func (l *revocationList) equalShare(total int) int {
 	return l.perTenant
 }
 
-// shrink replaces a tenant's oldest entries with cutoffs until at most keep entries remain.
-// Inactive entries are replaced first.
+// shrink replaces a tenant's oldest entries with cutoffs until the number of entries is no
+// greater than keep. Inactive entries are replaced first.
 func (l *revocationList) shrink(tenant string, keep int, now time.Time) {
 	if l.sizeOf(tenant) <= keep {
 		return
@@ -235,12 +235,12 @@ func (l *revocationList) shrink(tenant string, keep int, now time.Time) {
 }
 
 // recentCutoff is the age below which a new resume cutoff is reported as an overflow.
-// Replacing older entries is routine and only affects connections that are at least this
-// old.
+// Replacing older entries is routine, and affects only connections that have been open for
+// at least this long.
 const recentCutoff = 24 * time.Hour
 
-// removeIdleTenants removes the least recently active tenants until at most target entries
-// remain. It replaces their entries with cutoffs that apply to all tenants.
+// removeIdleTenants removes the least recently active tenants until the list has shrunk to
+// the target size. It replaces their entries with cutoffs that apply to all tenants.
 func (l *revocationList) removeIdleTenants(target int, now time.Time) {
 	idle := slices.SortedFunc(maps.Keys(l.tenants), func(a, b string) int { return cmp.Compare(l.tenants[a].newest, l.tenants[b].newest) })
 	var c cutoffs

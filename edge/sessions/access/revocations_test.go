@@ -14,7 +14,7 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// plainSealer makes grants that consist of their number.
+// plainSealer issues unsigned grants that consist only of the since value.
 type plainSealer struct{}
 
 func (plainSealer) Grant(_, _, _ string, since int64) string { return fmt.Sprint(since) }
@@ -24,13 +24,13 @@ func (plainSealer) VerifyGrant(_, _, _, grant string) (int64, bool) {
 	return since, err == nil
 }
 
-// fixedResumer opens every token to the same state.
+// fixedResumer returns the same state for every token.
 type fixedResumer ports.ResumeState
 
 func (fixedResumer) Issue(ports.ResumeState) string           { return "" }
 func (r fixedResumer) Open(string) (ports.ResumeState, error) { return ports.ResumeState(r), nil }
 
-// resumes reports whether a session would be resumed although no node knows it.
+// resumes reports whether a session could be resumed even if no node had a record of it.
 func resumes(g *Grants, tenant, session string, issued time.Time) bool {
 	s, err := g.Guard(fixedResumer{Tenant: tenant, Session: session, Issued: issued}).Open("")
 	return err == nil && (!s.Stale || s.CheckIssuer && !s.MustConfirm)
@@ -40,7 +40,8 @@ func given(tenant, user string) ports.GrantScope {
 	return ports.GrantScope{Tenant: tenant, User: user, Session: "of-" + user, Channel: "board"}
 }
 
-// newSmallGrants returns lists for 100 entries of a tenant and 250 in all, loaded from dir.
+// newSmallGrants loads a Grants from dir. Each list is limited to 100 entries per tenant
+// and 250 entries in total.
 func newSmallGrants(t *testing.T, dir string, now time.Time) *Grants {
 	g := NewGrants(plainSealer{}, time.Minute, dir)
 	for _, l := range []*revocationList{g.revoked, g.kicked} {
@@ -54,8 +55,9 @@ func revoke(g *Grants, tenant, user string, now time.Time) {
 	g.revoked.merge(g.newRevocations(&clusterv1.ChangeAsk{Tenant: tenant, User: user, Unsubscribe: []string{"board"}}, now), now)
 }
 
-// TestRevocationsSurviveOverflow: whichever tenants overflow the list, no revoked grant
-// becomes valid, on this node, after a restart, or on a node that copies the list.
+// TestRevocationsSurviveOverflow verifies that a revoked grant never becomes valid again,
+// no matter which tenants overflow the list. It checks the same node, a restarted node, and
+// a node that copies the list.
 func TestRevocationsSurviveOverflow(t *testing.T) {
 	for _, tenants := range []int{1, 4, 500} {
 		now, dir, random := time.Now(), t.TempDir(), rand.New(rand.NewPCG(uint64(tenants), 0))
@@ -92,7 +94,8 @@ func TestRevocationsSurviveOverflow(t *testing.T) {
 	}
 }
 
-// TestOverflowSparesOtherTenants: a tenant keeps its grants and tokens while others fill the list.
+// TestOverflowSparesOtherTenants verifies that a tenant's grants and tokens stay valid
+// while other tenants fill the list.
 func TestOverflowSparesOtherTenants(t *testing.T) {
 	now := time.Now()
 	g := newSmallGrants(t, t.TempDir(), now)
@@ -109,9 +112,10 @@ func TestOverflowSparesOtherTenants(t *testing.T) {
 	}
 }
 
-// TestOldSessionCannotOutliveRevocation: after a restart a node accepts resume tokens of any
-// age. An old revocation therefore stays in the list, and once it is replaced, the session's
-// token is rejected instead. Valid grants are not affected.
+// TestOldSessionCannotOutliveRevocation verifies that an old revocation stays in effect,
+// which matters because a restarted node accepts resume tokens of any age. Once a cutoff
+// replaces the revocation, the session's token is rejected instead. Valid grants are not
+// affected.
 func TestOldSessionCannotOutliveRevocation(t *testing.T) {
 	now, dir := time.Now(), t.TempDir()
 	past := now.Add(-time.Hour)
@@ -140,7 +144,8 @@ func TestOldSessionCannotOutliveRevocation(t *testing.T) {
 	}
 }
 
-// fakeSessions has one connected user and one absent user.
+// fakeSessions simulates one connected user and one user who is disconnected but can
+// resume.
 type fakeSessions struct{}
 
 func (fakeSessions) Sessions(q actors.SessionQuery) ([]actors.SessionInfo, bool) {
@@ -154,8 +159,9 @@ func (fakeSessions) AbsentSessions() []ports.SessionRef {
 	return []ports.SessionRef{{Tenant: "demo", User: "absent", Session: "s"}}
 }
 
-// TestRevocationsAreExtended: a revocation stays active while its session is connected or
-// can be resumed, so a client cannot evade it by connecting only briefly.
+// TestRevocationsAreExtended verifies that a revocation stays active while its session is
+// connected or resumable, so that a client cannot evade the revocation by connecting only
+// briefly.
 func TestRevocationsAreExtended(t *testing.T) {
 	now := time.Now()
 	g := newSmallGrants(t, t.TempDir(), now)
@@ -172,8 +178,8 @@ func TestRevocationsAreExtended(t *testing.T) {
 	}
 }
 
-// TestKicksSurviveOverflow: no kicked session can be resumed after the list has overflowed
-// and the node has restarted, and later sessions can.
+// TestKicksSurviveOverflow verifies that no kicked session can be resumed after the list
+// has overflowed and the node has restarted. Newer sessions can still be resumed.
 func TestKicksSurviveOverflow(t *testing.T) {
 	now, dir := time.Now(), t.TempDir()
 	start := now.Add(-time.Minute)

@@ -6,10 +6,10 @@
 //
 // Evacuator.Run runs three loops and waits for them:
 //
-//   - stepLoop advances the rules and invites clients to move.
+//   - stepLoop evaluates the rules and invites clients to move.
 //   - surveyLoop checks the readiness of the other nodes while this node cannot deliver
 //     messages.
-//   - relayLoop closes relayed connections to unreachable nodes.
+//   - relayLoop closes connections that are relayed to unreachable nodes.
 //
 // surveyLoop and relayLoop each start one goroutine for every node that they check, up to
 // maxChecks at a time.

@@ -45,7 +45,7 @@ type Stats struct {
 	Applications uint64 // backend NATS connections closed
 }
 
-// Evacuator evacuates a node when it cannot deliver messages. Its methods are safe for
+// Evacuator moves clients off a node that cannot deliver messages. Its methods are safe for
 // concurrent use.
 type Evacuator struct {
 	deps Deps // immutable
@@ -123,7 +123,8 @@ func (e *Evacuator) step(delivers bool) {
 	}
 }
 
-// MoveClients invites or disconnects the clients that are listed in a plan.
+// MoveClients carries out a plan by inviting the listed clients to move or by disconnecting
+// them.
 func MoveClients(p home.Plan[*actors.Conn], within time.Duration) {
 	for _, o := range p.Invite {
 		o.Conn.Invite(&clientv1.Move{Url: o.To.URL, Node: o.To.Node, WithinMs: uint32(within.Milliseconds()), Reason: home.MoveDegraded})

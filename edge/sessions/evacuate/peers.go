@@ -22,8 +22,8 @@ const (
 	// maxChecks limits the number of concurrent checks. The limit matters because every
 	// node checks the others when NATS fails.
 	maxChecks = 16
-	// relayProbeTimeout is how long a node has to respond to a probe before the connections
-	// relayed to it are closed.
+	// relayProbeTimeout is how long a node may take to respond to a probe. After that, the
+	// connections that are relayed to the node are closed.
 	relayProbeTimeout = 3 * time.Second
 )
 

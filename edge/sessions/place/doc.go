@@ -4,12 +4,13 @@
 //
 //   - [Placer] chooses the node for a connecting client.
 //   - [Mover] moves clients to other nodes during a drain or a rebalance.
-//   - [Guide] requests relayed clients to connect directly to this node.
+//   - [Guide] asks relayed clients to connect directly to this node.
 //   - [Loads] holds the session count of each node, as reported by the leader.
 //   - [RingPublisher] sends the placement ring to load balancers that use xDS.
 //   - [Tokens] issues resume tokens and checks their age.
 //   - [Fence] closes a session's old connection after the session resumes on another node.
 //
 // The Run methods use only the caller's goroutine. A Fence starts one goroutine for each
-// session lookup, and the node waits for them. The package has no queues.
+// session lookup. The node waits for these goroutines when it stops. The package has no
+// queues.
 package place

@@ -17,9 +17,9 @@ import (
 )
 
 // Fence implements ports.Fence over NATS. When a session resumes on this node, the fence
-// notifies the session's previous node, which then closes the old connection. It also
-// receives such notifications from other nodes and acknowledges them. The sender repeats a
-// notification until it is acknowledged.
+// notifies the session's previous node, which then closes the old connection. The fence
+// also receives such notifications from other nodes and acknowledges them. The sender
+// repeats a notification until it is acknowledged.
 type Fence struct {
 	Node    string
 	Fabric  *fabric.Fabric
@@ -37,8 +37,8 @@ const (
 	knownSubject    = ".known"    // request KnownAsk, response KnownAnswer
 )
 
-// knownTimeout limits how long a resuming client waits for another node to confirm its
-// session. A node that has crashed never responds.
+// knownTimeout limits how long a resuming client waits for another node to confirm the
+// session. The limit is needed because a node that has crashed never responds.
 const knownTimeout = 500 * time.Millisecond
 
 // CheckSession implements ports.Fence. A request that exceeds the fabric's request limit is
@@ -68,7 +68,7 @@ func (f *Fence) Listen(s *actors.System) (stop func(), err error) {
 	)
 }
 
-// serveKnown responds to the requests that Knows sends, until stop is called.
+// serveKnown responds to the requests that CheckSession sends, until stop is called.
 func (f *Fence) serveKnown(s *actors.System) (stop func(), err error) {
 	return f.Fabric.Listen("node."+f.Node+knownSubject, "", func(_ string, data []byte, reply func([]byte)) {
 		m := new(clusterv1.KnownAsk)

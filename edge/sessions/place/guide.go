@@ -12,7 +12,7 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// Guide requests clients that are relayed to this node to connect to it directly. It
+// Guide asks the clients that are relayed to this node to connect directly instead. It
 // follows the rules in home.Guide.
 type Guide struct {
 	// Immutable.

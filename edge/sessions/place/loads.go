@@ -19,7 +19,8 @@ type Loads struct {
 	reports home.Loads // guarded by mu
 }
 
-// NewLoads returns a Loads that has only this node's load until the first report arrives.
+// NewLoads returns a Loads that contains only this node's load until the first report
+// arrives.
 func NewLoads(self string, own func() int) *Loads {
 	return &Loads{self: self, LocalSessions: own, HasSession: func(string, string) bool { return false }}
 }
@@ -63,7 +64,7 @@ func (l *Loads) place(v *ring.View, s home.Session, draw float64) string {
 }
 
 // lookup is like place, but does not count the session toward the chosen node's load,
-// because no connection may follow. It picks another node only if this node has
+// because the client might never connect. It picks another node only if this node has
 // reached its load limit.
 func (l *Loads) lookup(v *ring.View, s home.Session) string {
 	entry := l.entry(s)

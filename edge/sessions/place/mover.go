@@ -16,8 +16,8 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// Mover moves sessions off this node according to the rules in home.Mover. It reports its
-// progress to the cluster and logs it.
+// Mover moves sessions off this node according to the rules in home.Mover. It logs its
+// progress and reports the progress to the cluster.
 type Mover struct {
 	// Immutable.
 	Self        string
@@ -31,7 +31,7 @@ type Mover struct {
 	Tunnels       func() int
 	Guests        func() []transport.Guest // clients that other nodes relay to this node; may be nil
 	Report        func(ctx context.Context, id string, t []*clusterv1.Transfer) error
-	Leave         func(ctx context.Context) bool // reports that the node has left the ring; returns false if it must be retried
+	Leave         func(ctx context.Context) bool // tells the cluster that the node has left the ring; false means retry later
 	Log           *slog.Logger
 	ReportFailure *conditions.Condition // logs failures to report rebalance progress
 
@@ -112,7 +112,7 @@ func (m *Mover) step(ctx context.Context, v *ring.View, now time.Time) {
 	}
 }
 
-// station adapts this node to the home.Station interface.
+// station adapts this node to the home.MoverHost interface.
 type station struct {
 	*actors.System
 	*Mover
@@ -120,24 +120,24 @@ type station struct {
 
 var _ home.MoverHost[*actors.Conn] = station{}
 
-// Relayed implements home.Station.
+// Relayed implements home.MoverHost.
 func (s station) Relayed() int { return s.Tunnels() }
 
-// Place implements home.Station.
+// Place implements home.MoverHost.
 func (s station) Place(tenant, session string) string {
 	return s.Loads.destination(s.ring, tenant, session)
 }
 
-// Counted implements home.Station.
+// Counted implements home.MoverHost.
 func (s station) Counted(node string) int { return s.Loads.reportedSessions(node) }
 
-// Sessions implements home.Station.
+// Sessions implements home.MoverHost.
 func (s station) Sessions() int { return s.Loads.LocalSessions() }
 
-// MoveWithin implements home.Station.
+// MoveWithin implements home.MoverHost.
 func (s station) MoveWithin() time.Duration { return s.Within() }
 
-// RelayedHere implements home.Station.
+// RelayedHere implements home.MoverHost.
 func (s station) RelayedHere() (conns []*actors.Conn) {
 	if s.Guests == nil {
 		return nil
@@ -148,16 +148,16 @@ func (s station) RelayedHere() (conns []*actors.Conn) {
 	return conns
 }
 
-// Invite implements home.Station.
+// Invite implements home.MoverHost.
 func (s station) Invite(c *actors.Conn, to string) {
 	c.Invite(&clientv1.Move{Url: s.ring.Node(to).GetPublicUrl(), Node: to, WithinMs: uint32(s.Within().Milliseconds()), Reason: "rebalance"})
 }
 
-// Send implements home.Station. If the target node has no public URL, the client reconnects
-// to its usual address.
+// Send implements home.MoverHost. If the target node has no public URL, the client
+// reconnects to the address that it normally uses.
 func (s station) Send(c *actors.Conn, to, reason string) {
 	c.Move(&clientv1.Move{Url: s.ring.Node(to).GetPublicUrl(), Node: to, WithinMs: uint32(s.Within().Milliseconds()), Reason: reason})
 }
 
-// Release implements home.Station.
+// Release implements home.MoverHost.
 func (s station) Release(c *actors.Conn) { c.Kick(cause.Shutdown, actors.DefaultRetryAfter) }

@@ -19,9 +19,9 @@ type Placer struct {
 	View  func() *ring.View
 	Loads *Loads
 	Open  func(token string) (ports.ResumeState, error)
-	// Redirects is true if clients are redirected rather than relayed. The target node may
-	// compute the load shares differently, so a node redirects a client only if it has
-	// reached its own load limit.
+	// Redirects is true if clients are redirected rather than relayed. In that case, a node
+	// redirects a client only when the node has reached its own load limit, because the
+	// target node may compute the load shares differently.
 	Redirects bool
 }
 
@@ -83,8 +83,8 @@ func (p *Placer) PlaceSession(tenant, session string) transport.Placement {
 	return p.placeOn(v, p.Loads.lookup(v, home.Session{Tenant: tenant, ID: session}), false)
 }
 
-// randomName returns a placeholder ID for a new session. It is used only to pick a node by
-// weight, and that node generates the real ID.
+// randomName returns a placeholder ID for a new session. The placeholder is used only to
+// pick a node by weight. The chosen node generates the real ID.
 func randomName() string {
 	var b [8]byte
 	binary.NativeEndian.PutUint64(b[:], rand.Uint64())

@@ -10,7 +10,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// clusterOf is a view of active nodes of weight 100, changed by some commands.
+// clusterOf returns a view in which the given nodes are active with weight 100. The given
+// commands are then applied to the view.
 func clusterOf(t *testing.T, nodes []string, commands ...*clusterv1.Command) *ring.View {
 	t.Helper()
 	log := []*clusterv1.Command{{Body: &clusterv1.Command_Bootstrap{Bootstrap: &clusterv1.Bootstrap{ClusterId: "c1"}}}}
@@ -33,7 +34,8 @@ func drainOf(id string) *clusterv1.Command {
 	return &clusterv1.Command{Body: &clusterv1.Command_StartDrain{StartDrain: &clusterv1.StartDrain{Id: id, Drain: &clusterv1.Drain{Id: "d1"}}}}
 }
 
-// testPlacer places for n1; the resume token "s@n2" is of session s, last at n2.
+// testPlacer returns a Placer for node n1. Its resume tokens are plain text that names a
+// session and the session's previous node.
 func testPlacer(v *ring.View, sessions map[string]int) *Placer {
 	l := NewLoads("n1", func() int { return sessions["n1"] })
 	var told []*clusterv1.NodeLoad
@@ -51,8 +53,8 @@ func testPlacer(v *ring.View, sessions map[string]int) *Placer {
 	}}
 }
 
-// TestPlaceOfLiveSessions: what home decides becomes an answer with the addresses of
-// the node.
+// TestPlaceOfLiveSessions verifies that the decisions of package home are converted to
+// placements that carry the chosen node's addresses.
 func TestPlaceOfLiveSessions(t *testing.T) {
 	three := []string{"n1", "n2", "n3"}
 	for name, c := range map[string]struct {
@@ -73,8 +75,8 @@ func TestPlaceOfLiveSessions(t *testing.T) {
 	}
 }
 
-// TestPlaceOfForeignTokens: a token that is no good, or of another tenant, is
-// the start of a new session, and says nothing about where.
+// TestPlaceOfForeignTokens verifies that a resume token does not affect placement if it is
+// invalid or belongs to another tenant. Such a client starts a new session.
 func TestPlaceOfForeignTokens(t *testing.T) {
 	p := testPlacer(clusterOf(t, []string{"n1", "n2"}), nil)
 	for _, c := range []struct{ tenant, token string }{{"t", "forged"}, {"other", "s n2"}} {
@@ -104,8 +106,8 @@ func TestPlaceOfNewSessions(t *testing.T) {
 	}
 }
 
-// TestMineIsTheRings: an id that is minted here is one that the ring gives to
-// this node, wherever its client comes back.
+// TestMineIsTheRings verifies that IsHome accepts only session IDs that the placement ring
+// assigns to this node, so that a client returns here whichever node it reconnects to.
 func TestMineIsTheRings(t *testing.T) {
 	v := clusterOf(t, []string{"n1", "n2", "n3"})
 	p := testPlacer(v, nil)

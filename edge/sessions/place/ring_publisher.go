@@ -19,9 +19,9 @@ import (
 // resolveInterval is how often the nodes' host names are resolved again.
 const resolveInterval = 30 * time.Second
 
-// Listeners holds the host:port addresses of a node that load balancers send traffic to. An
-// empty string means that there is no such listener. If the host is not a specific IP
-// address, the node's peer address is used instead.
+// Listeners holds the host:port addresses at which a node receives traffic from load
+// balancers. An empty string means that there is no such listener. If the host is not a
+// specific IP address, the node's peer address is used instead.
 type Listeners struct{ Clients, Applications string }
 
 // RingPublisher sends the placement ring to load balancers that use xDS.
@@ -37,9 +37,9 @@ type RingPublisher struct {
 	hosts map[string]netip.Addr // resolved host names, because Envoy accepts only IP addresses; owned by Run
 }
 
-// Run calls publish with the current placement ring and again after each change, until ctx
-// is done. It publishes nothing before the node has received a ring, so load balancers keep
-// their existing configuration.
+// Run publishes the current placement ring through the callback, and publishes it again
+// after each change until ctx is done. Nothing is published before the node has received a
+// ring, so load balancers keep their existing configuration until then.
 func (t *RingPublisher) Run(ctx context.Context, tell func(xds.Ring)) {
 	t.hosts = map[string]netip.Addr{}
 	again := time.NewTicker(resolveInterval)
@@ -60,8 +60,8 @@ func (t *RingPublisher) Run(ctx context.Context, tell func(xds.Ring)) {
 	}
 }
 
-// ring returns the active and draining nodes in xDS form. If fresh is true, it resolves
-// cached host names again.
+// ring returns the active and draining nodes in xDS form. If the fresh argument is true,
+// host names are resolved again even if they are cached.
 func (t *RingPublisher) ring(ctx context.Context, view *ring.View, fresh bool) xds.Ring {
 	told := xds.Ring{Proxy: t.Proxy}
 	var failed error
@@ -87,8 +87,9 @@ func (t *RingPublisher) ring(ctx context.Context, view *ring.View, fresh bool) x
 	return told
 }
 
-// endpoint returns the address at which a load balancer can reach a listener of the node at
-// peer. It returns the zero value if listener is empty.
+// endpoint returns the address at which a load balancer can reach the given listener. peer
+// is the IP address of the listener's node. If listener is empty, endpoint returns the zero
+// value.
 func endpoint(listener string, peer netip.Addr) netip.AddrPort {
 	host, text, _ := net.SplitHostPort(listener)
 	port, err := strconv.ParseUint(text, 10, 16)

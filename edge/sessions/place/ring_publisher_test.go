@@ -5,14 +5,15 @@ import (
 	"testing"
 )
 
-// TestNamedNode: a name leads to an address, and to the same while it has no answer.
+// TestNamedNode verifies that a host name is resolved, and that the cached address is used
+// if a later lookup fails.
 func TestNamedNode(t *testing.T) {
 	teller := &RingPublisher{hosts: map[string]netip.Addr{}}
 	want, err := teller.resolveAddress(t.Context(), "localhost:7946", false)
 	if err != nil || !want.IsLoopback() {
 		t.Fatalf("got %v, %v", want, err)
 	}
-	const unanswered = "no..name" // no server is asked for it
+	const unanswered = "no..name" // invalid, so no DNS query is sent
 	teller.hosts[unanswered] = want
 	for fresh, fails := range map[bool]bool{false: false, true: true} {
 		if got, err := teller.resolveAddress(t.Context(), unanswered+":7946", fresh); got != want || (err != nil) != fails {

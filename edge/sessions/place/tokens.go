@@ -12,10 +12,10 @@ import (
 
 // Tokens issues resume tokens and applies the resume window to them.
 //
-// A token is issued once for each connection, which may stay open for days, but the resume
-// window starts when the connection ends. A token that is older than the window is
-// therefore not rejected here. It may be marked Stale, in which case a node must confirm
-// that the connection ended recently. See home.WordOf.
+// A token is issued only once per connection, and a connection may stay open for days. The
+// resume window, however, starts when the connection ends. A token that is older than the
+// window is therefore not rejected here. Instead, the token may be marked Stale, in which
+// case a node must confirm that the connection ended recently. See home.ClassifyOldToken.
 type Tokens struct {
 	Resumer *auth.Resumer
 	Window  time.Duration

@@ -10,9 +10,9 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// TestStaleTokens: a token is issued once for a connection that may last for
-// days, so after the window it is the issuer's fate that says whether the
-// session may go on elsewhere.
+// TestStaleTokens verifies the handling of tokens that are older than the resume window.
+// Such tokens are common, because a connection may last for days. The state of the issuing
+// node determines whether the session can resume elsewhere.
 func TestStaleTokens(t *testing.T) {
 	const window = 2 * time.Minute
 	resumer, err := auth.NewResumer(auth.ResumeConfig{Secret: "0123456789012345678901234567890123456789"}, nil)
@@ -23,8 +23,8 @@ func TestStaleTokens(t *testing.T) {
 	for name, c := range map[string]struct {
 		issuer string
 		state  clusterv1.NodeState
-		since  time.Duration // ago
-		began  time.Duration // this process, ago
+		since  time.Duration // how long the issuer has been in that state
+		began  time.Duration // how long ago this process started
 		stale  bool
 		ask    bool
 	}{

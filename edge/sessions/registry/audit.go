@@ -23,7 +23,7 @@ func (r *Registry) Audit(ctx context.Context) (*api.Audit, error) {
 	return auditOf(accounts, r.View()), nil
 }
 
-// auditOf sums up the journal accounts of all nodes. It uses the placement ring to
+// auditOf adds up the journal accounts of all nodes. It uses the placement ring to
 // determine which nodes are alive.
 func auditOf(accounts []*journal.SegmentReport, view *ring.View) *api.Audit {
 	a := &api.Audit{Causes: map[string]uint64{}, Accounts: []api.Account{}}
@@ -42,7 +42,7 @@ func auditOf(accounts []*journal.SegmentReport, view *ring.View) *api.Audit {
 	return a
 }
 
-// problems returns the reasons that an account's totals are not exact.
+// problems lists the reasons why the account's totals are not exact.
 func problems(a api.Account) (all []string) {
 	name := fmt.Sprintf("%s/%d", a.Node, a.Incarnation)
 	for _, fault := range a.Faults {

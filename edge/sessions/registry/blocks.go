@@ -11,9 +11,9 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Block denies a user access to all nodes until the given time. It returns the number of
-// connections that were closed and the nodes that did not respond. Those nodes receive the
-// block when they next sync their access lists.
+// Block blocks a user on all nodes until the given time. It returns the number of closed
+// connections and a list of the nodes that did not respond. Those nodes receive the block
+// the next time they sync their access lists.
 func (r *Registry) Block(ctx context.Context, tenant, user string, until time.Time) (sessions int, unanswered []string, err error) {
 	b, sessions, err := r.Access.Block(tenant, user, until)
 	if err != nil {
@@ -23,8 +23,8 @@ func (r *Registry) Block(ctx context.Context, tenant, user string, until time.Ti
 	return sessions + elsewhere + r.kickOlder(ctx, tenant, user, unanswered), unanswered, nil
 }
 
-// Unblock lifts a user's block on all nodes. It reports whether the user was blocked, and
-// returns the nodes that did not respond.
+// Unblock lifts a user's block on all nodes. It reports whether the user was blocked. It
+// also returns the nodes that did not respond.
 func (r *Registry) Unblock(ctx context.Context, tenant, user string) (blocked bool, unanswered []string) {
 	b, blocked := r.Access.NewUnblock(tenant, user)
 	if b == nil {

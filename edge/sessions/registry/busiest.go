@@ -29,8 +29,9 @@ func (r *Registry) handleBusiest(ask *clusterv1.BusiestAsk) *clusterv1.BusiestAn
 	return answer
 }
 
-// Busiest implements admin.Overview. It requests more than limit channels from each node,
-// because a channel can rank high in the cluster but low on one node.
+// Busiest implements admin.Overview. It requests more channels from each node than the
+// limit requires, because a channel can rank high in the cluster but low on an individual
+// node.
 func (r *Registry) Busiest(ctx context.Context, tenant string, limit int) (*api.Channels, error) {
 	answers, unanswered := requestAll(ctx, r, r.nodes(), busiestTopic, &clusterv1.BusiestAsk{Tenant: tenant}, decode[*clusterv1.BusiestAnswer])
 	type key struct{ tenant, channel string }
@@ -39,8 +40,8 @@ func (r *Registry) Busiest(ctx context.Context, tenant string, limit int) (*api.
 		for _, c := range a.GetChannels() {
 			k := key{c.GetTenant(), c.GetChannel()}
 			one := all[k]
-			// Every node with a subscriber receives every publication, so the rates are not
-			// added up.
+			// The rates are not added up, because every node that has a subscriber receives
+			// every publication.
 			all[k] = api.BusyChannel{Tenant: k.tenant, Channel: k.channel, Subscribers: one.Subscribers + c.GetSubscribers(), PerSecond: max(one.PerSecond, c.GetPace())}
 		}
 	}

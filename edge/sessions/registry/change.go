@@ -21,15 +21,16 @@ const (
 
 const (
 	// changeTimeout limits how long a node waits for its sessions to apply a change. It is
-	// shorter than requestTimeout so that one slow session does not prevent a response.
+	// shorter than requestTimeout so that the node can respond in time even if one session
+	// is slow.
 	changeTimeout = requestTimeout - 500*time.Millisecond
 	// maxRefusals is the maximum number of rejected changes that are listed in a result.
 	maxRefusals = 100
 )
 
 // Change applies a change to the matching sessions on all nodes. It returns the merged
-// result and the nodes that did not respond. An empty change only clears the backend's
-// cached decisions about the user.
+// result and the nodes that did not respond. An empty change has no effect except to clear
+// the cached backend decisions about the user.
 func (r *Registry) Change(ctx context.Context, ask *clusterv1.ChangeAsk) (all *clusterv1.ChangeAnswer, unanswered []string) {
 	if ask.GetSession() != "" && len(ask.GetSubscribe()) == 0 && r.usesApprovals() {
 		ask.User = r.findUser(ctx, ask.GetTenant(), ask.GetSession()) // any node may have cached decisions about the user
@@ -55,8 +56,9 @@ func (r *Registry) usesApprovals() bool {
 	return r.HasHooks() || r.System.AuthenticatesByRPC()
 }
 
-// findUser returns the user of a session that is connected to any node or can still be
-// resumed. It returns "" if the session is anonymous or unknown.
+// findUser returns the user that the given session belongs to. The session may be connected
+// to any node, or disconnected but still resumable. The result is "" if the session is
+// anonymous or unknown.
 func (r *Registry) findUser(ctx context.Context, tenant, session string) string {
 	if user := r.System.UserOf(tenant, session); user != "" {
 		return user

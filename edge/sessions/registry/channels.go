@@ -36,8 +36,8 @@ func (r *Registry) handleChannel(ask *clusterv1.ChannelAsk) *clusterv1.ChannelAn
 	return answer
 }
 
-// stateOf returns the state of a session's connection on this node, or nil if it has
-// disconnected.
+// stateOf returns the state of a session's connection on this node, or nil if the client
+// has disconnected.
 func (r *Registry) stateOf(tenant, session string) *clusterv1.SessionState {
 	s, ok := r.System.Inspect(tenant, session)
 	if !ok {
@@ -96,9 +96,9 @@ func (r *Registry) readHistoryInfo(ctx context.Context, tenant, channel string) 
 	return h, nil
 }
 
-// channelNotes returns the possible reasons that a client receives nothing on channel c.
-// lost is the error from reading its history, if any. forwarded is true if publications to
-// the channel's other NATS subject are forwarded.
+// channelNotes returns the possible reasons why a client receives nothing on channel c. The
+// lost argument is the error, if any, from reading the channel's history. The forwarded
+// argument is true if publications to the channel's other NATS subject are forwarded.
 func channelNotes(c *api.Channel, answers []*clusterv1.ChannelAnswer, lost error, forwarded bool) (notes []string) {
 	note := func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }
 	if c.Rule == nil {
@@ -134,8 +134,9 @@ func channelNotes(c *api.Channel, answers []*clusterv1.ChannelAnswer, lost error
 	return notes
 }
 
-// otherSubject returns the NATS subject that the channel would have in the other class.
-// Backends sometimes publish to it by mistake.
+// otherSubject returns the NATS subject that the channel would use if it were in the other
+// channel class (with or without history). Backends sometimes publish to this subject by
+// mistake.
 func otherSubject(c *api.Channel) string {
 	was, is := ".fire.", ".pub."
 	if c.Rule.Class == classHistory {

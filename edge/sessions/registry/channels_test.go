@@ -8,7 +8,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// TestChannelNotes: what is wrong with a channel is said, the cause first.
+// TestChannelNotes verifies that the notes describe each problem with a channel, starting
+// with the root cause.
 func TestChannelNotes(t *testing.T) {
 	rule := api.ChannelRule{Pattern: ">", Subscribe: "allow", Publish: "refuse", PublishTo: "app", Class: "history"}
 	same := &clusterv1.ChannelAnswer{Node: "n1", ReadSeq: 7, Rule: ruleText(&rule)}

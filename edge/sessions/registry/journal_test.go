@@ -59,14 +59,15 @@ func TestAutopsyInWords(t *testing.T) {
 	}
 }
 
-// TestEndInWords: the general sentence of peer_lost gives way to what is known.
+// TestEndInWords verifies that the generic description of peer_lost is replaced by a
+// specific description when more is known.
 func TestEndInWords(t *testing.T) {
 	for _, c := range []struct {
 		code cause.Code
 		end  cause.End
 		want string
 	}{
-		{cause.PeerLost, cause.EndUnknown, cause.Of(cause.PeerLost).Sentence}, // by an older node
+		{cause.PeerLost, cause.EndUnknown, cause.Of(cause.PeerLost).Sentence}, // recorded by an older node
 		{cause.PeerLost, cause.EndReset, cause.EndReset.Of().Sentence},
 		{cause.Shutdown, cause.EndNode, cause.Of(cause.Shutdown).Sentence},
 		{cause.PongTimeout, cause.EndUnacked, cause.Of(cause.PongTimeout).Sentence + " " + cause.EndUnacked.Of().Sentence},

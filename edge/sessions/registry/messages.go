@@ -15,7 +15,7 @@ import (
 
 var _ admin.Messages = (*Registry)(nil)
 
-// maxPreviewBytes is the number of bytes of a publication that are shown to operators.
+// maxPreviewBytes limits how much of a publication is shown to operators.
 const maxPreviewBytes = 4 << 10
 
 // Watch implements admin.Messages.
@@ -59,8 +59,8 @@ func (r *Registry) Publish(ctx context.Context, tenant, channel, key string, dat
 	return &api.Published{Stored: rule != nil && rule.HistoryMessages > 0}, nil
 }
 
-// await starts an asynchronous call and waits for its result or for ctx to be done. The
-// call must invoke done once, and may do so from any goroutine.
+// await starts an asynchronous call and waits until the result arrives or ctx is done. The
+// call must invoke the done callback exactly once, and may do so from any goroutine.
 func await[A any](ctx context.Context, begin func(done func(A, error))) (A, error) {
 	type answer struct {
 		value A

@@ -12,19 +12,20 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// During a rolling upgrade, some nodes run an older release that can only list and kick
-// sessions. The functions in this file use those two requests to emulate the newer ones as
-// far as possible.
+// During a rolling upgrade, some nodes may run release 0.1.0, which can only list and kick
+// sessions. The functions in this file use those two requests to emulate the newer requests
+// as far as possible.
 
-// isOlder reports whether a node runs a release that can only list and kick sessions.
+// isOlder reports whether the given node runs release 0.1.0, which can only list and kick
+// sessions.
 func (r *Registry) isOlder(node string) bool {
 	n := r.View().Node(node)
 	return n != nil && n.GetCommandSet() < ring.TicketSet // the release that added TicketSet also added the newer requests
 }
 
-// findOnOlderNodes queries the older nodes in unanswered for the sessions that match ask.
-// It also returns the nodes that remain unanswered: all newer nodes, and the older nodes
-// that did not respond to this query either.
+// findOnOlderNodes looks for matching sessions on the older nodes in the unanswered list.
+// It also returns the nodes that still have not responded. These are all the newer nodes in
+// the list, plus any older node that did not respond to this query either.
 func (r *Registry) findOnOlderNodes(ctx context.Context, unanswered []string, ask *clusterv1.SessionsAsk) (sessions []*clusterv1.SessionsAnswer, left []string) {
 	older := slices.DeleteFunc(slices.Clone(unanswered), func(node string) bool { return !r.isOlder(node) })
 	if len(older) == 0 {
@@ -42,8 +43,8 @@ func (r *Registry) findOnOlderNodes(ctx context.Context, unanswered []string, as
 	return sessions, left
 }
 
-// changeOlder determines the result of a change on older nodes, which cannot apply it. An
-// older node without matching sessions does not affect the result.
+// changeOlder determines the result of a change for older nodes, which cannot apply
+// changes. An older node affects the result only if it holds a matching session.
 func (r *Registry) changeOlder(ctx context.Context, ask *clusterv1.ChangeAsk, unanswered []string) (refusals []*clusterv1.ChangeAnswer_Refusal, left []string) {
 	found, left := r.findOnOlderNodes(ctx, unanswered, &clusterv1.SessionsAsk{Tenant: ask.GetTenant(), User: ask.GetUser(), Session: ask.GetSession()})
 	for _, a := range found {
@@ -59,8 +60,8 @@ func (r *Registry) changeOlder(ctx context.Context, ask *clusterv1.ChangeAsk, un
 	return refusals, left
 }
 
-// kickOlder kicks a user's sessions on older nodes and returns the number of sessions.
-// Those nodes do not support blocks, so the user can reconnect to them.
+// kickOlder kicks a user's sessions on older nodes and returns the number of kicked
+// sessions. Older nodes do not support blocks, so the user can reconnect to them.
 func (r *Registry) kickOlder(ctx context.Context, tenant, user string, unanswered []string) (sessions int) {
 	found, _ := r.findOnOlderNodes(ctx, unanswered, &clusterv1.SessionsAsk{Tenant: tenant, User: user})
 	for _, a := range found {

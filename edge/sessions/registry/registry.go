@@ -36,7 +36,7 @@ type Deps struct {
 	Overview
 }
 
-// Overview holds the data sources for the console and hawser trace.
+// Overview holds the data sources for the console and the hawser trace command.
 type Overview struct {
 	Steps    func(length time.Duration, after int64) []*clusterv1.TrafficStep // this node's traffic history
 	Links    func() *clusterv1.LinksAnswer                                    // this node's connections to other components
@@ -57,7 +57,8 @@ type Registry struct {
 	changes     sync.WaitGroup // tracks those changes
 }
 
-// New returns a registry. To respond to other nodes, call both Listen and Run.
+// New returns a registry. The registry responds to other nodes only after both Listen and
+// Run have been called.
 func New(d Deps) *Registry {
 	r := &Registry{Deps: d, queue: make(chan func(), maxQueuedRequests), changeSlots: make(chan struct{}, maxConcurrentChanges)}
 	r.handlers = map[string]func([]byte) []byte{
@@ -90,7 +91,8 @@ func (r *Registry) Run(ctx context.Context) {
 	}
 }
 
-// Listen subscribes to requests from other nodes and from backends until stop is called.
+// Listen subscribes to requests from other nodes and from backends. The stop function ends
+// the subscriptions.
 func (r *Registry) Listen() (stop func(), err error) {
 	listens := []func() (func(), error){
 		func() (func(), error) { return r.Fabric.Listen(whereSubject, "", r.handleWhere) },
@@ -133,9 +135,9 @@ func (r *Registry) runConcurrently(answer func()) bool {
 	return true
 }
 
-// subscribeTopic passes the requests on a topic to queue until stop is called. A request
-// that queue rejects gets no response, so the requesting node reports this node as
-// unresponsive.
+// subscribeTopic passes each request on the given topic to the queue callback, until stop
+// is called. If the callback rejects a request, no response is sent. The requesting node
+// then reports this node as unresponsive.
 func (r *Registry) subscribeTopic(topic string, answer func([]byte) []byte, queue func(func()) bool) (stop func(), err error) {
 	end, err := r.Fabric.Listen("node."+r.Node+topic, "", func(_ string, request []byte, reply func([]byte)) {
 		queue(func() {

@@ -23,7 +23,8 @@ const (
 
 var _ admin.Sessions = (*Registry)(nil)
 
-// maxListed is the maximum number of sessions in one response, which is about 100 KB.
+// maxListed is the maximum number of sessions in one response. A full response is about 100
+// KB.
 const maxListed = 1000
 
 // handleSessions returns the sessions on this node that match the request.
@@ -111,7 +112,7 @@ func (r *Registry) Get(ctx context.Context, tenant, session string) (*api.Sessio
 }
 
 // Kick implements admin.Sessions. It clears the user's cached hook decisions first, because
-// the client may reconnect at once.
+// the client may reconnect immediately.
 func (r *Registry) Kick(ctx context.Context, tenant, session string) (*api.Kicked, error) {
 	if r.usesApprovals() {
 		r.Change(ctx, &clusterv1.ChangeAsk{Tenant: tenant, Session: session})
@@ -119,8 +120,8 @@ func (r *Registry) Kick(ctx context.Context, tenant, session string) (*api.Kicke
 	return r.EndSession(ctx, tenant, session), nil
 }
 
-// EndSession closes a session on the node that holds it, and makes all nodes reject its
-// resume tokens. It does not clear the hook cache.
+// EndSession closes a session, wherever it is connected, and makes all nodes reject the
+// session's resume tokens. It does not clear the hook cache.
 func (r *Registry) EndSession(ctx context.Context, tenant, session string) *api.Kicked {
 	ask := &clusterv1.KickAsk{Tenant: tenant, Session: session, TimeMs: time.Now().UnixMilli()}
 	answers, unanswered := requestAll(ctx, r, r.nodes(), kickTopic, ask, decode[*clusterv1.KickAnswer])
@@ -137,8 +138,8 @@ func (r *Registry) EndSession(ctx context.Context, tenant, session string) *api.
 // nodes, and the node that holds the session responds with its ID.
 const whereSubject = "where"
 
-// whereTimeout limits the wait for a response, which never arrives if no node holds the
-// session.
+// whereTimeout limits the wait for a response. If no node holds the session, no response
+// ever arrives.
 const whereTimeout = 300 * time.Millisecond
 
 // NodeOf returns the ID of the node that holds a session, or "" if there is none. It is

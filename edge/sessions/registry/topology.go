@@ -17,11 +17,11 @@ import (
 const linksTopic = ".links"
 
 const (
-	// maxRelayLinks limits the relay links between nodes in one response. A cluster of 100
-	// nodes can have about 10,000 of them.
+	// maxRelayLinks limits the number of node-to-node relay links in one response. A
+	// cluster of 100 nodes can have about 10,000 such links.
 	maxRelayLinks = 100
-	// balancerSilence is how long a load balancer can go without a health check before it
-	// is shown with a warning. Checks normally arrive every few seconds.
+	// balancerSilence is how long a load balancer can go without sending a health check
+	// before it is shown with a warning. Checks normally arrive every few seconds.
 	balancerSilence = time.Minute
 )
 

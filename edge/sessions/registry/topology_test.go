@@ -8,7 +8,7 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// TestTopology: each part and link has the state that an operator has to see.
+// TestTopology verifies the state that is shown for each part and link.
 func TestTopology(t *testing.T) {
 	active, draining := clusterv1.NodeState_NODE_STATE_ACTIVE, clusterv1.NodeState_NODE_STATE_DRAINING
 	top := (&topology{
@@ -52,8 +52,8 @@ func TestTopology(t *testing.T) {
 	}
 }
 
-// TestTopology_FailingCalls has one node at which API calls fail, beside an older node that
-// does not report them.
+// TestTopology_FailingCalls verifies the topology when API calls fail on one node and the
+// other node runs an older release that does not report such failures.
 func TestTopology_FailingCalls(t *testing.T) {
 	for trouble, want := range map[string]string{"": api.StateOK, "API calls fail with 401": api.StateWarning} {
 		top := (&topology{nodes: []*clusterv1.Node{{Id: "n1"}, {Id: "n2"}}, answers: map[string]*clusterv1.LinksAnswer{

@@ -26,7 +26,7 @@ const (
 	followTopic        = ".follow"   // request FollowAsk, response FollowAnswer
 	traceEventsSubject = "follow."   // followed by the trace ID; carries FollowNews
 	maxQueuedBatches   = 64          // further batches are dropped and their events counted
-	traceStopTimeout   = time.Second // traces on nodes that miss the stop request expire anyway
+	traceStopTimeout   = time.Second // if a node misses the stop request, its trace expires anyway
 )
 
 // NewTraceSender returns the function that a TracePublisher uses to send events over NATS.
@@ -52,7 +52,8 @@ func (r *Registry) Follow(ctx context.Context, q api.TraceQuery, show func(api.T
 	return nil
 }
 
-// traceRequest is a running trace on the node that the operator is connected to.
+// traceRequest is the state of a running trace. It lives on the node that the operator is
+// connected to.
 type traceRequest struct {
 	registry *Registry
 	ask      *clusterv1.FollowAsk
@@ -78,7 +79,7 @@ func (f *traceRequest) receiveBatch(_ string, data []byte, _ func([]byte)) {
 	}
 }
 
-// run passes events to show until ctx is done.
+// run passes events to the show callback until ctx is done.
 func (f *traceRequest) run(ctx context.Context, show func(api.TraceEvent)) {
 	defer f.tasks.Wait()
 	again := time.NewTicker(traceRenewInterval)

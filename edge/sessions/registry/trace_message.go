@@ -59,8 +59,8 @@ func messageNode(node string, seq uint64, a *clusterv1.FateAnswer) api.MessageNo
 	return n
 }
 
-// messageNotes explains the delivery counts and states, and which details are no longer
-// available.
+// messageNotes returns notes that explain the delivery counts and states. The notes also
+// point out which details are no longer available.
 func messageNotes(m *api.MessageTrace) (notes []string) {
 	seen, missed := map[string]bool{}, false
 	for _, n := range m.Nodes {

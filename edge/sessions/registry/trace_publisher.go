@@ -19,7 +19,7 @@ const (
 	maxTraces         = 16
 	maxBufferedEvents = 500
 
-	mergeWindow = 64 // number of recent events searched for the same publication
+	mergeWindow = 64 // how many recent events are searched for a matching publication
 )
 
 // TracePublisher sends live events about a user, session or channel on this node to the
@@ -53,8 +53,9 @@ type activeTrace struct {
 	omitted uint64
 }
 
-// NewTracePublisher returns a publisher for the given node. follow sets the targets that
-// the actors report events for. send delivers a batch of events for a trace ID.
+// NewTracePublisher returns a publisher for the given node. The follow callback tells the
+// actors which targets to report events for. The send callback delivers a batch of events
+// for one trace.
 func NewTracePublisher(node string, follow func([]ports.LiveTrace), send func(id string, news *clusterv1.FollowNews)) *TracePublisher {
 	return &TracePublisher{node: node, follow: follow, send: send, wake: make(chan struct{}, 1), traces: map[string]*activeTrace{}}
 }
@@ -109,9 +110,9 @@ func (t *TracePublisher) recordEvent(f *activeTrace, h ports.TraceEvent) {
 		What: h.Kind, Detail: h.Detail, Seq: h.Seq, Reached: uint32(h.Reached), Missed: uint32(h.Missed)})
 }
 
-// merge adds a delivery event to a recent event for the same publication from another
-// shard, and reports whether it found one. Publications without history have no offset to
-// match on, so their events are never merged.
+// merge looks for a recent event in which another shard delivered the same publication. If
+// there is one, merge adds h to that event and returns true. Publications without history
+// have no offset to match on, so their events are never merged.
 func (f *activeTrace) merge(h ports.TraceEvent) bool {
 	if h.Seq == 0 || h.Session != "" {
 		return false
@@ -159,8 +160,8 @@ func (t *TracePublisher) sendBatches(ctx context.Context) {
 	}
 }
 
-// nextBatches removes and returns the buffered events by trace ID, and drops expired
-// traces. It also returns the number of remaining traces.
+// nextBatches removes the buffered events and returns them, keyed by trace ID. It also
+// drops expired traces and returns the number of traces that remain.
 func (t *TracePublisher) nextBatches(now time.Time) (news map[string]*clusterv1.FollowNews, left int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -9,7 +9,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// TestTracePublisher: what is followed is told within its limits, and ends by itself.
+// TestTracePublisher verifies that traces deliver events within their limits and expire
+// unless they are renewed.
 func TestTracePublisher(t *testing.T) {
 	var followed []ports.LiveTrace
 	teller, now := NewTracePublisher("n1", func(all []ports.LiveTrace) { followed = all }, nil), time.Now()
@@ -37,13 +38,13 @@ func TestTracePublisher(t *testing.T) {
 	if one := news["0"]; left != 1 || len(one.GetHappenings()) != maxBufferedEvents || one.GetOmitted() != 4 || one.GetNode() != "n1" {
 		t.Errorf("got %d happenings, %d omitted, %d left", len(news["0"].GetHappenings()), news["0"].GetOmitted(), left)
 	}
-	for range 2 { // shards
+	for range 2 { // simulate two shards
 		followed[0].Emit(ports.TraceEvent{Kind: "delivered", Seq: 8, Reached: 2, Missed: 1})
 	}
 	if news, _ = teller.nextBatches(now); len(news["0"].GetHappenings()) != 1 || news["0"].GetHappenings()[0].GetReached() != 4 {
 		t.Errorf("got %v, want one delivery to 4", news)
 	}
-	teller.Handle(&clusterv1.FollowAsk{Id: "0"}, now.Add(traceRenewInterval)) // it still looks
+	teller.Handle(&clusterv1.FollowAsk{Id: "0"}, now.Add(traceRenewInterval)) // renew the trace
 	if _, left = teller.nextBatches(now.Add(traceLease + time.Second)); left != 1 {
 		t.Error("it ended though it was continued")
 	}

@@ -38,13 +38,13 @@ type PublishRequest struct {
 	// The payload. Its size is limited by the NATS max_payload setting (1 MiB by
 	// default).
 	Data []byte `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"`
-	// A key that makes retries safe, consisting of 1 to 128 printable ASCII
-	// characters without spaces. A channel with history discards a publication if
-	// it has stored the same key within the last two minutes. Channels without
-	// history ignore the key.
+	// A key that makes retries safe. It consists of 1 to 128 printable ASCII
+	// characters without spaces. A channel with history discards the publication
+	// if another publication with the same key was stored within the last two
+	// minutes. Channels without history ignore the key.
 	IdempotencyKey string `protobuf:"bytes,4,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
-	// The client on whose behalf the application publishes. Subscribers see it if
-	// the channel's rule enables sender.
+	// The client on whose behalf the application publishes. Subscribers see this
+	// field if the channel's rule enables the sender setting.
 	Sender *v1.Sender `protobuf:"bytes,5,opt,name=sender,proto3" json:"sender,omitempty"`
 	// Up to 16 tags. Subscribers can filter publications by their tags.
 	Tags          map[string]string `protobuf:"bytes,6,rep,name=tags,proto3" json:"tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
@@ -173,13 +173,13 @@ type BroadcastRequest struct {
 	// The payload. Its size is limited by the NATS max_payload setting (1 MiB by
 	// default).
 	Data []byte `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"`
-	// A key that makes retries safe, consisting of 1 to 128 printable ASCII
-	// characters without spaces. A channel with history discards a publication if
-	// it has stored the same key within the last two minutes. Channels without
-	// history ignore the key.
+	// A key that makes retries safe. It consists of 1 to 128 printable ASCII
+	// characters without spaces. A channel with history discards the publication
+	// if another publication with the same key was stored within the last two
+	// minutes. Channels without history ignore the key.
 	IdempotencyKey string `protobuf:"bytes,4,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
-	// The client on whose behalf the application publishes. Subscribers see it if
-	// the channel's rule enables sender.
+	// The client on whose behalf the application publishes. Subscribers see this
+	// field if the channel's rule enables the sender setting.
 	Sender *v1.Sender `protobuf:"bytes,5,opt,name=sender,proto3" json:"sender,omitempty"`
 	// Up to 16 tags. Subscribers can filter publications by their tags.
 	Tags          map[string]string `protobuf:"bytes,6,rep,name=tags,proto3" json:"tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
@@ -259,7 +259,8 @@ func (x *BroadcastRequest) GetTags() map[string]string {
 	return nil
 }
 
-// BroadcastResponse has a result for each channel, in the order of the request.
+// BroadcastResponse contains a result for each channel, in the order of the
+// request.
 type BroadcastResponse struct {
 	state   protoimpl.MessageState      `protogen:"open.v1"`
 	Answers []*BroadcastResponse_Answer `protobuf:"bytes,1,rep,name=answers,proto3" json:"answers,omitempty"`
@@ -360,7 +361,7 @@ func (x *BatchRequest) GetCommands() []*BatchRequest_Command {
 	return nil
 }
 
-// BatchResponse has a result for each command, in the order of the request.
+// BatchResponse contains a result for each command, in the order of the request.
 type BatchResponse struct {
 	state   protoimpl.MessageState  `protogen:"open.v1"`
 	Answers []*BatchResponse_Answer `protobuf:"bytes,1,rep,name=answers,proto3" json:"answers,omitempty"`
@@ -414,8 +415,8 @@ func (x *BatchResponse) GetFailed() uint32 {
 	return 0
 }
 
-// HistoryRequest selects a page of a channel's history. If none of since,
-// newest and before is set, the page starts with the oldest publication.
+// HistoryRequest selects a page of a channel's history. If none of the fields
+// since, newest and before is set, the page starts with the oldest publication.
 type HistoryRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The tenant. It may be omitted if the API key is limited to one tenant.
@@ -424,19 +425,20 @@ type HistoryRequest struct {
 	Channel string `protobuf:"bytes,2,opt,name=channel,proto3" json:"channel,omitempty"`
 	// If set, the page starts after this position.
 	Since *v1.Position `protobuf:"bytes,3,opt,name=since,proto3" json:"since,omitempty"`
-	// If true, the page ends with the newest publication. It cannot be combined
-	// with since.
+	// If true, the page ends with the newest publication. This field cannot be
+	// combined with the since field.
 	Newest bool `protobuf:"varint,4,opt,name=newest,proto3" json:"newest,omitempty"`
 	// The maximum number of publications to read, up to 1000. The default is 100.
 	// A page is also limited to about 128 KiB.
 	Limit uint32 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
 	// Returns only the publications whose tags match. The filter is applied after
-	// the page is read, so a page can be empty even though more or earlier is
-	// set. Nodes that run an earlier release do not support this field.
+	// the page is read, so a page can be empty even though the response's more or
+	// earlier field is set. Nodes that run an earlier release do not support this
+	// field.
 	Filter []*v1.Condition `protobuf:"bytes,6,rep,name=filter,proto3" json:"filter,omitempty"`
-	// If set, the page has the newest publications before this position. It
-	// cannot be combined with since. Nodes that run an earlier release do not
-	// support this field.
+	// If set, the page contains the newest publications before this position.
+	// This field cannot be combined with the since field. Nodes that run an
+	// earlier release do not support this field.
 	Before        *v1.Position `protobuf:"bytes,7,opt,name=before,proto3" json:"before,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -525,8 +527,8 @@ func (x *HistoryRequest) GetBefore() *v1.Position {
 type HistoryResponse struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	Publications []*v1.Publication      `protobuf:"bytes,1,rep,name=publications,proto3" json:"publications,omitempty"`
-	// The position at the end of the page. Send it as since to read the next
-	// page.
+	// The position at the end of the page. To read the next page, send this value
+	// in the since field.
 	Position *v1.Position `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
 	// True if there are publications after the page.
 	More bool `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
@@ -536,8 +538,9 @@ type HistoryResponse struct {
 	// True if the channel's rule sets data to bytes. Each publication then uses
 	// data_base64 in JSON.
 	Bytes bool `protobuf:"varint,5,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	// Set if the request used newest or before and there may be publications
-	// before the page. Send it as before to read the previous page.
+	// The position for paging backward. It is set if the request used the newest
+	// or before field and earlier publications may exist. To read the previous
+	// page, send this value in the before field.
 	Earlier       *v1.Position `protobuf:"bytes,6,opt,name=earlier,proto3" json:"earlier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -781,7 +784,7 @@ func (x *CountRequest) GetChannels() []string {
 	return nil
 }
 
-// CountResponse has a result for each channel, in the order of the request.
+// CountResponse contains a result for each channel, in the order of the request.
 type CountResponse struct {
 	state         protoimpl.MessageState  `protogen:"open.v1"`
 	Answers       []*CountResponse_Answer `protobuf:"bytes,1,rep,name=answers,proto3" json:"answers,omitempty"`
@@ -1130,7 +1133,7 @@ func (x *DisconnectRequest) GetSession() string {
 	return ""
 }
 
-// DisconnectResponse has the number of sessions that were ended.
+// DisconnectResponse contains the number of sessions that were ended.
 type DisconnectResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Sessions      uint32                 `protobuf:"varint,1,opt,name=sessions,proto3" json:"sessions,omitempty"`
@@ -1379,7 +1382,7 @@ func (x *UnsubscribeRequest) GetChannels() []string {
 	return nil
 }
 
-// UnsubscribeResponse has the number of sessions that were subscribed to at
+// UnsubscribeResponse contains the number of sessions that were subscribed to at
 // least one of the channels.
 type UnsubscribeResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1426,8 +1429,8 @@ func (x *UnsubscribeResponse) GetSessions() uint32 {
 }
 
 // RefreshRequest updates the current connections. It requires expires_ms,
-// claims or both. After a reconnect, the token or the connect hook applies
-// again.
+// claims or both. When a client reconnects, the values from its token or from
+// the connect hook apply again.
 type RefreshRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The tenant. It may be omitted if the API key is limited to one tenant.
@@ -1437,12 +1440,12 @@ type RefreshRequest struct {
 	// The ID of a single session. Set either user or session.
 	Session string `protobuf:"bytes,3,opt,name=session,proto3" json:"session,omitempty"`
 	// The time from now until the connection is closed with code 4401, in
-	// milliseconds. 0 keeps the current expiry.
+	// milliseconds. A value of 0 keeps the current expiry.
 	ExpiresMs uint64 `protobuf:"varint,4,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"`
 	// The new claims, a JSON object of at most 1 KiB. If absent, the claims do
-	// not change. If auth.public_claims or auth.app_claims is set, they are
-	// filtered in the same way as a token's claims. Otherwise all of them are
-	// public.
+	// not change. If auth.public_claims or auth.app_claims is set, the new claims
+	// are filtered in the same way as a token's claims. Otherwise, all of them
+	// are public.
 	Claims        []byte `protobuf:"bytes,5,opt,name=claims,proto3" json:"claims,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1513,7 +1516,7 @@ func (x *RefreshRequest) GetClaims() []byte {
 	return nil
 }
 
-// RefreshResponse has the number of sessions that were changed.
+// RefreshResponse contains the number of sessions that were changed.
 type RefreshResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Sessions      uint32                 `protobuf:"varint,1,opt,name=sessions,proto3" json:"sessions,omitempty"`
@@ -1623,7 +1626,7 @@ func (x *BlockRequest) GetForMs() uint64 {
 	return 0
 }
 
-// BlockResponse has the number of connections that were closed with code 4403.
+// BlockResponse contains the number of connections that were closed with code 4403.
 type BlockResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Sessions      uint32                 `protobuf:"varint,1,opt,name=sessions,proto3" json:"sessions,omitempty"`
@@ -1668,7 +1671,7 @@ func (x *BlockResponse) GetSessions() uint32 {
 	return 0
 }
 
-// UnblockRequest lifts the block of a user.
+// UnblockRequest lifts a user's block.
 type UnblockRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The tenant. It may be omitted if the API key is limited to one tenant.
@@ -1882,8 +1885,8 @@ type ChannelsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The tenant. It may be omitted if the API key is limited to one tenant.
 	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	// A pattern such as room.*, where * matches one token and > matches the rest.
-	// If empty, all channels match.
+	// A pattern such as room.*, where * matches one dot-separated part of the
+	// name and > matches all remaining parts. If empty, all channels match.
 	Pattern string `protobuf:"bytes,2,opt,name=pattern,proto3" json:"pattern,omitempty"`
 	// The last channel of the previous page.
 	After string `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
@@ -2239,8 +2242,8 @@ func (*BatchRequest_Command_Block) isBatchRequest_Command_Body() {}
 
 func (*BatchRequest_Command_Unblock) isBatchRequest_Command_Body() {}
 
-// Answer is the result of one command. It has either error or the field with
-// the same name as the command.
+// Answer is the result of one command. Either the error field or the field
+// named after the command is set.
 type BatchResponse_Answer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Body:

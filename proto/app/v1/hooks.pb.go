@@ -46,8 +46,8 @@ type ConnectHook struct {
 	ClientVersion string `protobuf:"bytes,6,opt,name=client_version,json=clientVersion,proto3" json:"client_version,omitempty"`
 	// The handshake headers that hooks.headers selects, such as Cookie.
 	Headers []*ConnectHook_Header `protobuf:"bytes,7,rep,name=headers,proto3" json:"headers,omitempty"`
-	// The path of the client's connection URL, if it continues after the tenant.
-	// Otherwise it is empty.
+	// The path of the client's connection URL. It is empty if the path ends with
+	// the tenant.
 	Path string `protobuf:"bytes,8,opt,name=path,proto3" json:"path,omitempty"`
 	// The claims that auth.app_claims selects, as a JSON object.
 	AppClaims     []byte `protobuf:"bytes,9,opt,name=app_claims,json=appClaims,proto3" json:"app_claims,omitempty"`
@@ -231,28 +231,28 @@ type ConnectDecision struct {
 	// The user ID. If it is empty, the user ID from the token applies.
 	User string `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
 	// The user's claims, as a JSON object. If auth.public_claims or
-	// auth.app_claims is set, they are filtered in the same way as a token's
+	// auth.app_claims is set, the claims are filtered in the same way as a token's
 	// claims. Otherwise they are all public and are limited to 1 KiB. If the
 	// field is absent, the token's claims apply.
 	Claims []byte `protobuf:"bytes,3,opt,name=claims,proto3" json:"claims,omitempty"`
 	// How long the decision is valid, in milliseconds. A client with a token must
 	// refresh the token before the decision expires. For a client without a
-	// token, the node calls Connect again. If it is 0, the decision is valid as
-	// long as the token.
+	// token, the node calls Connect again. If the value is 0, the decision
+	// remains valid until the token expires.
 	ExpiresMs uint64 `protobuf:"varint,4,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"`
-	// Up to 64 patterns of channels that the client may subscribe to, in addition
-	// to the patterns in its token. They apply to channels whose rule has the
-	// permission token.
+	// Up to 64 channel patterns that the client may subscribe to, in addition to
+	// the patterns in its token. They apply to channels whose rule sets the
+	// permission to "token".
 	Subscribe []string `protobuf:"bytes,5,rep,name=subscribe,proto3" json:"subscribe,omitempty"`
-	// Up to 64 patterns of channels that the client may publish to. They apply in
-	// the same way as subscribe.
+	// Up to 64 channel patterns that the client may publish to. They apply in the
+	// same way as the patterns in the subscribe field.
 	Publish []string `protobuf:"bytes,6,rep,name=publish,proto3" json:"publish,omitempty"`
 	// Up to 64 channels that the client is subscribed to immediately, regardless
 	// of the permissions in their rules.
 	Channels []string `protobuf:"bytes,7,rep,name=channels,proto3" json:"channels,omitempty"`
 	// How long the node may reuse this decision for identical Connect requests,
-	// in milliseconds. The maximum is one hour. If it is 0, the decision is not
-	// cached.
+	// in milliseconds. The maximum is one hour. If the value is 0, the decision
+	// is not cached.
 	CacheMs       uint64 `protobuf:"varint,8,opt,name=cache_ms,json=cacheMs,proto3" json:"cache_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -357,8 +357,8 @@ type SubscribeHook struct {
 	Session string `protobuf:"bytes,4,opt,name=session,proto3" json:"session,omitempty"`
 	// The name of the channel.
 	Channel string `protobuf:"bytes,5,opt,name=channel,proto3" json:"channel,omitempty"`
-	// The path of the client's connection URL, if it continues after the tenant.
-	// Otherwise it is empty.
+	// The path of the client's connection URL. It is empty if the path ends with
+	// the tenant.
 	Path string `protobuf:"bytes,6,opt,name=path,proto3" json:"path,omitempty"`
 	// The claims that auth.app_claims selects, as a JSON object.
 	AppClaims     []byte `protobuf:"bytes,7,opt,name=app_claims,json=appClaims,proto3" json:"app_claims,omitempty"`
@@ -451,8 +451,8 @@ type SubscribeDecision struct {
 	// If set, the request is denied and the client receives this error.
 	Error *v1.Error `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
 	// How long the node may reuse this decision for all sessions of the user, in
-	// milliseconds. The maximum is one hour. If it is 0, the decision is not
-	// cached.
+	// milliseconds. The maximum is one hour. If the value is 0, the decision is
+	// not cached.
 	CacheMs       uint64 `protobuf:"varint,2,opt,name=cache_ms,json=cacheMs,proto3" json:"cache_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -517,8 +517,8 @@ type PublishHook struct {
 	Channel string `protobuf:"bytes,5,opt,name=channel,proto3" json:"channel,omitempty"`
 	// The payload that the client sent.
 	Data []byte `protobuf:"bytes,6,opt,name=data,proto3" json:"data,omitempty"`
-	// The path of the client's connection URL, if it continues after the tenant.
-	// Otherwise it is empty.
+	// The path of the client's connection URL. It is empty if the path ends with
+	// the tenant.
 	Path string `protobuf:"bytes,7,opt,name=path,proto3" json:"path,omitempty"`
 	// The claims that auth.app_claims selects, as a JSON object.
 	AppClaims     []byte `protobuf:"bytes,8,opt,name=app_claims,json=appClaims,proto3" json:"app_claims,omitempty"`
@@ -682,8 +682,8 @@ type RpcHook struct {
 	Method string `protobuf:"bytes,4,opt,name=method,proto3" json:"method,omitempty"`
 	// The request payload.
 	Data []byte `protobuf:"bytes,5,opt,name=data,proto3" json:"data,omitempty"`
-	// The path of the client's connection URL, if it continues after the tenant.
-	// Otherwise it is empty.
+	// The path of the client's connection URL. It is empty if the path ends with
+	// the tenant.
 	Path string `protobuf:"bytes,6,opt,name=path,proto3" json:"path,omitempty"`
 	// The claims that auth.app_claims selects, as a JSON object.
 	AppClaims     []byte `protobuf:"bytes,7,opt,name=app_claims,json=appClaims,proto3" json:"app_claims,omitempty"`
