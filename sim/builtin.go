@@ -18,7 +18,8 @@ var files embed.FS
 
 const suffix = ".sim"
 
-// Builtin returns the source of the named built-in scenario, and reports whether it exists.
+// Builtin returns the source of the named built-in scenario and reports whether the
+// scenario exists.
 func Builtin(name string) (text []byte, ok bool) {
 	text, err := files.ReadFile("testdata/" + name + suffix)
 	return text, err == nil
@@ -37,9 +38,9 @@ func Builtins() []string {
 	return names
 }
 
-// Rules returns parser rules that validate invariant IDs and metric names. The set function
-// validates one hawser.yml key, given all keys that the scenario sets. If set is nil, any
-// key is accepted.
+// Rules returns parser rules that validate invariant IDs and metric names. The set callback
+// validates one hawser.yml key and receives all keys that the scenario sets. If set is nil,
+// any key is accepted.
 func Rules(set func(key string, all map[string]string) error) scenario.Rules {
 	return scenario.Rules{Set: set, Invariant: checkInvariant, Figure: unitOf}
 }

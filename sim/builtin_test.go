@@ -7,8 +7,8 @@ import (
 	"hawser/sim/scenario"
 )
 
-// TestBuiltins reads every scenario that comes with the program: each has the
-// name of its file, says what it promises, and survives being written again.
+// TestBuiltins verifies that every built-in scenario is named after its file, states its
+// guarantee, and can be printed and parsed again.
 func TestBuiltins(t *testing.T) {
 	promised := map[string]bool{}
 	for _, name := range Builtins() {

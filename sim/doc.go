@@ -12,8 +12,8 @@
 //   - fleet is tier S2, which models millions of connections as counts. Its results are
 //     computed from calibrated costs, not measured.
 //   - chaos is tier S3, which runs real processes.
-//   - scenario parses and shrinks scenario files, and fault schedules and injects their
-//     faults.
+//   - scenario parses and shrinks scenario files. Package fault schedules and injects the
+//     faults that they describe.
 //   - driver and clients provide the operations, monitoring and clients for S1 and S3.
 //   - event records a run, check verifies the invariants, and report formats the results.
 //   - mutant verifies that the checkers detect deliberately introduced bugs.

@@ -22,7 +22,7 @@ type Runner func(ctx context.Context, s *scenario.Scenario, seed uint64, cfg con
 // Simulation describes one run of a scenario.
 type Simulation struct {
 	Run      Runner
-	Scenario *scenario.Scenario // its first tier must match Run
+	Scenario *scenario.Scenario // Run must implement the scenario's first tier
 	Seed     uint64
 	Config   config.Config
 	Trace    *report.Trace // receives every event; may be nil
@@ -44,7 +44,7 @@ func (r *Simulation) Do(ctx context.Context) Outcome {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	s := withConfiguredVoters(r.Scenario, r.Config)
-	var last time.Duration // guarded by the log's mutex, like all sink state
+	var last time.Duration // guarded by the log's mutex, like the state of every event sink
 	var began []event.Event
 	judges := check.Of(s, timesOf(r.Config))
 	collector := report.NewCollector(s, s.Tiers[0], r.Seed)
@@ -79,9 +79,9 @@ func (r *Simulation) Do(ctx context.Context) Outcome {
 	return Outcome{result, frozen}
 }
 
-// withConfiguredVoters returns s with the number of voters taken from the node
-// configuration, unless s specifies it. The fault scheduler needs the number to avoid
-// disabling a quorum.
+// withConfiguredVoters returns s with the voter count from the node configuration, unless s
+// specifies a count. The fault scheduler needs the count so that it never disables a
+// majority of the voters.
 func withConfiguredVoters(s *scenario.Scenario, c config.Config) *scenario.Scenario {
 	odd := func(n int) int { return n - (n+1)%2 } // a cluster has an odd number of voters
 	want := c.Cluster.Voters

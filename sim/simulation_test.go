@@ -8,19 +8,20 @@ import (
 	"hawser/sim/scenario"
 )
 
-// TestTimesOf: judges and nodes have the same defaults.
+// TestTimesOf verifies that the checkers and the nodes use the same default timeouts.
 func TestTimesOf(t *testing.T) {
 	if got, want := timesOf(config.Default()), check.DefaultTimes(); got != want {
 		t.Errorf("nodes have %+v by default, and judges think of %+v", got, want)
 	}
 }
 
-// TestVoting: a run has the voters of its scenario, or else those of hawser.yml.
+// TestVoting verifies that a run takes its voter count from the scenario and falls back to
+// hawser.yml.
 func TestVoting(t *testing.T) {
 	for _, c := range []struct {
 		nodes, scenario, config int
 		set                     string
-		want                    int // 0: as the scenario has it
+		want                    int // 0 means the scenario's own value
 	}{
 		{5, 0, 3, "", 0}, {2, 0, 3, "", 0}, {1, 0, 3, "", 0}, {3, 0, 5, "", 0}, {4, 0, 5, "", 0},
 		{5, 0, 5, "", 5}, {5, 0, 1, "", 1}, {5, 3, 5, "", 3}, {5, 0, 3, "5", 5},

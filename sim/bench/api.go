@@ -213,8 +213,9 @@ func (t *apiTarget) cpu(ctx context.Context) (sum time.Duration, err error) {
 	return sum, nil
 }
 
-// post sends request repeatedly on one connection until the end time, and at least once. It
-// avoids http.Client to leave more CPU for a server on the same machine.
+// post sends request repeatedly on one connection until the end time. It always sends at
+// least one request. It avoids http.Client, which leaves more CPU time for a server on the
+// same machine.
 func (t *apiTarget) post(ctx context.Context, request []byte, end time.Time, times *latency.Histogram) error {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", t.address)
 	if err != nil {

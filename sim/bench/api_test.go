@@ -20,14 +20,15 @@ func TestAPI(t *testing.T) {
 		got = append(got, run.Target+" "+run.Case)
 		wantValue(t, run, "publications_per_second", above)
 		wantValue(t, run, "request_p50_ms", above)
-		wantValue(t, run, "server_cpu_us_per_publication", known) // Linux counts in steps of 10 ms
+		wantValue(t, run, "server_cpu_us_per_publication", known) // Linux measures CPU time in steps of 10 ms
 	}
 	if want := []string{"hawser 1", "hawser 100"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
-// A refused publication ends the measurement, and its reason is shown.
+// TestAPIRefused verifies that a rejected publication ends the measurement and that the
+// error includes the reason.
 func TestAPIRefused(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()

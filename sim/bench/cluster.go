@@ -65,8 +65,8 @@ func newClusterCommand(shared *options, launch server.Launcher) *cobra.Command {
 	f.StringVar(&o.placement, "placement", "relay", "cluster.placement setting of the nodes: relay, redirect or accept")
 	f.StringVar(&o.other, "compare", "", "repeat the benchmark for comparison: accept (hawser with that placement) or centrifugo")
 	f.StringVar(&o.centrifugo, "centrifugo", "", "path of the Centrifugo binary for --compare centrifugo")
-	f.StringSliceVar(&o.phases, "phases", clusterPhaseNames(), "phases to run; they always run in the default order, and connect always runs")
-	f.DurationVar(&o.rest, "rest", 30*time.Second, "idle time before memory is measured and before relayed sessions are counted again")
+	f.StringSliceVar(&o.phases, "phases", clusterPhaseNames(), "phases to run, always in the default order; the connect phase cannot be skipped")
+	f.DurationVar(&o.rest, "rest", 30*time.Second, "idle time to wait before measuring memory and recounting relayed sessions")
 	return cmd
 }
 
@@ -79,8 +79,9 @@ func (o clusterOptions) validate() error {
 	if o.conns < clusterNodes {
 		return fmt.Errorf("--conns %d: must be at least %d, one for each node", o.conns, clusterNodes)
 	}
-	// While one node is down, each remaining node may accept half of the clients, relay all
-	// of them, and serve the same number relayed by the other node.
+	// While one node is down, each remaining node may accept half of the clients and relay
+	// all of those connections. It may also serve the other half, relayed by the other
+	// node.
 	if err := checkFiles(o.conns * 3 / 2); err != nil {
 		return fmt.Errorf("a cluster node needs up to 3 file descriptors for every 2 clients: %w", err)
 	}

@@ -21,10 +21,10 @@ const centrifugoBuild = "GOBIN=$HOME/bin go install github.com/centrifugal/centr
 // centrifugoPhases lists the phases that do not require resumable sessions.
 var centrifugoPhases = []string{"connect", "deliver", "reconnect", "kill"}
 
-// openCentrifugoCluster starts Centrifugo servers that use the embedded NATS server of an
-// otherwise idle hawser node as their broker. They subscribe to hawser's publish subjects,
-// so the same publisher works for both products. The caller must close the cluster even if
-// an error is returned.
+// openCentrifugoCluster starts the Centrifugo servers. Their broker is the embedded NATS
+// server of an otherwise idle hawser node. The servers subscribe to hawser's publish
+// subjects, so the same publisher works for both products. The caller must close the
+// cluster even if an error is returned.
 func openCentrifugoCluster(ctx context.Context, launch server.Launcher, name string, o clusterOptions) (*cluster, error) {
 	c := &cluster{name: name, path: "/connection/websocket?cf_protocol=protobuf", dialect: centrifugal{},
 		phases:       centrifugoPhases,

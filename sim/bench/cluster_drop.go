@@ -14,7 +14,7 @@ import (
 const (
 	// singleDrops is the number of disconnects in the drop phase.
 	singleDrops = 200
-	// droppedClients is the number of clients that share those disconnects.
+	// droppedClients is the number of clients over which the disconnects are spread.
 	droppedClients = 10
 )
 
@@ -63,7 +63,7 @@ func (s *clusterRun) newDroppable(ctx context.Context, channel string) (*droppab
 	d.client, err = client.New(client.Config{
 		URL: "ws://balancer/ws/demo",
 		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
-			if _, ours := s.clients.nodeAt("ws://" + address); !ours { // a node's address is a redirect and is dialed directly
+			if _, ours := s.clients.nodeAt("ws://" + address); !ours { // a redirect names a node, so dial it directly
 				address = s.clients.nextNode().String()
 			}
 			conn, err := new(net.Dialer).DialContext(ctx, network, address)
@@ -95,7 +95,7 @@ func (s *clusterRun) newDroppable(ctx context.Context, channel string) (*droppab
 	return d, nil
 }
 
-// drop closes the client's connections and returns the time that it took to resubscribe.
+// drop closes the client's connections and returns how long the client took to resubscribe.
 func (d *droppable) drop(ctx context.Context) (time.Duration, error) {
 	select {
 	case <-d.back:

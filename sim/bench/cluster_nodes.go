@@ -102,8 +102,8 @@ func (c *cluster) edges() (all []netip.AddrPort) {
 	return all
 }
 
-// meters returns a meter for every process. A separate NATS server is included to keep
-// comparisons fair.
+// meters returns a meter for every process, including a separate NATS server if there is
+// one. Including that server keeps comparisons fair.
 func (c *cluster) meters() (all server.Meters) {
 	for _, m := range c.servers {
 		all = append(all, m.Meter)

@@ -18,7 +18,7 @@ type clusterPhase struct {
 var clusterPhases = []clusterPhase{
 	{"connect", "connect all clients to a newly started cluster", runClusterConnect},
 	{"deliver", "publish to every channel, then measure memory and file descriptors", runDeliver},
-	{"reconnect", "drop all connections at once, resume the sessions, then repeat deliver", runReconnect},
+	{"reconnect", "drop all connections simultaneously, resume the sessions, then repeat the deliver phase", runReconnect},
 	{"drop", "drop the connections of Go SDK clients one at a time", runDrop},
 	{"kill", "kill one node with SIGKILL, then restart it", runKill},
 	{"restart", "restart the nodes one at a time with SIGTERM", runRestart},
@@ -51,8 +51,8 @@ func runReconnect(ctx context.Context, s *clusterRun, r *Run) error {
 	return runDeliver(ctx, s, r)
 }
 
-// measureConnects calls do and measures the time and CPU needed to connect all clients,
-// with at most --window concurrent attempts.
+// measureConnects calls the do callback and measures the elapsed time and CPU time needed
+// to connect all clients. At most --window attempts run concurrently.
 func (s *clusterRun) measureConnects(ctx context.Context, r *Run, do func()) error {
 	all := s.cluster.meters()
 	before, err := all.Read(ctx)

@@ -9,9 +9,9 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// roamer is a cluster client that outlives its connections. It reconnects and follows move
-// requests as specified under "Reconnecting" and "Moving" in proto/PROTOCOL.md. All of its
-// connections belong to the same loop.
+// roamer is a client in the cluster benchmark that uses a series of connections. It
+// reconnects and follows move requests as specified under "Reconnecting" and "Moving" in
+// proto/PROTOCOL.md. All of its connections belong to the same event loop.
 type roamer struct {
 	// Immutable.
 	all     *roamers
@@ -32,8 +32,9 @@ type roamer struct {
 	moved      bool           // moved since message counting began
 }
 
-// visit is one connection of a roamer. Its methods require the loop's mu. Peers in other
-// scenarios have a nil visit, and the methods accept a nil receiver.
+// visit is one connection of a roamer (a reconnecting client). Callers of its methods must
+// hold the loop's mu. The methods accept a nil receiver, because peers in other scenarios
+// have no visit.
 type visit struct {
 	client *roamer
 	to     netip.AddrPort
@@ -130,8 +131,8 @@ const (
 
 // reconnect schedules a dial with the backoff that the protocol requires. Every successful
 // connection resets the backoff, as if faults were minutes apart. If a node refuses the
-// connection, the next node is tried immediately, as a load balancer would do. The caller
-// must hold mu.
+// connection, the client immediately tries the next node, which mimics a load balancer. The
+// caller must hold mu.
 func (r *roamer) reconnect(err error) {
 	wait := r.retryAfter
 	r.retryAfter = 0
@@ -149,7 +150,8 @@ func (r *roamer) reconnect(err error) {
 	r.all.scheduleDial(r, wait+time.Duration(r.loop.masks.Int64N(int64(most))))
 }
 
-// dial opens the scheduled connection. The caller must have acquired a window slot.
+// dial opens the scheduled connection. The caller must have acquired one of the slots that
+// limit concurrent attempts.
 func (r *roamer) dial() {
 	l := r.loop
 	l.mu.Lock()
@@ -173,8 +175,8 @@ func (r *roamer) leave() {
 	r.active, r.lost = nil, r.all.swarm.now()
 }
 
-// drop closes the active connection without a close frame, to simulate a network failure,
-// and schedules a reconnect.
+// drop simulates a network failure by closing the active connection without a close frame.
+// It then schedules a reconnect.
 func (r *roamer) drop() {
 	r.loop.mu.Lock()
 	defer r.loop.mu.Unlock()

@@ -15,7 +15,7 @@ import (
 	"hawser/proto/codec"
 )
 
-// roaming is one client of three nodes that the test plays.
+// roaming is a fixture with one client. The test simulates the three nodes.
 type roaming struct {
 	t      *testing.T
 	engine *scripted
@@ -39,7 +39,7 @@ func newRoaming(t *testing.T) *roaming {
 	return r
 }
 
-// dialed waits for the client's nth connection, and checks where it goes.
+// dialed waits for the client's nth connection and checks its destination.
 func (r *roaming) dialed(n int, to string) *peer {
 	r.t.Helper()
 	for {
@@ -58,7 +58,7 @@ func (r *roaming) dialed(n int, to string) *peer {
 	}
 }
 
-// accept has the server take a connection to its subscription.
+// accept simulates the server's responses up to a successful subscription.
 func (r *roaming) accept(p *peer, token string) {
 	r.loop.mu.Lock()
 	defer r.loop.mu.Unlock()
@@ -80,7 +80,7 @@ func (r *roaming) fails(p *peer, err error) {
 	r.loop.fail(p, err)
 }
 
-// used checks which connection the client uses; nil for none.
+// used checks that the client's active connection is want, which may be nil.
 func (r *roaming) used(want *peer) {
 	r.t.Helper()
 	r.loop.mu.Lock()
@@ -101,13 +101,13 @@ func moveTo(url string) *clientv1.ServerMessage {
 	return &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Move{Move: &clientv1.Move{Url: url}}}
 }
 
-// A client keeps its connection until the node that it is asked to move to has
-// taken its session and subscription.
+// TestRoamerMoves verifies that a client keeps its old connection until the new node has
+// accepted its session and subscription.
 func TestRoamerMoves(t *testing.T) {
 	r := newRoaming(t)
 	first := r.dialed(1, "127.0.0.1:1")
 	r.accept(first, "token-1")
-	r.says(first, moveTo("ws://192.0.2.1:80")) // no node of ours: nothing is dialed there
+	r.says(first, moveTo("ws://192.0.2.1:80")) // not a node of this cluster, so it must not be dialed
 	r.says(first, moveTo("ws://127.0.0.1:3"))
 	second := r.dialed(2, "127.0.0.1:3")
 	r.used(first)
@@ -122,7 +122,8 @@ func TestRoamerMoves(t *testing.T) {
 	r.took(1, 0)
 }
 
-// Missing messages count as lost in moves only at a client that has moved.
+// TestRoamerLosesInMove verifies that missing messages are attributed to a move only if the
+// client has moved.
 func TestRoamerLosesInMove(t *testing.T) {
 	r := newRoaming(t)
 	first := r.dialed(1, "127.0.0.1:1")
@@ -137,13 +138,13 @@ func TestRoamerLosesInMove(t *testing.T) {
 	}
 }
 
-// sent is what a connection has sent, unmasked as far as its last frame.
+// sent returns the unmasked payloads of the frames that a connection has sent.
 func (r *roaming) sent(p *peer) []byte {
 	r.loop.mu.Lock()
 	defer r.loop.mu.Unlock()
 	out := p.socket.(*scriptedSocket).out.Bytes()
 	var all []byte
-	for at := 0; at < len(out); { // the swarm has no upgrade request
+	for at := 0; at < len(out); { // this swarm sends no upgrade request, so the output starts with a frame
 		h, size := frame.Next(out[at:])
 		payload := bytes.Clone(out[at+h.Offset : at+size])
 		for i := range payload {
@@ -155,19 +156,19 @@ func (r *roaming) sent(p *peer) []byte {
 	return all
 }
 
-// A move that fails leaves the connection in use; when that is lost as well,
-// the client comes back by way of the balancer.
+// TestRoamerComesBack verifies that a failed move leaves the current connection active. If
+// that connection is also lost, the client reconnects through the load balancer.
 func TestRoamerComesBack(t *testing.T) {
 	r := newRoaming(t)
 	first := r.dialed(1, "127.0.0.1:1")
 	r.accept(first, "token-1")
-	r.says(first, moveTo("")) // by way of the balancer
+	r.says(first, moveTo("")) // move through the load balancer
 	r.fails(r.dialed(2, "127.0.0.1:2"), errors.New("draining"))
 	r.used(first)
 	r.took(0, 0)
 	r.fails(first, errors.New("reset"))
 	r.used(nil)
-	r.fails(r.dialed(3, "127.0.0.1:3"), syscall.ECONNREFUSED) // the balancer goes on at once
+	r.fails(r.dialed(3, "127.0.0.1:3"), syscall.ECONNREFUSED) // the load balancer tries the next node immediately
 	third := r.dialed(4, "127.0.0.1:1")
 	r.accept(third, "token-2")
 	r.used(third)

@@ -29,8 +29,8 @@ type roamers struct {
 	window atomic.Int64  // limit on concurrent connection attempts
 	wake   chan struct{} // capacity 1; signals a new earliest entry in calls; never closed
 
-	mu    sync.Mutex  // lock order: a loop's mu first, then this one
-	calls callQueue   // guarded by mu; at most a few for each client
+	mu    sync.Mutex  // acquire after a loop's mu, never before
+	calls callQueue   // guarded by mu; at most a few entries per client
 	count clientStats // guarded by mu
 }
 
@@ -71,8 +71,8 @@ func (r *roamers) nextNode() netip.AddrPort {
 // dials returns the index for the next connection. See sourcePorts.
 func (r *roamers) dials() int { return int(r.dialed.Add(1) - 1) }
 
-// nodeAt returns the address in a URL sent by the server. ours is false if the address is
-// not a node of this cluster, in which case it must not be dialed.
+// nodeAt extracts the address from a URL sent by the server. If the address does not belong
+// to a node of this cluster, the second result is false and the address must not be dialed.
 func (r *roamers) nodeAt(raw string) (at netip.AddrPort, ours bool) {
 	u, err := url.Parse(raw)
 	if err != nil {
@@ -96,7 +96,7 @@ func (r *roamers) connect() {
 	}
 }
 
-// drop closes all connections at once.
+// drop closes all connections simultaneously.
 func (r *roamers) drop() {
 	for _, client := range r.all {
 		client.drop()
@@ -124,8 +124,8 @@ func (r *roamers) scheduleDial(client *roamer, wait time.Duration) {
 	}
 }
 
-// nextDue removes and returns the first client that is due to dial. If none is due, it
-// returns the time to wait.
+// nextDue removes and returns the first client that is due to dial. If no client is due,
+// nextDue returns the time to wait.
 func (r *roamers) nextDue() (client *roamer, wait time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -138,7 +138,8 @@ func (r *roamers) nextDue() (client *roamer, wait time.Duration) {
 	return heap.Pop(&r.calls).(scheduledDial).client, 0
 }
 
-// windowPollInterval is how often dialLoop checks for a free window slot.
+// windowPollInterval is how often dialLoop checks whether it may start another connection
+// attempt.
 const windowPollInterval = 200 * time.Microsecond
 
 // dialLoop starts scheduled dials and enforces the limit on concurrent attempts.

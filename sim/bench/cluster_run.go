@@ -15,7 +15,7 @@ import (
 )
 
 // clusterRun holds the cluster and the clients that the phases operate on. It is owned by
-// run.
+// the command's goroutine.
 type clusterRun struct {
 	// Immutable after newClusterRun.
 	cluster  *cluster
@@ -71,9 +71,9 @@ type clusterWeight struct {
 	files float64 // open descriptors
 }
 
-// measureMemory forces a garbage collection on all nodes, waits for rest, and reads their
-// memory usage. The wait lets the nodes release the 10 MB used by the heap profile that
-// Collect requests.
+// measureMemory forces a garbage collection on all nodes, waits for the given idle time,
+// and reads their memory usage. Collect forces the collection by requesting a heap profile,
+// and the wait lets the nodes release the 10 MB that the profile uses.
 func (c *cluster) measureMemory(ctx context.Context, rest time.Duration) (w clusterWeight, err error) {
 	all := c.meters()
 	all.Collect(ctx)
@@ -99,7 +99,8 @@ func (c *cluster) sum(ctx context.Context, name string) (sum float64, err error)
 	return sum, nil
 }
 
-// addWeight records the memory and file descriptors used per client, after an idle period.
+// addWeight waits for an idle period and then records the memory and file descriptors used
+// per client.
 func (s *clusterRun) addWeight(ctx context.Context, r *Run) error {
 	w, err := s.cluster.measureMemory(ctx, s.options.rest)
 	if err != nil {
@@ -115,9 +116,10 @@ func (s *clusterRun) addWeight(ctx context.Context, r *Run) error {
 // sessionsSettle is how long to wait for the nodes to stop counting closed connections.
 const sessionsSettle = 5 * time.Second
 
-// addPlaces records the share of relayed sessions, both immediately and after an idle
-// period in which relays can end. It also records each node's share of the sessions. It
-// does nothing for other products, which do not relay.
+// addPlaces records the percentage of sessions that are relayed. It measures once
+// immediately and again after an idle period, during which relays can end. It also records
+// each node's share of the sessions. It does nothing for other products, which do not
+// relay.
 func (s *clusterRun) addPlaces(ctx context.Context, r *Run) error {
 	if s.cluster.dialect != nil {
 		return nil

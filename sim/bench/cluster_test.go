@@ -10,19 +10,19 @@ import (
 	"hawser/tests/testkit"
 )
 
-// clusterArgs run a small cluster without pauses.
+// clusterArgs returns the arguments for a small cluster benchmark with minimal idle time.
 func clusterArgs(more ...string) []string {
 	return append([]string{"cluster", "--conns", "30", "--channels", "10", "--duration", "50ms", "--rest", "1ms"}, more...)
 }
 
 func percent(v float64) bool { return v >= 0 && v <= 100 }
-func known(float64) bool     { return true } // noise of few clients
+func known(float64) bool     { return true } // accepts any value, because results for so few clients are noisy
 
 func TestCluster(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
 	args := clusterArgs("--weights", "100,100,50")
-	if testkit.Sampled() { // what follows starts nodes again, for the same clients
+	if testkit.Sampled() { // the remaining phases restart nodes but use the same clients
 		args = append(args, "--phases", "connect,deliver")
 	}
 	r, err := runBench(t, args...)
@@ -35,8 +35,9 @@ func TestCluster(t *testing.T) {
 	deliveries := figures{"deliveries_count": above, "duplicated_count": zero, "server_cpu_ns_per_delivery": known,
 		"rss_bytes_per_connection": known, "descriptors_per_connection": known}
 	back := figures{"back_p50_ms": above, "back_p99_ms": above, "back_last_ms": above}
-	// Relayed clients move while they are counted, and these channels have no history: see
-	// lateMessage. No other client may miss a message.
+	// Relayed clients may move while deliveries are being counted. These channels have no
+	// history, so such clients may miss a message (see lateMessage). All other clients must
+	// receive every message.
 	lostInMoves := func(lost float64) bool {
 		inMoves, found := r.Runs[1].value("lost_in_moves_count")
 		return found && lost == inMoves
@@ -70,7 +71,8 @@ func TestCluster(t *testing.T) {
 	}
 }
 
-// An interrupted comparison leaves no process behind, and prints what it has.
+// TestClusterInterrupted verifies that an interrupted comparison stops all its processes
+// and prints the results collected so far.
 func TestClusterInterrupted(t *testing.T) {
 	startsMany(t)
 	t.Parallel()

@@ -64,7 +64,7 @@ func addFlags(cmd *cobra.Command, o *options) {
 	f.StringVar(&o.url, "url", "ws://127.0.0.1:8080/ws/demo", "WebSocket URL of the server: ws://host:port/ws/<tenant>")
 	f.StringVar(&o.nats, "nats", "nats://127.0.0.1:4222", "NATS URL to publish to; if empty, publish over a WebSocket")
 	f.StringVar(&o.prefix, "prefix", "hw", "NATS subject prefix")
-	f.StringVar(&o.admin, "admin", "http://127.0.0.1:8090", "admin URL for reading the server's CPU and memory usage; empty to disable")
+	f.StringVar(&o.admin, "admin", "http://127.0.0.1:8090", "URL of the admin endpoint, used to read the server's CPU and memory usage; empty to disable")
 	f.IntVar(&o.pid, "pid", 0, "process ID of a local server; reads usage from /proc instead of --admin")
 	f.StringVar(&o.token, "token", "", "token that every client sends in its connect command")
 	f.BoolVar(&o.own, "i-own-this-target", false, "allow a target that is not on a loopback address")
@@ -72,13 +72,13 @@ func addFlags(cmd *cobra.Command, o *options) {
 	f.StringVar(&o.other, "compare", "", "repeat the benchmark on a minimal server: bare-gws, or bare-epoll (Linux only)")
 	f.IntVar(&o.conns, "conns", 1000, "number of connections (for crowd, per server)")
 	f.DurationVar(&o.duration, "duration", 3*time.Second, "duration of each measurement (for crowd, how long to hold the connections)")
-	f.StringVar(&o.stall, "stall", "", "fanout: repeat each measurement while this percentage of clients stops reading, such as 1%")
+	f.StringVar(&o.stall, "stall", "", "fanout: repeat each measurement while this percentage of clients (such as 1%) stops reading")
 	f.IntSliceVar(&o.bursts, "bursts", []int{1, 4, 16, 64}, "fanout: burst sizes, in messages published back to back")
 	f.IntVar(&o.payload, "payload", 128, "payload size in bytes")
 	f.IntVar(&o.rate, "rate", 0, "connections per second (connect) or total messages per second (echo); 0 means as fast as the server responds")
 	f.IntVar(&o.window, "window", 128, "maximum number of concurrent connection attempts")
 	f.StringVar(&o.protocol, "protocol", "proto", "wire format: proto or json")
-	f.StringVar(&o.engine, "engine", "auto", "client I/O engine: poll (Linux only), goroutine, or auto to use poll if available")
+	f.StringVar(&o.engine, "engine", "auto", "client I/O engine: poll (Linux only), goroutine, or auto (poll if available)")
 	f.DurationVar(&o.tolerance, "loss-timeout", 10*time.Second, "time to wait for a message before counting it as lost")
 	f.StringVarP(&o.format, "output", "o", "table", "output format: table or json")
 }
@@ -114,7 +114,7 @@ type runner struct {
 	launch   server.Launcher
 	progress io.Writer
 	report   *Report
-	source   int // first source address of the next swarm; see swarm.source
+	source   int // index of the next swarm's first source address; see swarm.source
 }
 
 // run runs one scenario on all targets. Spawned servers are restarted for each scenario,

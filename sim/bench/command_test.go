@@ -34,7 +34,7 @@ func runBench(t *testing.T, args ...string) (*Report, error) {
 	return report, err
 }
 
-// spawned is a node that several tests measure.
+// spawned starts a node for a test to measure.
 func spawned(t *testing.T) *server.Process {
 	t.Helper()
 	c, err := server.StartHawser(t.Context(), testProgram)
@@ -49,7 +49,7 @@ func urls(c *server.Process) []string {
 	return []string{"--url", "ws://" + c.Addrs.Edge + "/ws/demo", "--nats", c.Addrs.NATS, "--admin", "http://" + c.Addrs.Admin}
 }
 
-// wantValue checks a figure against what it must at least be.
+// wantValue checks that the named measurement exists and satisfies the ok predicate.
 func wantValue(t *testing.T, r Run, name string, ok func(float64) bool) {
 	t.Helper()
 	if v, found := r.value(name); !found || !ok(v) {
@@ -60,8 +60,9 @@ func wantValue(t *testing.T, r Run, name string, ok func(float64) bool) {
 func zero(v float64) bool  { return v == 0 }
 func above(v float64) bool { return v > 0 }
 
-// startsMany skips a test with -short: what it has beside others is many processes, and each has
-// the race detector when the test has it.
+// startsMany skips a test in a sampled run (see testkit.Sampled). It is for tests that
+// differ from others mainly by starting many processes. If the test binary uses the race
+// detector, so does each of those processes.
 func startsMany(t *testing.T) {
 	t.Helper()
 	if testkit.Sampled() {
@@ -116,7 +117,7 @@ func allScenarios(t *testing.T, name string) {
 		if name := figures[run.Scenario]; name != "user_bytes_per_connection" {
 			wantValue(t, run, name, above)
 		} else {
-			wantValue(t, run, name, func(float64) bool { return true }) // noise of 20 connections may be below 0
+			wantValue(t, run, name, func(float64) bool { return true }) // with only 20 connections, noise can make the value negative
 		}
 		delete(figures, run.Scenario)
 	}
@@ -172,13 +173,13 @@ func TestRefusals(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, l := range map[string]struct {
-		args []string // after the addresses of the node
+		args []string // appended after the node's addresses
 		want string
 	}{
 		"nobody there":      {[]string{"connect", "--url", "ws://" + refusing + "/ws/demo", "--admin", ""}, "connection refused"},
 		"not a tenant":      {[]string{"connect", "--url", "ws://" + c.Addrs.Edge + "/ws/a.b"}, "tenant"},
 		"bad token":         {[]string{"connect", "--token", "forged"}, errNoneJoined.Error()},
-		"not on loopback":   {[]string{"connect", "--url", "ws://0.0.0.0:" + port + "/ws/demo"}, "--i-own-this-target"}, // the same node
+		"not on loopback":   {[]string{"connect", "--url", "ws://0.0.0.0:" + port + "/ws/demo"}, "--i-own-this-target"}, // 0.0.0.0 reaches the same local node
 		"no admin there":    {[]string{"idle", "--admin", "http://" + refusing}, "connection refused"},
 		"no memory figures": {[]string{"idle", "--admin", ""}, "--admin or --pid"},
 		"no NATS there":     {[]string{"fanout", "--nats", "nats://" + refusing}, "connect publisher"},
@@ -209,7 +210,8 @@ func TestInterrupted(t *testing.T) {
 	}
 }
 
-// A server that goes away under load is reported, not waited for.
+// TestServerGoesAway verifies that the benchmark reports an error instead of hanging if the
+// server exits under load.
 func TestServerGoesAway(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
@@ -246,7 +248,7 @@ func TestServerGoesAway(t *testing.T) {
 	}
 }
 
-// discard is a publisher whose messages get lost.
+// discard is a publisher that drops all messages.
 type discard struct{}
 
 func (discard) publish([]byte) error        { return nil }

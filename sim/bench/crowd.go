@@ -19,8 +19,8 @@ const (
 	maxServers   = 64
 	crowdTimeout = 20 * time.Minute // timeout for the whole command
 	crowdJoining = 5 * time.Minute  // timeout for opening all connections
-	// crowdBytes is the memory budget for both ends of one connection. It covers about 9.5
-	// KB in the kernel and 3 KB in the two processes, as measured by this scenario, plus
+	// crowdBytes is the memory budget for both ends of one connection. This benchmark
+	// measured about 9.5 KB in the kernel and 3 KB in the two processes. The rest is
 	// headroom.
 	crowdBytes = 20 << 10
 )
@@ -80,7 +80,8 @@ func runCrowd(ctx context.Context, out, progress io.Writer, o options, launch se
 	return errors.Join(err, report.write(out, o.format))
 }
 
-// crowd manages the server and client child processes. It is owned by run.
+// crowd manages the server and client child processes. It is owned by the command's
+// goroutine.
 type crowd struct {
 	// Immutable.
 	options  options
@@ -190,7 +191,7 @@ func (c *crowd) connect(ctx context.Context) (joined int, err error) {
 	return sum.Joined, nil
 }
 
-// pingAll tells every client process to ping its connections and returns the combined
+// pingAll instructs every client process to ping its connections, and returns the combined
 // report.
 func (c *crowd) pingAll(ctx context.Context) (crowdReport, error) {
 	for _, client := range c.clients {
@@ -219,7 +220,7 @@ func (c *crowd) gather(ctx context.Context, most time.Duration) (sum crowdReport
 type weight struct {
 	servers server.Usage
 	kernel  server.Memory
-	known   bool // whether kernel is valid
+	known   bool // whether the kernel field is valid
 }
 
 // measureMemory forces a garbage collection on all servers and reads their memory usage.

@@ -14,8 +14,9 @@ import (
 	"hawser/sim/bench/server"
 )
 
-// crowdReport is one line of a crowd client's output. The client writes a report when all
-// connections have succeeded or failed, and another after each ping command.
+// crowdReport is one line of output from a client process. The process writes a report once
+// every connection attempt has succeeded or failed, and another report after each ping
+// command.
 type crowdReport struct {
 	Crowd    bool   `json:"crowd"` // always true; identifies the line as a report
 	Joined   int    `json:"joined"`
@@ -35,8 +36,8 @@ func (r *crowdReport) add(other crowdReport) {
 }
 
 // newCrowdClientCommand returns the hidden command that holds the connections to one server
-// of a crowd. It reads one command per line and exits at the end of its input, so it also
-// exits if its parent is killed.
+// in the crowd benchmark. The process reads one instruction per line and exits at the end
+// of its input, so it also exits if its parent is killed.
 func newCrowdClientCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{Use: "crowd-client", Hidden: true, Args: cobra.NoArgs,
 		Short:   "Hold the connections to one server for bench crowd",
@@ -48,8 +49,8 @@ func newCrowdClientCommand(o *options) *cobra.Command {
 	return cmd
 }
 
-// serveCrowdClient opens the connections, then pings all of them for each line read from
-// in.
+// serveCrowdClient opens the connections and then pings all of them each time it reads a
+// line of input.
 func serveCrowdClient(ctx context.Context, in io.Reader, out io.Writer, o options) error {
 	u, addr, err := resolve(ctx, o.url, false)
 	if err != nil {
@@ -144,9 +145,9 @@ func startCrowdClient(launch server.Launcher, o options, t *target, source int) 
 	return c, nil
 }
 
-// handleLine parses a line of the client's output. The client reports once per command and
-// the parent waits for each report, so the queue is only full if a report is unsolicited.
-// Such a report is dropped.
+// handleLine parses a line of the client's output. The client reports once per command, and
+// the parent waits for each report. The queue can therefore be full only if a report is
+// unsolicited, in which case the report is dropped.
 func (c *crowdClient) handleLine(line string) {
 	var r crowdReport
 	if json.Unmarshal([]byte(line), &r) != nil || !r.Crowd {
@@ -158,7 +159,8 @@ func (c *crowdClient) handleLine(line string) {
 	}
 }
 
-// pingAll tells the client to ping all its connections. Call report to get the result.
+// pingAll instructs the client to ping all its connections. Call the report method to get
+// the result.
 func (c *crowdClient) pingAll() error {
 	if _, err := io.WriteString(c.orders, "ask\n"); err != nil {
 		return fmt.Errorf("bench: %s: %w\n%s", c.Name, err, c.Output())

@@ -33,14 +33,14 @@ func TestCrowd(t *testing.T) {
 		"connect_seconds":           above,
 		"connections_per_second":    above,
 		"answer_seconds":            above,
-		"rss_bytes_per_connection":  func(float64) bool { return true }, // noise
+		"rss_bytes_per_connection":  func(float64) bool { return true }, // too noisy to check
 		"user_bytes_per_connection": func(float64) bool { return true },
 	} {
 		wantValue(t, r.Runs[0], name, ok)
 	}
 }
 
-// launched keeps what a launcher started.
+// launched records the commands that a launcher has created.
 type launched struct {
 	mu       sync.Mutex
 	commands []*exec.Cmd // guarded by mu
@@ -54,8 +54,9 @@ func (l *launched) launch(args ...string) (*exec.Cmd, error) {
 	return command, err
 }
 
-// An interrupted crowd leaves no process behind: Wait has set the state of
-// each when the command returns.
+// TestCrowdInterrupted verifies that an interrupted crowd benchmark leaves no processes
+// running. By the time the command returns, Wait must have recorded the exit state of each
+// process.
 func TestCrowdInterrupted(t *testing.T) {
 	startsMany(t)
 	t.Parallel()
@@ -81,7 +82,7 @@ func TestCrowdInterrupted(t *testing.T) {
 	}
 }
 
-// when does something when its text is written.
+// when is a writer that calls a function when the given text is written to it.
 type when struct {
 	text string
 	do   func()
@@ -94,7 +95,8 @@ func (w when) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// A client whose server has gone says so, and how many did not answer.
+// TestCrowdClientCountsTheSilent verifies that a client process reports the failure of its
+// server and the number of connections that did not respond.
 func TestCrowdClientCountsTheSilent(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
@@ -129,7 +131,7 @@ func TestCrowdClientCountsTheSilent(t *testing.T) {
 	}
 	c.Stop()
 	answers = crowdReport{}
-	for answers.Failed < 10 { // the client may not have noticed yet
+	for answers.Failed < 10 { // the client may not have detected the failure yet
 		ask()
 	}
 	if answers.Answered != 0 || answers.Error == "" {
@@ -165,7 +167,7 @@ func TestCrowdFailures(t *testing.T) {
 		}
 		cancel()
 	}
-	// Silence is a failure, but what there is gets printed.
+	// Missing responses are an error, but the partial results are still printed.
 	silent := broken("crowd-client", `echo '{"crowd":true,"joined":5}'; read order; echo '{"crowd":true,"answered":3,"failed":2,"error":"reset"}'; read order`)
 	var out bytes.Buffer
 	err := runCrowd(t.Context(), &out, io.Discard, o, silent)

@@ -13,7 +13,8 @@ import (
 // dialect is the client protocol of another product. Its methods are called with the loop's
 // mu held.
 type dialect interface {
-	// hello returns the message that connects and subscribes to the peer's channel.
+	// hello returns a message with the connect command and a subscribe command for the
+	// peer's channel.
 	hello(p *peer) []byte
 	// message processes the payload of one message. An error closes the peer.
 	message(p *peer, payload []byte) error

@@ -11,7 +11,7 @@ import (
 	"hawser/proto/codec"
 )
 
-// hearing keeps the publications.
+// hearing is a script that records the publications it receives.
 type hearing struct{ heard *[]string }
 
 func (h hearing) publication(_ *peer, data []byte) { *h.heard = append(*h.heard, string(data)) }

@@ -3,15 +3,16 @@
 //
 // # Terms
 //
-//   - A target is the server under load: hawser, or a minimal server from package bare that
-//     receives the same load for comparison.
+//   - A target is the server under load. It is either hawser or a minimal server from
+//     package bare, which receives the same load for comparison.
 //   - A scenario is one of connect, idle, fanout and echo (scenario.go). A Run holds the
 //     results of one scenario on one target for one case, such as "burst 16".
 //   - A peer is one client connection. A swarm is the set of peers in a scenario, divided
 //     among event loops. A script handles the messages that peers receive.
-//   - A stalled peer has stopped reading, to show the effect on other peers (stall.go).
-//   - A crowd uses several server and client processes to open more connections than one
-//     process has file descriptors for (crowd.go).
+//   - A stalled peer stops reading so that the effect on other peers can be measured
+//     (stall.go).
+//   - A crowd uses several server and client processes to open more connections than the
+//     file descriptor limit of one process allows (crowd.go).
 //   - The cluster benchmark runs three servers through a series of phases, each reported as
 //     a Run (cluster_phases.go). Its clients, called roamers, reconnect and follow move
 //     requests. A visit is one connection of a roamer.
@@ -23,14 +24,16 @@
 //
 // # Interpreting the results
 //
-// Latency runs from the time in the stamp to the end of the read that returned the message,
-// so it includes queueing in this process. If client and server share a machine, server CPU
-// per delivery is the more reliable figure. Open-loop echo measures from the time that a
-// message was scheduled, even if it was sent later. The counts of lost, duplicated and
-// reordered messages are exact, because every peer tracks sequence numbers.
+// Latency is measured from the send time in the payload to the end of the read that
+// returned the message, so it includes queueing in this process. If client and server share
+// a machine, server CPU per delivery is the more reliable figure. Open-loop echo measures
+// from the time that a message was scheduled, even if it was sent later. The counts of
+// lost, duplicated and reordered messages are exact, because every peer tracks sequence
+// numbers.
 //
-// To compare single messages with bare epoll, pass --nats "" to publish to both servers
-// over a WebSocket. Inside hawser, the message still makes a round trip through NATS.
+// To compare the cost of single messages with the bare epoll server, pass --nats "". Both
+// servers then receive publications over a WebSocket. Inside hawser, the message still
+// makes a round trip through NATS.
 //
 // With --stall, all figures except stalled_reset_count describe the peers that keep
 // reading. That figure counts the stalled peers that saw a TCP reset. Closing a stalled
@@ -42,19 +45,18 @@
 //
 // The cluster benchmark assigns clients to nodes round-robin, without health checks, and
 // tries the next node if a connection is refused. --window limits concurrent attempts only
-// while all clients connect at once. After a fault, clients wait up to 50 ms as the
-// protocol requires, and the reported reconnect times include that delay. The number of
-// relayed sessions comes from the nodes' metrics.
+// in the phases where all clients connect simultaneously. After a fault, clients wait up to
+// 50 ms as the protocol requires, and the reported reconnect times include that delay. The
+// number of relayed sessions comes from the nodes' metrics.
 //
 // # Goroutines
 //
-//   - The command's goroutine, called run in comments, drives the scenario and reads the
-//     meters.
-//   - The poll engine reads on one goroutine per core, and the goroutine engine on one per
-//     connection. A loop's state is guarded by its mu, so run can also act on peers.
-//     swarm.close waits for these goroutines.
+//   - The command's goroutine drives the scenario and reads the meters.
+//   - The poll engine uses one reader goroutine per core, and the goroutine engine uses one
+//     per connection. A loop's state is guarded by its mu, so the command's goroutine can
+//     also access the peers. swarm.close waits for these goroutines.
 //   - Each child process has three goroutines, which server.Process.Stop waits for.
-//   - roamers runs dialLoop and expireLoop until roamers.close.
+//   - The dialLoop and expireLoop goroutines run until roamers.close is called.
 //   - A bare server's goroutines end with its process. A crowd client reads commands on its
 //     main goroutine and exits at the end of its input.
 //
@@ -66,8 +68,8 @@
 //
 // # Limits
 //
-// A target outside loopback requires --i-own-this-target. Every scenario is bounded in
-// connections, time and messages. The tool does not support TLS, so that the cost of a load
-// balancer is not attributed to hawser. It rejects a connection count above the process's
-// file descriptor limit.
+// A target with a non-loopback address requires --i-own-this-target. Every scenario is
+// bounded in connections, time and messages. The tool does not support TLS, so that the
+// cost of a load balancer is not attributed to hawser. It rejects a connection count above
+// the process's file descriptor limit.
 package bench

@@ -10,8 +10,9 @@ import (
 // socketTimeout limits dials and blocked writes.
 const socketTimeout = 10 * time.Second
 
-// goroutineEngine reads each connection on its own goroutine. It is portable, but uses more
-// resources than the server under test, so it is meant for systems without the poll engine.
+// goroutineEngine reads each connection on a separate goroutine. It is portable but uses
+// more resources than the server under test, so it is meant for systems where the poll
+// engine is unavailable.
 type goroutineEngine struct {
 	ctx    context.Context
 	cancel context.CancelFunc

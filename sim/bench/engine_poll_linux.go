@@ -37,7 +37,7 @@ type poll struct {
 	sockets []*pollSocket // by descriptor
 	last    int32         // generation of the newest socket
 
-	// Owned by run.
+	// Owned by the run method.
 	events []unix.EpollEvent
 	buf    []byte
 }
@@ -153,8 +153,8 @@ func (p *poll) run() {
 	}
 }
 
-// handle processes one event. The generation check discards events for a socket that was
-// closed after epoll_wait returned and whose descriptor has been reused.
+// handle processes one event. A socket may have been closed and its descriptor reused since
+// epoll_wait returned. The generation check discards events for such a socket.
 func (p *poll) handle(event *unix.EpollEvent) {
 	s := p.sockets[event.Fd]
 	if s == nil || s.generation != event.Pad {
@@ -258,8 +258,8 @@ func (s *pollSocket) watch(writing bool) error {
 // this value. It is small so that the server detects the stall quickly.
 const stallBuffer = 4 << 10
 
-// stall implements staller. A reset is detected immediately, but a FIN stays queued behind
-// the unread data.
+// stall implements staller. A stalled socket detects a reset immediately, but a FIN stays
+// queued behind the unread data.
 func (s *pollSocket) stall() error {
 	if err := unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUF, stallBuffer); err != nil {
 		return os.NewSyscallError("setsockopt", err)

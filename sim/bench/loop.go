@@ -28,8 +28,8 @@ type script interface {
 	refused(p *peer, e *clientv1.Error)
 }
 
-// loop holds a subset of a swarm's peers. Both the engine and run operate on it directly
-// while holding mu.
+// loop holds a subset of a swarm's peers. Both the engine and the command's goroutine
+// access it directly while holding mu.
 type loop struct {
 	// Immutable after newSwarm.
 	swarm  *swarm
@@ -40,7 +40,7 @@ type loop struct {
 	peers  []*peer    // guarded by mu
 	script script     // guarded by mu; if nil, messages are only counted
 	tally  tally      // guarded by mu
-	masks  *rand.Rand // guarded by mu; a benchmark does not need secure masks
+	masks  *rand.Rand // guarded by mu; frame masks need not be secure in a benchmark
 	out    []byte     // guarded by mu; the frame being built
 	body   []byte     // guarded by mu; the message being built
 }
@@ -187,8 +187,8 @@ func (l *loop) refused(p *peer, e *clientv1.Error) {
 	}
 }
 
-// stamped parses a message's stamp and records its order and latency. The caller must hold
-// mu.
+// stamped parses the sequence number and send time in a message, and records the message's
+// order and latency. The caller must hold mu.
 func (l *loop) stamped(p *peer, data []byte) (sent time.Duration, ok bool) {
 	number, sent, ok := readStamp(data)
 	if !ok {

@@ -17,9 +17,9 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestMain is also the program that the tests launch: `serve` is a real node,
-// `bench bare-gws` the compared server. It fails when a test leaves a
-// goroutine of ours behind.
+// TestMain runs the tests and fails if they leak goroutines. The test binary also serves as
+// the child process that the tests launch: `serve` runs a real node, and `bench bare-gws`
+// runs the comparison server.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && !strings.HasPrefix(os.Args[1], "-") {
 		if err := program(os.Args[1], os.Args[2:]); err != nil {
@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
-	settleQuiet = 200 * time.Millisecond // figures of a test binary mean nothing
+	settleQuiet = 200 * time.Millisecond // measurements of a test binary are meaningless anyway
 	os.Exit(testkit.Run(m))
 }
 
@@ -44,7 +44,7 @@ func program(name string, args []string) error {
 	return fmt.Errorf("no program %q", name)
 }
 
-// serveNode is `hawser serve` with flags of the form --key=value.
+// serveNode is the equivalent of `hawser serve`. Flags must have the form --key=value.
 func serveNode(args []string) error {
 	flags := make(map[string]string)
 	for _, arg := range args {
@@ -64,8 +64,8 @@ func serveNode(args []string) error {
 	return n.Run(ctx)
 }
 
-// testProgram launches this binary. Its address space is that of a test with
-// -race, so figures of it mean nothing.
+// testProgram launches the test binary. The binary may be built with -race, so its memory
+// measurements are meaningless.
 func testProgram(args ...string) (*exec.Cmd, error) {
 	path, err := os.Executable()
 	return exec.Command(path, args...), err

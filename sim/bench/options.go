@@ -42,7 +42,7 @@ type options struct {
 	tolerance time.Duration // time after which a message counts as lost
 	stall     string        // fanout only: percentage of stalled clients, such as "1%"
 	servers   int           // crowd only
-	source    int           // crowd's clients only: see swarm.source
+	source    int           // crowd client processes only; see swarm.source
 }
 
 // Upper limits for the flags.
@@ -55,8 +55,8 @@ const (
 	maxWindow   = 4096
 )
 
-// validate returns an error for the first invalid flag, including its value and the
-// accepted range.
+// validate returns an error for the first invalid flag. The error includes the flag's value
+// and the accepted range.
 func (o options) validate() error {
 	for _, n := range []struct {
 		flag               string
@@ -107,8 +107,9 @@ func (o options) codec() codec.Protocol {
 	return codec.Proto
 }
 
-// resolve validates a client URL and resolves its address. Unless own is set, it rejects
-// addresses outside loopback, so that a typo cannot send load to someone else's server.
+// resolve validates a client URL and resolves its address. It rejects non-loopback
+// addresses unless the own parameter is true, so that a typo cannot send load to someone
+// else's server.
 func resolve(ctx context.Context, raw string, own bool) (*url.URL, netip.AddrPort, error) {
 	fail := func(format string, args ...any) (*url.URL, netip.AddrPort, error) {
 		return nil, netip.AddrPort{}, fmt.Errorf("--url: "+format, args...)

@@ -19,8 +19,8 @@ import (
 	"hawser/sim/bench/bare"
 )
 
-// peer is the protocol state of one connection. Input is passed to received, and output
-// goes through loop.send. A peer is guarded by its loop's mu.
+// peer is the protocol state of one connection. Input is passed to the received method, and
+// output goes through loop.send. A peer is guarded by its loop's mu.
 type peer struct {
 	loop        *loop
 	index       int    // position in the swarm
@@ -29,7 +29,7 @@ type peer struct {
 	began       time.Duration
 	phase       phase
 	order       stampOrder
-	in          []byte // an incomplete frame or response head; nil when none
+	in          []byte // incomplete frame or HTTP response header, or nil
 	text        []byte // fragments of an incomplete message, or nil
 	number      uint32 // echo: sequence number of the next message
 	waits       bool   // echo: the last publish was rejected and must be retried

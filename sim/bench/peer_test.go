@@ -17,7 +17,7 @@ import (
 	"hawser/sim/bench/bare"
 )
 
-// scripted is an engine without a network: the test plays the server.
+// scripted is an engine that does not use the network. The test acts as the server.
 type scripted struct{ sockets []*scriptedSocket }
 
 type scriptedSocket struct {
@@ -38,7 +38,7 @@ func (s *scriptedSocket) close()               { s.closed = true }
 
 const upgraded = "HTTP/1.1 101 Switching Protocols\r\nSec-WebSocket-Accept: " + bare.Accept + "\r\n\r\n"
 
-// newScripted returns a swarm of one loop and one dialed peer.
+// newScripted returns a swarm with one loop and one dialed peer.
 func newScripted(t *testing.T, p codec.Protocol) (*swarm, *loop, *peer, *scriptedSocket) {
 	t.Helper()
 	u, err := url.Parse("ws://127.0.0.1:1/ws/demo")
@@ -59,7 +59,7 @@ func newScripted(t *testing.T, p codec.Protocol) (*swarm, *loop, *peer, *scripte
 	return s, l, l.peers[0], e.sockets[0]
 }
 
-// messages is a frame of the server with these messages.
+// messages returns a server frame that contains the given messages.
 func messages(p codec.Protocol, list ...*clientv1.ServerMessage) []byte {
 	var parts [][]byte
 	for _, m := range list {
@@ -114,7 +114,7 @@ func TestPeerCountsWhatItGets(t *testing.T) {
 	}
 }
 
-// fragmented is a message in two frames.
+// fragmented returns the given message split into two frames.
 func fragmented(p codec.Protocol, m *clientv1.ServerMessage) string {
 	whole := messages(p, m)
 	h, _ := frame.Next(whole)
@@ -123,7 +123,8 @@ func fragmented(p codec.Protocol, m *clientv1.ServerMessage) string {
 	return string(first) + string(frame.Append(nil, frame.Continuation, payload[10:]))
 }
 
-// checkSent reads what the peer sent with a guard: request, commands, pong.
+// checkSent validates the peer's output with a frame.Guard. It expects the upgrade request,
+// the commands and a pong.
 func checkSent(t *testing.T, p codec.Protocol, b []byte) {
 	t.Helper()
 	_, frames, _ := bytes.Cut(b, []byte("\r\n\r\n"))
@@ -161,7 +162,7 @@ func TestPeerFailures(t *testing.T) {
 	} {
 		s, l, peer, socket := newScripted(t, codec.Proto)
 		l.arrived(peer, []byte(c.sent))
-		l.arrived(peer, []byte("more")) // means nothing any more
+		l.arrived(peer, []byte("more")) // input is ignored after the peer has closed
 		got := s.takeCounts()
 		if got.failed != 1 || got.ready != 0 || got.firstError == nil || !strings.Contains(got.firstError.Error(), c.want) || !socket.closed {
 			t.Errorf("%s: got %d failed, %v, want %q", name, got.failed, got.firstError, c.want)
@@ -179,7 +180,7 @@ func TestPeerWriteFailure(t *testing.T) {
 	if got := s.takeCounts(); got.failed != 1 || got.firstError == nil {
 		t.Errorf("got %d failed, %v", got.failed, got.firstError)
 	}
-	s.close() // and nothing happens twice
+	s.close() // closing again has no further effect
 }
 
 func FuzzPublicationData(f *testing.F) {
@@ -196,7 +197,7 @@ func FuzzPublicationData(f *testing.F) {
 		}
 		messages, err := codec.DecodeServer(codec.Proto, b[:size])
 		if err != nil || len(messages) != 1 {
-			return // the fast path need not find every fault of a server
+			return // the fast path does not have to detect every malformed message
 		}
 		if p := messages[0].GetPublication(); p != nil && p.Data != nil && !bytes.Contains(b, data) {
 			t.Errorf("got %q, want a part of the record", data)

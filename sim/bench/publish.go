@@ -47,9 +47,9 @@ func (p natsPublisher) publish(data []byte) error       { return p.Publish(p.ten
 func (p natsPublisher) flush(ctx context.Context) error { return p.Flush(ctx) }
 func (p natsPublisher) close()                          { p.Close() }
 
-// socketPublisher publishes over its own WebSocket connection, for servers without NATS. It
-// stops reading after the handshake. Its publish commands have ID 0, so the server does not
-// respond to them.
+// socketPublisher publishes over a dedicated WebSocket connection and is used for servers
+// without NATS. It stops reading after the handshake. Its publish commands have ID 0, so
+// the server does not respond to them.
 type socketPublisher struct {
 	conn    net.Conn
 	codec   codec.Protocol
@@ -99,7 +99,7 @@ func (p *socketPublisher) handshake(c swarmConfig) error {
 
 // connected reads the response to the connect command.
 func (p *socketPublisher) connected(br *bufio.Reader) error {
-	head, err := br.Peek(4) // longest header of a frame under 64 KiB
+	head, err := br.Peek(4) // longest possible header for a frame under 64 KiB
 	if err != nil {
 		return err
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // Report is the result of one command. Programs consume its JSON form, so the meaning of a
-// name must never change.
+// field or measurement name must never change.
 type Report struct {
 	Machine  Machine  `json:"machine"`
 	Protocol string   `json:"protocol"`
@@ -24,8 +24,8 @@ type Report struct {
 	Notes    []string `json:"notes,omitempty"`
 }
 
-// Machine describes the host that generated the load. A loopback target ran on the same
-// host.
+// Machine describes the host that generated the load. If the target had a loopback address,
+// it ran on this host too.
 type Machine struct {
 	OS   string `json:"os"`
 	Arch string `json:"arch"`
@@ -79,7 +79,7 @@ func (r *Run) addLatency(name string, h *latency.Histogram) {
 	r.add(name+"_max_ms", float64(h.Max().Microseconds())/1000)
 }
 
-// addNote adds a footnote to the report, unless it is empty or already present.
+// addNote adds a footnote to the report, unless the text is empty or already present.
 func (r *Report) addNote(text string) {
 	if text != "" && !slices.Contains(r.Notes, text) {
 		r.Notes = append(r.Notes, text)
@@ -95,7 +95,7 @@ func (r *Run) value(name string) (float64, bool) {
 	return 0, false
 }
 
-// compared lists the server cost measurements for which ratios are reported.
+// compared lists the measurements of server cost that are also reported as ratios.
 var compared = []string{"server_cpu_us_per_connection", "server_cpu_ns_per_delivery", "server_cpu_us_per_echo", "server_cpu_us_per_publication",
 	"user_bytes_per_connection", "rss_bytes_per_connection"}
 
@@ -217,8 +217,8 @@ func row(w io.Writer, name string, runs []Run, cell func(Run) string) {
 	fmt.Fprintln(w)
 }
 
-// number formats v with up to three decimal places. Larger numbers get fewer, because the
-// extra digits would be noise.
+// number formats v with up to three decimal places. Larger numbers get fewer decimal
+// places, because the extra digits would be noise.
 func number(v float64) string {
 	digits := 0
 	switch {

@@ -15,7 +15,7 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "rewrite the golden files")
 
-// sample is a report with every kind of part.
+// sample returns a report that includes every kind of section.
 func sample() *Report {
 	var h latency.Histogram
 	for i := range 1000 {
@@ -43,7 +43,7 @@ func sample() *Report {
 			r.Runs = append(r.Runs, fanout)
 		}
 	}
-	// Of one target, and with figures that the others do not have.
+	// These runs cover only one target and have measurements that the other runs lack.
 	stalled := Run{Target: "hawser", Scenario: "fanout", Case: "burst 16, 1% stalled", Conns: 1000}
 	stalled.add("lost_count", 0)
 	stalled.add("stalled_count", 10)
@@ -54,7 +54,7 @@ func sample() *Report {
 	crowd.addWeight(weight{known: true},
 		weight{servers: server.Usage{RSS: 204_000 * 1500, Heap: 204_000 * 900, Stack: 204_000 * 200, Runtime: 204_000 * 100, Go: true},
 			kernel: server.Memory{Slab: 204_000 * 9500}, known: true}, 204_000)
-	r.Runs = slices.Insert(r.Runs, 3, stalled, crowd) // after hawser's, as in a real run
+	r.Runs = slices.Insert(r.Runs, 3, stalled, crowd) // insert after hawser's runs, as in a real report
 	r.compare()
 	return r
 }

@@ -102,10 +102,10 @@ func runIdle(ctx context.Context, t *target, o options) ([]Run, error) {
 	return []Run{r}, nil
 }
 
-// settleQuiet is how long the resident set size must stop falling before it counts as
-// stable. It exceeds the 10 s for which JetStream caches the journal writes from a burst of
-// connects (CacheExpire in nats-server). That cache takes up to 4 MB regardless of the
-// number of connections. Tests shorten this interval.
+// settleQuiet is how long the resident set size must go without falling before it counts as
+// stable. It is longer than 10 s because JetStream caches the journal writes from a burst
+// of connections for that long (CacheExpire in nats-server). The cache uses up to 4 MB
+// regardless of the number of connections. Tests shorten this interval.
 var settleQuiet = 13 * time.Second
 
 const (
@@ -141,9 +141,10 @@ func settle(ctx context.Context, m server.Meter) error {
 	return nil
 }
 
-// warmUp triggers the server's one-time allocations, such as pools, shards and the
-// channel's NATS subscription, so that they are not attributed to connections. It uses only
-// a few connections, because leftover memory would make later connections look cheaper.
+// warmUp triggers the server's one-time allocations so that they are not attributed to
+// connections. These include pools, shards and the channel's NATS subscription. It uses
+// only a few connections, because leftover memory would make later connections look
+// cheaper.
 func warmUp(ctx context.Context, t *target, o options) error {
 	o.conns = min(o.conns, 16)
 	s, err := newSwarm(t.swarmConfig(o))
@@ -256,7 +257,7 @@ func (f *fanout) measure(ctx context.Context, burst int) (Run, error) {
 	return r, nil
 }
 
-// round publishes one burst and waits for its delivery. complete is false if some messages
+// round publishes one burst and waits for its delivery. It returns false if some messages
 // did not arrive within --loss-timeout.
 func (f *fanout) round(ctx context.Context, burst int) (complete bool, err error) {
 	want := 0
@@ -279,12 +280,14 @@ func (f *fanout) round(ctx context.Context, burst int) (complete bool, err error
 	return f.swarm.awaitReceived(ctx, want, f.options.tolerance)
 }
 
-// awaitReceived waits until want publications have arrived since the last takeCounts.
+// awaitReceived waits until the given number of publications have arrived since the last
+// call to takeCounts.
 func (s *swarm) awaitReceived(ctx context.Context, want int, most time.Duration) (bool, error) {
 	return s.await(ctx, want, most, s.received)
 }
 
-// await waits until count reaches want. It returns false on timeout.
+// await waits until the count callback reaches the given value. It returns false on
+// timeout.
 func (s *swarm) await(ctx context.Context, want int, most time.Duration, count func() int) (bool, error) {
 	for begin := s.now(); count() < want; {
 		if s.now()-begin > most {
@@ -395,9 +398,9 @@ func (s *swarm) closedLoop(ctx context.Context, d time.Duration) error {
 	return nil
 }
 
-// openLoop sends at a fixed rate for d, rotating through the peers, without waiting for
-// responses. It then waits for outstanding responses so that slow ones are included in the
-// results.
+// openLoop sends messages at a fixed rate for the duration d. It rotates through the peers
+// and does not wait for responses. At the end, it waits for outstanding responses so that
+// the results include slow responses.
 func (s *swarm) openLoop(ctx context.Context, d, tolerance time.Duration, rate int) error {
 	begin, sent := s.now(), 0
 	next := make([]int, len(s.loops))
@@ -423,7 +426,7 @@ func (s *swarm) openLoop(ctx context.Context, d, tolerance time.Duration, rate i
 	return err
 }
 
-// eachPeer calls do for each peer with its loop's mu held.
+// eachPeer calls the do callback for each peer while holding the mutex of the peer's loop.
 func (s *swarm) eachPeer(do func(*echo, *peer)) {
 	s.each(func(l *loop) {
 		for _, p := range l.peers {

@@ -106,8 +106,8 @@ func (l *loop) stall(p *peer) error {
 	return p.socket.(staller).stall()
 }
 
-// replaceStalled closes the stalled peers and dials n new peers that expect number as the
-// next sequence number. No messages may be in flight.
+// replaceStalled closes the stalled peers and dials n new peers, which expect the given
+// sequence number next. It must not be called while messages are in flight.
 func (s *swarm) replaceStalled(ctx context.Context, n int, number uint32) error {
 	s.each(func(l *loop) {
 		for _, p := range l.peers {

@@ -55,8 +55,8 @@ func TestBareEpollSpeaksJSON(t *testing.T) {
 	wantValue(t, r.Runs[0], "lost_count", zero)
 }
 
-// The bare epoll server closes who does not read. That is no failure of the
-// run, and does not end it.
+// TestStalledReadersAreCut verifies that a run continues without an error when the bare
+// epoll server disconnects clients that have stopped reading.
 func TestStalledReadersAreCut(t *testing.T) {
 	t.Parallel()
 	c, err := server.StartBare(t.Context(), testProgram, "bare-epoll")

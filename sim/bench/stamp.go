@@ -19,8 +19,7 @@ const (
 	minPayload = stampEnd + 1
 )
 
-// newStampedPayload returns a payload of size bytes, or minPayload bytes if size is
-// smaller.
+// newStampedPayload returns a payload of the given size, but at least minPayload bytes.
 func newStampedPayload(size int) []byte {
 	b := bytes.Repeat([]byte{'x'}, max(size, minPayload))
 	b[0], b[len(b)-1] = '"', '"'
@@ -63,11 +62,11 @@ func putHex(dst []byte, v uint64) {
 	}
 }
 
-// stampOrder tracks the sequence numbers that one peer receives on one channel, to detect
-// lost, reordered and duplicated messages. The zero value expects 0.
+// stampOrder detects lost, reordered and duplicated messages by tracking the sequence
+// numbers that one peer receives on one channel. The zero value expects sequence number 0.
 type stampOrder struct {
 	next    uint32              // next expected sequence number
-	missing map[uint32]struct{} // numbers below next that have not arrived
+	missing map[uint32]struct{} // sequence numbers lower than the next field that have not arrived
 }
 
 // arrival classifies a received sequence number.
@@ -102,7 +101,7 @@ func (o *stampOrder) observe(n uint32) arrival {
 	return arrivedTwice
 }
 
-// lost returns how many sequence numbers below sent have not arrived.
+// lost returns the number of missing messages, given how many were sent.
 func (o *stampOrder) lost(sent uint32) int {
 	n := len(o.missing)
 	if sent > o.next {

@@ -18,8 +18,8 @@ import (
 // engine opens and reads the sockets of a swarm, using either epoll or one goroutine per
 // connection.
 type engine interface {
-	// dial starts a connection. The engine later calls opened, arrived and fail on the
-	// peer's loop. dial is called with the loop's mu held.
+	// dial starts a connection and is called with the loop's mu held. The engine later
+	// calls the opened, arrived and fail methods of the peer's loop.
 	dial(p *peer) (socket, error)
 	// close stops reading and waits for the engine's goroutines to exit.
 	close()
@@ -38,7 +38,7 @@ type swarm struct {
 	loops   []*loop
 	slots   chan struct{} // semaphore for pending connection attempts; never closed
 
-	// Owned by run.
+	// Owned by the command's goroutine.
 	dialed int
 }
 
@@ -56,9 +56,9 @@ type swarmConfig struct {
 }
 
 // sourcePorts is the number of connections per source address. It is less than half of the
-// 28,232 ports in the default net.ipv4.ip_local_port_range. connect(2) prefers every second
-// port, and rescans all of those for each new connection once they are in use. Ports from
-// the previous swarm may also still be in TIME_WAIT.
+// 28,232 ports in the default net.ipv4.ip_local_port_range. The reason is that connect(2)
+// prefers every other port. Once those ports are all in use, it rescans them for each new
+// connection. In addition, ports from the previous swarm may still be in TIME_WAIT.
 const sourcePorts = 10_000
 
 // sources returns the number of source addresses needed for n connections.
@@ -105,8 +105,8 @@ func (s *swarm) now() time.Duration { return time.Since(s.epoch) }
 func (s *swarm) release() { <-s.slots }
 
 // connect adds n peers and waits until all of them have subscribed or failed. It limits
-// concurrent attempts to the window size and starts at most rate attempts per second; 0
-// means no limit. channel returns the channel of each peer.
+// concurrent attempts to the window size. The rate parameter limits attempts per second,
+// and 0 means no limit. The channel callback returns the channel for each peer.
 func (s *swarm) connect(ctx context.Context, n, rate int, channel func(index int) string) error {
 	begin := s.now()
 	for i := range n {
@@ -145,7 +145,7 @@ func (s *swarm) settled(ctx context.Context) error {
 	return nil
 }
 
-// each calls do for each loop, with its mu held.
+// each calls the do callback for each loop while holding that loop's mutex.
 func (s *swarm) each(do func(*loop)) {
 	for _, l := range s.loops {
 		l.mu.Lock()
@@ -154,7 +154,7 @@ func (s *swarm) each(do func(*loop)) {
 	}
 }
 
-// setScript calls make for each loop and installs the resulting script.
+// setScript installs a script in each loop, using the given function to create it.
 func (s *swarm) setScript(make func(*loop) script) {
 	s.each(func(l *loop) { l.script = make(l) })
 }
@@ -183,15 +183,15 @@ func (s *swarm) responseCount() int {
 	return n
 }
 
-// lost returns how many messages with sequence numbers below sent have not reached the
-// subscribed peers.
+// lost returns the number of messages that have not reached the subscribed peers, given how
+// many were sent.
 func (s *swarm) lost(sent uint32) int {
 	all, _ := s.losses(sent)
 	return all
 }
 
-// losses returns the same total as lost, and the part of it missed by cluster clients that
-// moved.
+// losses returns the same total as the lost method. It also returns how many of those
+// messages were missed by clients that moved to another node.
 func (s *swarm) losses(sent uint32) (all, inMoves int) {
 	s.each(func(l *loop) {
 		for _, p := range l.peers {

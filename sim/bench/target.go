@@ -21,8 +21,8 @@ type target struct {
 	meter server.Meter
 	child *server.Process // nil if the server was not spawned
 
-	// Owned by run.
-	source int // first source address of the next swarm; see swarm.source
+	// Owned by the command's goroutine.
+	source int // index of the next swarm's first source address; see swarm.source
 }
 
 // openTargets starts or resolves the servers to measure, with hawser first. The caller must
@@ -103,8 +103,8 @@ func (t *target) publisher(ctx context.Context, o options, channel string) (publ
 	return dialSocket(ctx, t.swarmConfig(o), channel)
 }
 
-// metered returns the server's resource usage before and after calling do. known is false
-// if the target has no meter.
+// metered returns the server's resource usage before and after it calls the do callback.
+// The known result is false if the target has no meter.
 func (t *target) metered(ctx context.Context, do func() error) (before, after server.Usage, known bool, err error) {
 	before, err = t.meter.Read(ctx)
 	known = !errors.Is(err, server.ErrNoMeter)
@@ -121,7 +121,7 @@ func (t *target) metered(ctx context.Context, do func() error) (before, after se
 	return before, after, true, err
 }
 
-// addCPU records the server's CPU time per operation for n operations, in the given unit.
+// addCPU records the server's CPU time divided by n operations, in the given unit.
 func (r *Run) addCPU(before, after server.Usage, known bool, unit time.Duration, name string, n int) {
 	if known && n > 0 {
 		r.add(name, float64(after.CPU-before.CPU)/float64(unit)/float64(n))

@@ -13,8 +13,8 @@ import (
 	"hawser/sim/report"
 )
 
-// chaosClients is all but the faults of servers. The crowd with keep=2 has so short
-// a history that clients which are away for a moment miss some of it.
+// chaosClients is the whole scenario except for the server faults. The client group with
+// keep=2 retains so little history that even a brief disconnect can cause a gap.
 const chaosClients = `
 scenario chaos
 proves I1 I2 I3 I4 I10 I12 L2
@@ -38,7 +38,8 @@ every %[6]d6ms offline 1 for 4s
 settle 40s
 `
 
-// serverFaults come one after the other, as the promise is about each of them.
+// serverFaults lists faults that do not overlap, because the guarantee applies to each
+// fault separately.
 const serverFaults = `
 at 1s every 50s crash random for 2s
 at 6s every 50s nats-stop servers=leader for 2s
@@ -59,17 +60,17 @@ at 20s every 30s pause random for 9s
 length 30s
 `
 
-// TestChaos: everything that can fail does, with 3 nodes, 3 NATS servers and many
-// clients. What a client sees of a channel with history is each publication once
-// and in order, or it is told of the gap. HAWSER_SCALE=full runs the size of
-// deploy/manual/reference/benchmarks.md, and go test -artifacts keeps the trace.
+// TestChaos injects failures into every component of a cluster with 3 nodes, 3 NATS servers
+// and many clients. On channels with history, each client must receive every publication
+// once and in order, or be notified of a gap. Set HAWSER_SCALE=full to run at the scale
+// used in deploy/manual/reference/benchmarks.md. Use go test -artifacts to keep the trace.
 func TestChaos(t *testing.T) {
 	t.Parallel()
 	playChaos(t, programs(t), chaosClients+serverFaults, "cluster event", "evicted while running; the node keeps its connections and registers again", "nats error")
 }
 
-// TestChaosEmbedded is TestChaos with the NATS servers inside the nodes, which die
-// with them.
+// TestChaosEmbedded is like TestChaos, but uses embedded NATS servers, which crash together
+// with their nodes.
 func TestChaosEmbedded(t *testing.T) {
 	t.Parallel()
 	p := programs(t)
@@ -77,16 +78,16 @@ func TestChaosEmbedded(t *testing.T) {
 	playChaos(t, p, chaosClients+nodeFaults, "cluster event", "evicted while running; the node keeps its connections and registers again", "nats error", "nats server")
 }
 
-// playChaos plays a scenario in which nodes may log the errors provoked, and judges
-// what it is there for.
+// playChaos runs a scenario and checks the invariants that it lists. The provoked parameter
+// lists the errors that nodes are allowed to log.
 func playChaos(t *testing.T, p Programs, text string, provoked ...string) {
 	t.Helper()
-	// A client on a dead path notices after 10 s, and then waits for up to 20 s.
+	// A client takes 10 s to detect a dead network path and then backs off for up to 20 s.
 	full := os.Getenv("HAWSER_SCALE") == "full"
 	if full {
 		text = strings.NewReplacer("length 50s", "length 3m", "length 30s", "length 3m").Replace(fmt.Sprintf(text, 1000, 50, 400, 100, 100, 33))
 	} else {
-		text = fmt.Sprintf(text, 25, 10, 15, 10, 25, 133) // each client has as many faults, and as much to read
+		text = fmt.Sprintf(text, 25, 10, 15, 10, 25, 133) // same number of faults and messages per client as at full scale
 	}
 	s := parse(t, text)
 	gaps := newGapJudge(t, s)
@@ -98,7 +99,7 @@ func playChaos(t *testing.T, p Programs, text string, provoked ...string) {
 	}
 	defer file.Close()
 	trace := report.NewTrace(file, t.Name())
-	healed, late := false, 0 // publications stored after the faults
+	healed, late := false, 0 // late counts the publications stored after the last fault
 	wanted := 2 * len(gaps.ledgers)
 	r := p.play(t, text, gaps.take, trace.Observe, func(e *event.Event) {
 		switch e.Kind {
@@ -123,15 +124,15 @@ func playChaos(t *testing.T, p Programs, text string, provoked ...string) {
 	if err := trace.Flush(); err != nil {
 		t.Error(err)
 	}
-	r.Checks = slices.DeleteFunc(r.Checks, func(c report.Check) bool { return !slices.Contains(s.Proves, c.ID) }) // others have limits of time
+	r.Checks = slices.DeleteFunc(r.Checks, func(c report.Check) bool { return !slices.Contains(s.Proves, c.ID) }) // the other invariants have deadlines
 	wantUnbroken(t, r, s.Proves...)
 	t.Logf("%d subscriptions were resumed, %d of them recovered; gaps: %d of what was trimmed, %d of what the stream still held",
 		gaps.resumed, gaps.whole, gaps.trimmed, gaps.owed)
 	if most := gaps.whole / 10_000; gaps.owed > most {
 		t.Errorf("%d gaps were reported of what the stream still held: want at most %d, one in ten thousand resumes", gaps.owed, most)
 	}
-	// Nodes answer most from memory, so that few clients miss what was trimmed, and
-	// in a short run maybe none.
+	// Nodes serve most recoveries from memory, so few clients miss publications that were
+	// trimmed from the stream. In a short run, there may be no such clients.
 	if gaps.resumed == 0 || full && gaps.trimmed == 0 {
 		t.Errorf("%d subscriptions were resumed and %d gaps reported: the faults had no effect", gaps.resumed, gaps.trimmed)
 	}

@@ -29,7 +29,8 @@ func (m *machine) damageDisk(how string) error {
 // backup returns the path of the disk copy taken at the start of the run.
 func (m *machine) backup() string { return filepath.Join(m.dir, "backup") }
 
-// refill replaces dir with a copy of the directory by. If by is empty, it leaves dir empty.
+// refill replaces dir with a copy of the source directory. If no source is given, it leaves
+// dir empty.
 func refill(dir, by string) error {
 	if err := os.RemoveAll(dir); err != nil {
 		return err
@@ -40,8 +41,8 @@ func refill(dir, by string) error {
 	return os.CopyFS(dir, os.DirFS(by))
 }
 
-// tear truncates a file in the middle of its last line, as a power failure may do to
-// unsynced appends. Nodes sync all other files.
+// tear truncates a file in the middle of its last line, which simulates the effect of a
+// power failure on unsynced appends. Nodes sync all their other files.
 func tear(file string) error {
 	info, err := os.Stat(file)
 	if errors.Is(err, os.ErrNotExist) {

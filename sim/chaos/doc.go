@@ -9,8 +9,8 @@
 //   - A machine runs successive processes of one node on the same disk.
 //   - A broker is a NATS server that runs in its own process.
 //   - The Network proxies the traffic between all of these. A stream is one proxied
-//     connection, a way is one direction of a stream, and a Toxic describes the impairments
-//     applied to it.
+//     connection, and a way is one direction of a stream. A Toxic describes the impairments
+//     applied to one direction.
 //
 // # Proxied traffic
 //
@@ -46,8 +46,8 @@
 // # Queues
 //
 // Each direction of a stream buffers 32 chunks of up to 16 KiB. When the buffer is full,
-// the sender blocks, as it would on a full TCP window. The last 64 KiB of each process's
-// log are kept.
+// the sender blocks, as it would on a full TCP window. At most the last 64 KiB of each
+// process's log are kept.
 //
 // # Safety
 //

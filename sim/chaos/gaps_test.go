@@ -11,15 +11,16 @@ import (
 	"hawser/sim/scenario"
 )
 
-// ledger is what was published on one channel, by one writer: number n, counted
-// from 1, has the stream's number seqs[n-1].
+// ledger records the publications that one writer sent to one channel. Publications are
+// numbered from 1, and publication n has the stream sequence number seqs[n-1].
 type ledger struct {
-	seqs  []uint64        // 0: not acknowledged yet
-	acked []time.Duration // when it was
-	heal  uint64          // how many there were after the last fault
+	seqs  []uint64        // 0 if not yet acknowledged
+	acked []time.Duration // time of each acknowledgment
+	heal  uint64          // number of publications when the last fault ended
 }
 
-// due is what was acknowledged by then, up to the last such publication.
+// due returns the sequence numbers up to the last publication that was acknowledged by the
+// given time.
 func (l *ledger) due(by time.Duration) []uint64 {
 	n := len(l.seqs)
 	for n > 0 && (l.seqs[n-1] == 0 || l.acked[n-1] > by) {
@@ -28,32 +29,32 @@ func (l *ledger) due(by time.Duration) []uint64 {
 	return l.seqs[:n]
 }
 
-// position is a place in one epoch of a stream.
+// position is a sequence number in one epoch of a JetStream stream.
 type position struct {
 	epoch string
 	seq   uint64
 }
 
-// thread is the model of one channel as one client sees it: the numbers 1, 2,
-// 3, … each once, but for holes that were reported to the client.
+// thread models one client's view of one channel. The client must receive publications 1,
+// 2, 3 and so on exactly once, except for gaps that were reported to it.
 type thread struct {
-	last   uint64 // number of the last publication
-	seq    uint64 // where it is in the stream
+	last   uint64 // number of the last publication received
+	seq    uint64 // stream sequence number of that publication
 	holes  []hole
-	open   bool // nothing came after the last hole
+	open   bool // no publication has arrived since the last gap
 	faults []string
-	back   bool // it has all that is stored, and of that something from after the last fault
+	back   bool // the client has caught up and has received a publication sent after the last fault
 }
 
-// hole is a gap that was reported.
+// hole is a gap that was reported to the client.
 type hole struct {
-	after       uint64 // number of the publication before it
-	before      uint64 // of the one after it; 0 when none came
+	after       uint64 // number of the last publication before the gap
+	before      uint64 // number of the first publication after the gap; 0 if none has arrived
 	since, from position
-	sent        uint64 // number of the last publication that was sent by then
+	sent        uint64 // number of the last publication sent before the gap was reported
 }
 
-// take judges one publication.
+// take checks one received publication.
 func (t *thread) take(n, seq uint64) {
 	switch {
 	case n <= t.last:
@@ -62,7 +63,7 @@ func (t *thread) take(n, seq uint64) {
 	case seq <= t.seq:
 		t.fault("publication %d has seq %d, and %d had %d: the stream's numbers went back", n, seq, t.last, t.seq)
 	case t.open:
-		t.holes[len(t.holes)-1].before = n // judged with the ledger
+		t.holes[len(t.holes)-1].before = n // checked later against the ledger
 	case n != t.last+1:
 		t.fault("silent gap: publication %d (seq %d) came after %d (seq %d)", n, seq, t.last, t.seq)
 	}
@@ -70,14 +71,14 @@ func (t *thread) take(n, seq uint64) {
 	t.last, t.seq = n, seq
 }
 
-// gap takes the SDK's report that publications may be missing. sent is the number of
-// the last one that was sent by then.
+// gap records the SDK's notification that publications may be missing. The sent parameter
+// is the number of the last publication sent so far.
 func (t *thread) gap(since, from position, sent uint64) {
 	if since.epoch == "" || from.epoch == "" {
 		t.fault("a gap from %v to %v: a channel with history has positions", since, from)
 		return
 	}
-	if t.open { // one after the other, without a publication between
+	if t.open { // two consecutive gaps with no publication between them
 		last := &t.holes[len(t.holes)-1]
 		if since != last.from {
 			t.fault("a gap since %v follows one up to %v", since, last.from)
@@ -91,25 +92,25 @@ func (t *thread) gap(since, from position, sent uint64) {
 	t.holes, t.open = append(t.holes, hole{after: t.last, since: since, from: from, sent: sent}), true
 }
 
-// fault keeps the first few.
+// fault records a violation. Only the first five are kept.
 func (t *thread) fault(format string, args ...any) {
 	if len(t.faults) < 5 {
 		t.faults = append(t.faults, fmt.Sprintf(format, args...))
 	}
 }
 
-// verdict is what a thread comes to in the end.
+// verdict is the final result for one client on one channel.
 type verdict struct {
 	faults  []string
-	trimmed int // holes whose position the stream had given up
-	// owed are holes though the stream still had the client's position. A client that
-	// has had nothing yet is at 0, from where nodes cannot prove that nothing was
-	// trimmed: such a hole counts as trimmed.
+	trimmed int // gaps in which the client's position had been trimmed from the stream
+	// owed counts the gaps that were reported even though the stream still held the
+	// client's position. A client that has received nothing is at position 0, where nodes
+	// cannot prove that nothing was trimmed. Such a gap counts as trimmed.
 	owed int
 }
 
-// judge compares a thread with what was stored, of which the stream keeps the
-// last keep publications.
+// judge compares what the client received with the stored publications. The keep parameter
+// is the number of publications that the stream retains.
 func (t *thread) judge(seqs []uint64, keep int) verdict {
 	v := verdict{faults: t.faults}
 	for _, h := range t.holes {
@@ -123,13 +124,13 @@ func (t *thread) judge(seqs []uint64, keep int) verdict {
 			v.trimmed++
 		}
 	}
-	if end := uint64(len(seqs)); t.last < end && !t.open { // weigh has judged an open hole
+	if end := uint64(len(seqs)); t.last < end && !t.open { // an open gap has already been checked by weigh
 		v.faults = append(v.faults, fmt.Sprintf("silent gap: %d of %d publications came, and no more", t.last, end))
 	}
 	return v
 }
 
-// weigh counts the publications that are missing outside of what was reported.
+// weigh counts the missing publications that lie outside the reported gap.
 func (h hole) weigh(seqs []uint64) (beyond int) {
 	end := uint64(len(seqs))
 	if h.before > 0 {
@@ -143,21 +144,22 @@ func (h hole) weigh(seqs []uint64) (beyond int) {
 	return beyond
 }
 
-// gapJudge holds each client on each channel against the model, by the events of a
-// run whose clients subscribe before the first publication, and whose crowds have
-// keep. I1 to I4 judge the same with less: they do not know all that a stream holds.
+// gapJudge uses the events of a run to check every client and channel against the model.
+// All clients must subscribe before the first publication, and every client group must set
+// keep. Invariants I1 to I4 check the same properties, but without knowing the full
+// contents of the stream.
 type gapJudge struct {
 	t       *testing.T
-	keep    map[string]int                // how many publications of a channel the stream holds
+	keep    map[string]int                // number of publications that the stream retains for each channel
 	ledgers map[string]*ledger            // by channel
-	numbers map[string]int                // of publications in their channel, by id
-	threads map[string]map[string]*thread // by client, by channel
+	numbers map[string]int                // each publication's number within its channel, by ID
+	threads map[string]map[string]*thread // by client and channel
 
-	healed bool // no fault is left
-	away   int  // threads that are not back
+	healed bool // all faults have ended
+	away   int  // number of threads that have not caught up
 
-	resumed, whole        int // subscriptions taken up again, and of these recovered
-	faults, trimmed, owed int // as in verdict
+	resumed, whole        int // resubscriptions, and how many of them recovered fully
+	faults, trimmed, owed int // see the verdict type
 }
 
 func newGapJudge(t *testing.T, s *scenario.Scenario) *gapJudge {
@@ -172,8 +174,7 @@ func newGapJudge(t *testing.T, s *scenario.Scenario) *gapJudge {
 	return j
 }
 
-// deliverWithin is how long an acknowledged publication may be on its way to a
-// client.
+// deliverWithin is how long an acknowledged publication may take to reach a client.
 const deliverWithin = 5 * time.Second
 
 func (j *gapJudge) take(e *event.Event) {
@@ -202,7 +203,7 @@ func (j *gapJudge) take(e *event.Event) {
 		if e.OK {
 			j.whole++
 		}
-	case event.Disconnected: // maybe after the last fault, and from one of them
+	case event.Disconnected: // a fault can cause a disconnect even after it has ended
 		for _, th := range j.threads[e.Client] {
 			if th.back {
 				th.back = false
@@ -234,12 +235,14 @@ func (j *gapJudge) take(e *event.Event) {
 	}
 }
 
-// caughtUp reports whether each client has had, on each of its channels, all that was
-// stored by then, and something that was published after the last fault.
+// caughtUp reports whether every client has caught up on all its channels. A client has
+// caught up once it has received everything stored so far, including a publication sent
+// after the last fault.
 func (j *gapJudge) caughtUp() bool { return j.healed && j.away == 0 }
 
-// TestCaughtUp: a client that reads what it missed is back with the last of it. A run
-// that ended earlier would take the rest for lost.
+// TestCaughtUp verifies that a recovering client counts as caught up only after it receives
+// the last publication that it missed. If a run ended earlier, the remaining publications
+// would be counted as lost.
 func TestCaughtUp(t *testing.T) {
 	const channel = "acme/news"
 	j := &gapJudge{t: t, ledgers: map[string]*ledger{channel: {}}, numbers: make(map[string]int), threads: make(map[string]map[string]*thread)}
@@ -272,10 +275,11 @@ func TestCaughtUp(t *testing.T) {
 	}
 }
 
-// TestGapModel: the model accepts what is promised, and finds each way to break it.
+// TestGapModel verifies that the model accepts correct behavior and detects each kind of
+// violation.
 func TestGapModel(t *testing.T) {
 	const keep = 3
-	stored := []uint64{10, 20, 30, 40, 50, 60} // numbers 1 to 6
+	stored := []uint64{10, 20, 30, 40, 50, 60} // publications 1 to 6
 	hear := func(n uint64) func(*thread) { return func(th *thread) { th.take(n, n*10) } }
 	gap := func(since, from uint64) func(*thread) {
 		return func(th *thread) {

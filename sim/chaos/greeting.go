@@ -12,15 +12,17 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// maxHelloBytes is the size limit of a peer hello message. See cluster/peer.
+// maxHelloBytes is the size limit of the hello message that starts a peer connection. See
+// cluster/peer.
 const maxHelloBytes = 1 << 10
 
 // greetWithin is the timeout for a node to send its hello.
 const greetWithin = 5 * time.Second
 
-// greeting reads the hello from a peer connection and returns the sender's node ID. The
-// port cannot identify the sender, because all nodes dial the same address for a given
-// peer. Without certificates, every peer connection starts with a plaintext hello.
+// greeting reads the hello message from a peer connection and returns the sender's node ID.
+// The port does not identify the sender, because all nodes dial the same address for a
+// given peer. When no certificates are configured, every peer connection starts with a
+// plaintext hello.
 func greeting(c net.Conn) (from string, read []byte, err error) {
 	_ = c.SetReadDeadline(time.Now().Add(greetWithin)) // if this fails, so does the next read
 	head := make([]byte, 2, 2+maxHelloBytes)

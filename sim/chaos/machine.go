@@ -128,7 +128,7 @@ func yamlOf(c config.Config) []byte {
 			continue
 		}
 		name, _ := strings.CutPrefix(k.Path, k.Section()+".")
-		if name == k.Path { // channels is a top-level key
+		if name == k.Path { // the "channels" key is at the top level
 			fmt.Fprintf(&text, "%s: %s\n", k.Path, value)
 			continue
 		}

@@ -15,8 +15,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestMain runs the tests, or one of the processes that they start: this
-// binary then does what `hawser serve` and `hawser sim nats-server` do.
+// TestMain runs the tests. When the test binary is started as a child process, it acts as
+// `hawser serve` or `hawser sim nats-server` instead.
 func TestMain(m *testing.M) {
 	if len(os.Args) < 3 || strings.HasPrefix(os.Args[1], "-") {
 		os.Exit(testkit.Run(m))
@@ -50,7 +50,7 @@ func serve(file string) error {
 	return n.Run(ctx)
 }
 
-// programs are those of a test's run.
+// programs returns the Programs for a test run.
 func programs(t *testing.T) Programs {
 	t.Helper()
 	own, err := os.Executable()

@@ -64,9 +64,9 @@ func (s NATSServer) options() (*server.Options, error) {
 	if o.Host, o.Port, err = hostPort(s.Listen); err != nil || s.Route == "" {
 		return o, err
 	}
-	// Hide the real addresses so that all traffic goes through the proxies. Servers
-	// advertise an unused address to each other and connect only through their configured
-	// routes.
+	// Hide the real addresses so that all traffic goes through the proxies. The servers
+	// advertise an unused address to each other, so they can connect only through their
+	// configured routes.
 	o.Cluster = server.ClusterOpts{Name: "sim", NoAdvertise: true, Advertise: "127.0.0.1:1"}
 	if o.Cluster.Host, o.Cluster.Port, err = hostPort(s.Route); err != nil {
 		return nil, err

@@ -15,22 +15,22 @@ import (
 )
 
 // Network proxies connections between named endpoints and applies the matching rules to
-// each direction. Clients are named "c0", "c1" and so on, nodes start at "n1", and NATS
-// servers start at "nats1". All methods are safe for concurrent use.
+// each direction. Clients are named "c0", "c1" and so on. Node names start at "n1", and
+// NATS server names at "nats1". All methods are safe for concurrent use.
 type Network struct {
 	random func() *rand.Rand // returns a new generator for one direction of a stream
 	group  sync.WaitGroup    // acceptLoop and the goroutines of streams
 
 	mu        sync.Mutex
 	links     []rule // baseline conditions; the last matching rule applies
-	faults    []rule // all matching rules apply, in addition to the link
+	faults    []rule // every matching rule applies on top of the baseline
 	changed   chan struct{}
 	streams   map[*stream]bool
 	listeners []net.Listener
 	closed    bool
 }
 
-// rule applies a Toxic to the traffic from one group of endpoints to another.
+// rule applies impairments to the traffic from one group of endpoints to another.
 type rule struct {
 	id       string
 	from, to []string
@@ -48,7 +48,7 @@ func NewNetwork(seed uint64) *Network {
 }
 
 // Link sets the baseline conditions from one group to another. If several links match, the
-// last one applies. Groups are lists of the patterns that scenario.Fits accepts.
+// last one applies. A group is a list of patterns in the syntax of scenario.MatchesHost.
 func (n *Network) Link(from, to []string, t Toxic) {
 	n.add(&n.links, rule{from: from, to: to, toxic: t})
 }
@@ -113,9 +113,9 @@ func fits(group []string, end string) bool {
 // errCut is returned by Dial and Listen after Close.
 var errCut = errors.New("chaos: the network is closed")
 
-// Dial connects two named endpoints. The second listens on address. It blocks while the
-// link is cut, as if the SYN had been lost. The returned connection is an in-memory pipe,
-// so only the proxy's side uses a file descriptor.
+// Dial connects two named endpoints. The destination must be listening on address. Dial
+// blocks while the link is cut, as if the SYN had been lost. The returned connection is an
+// in-memory pipe, so only the proxy's side uses a file descriptor.
 func (n *Network) Dial(ctx context.Context, from, to, address string) (net.Conn, error) {
 	if err := n.handshake(ctx, from, to); err != nil {
 		return nil, err
@@ -156,8 +156,8 @@ func (n *Network) handshake(ctx context.Context, from, to string) error {
 }
 
 // Listen opens a proxy port for the endpoint that listens on address. For each connection,
-// sender identifies the originating endpoint. Any bytes that sender reads to do so are
-// forwarded.
+// the sender callback identifies the originating endpoint. Any bytes that the callback
+// reads are still forwarded.
 func (n *Network) Listen(host, to, address string, sender func(net.Conn) (from string, read []byte, err error)) (string, error) {
 	l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
 	if err != nil {
@@ -192,7 +192,7 @@ func (n *Network) acceptLoop(l net.Listener, to, address string, sender func(net
 		s := newStream(n, "", to, conn)
 		s.sender = sender
 		n.carry(s, func(ctx context.Context) (net.Conn, error) {
-			if err := n.handshake(ctx, s.from, to); err != nil { // run has set s.from by now
+			if err := n.handshake(ctx, s.from, to); err != nil { // the run method has already set s.from
 				return nil, err
 			}
 			var dialer net.Dialer

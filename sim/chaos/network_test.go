@@ -13,10 +13,11 @@ import (
 	"hawser/tests/testkit"
 )
 
-// limit ends what hangs; nothing here takes so long.
+// limit is a timeout for detecting hangs. No operation in these tests should take this
+// long.
 const limit = 10 * time.Second
 
-// echoes listens on loopback and sends back all that comes.
+// echoes starts an echo server on loopback and returns its address.
 func echoes(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -24,13 +25,13 @@ func echoes(t *testing.T) string {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { l.Close() })
-	go func() { // ends with l
+	go func() { // exits when l is closed
 		for {
 			c, err := l.Accept()
 			if err != nil {
 				return
 			}
-			go func() { // ends with c
+			go func() { // exits when c is closed
 				defer c.Close()
 				_, _ = io.Copy(c, c)
 			}()
@@ -39,7 +40,8 @@ func echoes(t *testing.T) string {
 	return l.Addr().String()
 }
 
-// link is a connection of c1 to n1 through a network, by its port or in memory.
+// link connects c1 to n1 through the network, using either a proxy port or an in-memory
+// pipe.
 func link(t *testing.T, n *Network, address string, byPort bool) net.Conn {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
@@ -64,11 +66,11 @@ func link(t *testing.T, n *Network, address string, byPort bool) net.Conn {
 	return c
 }
 
-// trip sends data and returns how long it took to come back.
+// trip sends data and returns the round-trip time.
 func trip(t *testing.T, c net.Conn, data []byte) time.Duration {
 	t.Helper()
 	began := time.Now()
-	go func() { _, _ = c.Write(data) }() // its failure is seen by the read
+	go func() { _, _ = c.Write(data) }() // a failed write causes the read to fail
 	got := make([]byte, len(data))
 	if _, err := io.ReadFull(c, got); err != nil {
 		t.Fatalf("echo: %v", err)
@@ -129,8 +131,8 @@ func TestSlicer(t *testing.T) {
 	})
 }
 
-// TestCut: nothing passes, nobody is told, and what was sent meanwhile comes
-// when it is over.
+// TestCut verifies that a cut blocks all traffic without notifying either side. Data sent
+// during the cut must arrive after it ends.
 func TestCut(t *testing.T) {
 	bothWays(t, func(t *testing.T, n *Network, c net.Conn) {
 		trip(t, c, []byte("before"))
@@ -152,7 +154,7 @@ func TestCut(t *testing.T) {
 	})
 }
 
-// TestDialIntoCut: a handshake waits for the end of a cut, or its own.
+// TestDialIntoCut verifies that a dial blocks until the cut ends or its context is done.
 func TestDialIntoCut(t *testing.T) {
 	n := NewNetwork(1)
 	defer n.Close()
@@ -169,7 +171,7 @@ func TestDialIntoCut(t *testing.T) {
 
 func TestLimitData(t *testing.T) {
 	bothWays(t, func(t *testing.T, n *Network, c net.Conn) {
-		trip(t, c, []byte("before")) // who ends before the far end is reached hears nothing
+		trip(t, c, []byte("before")) // make sure that the proxy has connected to the server first
 		n.Break("f1", clientEnds, nodeEnds, Toxic{LimitData: 6 + 4})
 		go func() { _, _ = c.Write([]byte("0123456789")) }()
 		if got, _ := io.ReadAll(c); string(got) != "0123" {
@@ -241,7 +243,8 @@ func TestDrop(t *testing.T) {
 	}
 }
 
-// TestRulesAdd: links are replaced by later ones, and faults come on top.
+// TestRulesAdd verifies that a later link rule replaces an earlier one and that faults
+// apply on top of the link.
 func TestRulesAdd(t *testing.T) {
 	n := NewNetwork(1)
 	n.Link([]string{"*"}, []string{"*"}, Toxic{Latency: 1})

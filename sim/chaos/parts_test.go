@@ -19,7 +19,8 @@ import (
 	"hawser/sim/scenario"
 )
 
-// TestVerbs: whatever the language gives to real processes can be done to them.
+// TestVerbs verifies that this tier implements every verb that the scenario language allows
+// for S3.
 func TestVerbs(t *testing.T) {
 	w := new(world)
 	d := driver.New(t.Context(), driver.Config{Tier: w, Scenario: new(scenario.Scenario), Verbs: w.verbs()})
@@ -30,7 +31,7 @@ func TestVerbs(t *testing.T) {
 	}
 }
 
-// TestYAML: a node reads what was meant, secrets too.
+// TestYAML verifies that a node reads back the intended configuration, including secrets.
 func TestYAML(t *testing.T) {
 	w := &world{scenario: &scenario.Scenario{Set: map[string]string{"edge.ping_interval": "20s", "channels": `[{pattern: "a.>", subscribe: allow}]`}},
 		brokers: make([]*broker, 3)}
@@ -52,7 +53,8 @@ func TestYAML(t *testing.T) {
 	}
 }
 
-// TestGreeting: the hello is read for the network, and kept for the node.
+// TestGreeting verifies that the proxy identifies the sender from the hello message and
+// preserves the message for the node.
 func TestGreeting(t *testing.T) {
 	message, err := proto.Marshal(&clusterv1.PeerHello{Node: "n7", To: "n1", Protocol: "raft"})
 	if err != nil {
@@ -69,7 +71,7 @@ func TestGreeting(t *testing.T) {
 	} {
 		near, far := net.Pipe()
 		go func() {
-			_, _ = near.Write([]byte(c.sent)) // who reads too little is told by the result
+			_, _ = near.Write([]byte(c.sent)) // if the reader stops early, the result check reports it
 			near.Close()
 		}()
 		from, read, err := greeting(far)
@@ -123,8 +125,8 @@ func TestTail(t *testing.T) {
 	}
 }
 
-// TestProcess: a child that was told to end in any way has ended when Kill
-// returns.
+// TestProcess verifies that a child has exited when Kill returns, regardless of how it was
+// signaled before.
 func TestProcess(t *testing.T) {
 	own, err := os.Executable()
 	if err != nil {

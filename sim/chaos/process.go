@@ -18,14 +18,14 @@ type Process struct {
 	// Immutable after StartProcess.
 	Name    string
 	command *exec.Cmd
-	stdin   io.Closer // closes when the parent exits, which the child can detect on any OS
+	stdin   io.Closer // closed when the parent exits; the child can detect this on any OS
 	exited  chan struct{}
 
 	code int // written before exited is closed
 }
 
-// StartProcess starts command and sends its output to out. On Linux, the child is killed
-// when this process exits for any reason.
+// StartProcess starts the given command and writes its output to out. On Linux, the child
+// is killed when this process exits for any reason.
 func StartProcess(name string, command, environ []string, out io.Writer) (*Process, error) {
 	p := &Process{Name: name, exited: make(chan struct{})}
 	p.command = exec.Command(command[0], command[1:]...)
@@ -88,15 +88,15 @@ const tailBytes = 32 << 10
 
 // Tail is an io.Writer that keeps the end of a log. It is safe for concurrent use.
 type Tail struct {
-	line func([]byte) // optional; called by Write for each complete line
+	line func([]byte) // optional callback; Write calls it for each complete line
 
 	mu   sync.Mutex
 	text []byte // guarded by mu
 	part []byte // guarded by mu; the incomplete last line
 }
 
-// NewTail returns a Tail that calls line for each complete line, without the newline. The
-// callback must not retain the slice.
+// NewTail returns a Tail that passes each complete line to the given callback, without the
+// newline. The callback must not retain the slice.
 func NewTail(line func([]byte)) *Tail { return &Tail{line: line} }
 
 // Write implements io.Writer.

@@ -8,15 +8,17 @@ import (
 )
 
 // bindToParent arranges for the child to be killed when this process exits. It also puts
-// the child in its own process group, because Ctrl-C would act as an unplanned fault.
+// the child in a separate process group, because Ctrl-C would otherwise reach the child and
+// act as an unplanned fault.
 func bindToParent(command *exec.Cmd) {
 	command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 }
 
 // loopback returns the i-th loopback address. Each node gets its own address, so outgoing
-// connections cannot take its ports during a restart. Every address except the first also
-// includes the process ID (modulo 64,000), so a concurrent run cannot take a port between
-// its selection and its use. Ports on the first address are kept open instead.
+// connections cannot take the node's ports during a restart. Every address except the first
+// is also derived from the process ID (modulo 64,000). This keeps a concurrent run from
+// taking a port after it is chosen but before it is bound. Ports on the first address are
+// protected by keeping them open.
 func loopback(i int) string {
 	if i == 0 {
 		return "127.0.0.1"

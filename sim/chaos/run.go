@@ -23,13 +23,14 @@ type Programs struct {
 	// Next is the path of the binary that nodes restart with, to simulate an upgrade. The
 	// default is Hawser.
 	Next string
-	// NATS is a command that calls ServeNATS. The server's configuration is appended as the
-	// last argument. The default is the current executable with "sim nats-server".
+	// NATS is the command line of a program that calls ServeNATS. The server's
+	// configuration is appended as the last argument. The default is the current executable
+	// with the arguments "sim nats-server".
 	NATS []string
 	// Embedded runs the NATS servers inside the nodes. NATS faults are then unavailable,
 	// because the servers advertise addresses that bypass the Network.
 	Embedded bool
-	// Settled ends the settle period early when it is closed. The caller closes it after
+	// Closing Settled ends the settle (recovery) period early. The caller closes it after
 	// verifying that the cluster has recovered. If it is nil, the full period elapses.
 	Settled <-chan struct{}
 }

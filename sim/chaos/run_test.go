@@ -14,8 +14,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// play runs a scenario with real processes. sinks get all events, after the
-// report's.
+// play runs a scenario with real processes. Each event is passed to the report's sinks and
+// then to the given sinks.
 func (p Programs) play(t *testing.T, text string, sinks ...func(*event.Event)) *report.Result {
 	t.Helper()
 	if testkit.Sampled() || testkit.RaceEnabled {
@@ -43,7 +43,7 @@ func parse(t *testing.T, text string) *scenario.Scenario {
 	return s
 }
 
-// shaken has a kill -9 and a partition in a quarter of a minute.
+// shaken is a 15-second scenario with a SIGKILL and a network partition.
 const shaken = `
 scenario shaken
 proves I1 I2 I3 I4 I6 I7 L1 L2
@@ -59,8 +59,8 @@ length 12s
 settle 8s
 `
 
-// TestShaken: the checkers find nothing wrong with a real cluster that is
-// shaken, and would with clients that forget where they were.
+// TestShaken verifies that the checkers find no violations in a real cluster under faults.
+// It also verifies that they would find violations if clients lost their positions.
 func TestShaken(t *testing.T) {
 	forgetful := forget(check.All(parse(t, shaken)))
 	r := programs(t).play(t, shaken, forgetful.take)
@@ -72,7 +72,8 @@ func TestShaken(t *testing.T) {
 	}
 }
 
-// wantUnbroken fails when an invariant was broken, or one of proves never judged.
+// wantUnbroken fails the test if any invariant was violated or if a listed invariant was
+// never evaluated.
 func wantUnbroken(t *testing.T, r *report.Result, proves ...string) {
 	t.Helper()
 	var text strings.Builder
@@ -90,12 +91,12 @@ func wantUnbroken(t *testing.T, r *report.Result, proves ...string) {
 	}
 }
 
-// forgetter passes on what applications would see whose clients come back
-// without a position: all but what was published while they were away.
+// forgetter simulates clients that reconnect without a position. It forwards all events
+// except the deliveries of publications that were sent while the client was disconnected.
 type forgetter struct {
 	checks *check.Set
-	sent   map[string]time.Duration // by publication
-	back   map[string]time.Duration // by client
+	sent   map[string]time.Duration // send time by publication
+	back   map[string]time.Duration // reconnect time by client
 }
 
 func forget(checks *check.Set) *forgetter {

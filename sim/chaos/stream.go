@@ -7,13 +7,13 @@ import (
 	"sync/atomic"
 )
 
-// stream is one connection through the Network. near is the side that dialed. The run
-// goroutine starts a reader and a writer for each direction and waits for them.
+// stream is one connection through the Network. The near field is the side that dialed. The
+// run method starts a reader and a writer for each direction and waits for them.
 type stream struct {
 	// Immutable after newStream.
 	network *Network
 	near    net.Conn
-	sender  func(net.Conn) (from string, read []byte, err error) // nil if from is already known
+	sender  func(net.Conn) (from string, read []byte, err error) // nil if the from field is already set
 
 	// Guarded by Network.mu.
 	from, to string

@@ -6,14 +6,15 @@ import (
 )
 
 // Toxic describes the impairments on one direction of a link. The fields have the same
-// names and meanings as the toxics in toxiproxy. The zero Toxic has no effect.
+// names and meanings as the fault types ("toxics") in toxiproxy. The zero Toxic has no
+// effect.
 type Toxic struct {
 	// Latency is the one-way delay. Jitter is the maximum of a uniformly distributed extra
 	// delay. Data is never reordered.
 	Latency, Jitter time.Duration
 	// Loss is the probability of losing a segment, from 0 to 1. As in TCP, a lost segment
-	// is retransmitted and delays all later data by 200 ms, then 400 ms, and so on (RFC
-	// 6298).
+	// is retransmitted and delays all later data. The first retransmission waits 200 ms,
+	// the second 400 ms, and so on (RFC 6298).
 	Loss float64
 	// Bandwidth is the rate limit in bytes per second. 0 means no limit.
 	Bandwidth int
@@ -23,8 +24,8 @@ type Toxic struct {
 	SlicerDelay time.Duration
 	// SlowClose delays the delivery of a connection close.
 	SlowClose time.Duration
-	// Cut blocks data and connection closes until it is removed, so both sides still appear
-	// connected. It corresponds to a timeout of 0 in toxiproxy.
+	// Cut blocks data and connection closes for as long as it is set, so both sides still
+	// appear connected. It corresponds to a timeout of 0 in toxiproxy.
 	Cut bool
 	// Timeout blocks traffic like Cut and closes the connection after this duration. 0
 	// disables it.
@@ -63,7 +64,7 @@ func (t Toxic) stops() bool { return t.Cut || t.Timeout > 0 }
 const (
 	segmentBytes       = 1448                   // TCP segment size on Ethernet with timestamps
 	retransmission     = 200 * time.Millisecond // minimum retransmission timeout on Linux
-	maxRetransmissions = 6                      // limit on retransmissions; use Cut to model more
+	maxRetransmissions = 6                      // use Cut to model a longer outage
 )
 
 // delay returns a random transit time for size bytes.

@@ -26,10 +26,10 @@ type way struct {
 	// Immutable after newWay.
 	stream   *stream
 	from, to string
-	chunks   chan chunk    // never closed; the final chunk has end set
+	chunks   chan chunk    // never closed; the end field marks the final chunk
 	ended    chan struct{} // closed when read returns
 
-	reader, writer ruleCache // owned by read and write respectively
+	reader, writer ruleCache // owned by the read and write goroutines, respectively
 }
 
 // ruleCache is one goroutine's cached view of the network rules.
@@ -168,8 +168,9 @@ func (w *way) awaitDelivery(due time.Time) bool {
 
 const forever = time.Duration(1<<63 - 1)
 
-// wait returns true after d has elapsed or changed is closed. It returns false if the
-// stream is dropped, or if both sides close during an unlimited wait.
+// wait returns true after d has elapsed or the changed channel is closed. It returns false
+// if the stream is dropped. If d is unlimited, it also returns false when both sides have
+// closed.
 func (w *way) wait(d time.Duration, changed <-chan struct{}) bool {
 	if d <= 0 {
 		return true

@@ -105,8 +105,8 @@ func (w *world) Dial(ctx context.Context, client string, n *driver.Node) (net.Co
 	return w.network.Dial(ctx, client, n.ID, n.Edge)
 }
 
-// newNode configures the node with the given number, including its addresses and its
-// proxies for peer and NATS traffic.
+// newNode configures the node with the given number. It assigns the node's addresses and
+// creates the proxies for its peer and NATS traffic.
 func (w *world) newNode(number int, free *freeport.Reservation) (*driver.Node, error) {
 	n := &driver.Node{Config: w.base}
 	c, host := &n.Config, loopback(number)

@@ -8,14 +8,14 @@ import (
 )
 
 // sealedWithin is how long the surviving nodes may take to detect a dead node and close its
-// journal records. The time for an election is added to it.
+// journal records, not counting the time for an election.
 const sealedWithin = 25 * time.Second
 
 // accounts checks I7: every connection is accounted for.
 type accounts struct {
 	*runState
 	*verdict
-	inconsistent map[string]event.Event // each node's last counter sample, if it was inconsistent
+	inconsistent map[string]event.Event // each node's last counter sample, if that sample was inconsistent
 }
 
 func newAccounts(s *runState, v *verdict) Checker {

@@ -8,9 +8,9 @@ import (
 )
 
 // admin checks I9: admin operations are linearizable. The ring version is a single
-// increasing register, and each change creates a unique version. The history is therefore
-// linearizable if no response is older than a response that completed before the request.
-// No search through possible orderings is needed.
+// increasing register, and each change creates a unique version. It is therefore enough to
+// check that no response has an older version than one returned before its request was
+// sent. No search through possible orderings is needed.
 type admin struct {
 	*runState
 	*verdict
@@ -22,7 +22,7 @@ type admin struct {
 // adminRequest is an admin request that is awaiting its response.
 type adminRequest struct {
 	text  string
-	floor adminResponse // the newest response when the request was sent
+	floor adminResponse // the newest response at the time the request was sent
 }
 
 // adminResponse records a ring version and the operation that returned it.

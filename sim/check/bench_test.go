@@ -9,8 +9,8 @@ import (
 	"hawser/sim/scenario"
 )
 
-// BenchmarkTake is the cost of one event for all checkers, where 300 clients
-// hear 20 channels.
+// BenchmarkTake measures the cost of passing one event to all checkers, with 300 clients on
+// 20 channels.
 func BenchmarkTake(b *testing.B) {
 	const clients, channels = 300, 20
 	set := All(&scenario.Scenario{Name: "busy"})
@@ -32,7 +32,7 @@ func BenchmarkTake(b *testing.B) {
 		add(event.Event{Kind: event.Subscribed, Client: name, Channel: rooms[c%channels], OK: true, Epoch: "x"})
 	}
 	b.ReportAllocs()
-	for n := uint64(1); b.Loop(); n++ { // one publication for 15 clients
+	for n := uint64(1); b.Loop(); n++ { // each publication is delivered to 15 clients
 		now += 10 * time.Millisecond
 		id, room := fmt.Sprint("p", n), rooms[n%channels]
 		add(event.Event{Kind: event.Published, Client: "a0", Channel: room, ID: id})

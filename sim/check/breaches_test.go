@@ -9,7 +9,7 @@ import (
 	"hawser/sim/scenario"
 )
 
-// Short forms of the events that stories are made of.
+// The following helpers build the events for the test cases.
 
 func send(t float64, id string) event.Event {
 	return at(t, event.Event{Kind: event.Published, Client: "a0", Channel: "acme/news", ID: id})
@@ -74,7 +74,7 @@ func closed(t float64, node, session string, generation int64, cause string) eve
 	return at(t, event.Event{Kind: event.JournalClosed, Node: node, Session: session, N: generation, Cause: cause})
 }
 
-// exact is what the journal says of itself.
+// exact returns the event for a journal audit that found no discrepancy.
 func exact(t float64) event.Event {
 	return at(t, event.Event{Kind: event.Accounts, Node: "journal", N: 2, Seq: 2})
 }
@@ -83,13 +83,13 @@ func follows(t float64, node string, version uint64, hash string) event.Event {
 	return at(t, event.Event{Kind: event.RingSeen, Node: node, Seq: version, ID: hash})
 }
 
-// TestBreaches: each checker lets a good story pass, and finds what is wrong
-// with the same story told a little differently.
+// TestBreaches verifies that each checker accepts a valid event sequence and reports a
+// violation for a slightly altered sequence.
 func TestBreaches(t *testing.T) {
 	for _, c := range []struct {
 		id, name  string
 		good, bad story
-		want      string // in the breach's sentence
+		want      string // substring of the violation message
 	}{
 		{"I1", "the end never comes",
 			story{send(2, "p1"), ack(2, "p1", 11), got(2, "c0", "p1", 11), got(2, "c1", "p1", 11), healed(10), settled(70)},
@@ -116,7 +116,7 @@ func TestBreaches(t *testing.T) {
 			story{got(2, "c0", "p2", 12), got(2, "c0", "p1", 11)},
 			"c0 on acme/news received p1 at seq 11 out of order, after x:12"},
 		{"I3", "the one it subscribed behind",
-			story{got(2, "c0", "p0", 10), got(2, "c0", "p1", 11)}, // it was on its way when that was asked
+			story{got(2, "c0", "p0", 10), got(2, "c0", "p1", 11)}, // p0 was already in flight when the client read its position
 			story{got(2, "c0", "p1", 11), got(2, "c0", "p0", 10)},
 			"c0 on acme/news received p0 at seq 10 out of order, after x:11"},
 		{"I3", "two in one place",

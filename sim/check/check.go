@@ -13,8 +13,8 @@ import (
 
 // A Checker verifies one invariant.
 type Checker interface {
-	// Observe checks an event after it has been applied to the shared run state. It must not
-	// retain e.
+	// Observe checks an event that has already been applied to the shared run state. It
+	// must not retain e.
 	Observe(e *event.Event)
 	// Finish is called when the run ends. It checks the conditions whose deadlines expired
 	// by the given time.
@@ -23,7 +23,7 @@ type Checker interface {
 
 // clocked is implemented by checkers that enforce deadlines.
 type clocked interface {
-	// Advance checks the deadlines that expire up to the given time. It is called before
+	// Advance checks the deadlines that have expired by the given time. It is called before
 	// the event at that time is applied to the run state.
 	Advance(at time.Duration)
 }
@@ -57,9 +57,9 @@ type runState struct {
 	audited    bool        // the journal's final audit found no discrepancy
 }
 
-// suspicion is a violation that a lost journal event could also explain, because those
-// events are delivered at most once. It is discarded if the journal's final audit finds no
-// discrepancy.
+// suspicion is a possible violation that could also be explained by a lost journal event,
+// because journal events are delivered at most once. A suspicion is discarded if the final
+// audit of the journal finds no discrepancy.
 type suspicion struct {
 	verdict *verdict
 	broken  report.Broken
@@ -93,7 +93,7 @@ func Of(s *scenario.Scenario, t Times) *Set {
 }
 
 // newRunState returns the initial state for a run of s. It identifies hostile clients by
-// number, which follows the order of the scenario's client groups.
+// their numbers, which are assigned in the order of the scenario's client groups.
 func newRunState(s *scenario.Scenario, t Times) *runState {
 	st := &runState{State: event.NewState(), scenario: s, hostile: make(map[string]bool), times: t}
 	st.ledger, st.journal = newLedger(st), newJournal(st)
@@ -156,19 +156,19 @@ func (s *Set) Broken() bool {
 	return false
 }
 
-// disturbed reports whether an unplanned fault affected the node within the given duration,
-// or the node started, stopped, paused or resumed in that time.
+// disturbed reports whether the node was recently affected by an unplanned fault or a state
+// change (start, stop, pause or resume). The since parameter is how far back to look.
 func (s *runState) disturbed(node string, since time.Duration) bool {
 	return s.Faults.Affecting(node, "", since)&event.Unplanned != 0 || s.Now-s.Node(node).Changed <= since
 }
 
-// natsHangs is how long after a cut a surviving NATS connection may still deliver old
-// messages.
+// natsHangs is how long a NATS connection that survived a network cut may keep delivering
+// old messages.
 const natsHangs = 30 * time.Second
 
 // mayReceiveStale reports whether the client's node may still receive delayed messages from
-// NATS. A client that came from another node may have seen them already, and a channel
-// without history cannot filter duplicates.
+// NATS. A client that came from another node may already have seen those messages. On a
+// channel without history, the client cannot filter out the duplicates.
 func (s *runState) mayReceiveStale(client string) bool {
 	return s.Faults.Affecting(s.Client(client).Node, "", natsHangs)&event.Unplanned != 0
 }
@@ -180,8 +180,8 @@ func (s *runState) journalEventsLost(since time.Duration) bool {
 	return s.journalFault || s.hadJournalFault && s.journalFaultUntil+natsBack >= s.Now-since
 }
 
-// natsBack is how long after a fault events may still be lost while nodes and applications
-// reconnect to NATS.
+// natsBack is how long nodes and applications may take to reconnect to NATS after a fault.
+// Events can be lost during this time.
 const natsBack = 10 * time.Second
 
 // trackJournalFaults records whether an active fault can drop journal events.
@@ -209,14 +209,14 @@ const maxBroken = 5
 type verdict struct {
 	report.Check
 	runState *runState
-	early    bool // the deadline has not expired, so a failed check is not counted at all
+	early    bool // the deadline has not expired, so failed checks are ignored
 }
 
 // countChecks adds n to the number of evaluations, whether they passed or failed.
 func (v *verdict) countChecks(n int) { v.Judged += uint64(n) }
 
-// violate records a violation at the current event. The message should be one sentence that
-// names the client or node and states the expected and observed behavior.
+// violate records a violation at the current event. The message should be one sentence. It
+// should name the client or node and state the expected and observed behavior.
 func (v *verdict) violate(format string, args ...any) {
 	if v.early {
 		v.Judged--

@@ -10,16 +10,16 @@ import (
 	"hawser/sim/scenario"
 )
 
-// story is a log: events at seconds.
+// story is a sequence of events for a test case.
 type story []event.Event
 
-// at is a moment in seconds.
+// at returns e with its time set to the given number of seconds.
 func at(seconds float64, e event.Event) event.Event {
 	e.At = time.Duration(seconds * float64(time.Second))
 	return e
 }
 
-// judge plays a story.
+// judge passes the given events to all checkers and returns the results.
 func judge(s *scenario.Scenario, all ...story) []report.Check {
 	set := All(s)
 	log := event.NewLog(func() time.Duration { return 1 }, set.Observe)
@@ -33,7 +33,7 @@ func judge(s *scenario.Scenario, all ...story) []report.Check {
 	return set.Finish(end)
 }
 
-// calm is a cluster of two nodes with two clients, which nothing befalls.
+// calm returns the events of a fault-free cluster with two nodes and two clients.
 func calm() story {
 	s := story{
 		at(0.1, event.Event{Kind: event.NodeStarted, Node: "n1", N: 1}),
@@ -61,7 +61,7 @@ func TestCalm(t *testing.T) {
 	}
 }
 
-// TestTable: ids and words are there, once each.
+// TestTable verifies that every invariant has a unique ID, a title and an explanation.
 func TestTable(t *testing.T) {
 	seen := make(map[string]bool)
 	for _, row := range Invariants {

@@ -6,16 +6,16 @@ import (
 	"hawser/sim/event"
 )
 
-// clientAcks tracks publications sent by clients. A node acknowledges them without a
-// position, so the ledger learns the position only on delivery. Only the first maxPosted
-// publications of a run are tracked.
+// clientAcks tracks publications sent by clients. A node's acknowledgment does not include
+// a stream position, so the ledger records the position only on delivery. Only the first
+// maxPosted publications of a run are tracked.
 type clientAcks struct {
 	*runState
-	when map[string]time.Duration    // acknowledgment time by ID; 0 if unacknowledged, or seen if delivered
+	when map[string]time.Duration    // acknowledgment time by ID; 0 if unacknowledged; the constant seen if delivered
 	gaps map[[2]string]time.Duration // time of the last reported gap by client and channel
 }
 
-// seen marks a publication that at least one client has received.
+// seen is a sentinel value for a publication that at least one client has received.
 const seen time.Duration = -1
 
 func newClientAcks(s *runState) *clientAcks {
@@ -41,9 +41,9 @@ func (c *clientAcks) observe(e *event.Event) {
 	}
 }
 
-// expectedReader returns a reader that should have received p, or nil. Such a reader
-// subscribed to the channel's history before p was sent, has had time to receive it, and
-// has not been notified of a gap since.
+// expectedReader returns a reader that should have received p, or nil if there is none.
+// Such a reader subscribed to the channel with history before p was sent. It has had time
+// to receive p and has not been notified of a gap since.
 func (c *clientAcks) expectedReader(p *posted) *reader {
 	for _, r := range c.ledger.all() {
 		who := c.Client(r.client)
@@ -55,7 +55,8 @@ func (c *clientAcks) expectedReader(p *posted) *reader {
 	return nil
 }
 
-// reportLost calls lost for each acknowledged publication that is overdue for some reader.
+// reportLost calls the lost callback for each acknowledged publication that some reader
+// should have received by now.
 func (c *clientAcks) reportLost(lost func(*posted, *reader, time.Duration)) {
 	for _, id := range sortedKeys(c.when) {
 		at, p := c.when[id], c.ledger.posts[id]

@@ -14,7 +14,7 @@ type converges struct {
 	newest uint64        // latest ring version
 	since  time.Duration // when the first node installed it
 	done   bool          // the latest version has been checked
-	led    bool          // the presence of a leader has been counted
+	led    bool          // the leader check has already been counted
 	vacant bool          // the current lack of a leader has been reported
 }
 
@@ -34,8 +34,8 @@ func (c *converges) Advance(at time.Duration) {
 	}
 }
 
-// checkRing verifies that all nodes have the latest ring once its deadline expires. A
-// version that is superseded before its deadline is not checked.
+// checkRing verifies that all nodes have installed the latest ring version by its deadline.
+// A version that is superseded before its deadline is not checked.
 func (c *converges) checkRing(at time.Duration) {
 	if c.done || c.newest == 0 || at < max(c.since, c.Healed.At)+c.times.electionLimit() {
 		return

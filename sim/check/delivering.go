@@ -79,7 +79,7 @@ func (c *delivering) checkClients(node string, cut *event.Span) {
 		}
 		last := c.notices[name]
 		if last.node != node && last.at > who.Since {
-			continue // the client is moving and has already heard from its new node
+			continue // the client is moving and has already been notified by its new node
 		}
 		c.countChecks(1)
 		if !last.degraded {

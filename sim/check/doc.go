@@ -31,9 +31,10 @@
 //
 // Many channels share one JetStream stream, so a channel's sequence numbers are not
 // consecutive. The checkers consider a publication stored once it has been acknowledged or
-// delivered to any client. If an acknowledgment arrives after a subscriber has passed its
-// sequence number, the publication counts as lost. I1 is evaluated on each later delivery,
-// when a client exits while no fault is active, and at the end of the settle period.
+// delivered to any client. If a subscriber has already skipped a publication's sequence
+// number when the acknowledgment arrives, the publication counts as lost. I1 is evaluated
+// on each later delivery, when a client exits while no fault is active, and at the end of
+// the settle period.
 //
 // # Exclusions
 //
@@ -42,8 +43,9 @@
 //   - liveness conditions, if the run ends before the L1, L2 or L5 deadline
 //   - undelivered publications, if a fault occurred within the preceding L2 deadline
 //   - publications acknowledged in the last 5 s
-//   - on channels without history, ordering while a client changes connections, and late or
-//     duplicate publications from a node that was cut off from NATS
+//   - ordering while a client changes connections, if the channel has no history
+//   - late or duplicate publications from a node that was cut off from NATS, if the
+//     channel has no history
 //   - journal records of clients that exit at the very end of the run
 //   - missing journal records after a network or NATS fault, because NATS delivers them at
 //     most once

@@ -26,7 +26,7 @@ func (c *drains) Observe(e *event.Event) {
 	switch {
 	case e.Kind == event.FaultBegan && (e.Fault == "F80" || e.Fault == "F82") && e.Node != "":
 		c.begun = append(c.begun, draining{e.ID, e.Fault, e.Node, e.At})
-	case e.Kind == event.FaultEnded && e.Fault == "F82": // the drain ended before its deadline, so clients may return
+	case e.Kind == event.FaultEnded && e.Fault == "F82": // the drain was ended before its deadline, so clients may return
 		c.begun = slices.DeleteFunc(c.begun, func(d draining) bool {
 			if d.fault == e.ID && c.Node(d.node).Up && len(c.left(d)) == 0 {
 				c.countChecks(1)

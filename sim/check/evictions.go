@@ -9,7 +9,7 @@ import (
 // Eviction limits.
 const (
 	recoveredAfter = 30 * time.Second // how long after a fault a node may still be evicted
-	fewEvictions   = 2                // always allowed; a larger cluster may evict a third of its nodes
+	fewEvictions   = 2                // evictions allowed in any cluster; a larger cluster may evict a third of its nodes
 )
 
 // evictions checks I13: healthy nodes are not evicted.

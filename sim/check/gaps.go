@@ -39,8 +39,9 @@ func (*silent) Finish(time.Duration) {}
 // verify a client's position even if the client has missed nothing.
 const purgeStream = "F55"
 
-// needless checks I16: no gap is reported to a client that is up to date. This holds for
-// any retention setting, because a channel's latest publication is the last to be removed.
+// needless checks I16: no gap is reported to a client that is up to date. The invariant
+// holds for any retention setting, because a channel's latest publication is the last to be
+// removed.
 type needless struct {
 	*runState
 	*verdict

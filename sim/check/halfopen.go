@@ -25,12 +25,12 @@ func (c *halfOpen) Observe(e *event.Event) {
 	}
 }
 
-// sweeps is the maximum delay in detecting a timeout: one sweep interval for the ping and
-// one for the pong.
+// sweeps is the maximum delay in detecting a timeout. The ping and the pong timeout can
+// each be late by one sweep interval.
 const sweeps = 2 * time.Second
 
-// checkConnection verifies that a running node did not keep a connection too long after its
-// client disappeared.
+// checkConnection verifies that a running node did not keep a connection open for too long
+// after the client disappeared.
 func (c *halfOpen) checkConnection(a *account, did string, record func(string, ...any)) {
 	since, why, gone := c.journal.gone(a)
 	if n := c.Node(a.node); !gone || !n.Up || n.Incarnation != a.incarnation || c.hostile[c.journal.owners[a.session]] {

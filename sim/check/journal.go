@@ -35,7 +35,7 @@ type journal struct {
 
 	// These fields describe the current event.
 	closed *account // the connection that a JournalClosed event closed
-	double bool     // the event opened an open connection or closed an unknown one
+	double bool     // the event opened a connection that was already open, or closed an unknown connection
 	twice  bool     // the connection had already been closed
 }
 
@@ -89,15 +89,17 @@ func (j *journal) begin(e *event.Event) {
 	j.open[e.Session] = append(j.open[e.Session], a)
 }
 
-// ended reports whether the process that owned a has stopped. If so, its last events may be
-// missing, because a node publishes them after writing the journal record.
+// ended reports whether the process that owned the given connection has stopped. If so, the
+// connection's last events may be missing, because a node publishes them after writing the
+// journal record.
 func (j *journal) ended(a *account) bool {
 	n := j.runState.Node(a.node)
 	return !n.Up || n.Incarnation != a.incarnation
 }
 
-// gone reports whether a no longer has a client, and if so, since when and why. Either its
-// node has stopped, or its client has disconnected or changed sessions.
+// gone reports whether the given connection has lost its client, and if so, when and why. A
+// connection loses its client when its node stops, or when the client disconnects or
+// switches sessions.
 func (j *journal) gone(a *account) (since time.Duration, why string, yes bool) {
 	s := j.runState
 	if j.ended(a) {

@@ -35,7 +35,7 @@ type posted struct {
 	id, channel, by string
 	number          uint64 // order of publication within the run
 	sent            time.Duration
-	after           position // the channel's last acknowledged position at the time of sending
+	after           position // the channel's last acknowledged position when this publication was sent
 }
 
 // stored is a publication that is known to be stored, because it was acknowledged or
@@ -44,10 +44,11 @@ type stored struct {
 	seq   uint64
 	id    string
 	acked time.Duration // time of the acknowledgment; 0 if none was observed
-	leap  leap          // the longest jump by which a reader reached this publication
+	leap  leap          // the largest sequence jump with which any reader reached this publication
 }
 
-// leap is a reader's jump from one received publication to the next.
+// leap is the jump in sequence numbers between two consecutive publications that a reader
+// received.
 type leap struct {
 	from   uint64
 	client string // empty if no reader has made a jump
@@ -148,8 +149,8 @@ func (l *ledger) ack(e *event.Event) {
 }
 
 // store records a stored publication and detects readers that have already skipped it. It
-// returns the entry, its predecessor, and whether the entry is new. The entry is nil if the
-// publication is too old to check.
+// returns the ledger entry, the preceding entry, and whether the entry is new. The entry is
+// nil if the publication is too old to check.
 func (l *ledger) store(channel string, e *event.Event) (s, before *stored, fresh bool) {
 	byEpoch := l.streams[channel]
 	if byEpoch == nil {
@@ -208,8 +209,8 @@ func (t *stream) find(seq uint64) (int, bool) {
 	})
 }
 
-// channelOf returns the channel of an event. If an acknowledgment omits the channel, it is
-// looked up by publication ID.
+// channelOf returns the channel of an event. If an acknowledgment omits the channel,
+// channelOf looks it up by publication ID.
 func (l *ledger) channelOf(e *event.Event) string {
 	if p := l.posts[e.ID]; e.Channel == "" && p != nil {
 		return p.channel

@@ -56,8 +56,8 @@ func (c *lost) Finish(at time.Duration) {
 	}
 }
 
-// settle checks for publications that are missing at the end of a channel, provided that
-// clients have had time to catch up.
+// settle checks whether any reader is missing the last publications of a channel. It does
+// so only if clients have had time to catch up.
 func (c *lost) settle() {
 	if c.done || c.Faults.Affecting("", "", c.times.reconnectLimit()-1)&event.Unplanned != 0 {
 		return
@@ -71,8 +71,8 @@ func (c *lost) settle() {
 	})
 }
 
-// checkCaughtUp verifies that a reader has received the latest publication that is due. It
-// skips disconnected readers, which may still resume.
+// checkCaughtUp verifies that a reader has received the latest publication that should have
+// arrived by now. It skips disconnected readers, which may still resume.
 func (c *lost) checkCaughtUp(r *reader) {
 	who := c.Client(r.client)
 	if c.hostile[r.client] || !r.subscribed || who.Cut.Happened || c.Now-who.Since < lateness {

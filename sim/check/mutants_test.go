@@ -15,7 +15,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// lively has a bit of all that a log can have.
+// lively is a scenario that produces a wide variety of events.
 const lively = `
 scenario lively
 nodes 3
@@ -28,7 +28,7 @@ length 40s
 settle 45s
 `
 
-// record is the log of one run of the model.
+// record runs the scenario on tier S0 and returns its events.
 func record(t *testing.T) (*scenario.Scenario, []event.Event) {
 	t.Helper()
 	s, err := scenario.Parse("lively.sim", []byte(lively))
@@ -43,7 +43,7 @@ func record(t *testing.T) (*scenario.Scenario, []event.Event) {
 	return s, all
 }
 
-// broken are the ids of the invariants that a log breaks.
+// broken returns the IDs of the invariants that the given events violate.
 func broken(s *scenario.Scenario, log []event.Event) (ids []string) {
 	set := check.All(s)
 	for i := range log {
@@ -57,8 +57,8 @@ func broken(s *scenario.Scenario, log []event.Event) (ids []string) {
 	return ids
 }
 
-// TestMutants: a log that is changed in one place, wherever that is, breaks the
-// invariant that it should.
+// TestMutants verifies that a single change anywhere in an event log violates the expected
+// invariant.
 func TestMutants(t *testing.T) {
 	testkit.SkipIfShort(t)
 	s, log := record(t)
@@ -68,14 +68,15 @@ func TestMutants(t *testing.T) {
 	end := log[slices.IndexFunc(log, func(e event.Event) bool { return e.Kind == event.Settled })].At
 	stored := func(i int) bool { return log[i].Kind == event.Delivered && log[i].Seq > 0 }
 	of := func(k event.Kind) func(int) bool { return func(i int) bool { return log[i].Kind == k } }
-	// next is the next delivery to the same reader.
+	// next returns the index of the next delivery to the same reader.
 	next := func(i int) int {
 		j := slices.IndexFunc(log[i+1:], func(e event.Event) bool {
 			return e.Kind == event.Delivered && e.Client == log[i].Client && e.Channel == log[i].Channel
 		})
 		return i + 1 + j
 	}
-	// stays says that the reader is there to the end, and for ten more seconds.
+	// stays reports whether the reader keeps receiving publications for at least ten more
+	// seconds and until the end of the run.
 	stays := func(i int) bool {
 		return slices.ContainsFunc(log[i:], func(e event.Event) bool {
 			return e.Kind == event.Delivered && e.Client == log[i].Client && e.Channel == log[i].Channel && e.At > max(log[i].At+10*time.Second, end-4*time.Second)

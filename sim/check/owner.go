@@ -64,8 +64,8 @@ func (c *owner) checkDelivery(e *event.Event) {
 	}
 }
 
-// checkOverlap verifies that a did not coexist for too long with other connections of its
-// session. A client legitimately has two connections during a move.
+// checkOverlap verifies that the given connection did not overlap for too long with other
+// connections of the same session. A client legitimately has two connections during a move.
 func (c *owner) checkOverlap(a *account, others []*account, record func(string, ...any)) {
 	for _, older := range others {
 		newer := a

@@ -8,9 +8,9 @@ import (
 	"hawser/sim/event"
 )
 
-// socketlessLimit is how long a client may have no socket while it appears connected to its
-// application. The SDK opens a new socket before, or immediately after, it closes the old
-// one.
+// socketlessLimit is how long a client may be without a socket while its application still
+// considers it connected. The SDK opens a new socket either before it closes the old socket
+// or immediately afterward.
 const socketlessLimit = 5 * time.Second
 
 // planned checks I14: planned work does not disconnect clients.
@@ -21,7 +21,7 @@ type planned struct {
 	lossy bool          // the scenario's links lose segments even without a fault
 
 	sockets    map[string]int           // number of open sockets by client
-	socketless []socketless             // not checked yet
+	socketless []socketless             // socket losses that have not been checked yet
 	since      map[string]time.Duration // when each client's last socket closed
 }
 

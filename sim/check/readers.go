@@ -187,8 +187,8 @@ type duePublication struct {
 	acked time.Duration
 }
 
-// due returns the last publication that was acknowledged while r was subscribed and no
-// later than until.
+// due returns the last publication that was acknowledged while r was subscribed. It ignores
+// acknowledgments after the given time.
 func (l *ledger) due(r *reader, until time.Duration) (d duePublication, ok bool) {
 	epoch := l.last[r.channel].epoch
 	t := l.streams[r.channel][epoch]

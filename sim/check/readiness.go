@@ -4,8 +4,8 @@ import (
 	"time"
 )
 
-// readyWithin is how long a node may take to become ready. The time for an election is
-// added to it.
+// readyWithin is how long a node may take to become ready, not counting the time for an
+// election.
 const readyWithin = 25 * time.Second
 
 // readiness checks L5: nodes become ready after the last fault.

@@ -29,7 +29,7 @@ func (c *reconnects) Observe(e *event.Event) {
 	}
 }
 
-// all verifies that every client has reconnected and caught up since the last fault.
+// all verifies that every client has reconnected and caught up after the last fault.
 func (c *reconnects) all() {
 	c.checkOnline(0)
 	for _, r := range c.ledger.all() {

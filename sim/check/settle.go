@@ -6,9 +6,9 @@ import (
 	"hawser/sim/event"
 )
 
-// once runs a check a fixed time after the last fault, or at the end of the settle period
-// if that comes first. In the latter case the deadline has not expired, so a failed check
-// is not a violation.
+// once runs a check at a fixed time after the last fault. If the settle period ends first,
+// the check runs then, but a failure is not a violation because the deadline has not
+// expired.
 type once struct {
 	verdict *verdict
 	within  time.Duration

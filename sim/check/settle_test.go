@@ -8,8 +8,8 @@ import (
 	"hawser/sim/scenario"
 )
 
-// TestShortSettle: what is not true yet when a run ends before its time breaks
-// nothing, and what is true by then counts.
+// TestShortSettle covers runs that end before a deadline. A condition that is not yet met
+// is not a violation, but a condition that is already met counts as evaluated.
 func TestShortSettle(t *testing.T) {
 	for _, c := range []struct {
 		settle float64

@@ -20,7 +20,7 @@ func DefaultTimes() Times {
 		Leader: 500 * time.Millisecond, MoveWithin: 10 * time.Second}
 }
 
-// in returns t with the scenario's set statements applied.
+// in returns a copy of t with the scenario's "set" statements applied.
 func (t Times) in(s *scenario.Scenario) Times {
 	for key, field := range map[string]*time.Duration{"edge.ping_interval": &t.Ping, "edge.pong_timeout": &t.Pong, "edge.close_timeout": &t.Close,
 		"node.drain_timeout": &t.Drain, "cluster.leader_timeout": &t.Leader, "cluster.move_within": &t.MoveWithin} {

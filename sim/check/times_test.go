@@ -8,8 +8,8 @@ import (
 	"hawser/sim/scenario"
 )
 
-// TestTimes: what is too late with the default times is not with longer ones, from
-// the nodes' configuration or from the scenario.
+// TestTimes verifies that longer timeouts extend the checkers' deadlines. The timeouts may
+// come from the node configuration or from the scenario.
 func TestTimes(t *testing.T) {
 	cutOff := at(3, event.Event{Kind: event.FaultBegan, ID: "f1", Fault: "F7", Text: "drop-clients c0"})
 	mended := at(3, event.Event{Kind: event.FaultEnded, ID: "f1", Fault: "F7", Text: "drop-clients c0"})
@@ -62,8 +62,8 @@ func TestTimes(t *testing.T) {
 	}
 }
 
-// TestEarlyDrain: a drain that is over before its time proves L6 when it has moved
-// everybody.
+// TestEarlyDrain verifies that a drain that ends before its deadline counts as an
+// evaluation of L6 only if all clients have moved.
 func TestEarlyDrain(t *testing.T) {
 	drain := fault(3, "F82", "n1", "drain n1")
 	over := at(20, event.Event{Kind: event.FaultEnded, ID: drain.ID, Fault: drain.Fault, Node: "n1"})

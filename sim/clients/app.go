@@ -18,8 +18,8 @@ import (
 	"hawser/sim/scenario"
 )
 
-// app is a backend that publishes through NATS. On channels with history, it retries with
-// the same message ID until JetStream acknowledges the publication.
+// app is a backend that publishes through NATS. When the channel has history, it retries
+// with the same message ID until JetStream acknowledges the publication.
 type app struct {
 	// Immutable after startApp.
 	cfg     *Config
@@ -42,12 +42,12 @@ type streamEnd struct {
 	last  uint64
 }
 
-// writers is the number of publications that an app may have in flight. Each channel has at
-// most one.
+// writers is the number of publications that an app may have in flight. At most one
+// publication is in flight per channel.
 const writers = 8
 
-// startApp connects an app, which publishes until it is closed. It returns nil if the app
-// has no channels or a rate of zero.
+// startApp connects a backend, which publishes until it is closed. It returns nil if the
+// backend has no channels or its rate is zero.
 func (c *Config) startApp(number int, plan scenario.App) (*app, error) {
 	a := &app{cfg: c, name: fmt.Sprintf("a%d", number), plan: plan, targets: Targets(c.Scenario, plan), streams: make(map[string]streamEnd)}
 	if len(a.targets) == 0 || plan.Rate <= 0 {
@@ -75,8 +75,9 @@ func (c *Config) startApp(number int, plan scenario.App) (*app, error) {
 	return a, nil
 }
 
-// write runs one writer, which is the app's only publisher on its channels. It waits for
-// each acknowledgement before it continues, to preserve order.
+// write runs one writer goroutine. No other writer of the app publishes to the same
+// channels. To preserve order, the writer waits for each acknowledgment before it
+// continues.
 func (a *app) write(ctx context.Context, writer int, targets []Target, rate float64, random *rand.Rand) {
 	next := time.Now()
 	for n := 0; ; n++ {
@@ -102,7 +103,7 @@ func (a *app) write(ctx context.Context, writer int, targets []Target, rate floa
 	}
 }
 
-// ackWithin is the time to wait for an acknowledgement before retrying. lastWithin is how
+// ackWithin is the time to wait for an acknowledgment before retrying. lastWithin is how
 // long retries continue after the run has ended.
 const (
 	ackWithin  = 2 * time.Second
@@ -138,8 +139,8 @@ func (a *app) store(ctx context.Context, to Target, id string, data []byte) {
 	}
 }
 
-// epoch returns the epoch of the JetStream stream that sent ack. It refreshes the cached
-// value if sequence numbers go backwards, which means that the stream was recreated.
+// epoch returns the epoch of the JetStream stream that sent ack. If sequence numbers go
+// backward, the stream was recreated, so epoch refreshes the cached value.
 func (a *app) epoch(ack *jetstream.PubAck) string {
 	a.mu.Lock()
 	defer a.mu.Unlock()

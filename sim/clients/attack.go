@@ -8,7 +8,7 @@ import (
 	"hawser/edge/frame"
 )
 
-// repeat calls step at the given interval until step fails or the client stops.
+// repeat calls the step callback at the given interval until it fails or the client stops.
 func (h *hostile) repeat(every time.Duration, step func() error) error {
 	for h.ctx.Err() == nil {
 		if err := step(); err != nil {

@@ -11,10 +11,11 @@ import (
 	"hawser/sim/event"
 )
 
-// Audit checks that the journal has exactly one open and one close record for each
-// connection, and returns the result as events. It queries the journal because live session
+// Audit checks that the journal has exactly one open record and one close record for each
+// connection. It returns the result as events. It queries the journal because live session
 // events are delivered at most once. Call it after all clients have disconnected. It
-// retries until the audit is exact with no open connections, or until within has elapsed.
+// retries until the audit finds no discrepancies and no open connections, or until the
+// given timeout expires.
 func Audit(ctx context.Context, client *adminclient.Client, within time.Duration) []event.Event {
 	var books *api.Audit
 	var err error
@@ -30,6 +31,6 @@ func Audit(ctx context.Context, client *adminclient.Client, within time.Duration
 	return []event.Event{
 		{Kind: event.Accounts, Node: "journal", N: int64(books.Opened), Seq: books.Closed, Size: int64(books.Open)},
 		{Kind: event.Left, N: int64(books.Open) + int64(len(books.Problems)),
-			Text: strings.Join(append([]string{"open accounts in the journal"}, books.Problems...), "; ")},
+			Text: strings.Join(append([]string{"open connection records in the journal"}, books.Problems...), "; ")},
 	}
 }

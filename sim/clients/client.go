@@ -25,11 +25,11 @@ type sdkClient struct {
 	name  string // "c17"
 	crowd *scenario.ClientGroup
 	sdk   *client.Client
-	stop  context.CancelFunc // stops publish; nil if the client does not publish
+	stop  context.CancelFunc // stops the publish goroutine; nil if the client does not publish
 
 	publishing sync.WaitGroup // tracks the publish goroutine
 	up         atomic.Bool    // whether the application sees the client as connected
-	random     *rand.Rand     // owned by connect, then by publish
+	random     *rand.Rand     // owned by the connect method, then by the publish goroutine
 
 	session atomic.Pointer[client.Session] // as of the last recorded event; initially nil
 	latest  atomic.Pointer[socket]         // most recently opened socket
@@ -40,15 +40,15 @@ type sdkClient struct {
 	channels map[string]*subscription // by name
 }
 
-// subscription wraps an SDK subscription and buffers the events for publications that
-// arrive before Subscribe returns.
+// subscription wraps an SDK subscription. If publications arrive before Subscribe returns,
+// it buffers their events.
 type subscription struct {
 	sub   *client.Subscription
 	early []event.Event
 }
 
-// connect creates the client for a slot, connects it and subscribes to its channels. It
-// returns a non-nil client even on error.
+// connect creates the client for a slot, connects it, and subscribes it to its channels.
+// The returned client is non-nil even if there is an error.
 func (c *Config) connect(ctx context.Context, p *slot) (*sdkClient, error) {
 	crowd := p.crowd
 	v := &sdkClient{cfg: c, name: p.name(), crowd: crowd, channels: make(map[string]*subscription), random: c.newRand(clientRandStream, p.number)}
@@ -165,7 +165,7 @@ func (v *sdkClient) recordState(_ context.Context, c client.StateChange) {
 		}
 		v.recordEvent(e)
 	case c.To == client.Failed:
-		v.recordEvent(event.Event{Kind: event.Note, Text: "the client gives up: " + c.Err.Error()})
+		v.recordEvent(event.Event{Kind: event.Note, Text: "client stopped reconnecting: " + c.Err.Error()})
 	}
 }
 
@@ -177,7 +177,7 @@ func (v *sdkClient) recordMove(now client.Session) {
 }
 
 // moved records a move if the previous socket has already closed. Otherwise, socket.Close
-// records it.
+// records the move.
 func (v *sdkClient) moved(_ context.Context, now client.Session) {
 	if before := v.inUse.Swap(v.latest.Load()); before != nil && before.closed.Load() {
 		v.recordMove(now)
@@ -207,8 +207,8 @@ func (v *sdkClient) recordGap(_ context.Context, g client.Gap) error {
 	return nil
 }
 
-// recordDegraded records a degraded notification from the current node. During a move, this
-// may be the new node even though recordMove has not run yet.
+// recordDegraded records a degraded notification from the current node. During a move, the
+// notification may come from the new node before recordMove has run.
 func (v *sdkClient) recordDegraded(_ context.Context, d client.Degraded) {
 	v.recordEvent(event.Event{Kind: event.DegradedNotified, Node: v.sdk.Session().Node, OK: d.On, Text: d.Reason})
 }
@@ -236,8 +236,8 @@ type socket struct {
 	closed atomic.Bool // set after the event is recorded
 }
 
-// Close implements net.Conn. If the client is still connected, another socket has taken
-// over, and Close records a move.
+// Close implements net.Conn. If the client is still connected, another socket must have
+// taken over, so Close records a move.
 func (s *socket) Close() error {
 	s.once.Do(func() {
 		s.v.recordEvent(event.Event{Kind: event.SocketClosed, Node: s.to})
@@ -249,7 +249,7 @@ func (s *socket) Close() error {
 	return s.Conn.Close()
 }
 
-// publish sends publications at the crowd's rate until ctx ends.
+// publish sends publications at the client group's rate until ctx is done.
 func (v *sdkClient) publish(ctx context.Context) {
 	v.mu.Lock()
 	channels := slices.Sorted(maps.Keys(v.channels))

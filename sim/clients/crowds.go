@@ -8,8 +8,8 @@ import (
 	"hawser/sim/scenario"
 )
 
-// Tenant returns the tenant of a crowd, which must point into s.Clients. Crowds alternate
-// between two tenants.
+// Tenant returns the tenant of a client group. The crowd argument must point into
+// s.Clients. Client groups alternate between two tenants.
 func Tenant(s *scenario.Scenario, crowd *scenario.ClientGroup) string {
 	return [...]string{"acme", "bolt"}[index(s, crowd)%2]
 }
@@ -23,8 +23,8 @@ func index(s *scenario.Scenario, crowd *scenario.ClientGroup) int {
 	panic("clients: crowd does not belong to this scenario")
 }
 
-// Channels returns the channels of a crowd, which must point into s.Clients. Both tenants
-// use the same channel names.
+// Channels returns the channels of a client group. The crowd argument must point into
+// s.Clients. Both tenants use the same channel names.
 func Channels(s *scenario.Scenario, crowd *scenario.ClientGroup) []string {
 	names := make([]string, max(crowd.Channels, 1))
 	for i := range names {
@@ -56,7 +56,7 @@ func Targets(s *scenario.Scenario, app scenario.App) (all []Target) {
 	return all
 }
 
-// class returns the prefix of a crowd's channel names.
+// class returns the prefix of a client group's channel names.
 func class(crowd *scenario.ClientGroup) string {
 	switch {
 	case !crowd.History:
@@ -67,8 +67,9 @@ func class(crowd *scenario.ClientGroup) string {
 	return "sim.history"
 }
 
-// Rules returns the channel rules that the crowds of s need. History rules use the given
-// number of replicas and copy their other settings from the first history rule in own.
+// Rules returns the channel rules that the client groups of s need. Rules with history use
+// the given number of replicas. Their other settings are copied from the first of the
+// user's rules that has history.
 func Rules(s *scenario.Scenario, own []config.ChannelRule, replicas int) []config.ChannelRule {
 	kept := config.ChannelRule{}
 	if i := slices.IndexFunc(own, func(r config.ChannelRule) bool { return r.Class == config.History }); i >= 0 {
@@ -90,8 +91,8 @@ func Rules(s *scenario.Scenario, own []config.ChannelRule, replicas int) []confi
 	return rules
 }
 
-// rule returns a copy of r that matches a crowd's channels and allows subscribing and
-// publishing.
+// rule returns a copy of r that matches a client group's channels and allows subscribing
+// and publishing.
 func rule(r config.ChannelRule, crowd *scenario.ClientGroup) config.ChannelRule {
 	r.Pattern = class(crowd) + ".>"
 	r.Subscribe, r.Publish, r.PublishTo = config.Allow, config.Allow, config.ToChannel

@@ -15,7 +15,7 @@
 //
 // # Goroutines
 //
-// A client has a goroutine if it publishes, has a limited lifetime or is hostile. Each
+// A client runs a goroutine if it publishes, has a limited lifetime or is hostile. Each
 // hostile connection has a reader goroutine, and each app has up to 8 writers. Users.Close
 // waits for all of them. The SDK's goroutines exit when their clients close.
 //

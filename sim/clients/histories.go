@@ -24,8 +24,8 @@ func Histories(ctx context.Context, nc *nats.Conn) ([]jetstream.Stream, error) {
 	return streams, errors.Join(append(errs, names.Err())...)
 }
 
-// DeleteHistory deletes the JetStream streams that store channel history, which is how
-// backends clear them. The leader recreates them.
+// DeleteHistory deletes the JetStream streams that store channel history. A backend would
+// clear the history in the same way. The leader recreates the streams.
 func DeleteHistory(ctx context.Context, nc *nats.Conn) error {
 	streams, err := Histories(ctx, nc)
 	if err != nil {

@@ -17,9 +17,10 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// attacks maps each hostile kind in scenario.Kinds to its behavior on one connection. A
-// function returns when it has finished or the connection has closed. All are rate-limited,
-// because a run tests hawser's response and not the machine's speed.
+// attacks maps each hostile client kind in scenario.Kinds to its behavior on one
+// connection. Each function returns when it has finished or the connection has closed. All
+// of them are rate-limited, because a run tests hawser's response rather than the machine's
+// speed.
 var attacks = map[string]func(h *hostile, c *conn) error{
 	"never-pong":     (*hostile).ignorePings,
 	"ping-flood":     (*hostile).floodPings,
@@ -37,12 +38,12 @@ type hostile struct {
 	tenant  string
 	channel string // channel to subscribe to after connecting
 	connect func(ctx context.Context) (net.Conn, error)
-	random  *rand.Rand // owned by run
+	random  *rand.Rand // owned by the run method
 
 	tokens []string // up to maxTokens recent resume tokens, newest last
 }
 
-const maxTokens = 8 // forgeToken picks one of them at random
+const maxTokens = 8 // forgeToken picks one of the saved tokens at random
 
 // hostile returns the hostile client for a slot.
 func (c *Config) hostile(ctx context.Context, p *slot) *hostile {
@@ -56,7 +57,7 @@ func (c *Config) hostile(ctx context.Context, p *slot) *hostile {
 // betweenAttacks is the mean pause before the next connection.
 const betweenAttacks = time.Second
 
-// run attacks until ctx ends.
+// run repeats the client's misbehavior until ctx is done.
 func (h *hostile) run() {
 	for h.ctx.Err() == nil {
 		if c, err := h.dial(); err == nil {
@@ -69,8 +70,8 @@ func (h *hostile) run() {
 
 func (h *hostile) pause(d time.Duration) { ticks.Sleep(h.ctx, d) } // callers check ctx
 
-// conn is a connection that closes when its client stops. greet starts its reader
-// goroutine.
+// conn is a connection that closes when its client stops. The greet method starts its
+// reader goroutine.
 type conn struct {
 	net.Conn
 	stop func() bool

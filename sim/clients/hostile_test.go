@@ -17,7 +17,7 @@ import (
 	"hawser/sim/scenario"
 )
 
-// limit ends what hangs.
+// limit is a timeout for detecting hangs.
 const limit = 30 * time.Second
 
 // serve runs a node with short timeouts.
@@ -50,7 +50,7 @@ func serve(t *testing.T) *node.Node {
 	return n
 }
 
-// counted reports whether a counter of the node is above 0.
+// counted reports whether the named counter on the node is greater than 0.
 func counted(n *node.Node, name string) bool {
 	answer, err := http.Get("http://" + n.Addrs().Admin + "/metrics")
 	if err != nil {
@@ -66,7 +66,8 @@ func counted(n *node.Node, name string) bool {
 	return false
 }
 
-// TestHostile: the node counts each kind as what it is, and clients end with ctx.
+// TestHostile verifies that the node increments the right counter for each kind of hostile
+// client, and that the clients stop when ctx is done.
 func TestHostile(t *testing.T) {
 	n := serve(t)
 	for kind, counter := range map[string]string{
@@ -103,7 +104,8 @@ func TestHostile(t *testing.T) {
 	}
 }
 
-// TestKinds: the language knows each kind, as hostile.
+// TestKinds verifies that the scenario language defines every implemented attack as a
+// hostile client kind.
 func TestKinds(t *testing.T) {
 	for name := range attacks {
 		if kind := scenario.KindNamed(name); kind == nil || !kind.Hostile {

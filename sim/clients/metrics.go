@@ -17,22 +17,22 @@ type queue struct {
 	limit        func(c config.Config) int64
 }
 
-// queues lists the queues that have a gauge. Other queues reject or drop items at their
-// limit and count them.
+// queues lists the queues that have a gauge. The other queues reject or drop items when
+// they are full, and count those items.
 var queues = []queue{
-	{"hawser_actors_stuck_bytes", "bytes behind full sockets", func(c config.Config) int64 { return int64(c.Edge.OutboxTotalBytes) }},
-	{"hawser_actors_hot_bytes", "bytes in hot buffers", func(c config.Config) int64 { return int64(c.Edge.HotTotalBytes) }},
+	{"hawser_actors_stuck_bytes", "outboxes of blocked sockets (bytes)", func(c config.Config) int64 { return int64(c.Edge.OutboxTotalBytes) }},
+	{"hawser_actors_hot_bytes", "hot buffers (bytes)", func(c config.Config) int64 { return int64(c.Edge.HotTotalBytes) }},
 	{"hawser_edge_sockets", "sockets", func(c config.Config) int64 { return int64(c.Edge.MaxConnections) }},
-	{"hawser_fabric_pending_messages", "messages of a lane", func(config.Config) int64 { return fabric.DefaultPendingMessages }},
-	{"hawser_fabric_pending_publishes", "publications for NATS", func(config.Config) int64 { return fabric.DefaultPendingPublishes }},
+	{"hawser_fabric_pending_messages", "the queue of incoming NATS messages", func(config.Config) int64 { return fabric.DefaultPendingMessages }},
+	{"hawser_fabric_pending_publishes", "the queue of publications to NATS", func(config.Config) int64 { return fabric.DefaultPendingPublishes }},
 	{"hawser_fabric_requests_in_flight", "requests", func(config.Config) int64 { return fabric.DefaultPendingRequests }},
-	{"hawser_fabric_history_fetches_pending", "reads of history", func(config.Config) int64 { return fabric.DefaultPendingFetches }},
-	{"hawser_fabric_interests", "channels at NATS", func(config.Config) int64 { return fabric.DefaultMaxInterests }},
+	{"hawser_fabric_history_fetches_pending", "the queue of history reads", func(config.Config) int64 { return fabric.DefaultPendingFetches }},
+	{"hawser_fabric_interests", "the table of NATS channel subscriptions", func(config.Config) int64 { return fabric.DefaultMaxInterests }},
 }
 
-// ReadMetrics converts a node's /metrics output to events for its connection counts and
-// bounded queues. c is the node's configuration, which supplies the limits. open is the
-// number of open connections.
+// ReadMetrics converts a node's /metrics output to events that report its connection counts
+// and bounded queues. The queue limits come from c, the node's configuration. ReadMetrics
+// also returns the number of open connections.
 func ReadMetrics(r io.Reader, id string, c config.Config) (events []event.Event, open int64, err error) {
 	names := []string{"hawser_actors_opened_total", "hawser_actors_closed_total", "hawser_actors_connections"}
 	for _, q := range queues {

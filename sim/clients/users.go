@@ -51,15 +51,15 @@ type Users struct {
 	cfg     *Config
 	slots   []*slot
 	apps    []*app
-	stop    context.CancelFunc // stops replaceClients and hostile clients; nil until they start
+	stop    context.CancelFunc // stops replaceClients and the hostile clients; nil until they start
 	running sync.WaitGroup     // tracks replaceClients and hostile clients
 }
 
-// slot is one client number in a crowd.
+// slot is one client number in a client group. Successive clients may occupy the same slot.
 type slot struct {
 	number int
 	crowd  *scenario.ClientGroup
-	now    *sdkClient // owned by Connect, then replaceClients, then Close; nil if hostile
+	now    *sdkClient // owned by Connect, then replaceClients, then Close; nil for a hostile client
 }
 
 func (p *slot) name() string { return fmt.Sprintf("c%d", p.number) }
@@ -86,7 +86,8 @@ func (u *Users) Names() []string {
 
 // Connect connects and subscribes all regular clients, a few at a time. It then starts the
 // hostile clients and begins replacing clients whose sessions have a limited lifetime. It
-// returns an error if any client cannot connect. Close must be called in either case.
+// returns an error if any client cannot connect. The caller must call Close even if Connect
+// fails.
 func (u *Users) Connect(ctx context.Context) error {
 	const atATime = 32
 	errs := make([]error, atATime)

@@ -8,7 +8,8 @@ import (
 	"hawser/sim/scenario"
 )
 
-// TestBaseConfig: the voters and their timeout are the user's.
+// TestBaseConfig verifies that the voter count and the leader timeout come from the user's
+// configuration.
 func TestBaseConfig(t *testing.T) {
 	cfg := config.Default()
 	cfg.Cluster.LeaderTimeout, cfg.Cluster.Voters = 2*time.Second, 5

@@ -14,10 +14,10 @@
 //
 //   - Play injects faults on the caller's goroutine. See package fault.
 //   - A single healthLoop polls the readiness and metrics of all nodes.
-//   - Each process has a ringLoop, a leaderLoop and an awaitExit.
+//   - For each process, three goroutines run ringLoop, leaderLoop and awaitExit.
 //
 // Close stops the loops and the processes, and waits for all of these goroutines.
 //
-// The driver records events but does not check them. It observes nodes only from outside,
-// through the admin endpoint, metrics, NATS and the warnings and panics in the log.
+// The driver records events but does not check them. It observes nodes only from the
+// outside, using the admin endpoint, metrics, NATS and any warnings or panics in the log.
 package driver

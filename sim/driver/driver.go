@@ -39,7 +39,7 @@ type Config struct {
 	Scenario *scenario.Scenario
 	Seed     uint64
 	Log      *event.Log
-	// Verbs holds the tier's own verbs, for network and NATS faults.
+	// Verbs holds the tier-specific scenario verbs, which inject network and NATS faults.
 	Verbs map[string]Verb
 	// Transport reaches the admin endpoints, bypassing injected faults.
 	Transport http.RoundTripper
@@ -55,8 +55,8 @@ type Config struct {
 	RestartAfter time.Duration
 	// DeployPause is the downtime of a node during a planned restart.
 	DeployPause time.Duration
-	// Settled ends the settle period early when it is closed. If it is nil, the full period
-	// elapses.
+	// Closing Settled ends the settle (recovery) period early. If it is nil, the full
+	// period elapses.
 	Settled <-chan struct{}
 }
 
@@ -125,9 +125,9 @@ func (d *Driver) Open() error {
 // NATSConn returns the driver's own NATS connection.
 func (d *Driver) NATSConn() *nats.Conn { return d.nats }
 
-// Close stops monitoring and then stops the nodes one at a time. It calls end for each
-// process, and end must wait for the process to exit. If end is nil, the processes are
-// killed without recording events.
+// Close stops monitoring and then stops the nodes one at a time. It calls the end callback
+// for each process. The callback must wait for the process to exit. If the callback is nil,
+// the processes are killed and no events are recorded.
 func (d *Driver) Close(end func(Process) error) error {
 	d.stop()
 	d.loops.Wait()
@@ -221,8 +221,8 @@ func (d *Driver) HitClients(f *fault.Fault) (names []string) {
 	return names
 }
 
-// Play connects the clients and apps and runs the scenario's faults. It then disconnects
-// the workload and records the nodes' final connection counts.
+// Play connects the clients and backends and injects the scenario's faults. It then
+// disconnects them and records the nodes' final connection counts.
 func (d *Driver) Play() error {
 	ctx, cancel := context.WithTimeout(d.ctx, ReadyTimeout)
 	defer cancel()
@@ -278,8 +278,8 @@ func (d *Driver) Overlaps() bool { return true }
 // Settled implements fault.Settling.
 func (d *Driver) Settled() <-chan struct{} { return d.cfg.Settled }
 
-// dial connects a client to the node at address. For the balancer's address, it tries the
-// ready nodes in random order until one accepts.
+// dial connects a client to the node at address. If address is the load balancer's, dial
+// tries the ready nodes in random order until one accepts the connection.
 func (d *Driver) dial(ctx context.Context, client, address string) (conn net.Conn, id string, err error) {
 	d.mu.Lock()
 	choice := slices.Clone(d.ready)

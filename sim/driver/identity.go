@@ -12,10 +12,11 @@ import (
 	"hawser/sim/fault"
 )
 
-// The verbs in this file cause a node name, an incarnation or a ring version to be reused.
+// The scenario verbs in this file cause a node name, an incarnation or a ring version to be
+// reused.
 
-// Replace crashes a node, removes it from the cluster, and rejoins it with the same name
-// and address but an empty disk.
+// Replace crashes a node and removes it from the cluster. The node then rejoins with the
+// same name and address but an empty disk.
 func (d *Driver) Replace(ctx context.Context, f *fault.Fault) error {
 	return d.Each(f, func(n *Node) error {
 		if err := d.crashNode(n, false, "empty"); err != nil {

@@ -15,9 +15,9 @@ import (
 type Machine interface {
 	// Start starts a node from the current disk contents. It does not wait for readiness.
 	Start() (Process, error)
-	// Crash kills the process and leaves the disk in the state named by disk, an argument
-	// of the crash verb. If power is set, the machine sends no packets until the next
-	// Start.
+	// Crash kills the process. The disk parameter names the resulting state of the disk,
+	// using the same values as the crash verb. If power is true, the machine sends no
+	// packets until the next Start.
 	Crash(power bool, disk string) error
 	// Pause suspends the process until Resume, like SIGSTOP.
 	Pause() error
@@ -30,7 +30,8 @@ type Process interface {
 	Exited() <-chan struct{}
 	// Result describes how the process exited. It is valid after Exited is closed.
 	Result() (ok bool, text string)
-	// Ready returns "" if the node is ready, or else the reason that /readyz gives.
+	// Ready returns "" if the node is ready. Otherwise it returns the reason that /readyz
+	// reports.
 	Ready() string
 	// Terminate starts a graceful shutdown, like SIGTERM. It does not wait.
 	Terminate()
@@ -62,7 +63,7 @@ type run struct {
 	over    chan struct{} // closed after the exit has been recorded
 }
 
-// Up reports whether the node's process is running or paused.
+// Up reports whether the node's process is alive, even if it is paused.
 func (n *Node) Up() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -79,7 +80,7 @@ func (n *Node) activeProcess() Process {
 	return n.run.process
 }
 
-// Launch starts a process for the node. It does nothing if the node is already up.
+// Launch starts a process for the node. It does nothing if the node is already running.
 func (d *Driver) Launch(n *Node) error {
 	n.mu.Lock()
 	if n.up {
@@ -91,7 +92,7 @@ func (d *Driver) Launch(n *Node) error {
 	d.RecordEvent(event.Event{Kind: event.NodeStarted, Node: n.ID, N: n.starts})
 	n.mu.Unlock()
 
-	p, err := n.Machine.Start() // unlocked, because waiting for a mutex stops virtual time
+	p, err := n.Machine.Start() // called without the lock, because waiting for a mutex stops virtual time
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if err != nil {
@@ -105,7 +106,8 @@ func (d *Driver) Launch(n *Node) error {
 }
 
 // awaitExit waits for a process to exit and records the exit, unless it was an injected
-// crash. If the exit was unexpected, it restarts the node as a service manager would.
+// crash. If the exit was unexpected, awaitExit acts as a service manager and restarts the
+// node.
 func (d *Driver) awaitExit(n *Node, r *run) {
 	<-r.process.Exited()
 	n.mu.Lock()
@@ -183,7 +185,7 @@ func (d *Driver) AwaitReady(ctx context.Context, n *Node) error {
 }
 
 // serve launches a node and waits until it is ready. If the node does not become ready,
-// serve records a note and leaves the verdict to the checkers.
+// serve records a note, and the checkers decide whether that is a violation.
 func (d *Driver) serve(ctx context.Context, n *Node) error {
 	if err := d.Launch(n); err != nil {
 		return err

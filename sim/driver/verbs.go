@@ -17,12 +17,12 @@ import (
 )
 
 // Verb implements one verb of the scenario language. Begin returns when the action is
-// complete or the fault is in effect. End, which may be nil, undoes it.
+// complete or the fault is in effect. End reverts the action and may be nil.
 type Verb struct {
 	Begin, End func(ctx context.Context, f *fault.Fault) error
 }
 
-// allVerbs merges the verbs common to both tiers with the tier's own.
+// allVerbs merges the tier-specific verbs with the verbs common to both tiers.
 func (d *Driver) allVerbs(tier map[string]Verb) map[string]Verb {
 	all := map[string]Verb{
 		"crash":        {d.crash, d.revive},
@@ -47,7 +47,7 @@ func (d *Driver) Can(verb string) bool { return d.verbs[verb].Begin != nil }
 // Begin implements fault.World.
 func (d *Driver) Begin(ctx context.Context, f *fault.Fault) error {
 	if !d.Can(f.Verb) {
-		return fmt.Errorf("driver: this tier cannot %s", f.Verb)
+		return fmt.Errorf("driver: this tier does not support %s", f.Verb)
 	}
 	return d.verbs[f.Verb].Begin(ctx, f)
 }
@@ -60,7 +60,7 @@ func (d *Driver) End(ctx context.Context, f *fault.Fault) error {
 	return nil
 }
 
-// Each calls do sequentially for each node that a fault affects.
+// Each calls the do callback for each node that f affects, one node at a time.
 func (d *Driver) Each(f *fault.Fault, do func(n *Node) error) error {
 	for _, id := range f.Nodes {
 		if err := d.with(id, do); err != nil {
@@ -135,7 +135,7 @@ func (d *Driver) beginTwin(_ context.Context, f *fault.Fault) error {
 			return err
 		}
 		d.twins[f.ID] = append(d.twins[f.ID], twin)
-		d.recordNote(n, "a second process runs with the id of this node")
+		d.recordNote(n, "started a second process with this node's ID")
 		return nil
 	})
 }
@@ -144,15 +144,15 @@ func (d *Driver) beginTwin(_ context.Context, f *fault.Fault) error {
 func (d *Driver) endTwins(id string) error {
 	var errs []error
 	for _, twin := range d.twins[id] {
-		end := "it was still there when it was ended"
+		end := "was still running and was killed"
 		select {
 		case <-twin.Exited():
 			_, text := twin.Result()
-			end = "it has ended by itself: " + text
+			end = "had already exited: " + text
 		default:
 		}
 		errs = append(errs, twin.Kill())
-		d.RecordEvent(event.Event{Kind: event.Note, Text: "the second process: " + end})
+		d.RecordEvent(event.Event{Kind: event.Note, Text: "the second process " + end})
 	}
 	delete(d.twins, id)
 	return errors.Join(errs...)

@@ -38,7 +38,7 @@ func (d *Driver) healthLoop() {
 			switch {
 			case processes[i] == nil:
 			case paused:
-				whys[i] = "no answer"
+				whys[i] = "no response"
 			default:
 				group.Go(func() { // a slow node must not delay the others
 					whys[i] = processes[i].Ready()
@@ -94,7 +94,7 @@ func (d *Driver) recordMetrics(n *Node) (open int64, err error) {
 }
 
 // closeGrace is the time allowed for a node to detect that its clients have disconnected.
-// It is extended if the node's ping timeout is longer.
+// If the node's ping timeout is longer, the driver waits longer.
 const closeGrace = time.Minute
 
 // recordFinalCounts runs after all clients have disconnected. It records each node's
@@ -110,7 +110,7 @@ func (d *Driver) recordFinalCounts() {
 			open, err = d.recordMetrics(n)
 		}
 		if err == nil {
-			d.RecordEvent(event.Event{Kind: event.Left, Node: n.ID, Text: "connections of " + n.ID, N: open})
+			d.RecordEvent(event.Event{Kind: event.Left, Node: n.ID, Text: "connections on " + n.ID, N: open})
 		}
 	}
 	for _, e := range clients.Audit(d.ctx, d.Admin(), closeGrace) {
@@ -118,8 +118,8 @@ func (d *Driver) recordFinalCounts() {
 	}
 }
 
-// watchProcess starts the loops that watch a process's ring and leadership. They run until
-// the process exits.
+// watchProcess starts the goroutines that monitor a process's ring version and leadership.
+// They run until the process exits.
 func (d *Driver) watchProcess(n *Node, p Process) {
 	ctx, cancel := context.WithCancel(d.ctx)
 	d.loops.Go(func() {
@@ -166,9 +166,9 @@ func (d *Driver) ringLoop(ctx context.Context, n *Node, c *adminclient.Client) {
 	}
 }
 
-// leaderLoop records when a node becomes leader or loses its leader. Leader and reset
-// events from the admin endpoint trigger a check, which reads the term from the Raft
-// statistics.
+// leaderLoop records when a node becomes leader or loses its leader. Each "leader" or
+// "reset" event from the admin endpoint triggers a check, which reads the term from the
+// Raft statistics.
 func (d *Driver) leaderLoop(ctx context.Context, n *Node, c *adminclient.Client) {
 	var led uint64 // last term in which this node was leader
 	last := ""     // id of the last event
@@ -197,7 +197,7 @@ func (d *Driver) leaderLoop(ctx context.Context, n *Node, c *adminclient.Client)
 			d.mu.Unlock()
 			d.RecordEvent(event.Event{Kind: event.LeaderSeen, Node: n.ID, Seq: term})
 		}
-		last = e.ID // set only on success, so a failed event is redelivered
+		last = e.ID // set only on success, so that the event is redelivered after a failure
 		return nil
 	}
 	for ctx.Err() == nil {
@@ -216,8 +216,8 @@ func leaderTerm(ctx context.Context, c *adminclient.Client) (term uint64, err er
 		if err != nil || stats.Stats["state"] != "Leader" {
 			return 0, err
 		}
-		// Raft reads the state before the term, so the two may be inconsistent. Repeat
-		// until two responses report the same term.
+		// Raft reads the state before the term, so the two values may be inconsistent.
+		// Repeat the request until two responses report the same term.
 		before := term
 		if term, err = strconv.ParseUint(stats.Stats["term"], 10, 64); err != nil || term == before {
 			return term, err

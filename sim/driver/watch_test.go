@@ -13,8 +13,8 @@ import (
 	"hawser/sim/scenario"
 )
 
-// TestReadLog: warnings become notes. A panic is found by its stack, not by its
-// message.
+// TestReadLog verifies that warnings become notes and that a panic is recognized by its
+// stack trace rather than its message.
 func TestReadLog(t *testing.T) {
 	var got []event.Kind
 	log := event.NewLog(func() time.Duration { return 0 }, func(e *event.Event) { got = append(got, e.Kind) })
@@ -34,14 +34,15 @@ func TestReadLog(t *testing.T) {
 	}
 }
 
-// noTier is for drivers that run nothing.
+// noTier is a stub Tier for tests that do not start any nodes.
 type noTier struct{ Tier }
 
-// TestLeadsIn: a term counts when the node led in it before and after it was read.
+// TestLeadsIn verifies that a term is reported only if the node was the leader both before
+// and after the term was read.
 func TestLeadsIn(t *testing.T) {
 	for _, c := range []struct {
 		name    string
-		answers []string // state and term
+		answers []string // Raft state and term in each response
 		want    uint64
 	}{
 		{"follower", []string{"Follower 3"}, 0},
@@ -53,7 +54,7 @@ func TestLeadsIn(t *testing.T) {
 			left := c.answers
 			s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 				var state, term string
-				_, _ = fmt.Sscan(left[0], &state, &term) // a row of this test
+				_, _ = fmt.Sscan(left[0], &state, &term) // the input comes from the test table
 				left = left[1:]
 				fmt.Fprintf(w, `{"stats":{"state":%q,"term":%q}}`, state, term)
 			}))

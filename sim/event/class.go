@@ -21,8 +21,8 @@ const (
 // Unplanned contains every class except Planned.
 const Unplanned = ByNetwork | ByNode | ByCluster | ByNATS | ByClient
 
-// ClassOf returns the class of a fault ID. IDs are allocated in ranges by class. A
-// malformed ID is classified as ByNode, which excuses the most behavior.
+// ClassOf returns the class of the given fault ID. IDs are allocated in ranges by class. A
+// malformed ID is classified as ByNode, the class that the checkers treat most leniently.
 func ClassOf(code string) Class {
 	n, err := strconv.Atoi(strings.TrimPrefix(code, "F"))
 	switch {

@@ -13,10 +13,10 @@ type Kind uint8
 const (
 	_ Kind = iota
 
-	// Fault events. ID identifies the occurrence, and Fault is its fault ID. Node or Client
-	// is the target, and Text is the step in scenario syntax. N is the start time in
-	// nanoseconds since all clients connected. The ID of a composite fault's part contains
-	// a dot.
+	// Fault events. ID identifies the occurrence, and Fault identifies the type of fault.
+	// Node or Client is the target, and Text is the step in scenario syntax. N is the start
+	// time in nanoseconds, measured from when all clients were connected. If the fault is
+	// part of a composite fault, its ID contains a dot.
 	FaultBegan
 	FaultEnded
 	// HealedAll marks the end of all faults. Liveness deadlines are measured from this
@@ -36,17 +36,17 @@ const (
 	LeaderSeen   // the node is the Raft leader in term Seq
 	LeaderLost   // the node has no known leader
 	Ready        // OK is the node's readiness; Text is the reason if it is not ready
-	NodeEvicted  // the node's ring marks another node as down; Session is that node's ID
+	NodeEvicted  // Node's ring lists another node as down; Session holds the other node's ID
 
 	// Client events, as observed through the SDK. The Client field identifies the client.
 	Dialed       // the client is opening a socket to Node
-	Connected    // Session is on Node; N is the generation; OK means that it was resumed
+	Connected    // Session is connected on Node; N is the generation; OK means that the session was resumed
 	Disconnected // the application was notified of a disconnect with Code and Cause
 	SocketClosed // a socket closed, whether or not the application was notified
 	Moved        // the session moved to Node without a disconnect
-	Subscribed   // delivery on Channel starts after Epoch and Seq; OK means recovered
+	Subscribed   // delivery on Channel starts after Epoch and Seq; OK means that missed publications were recovered
 	Unsubscribed
-	Delivered // publication ID arrived on Channel; Epoch and Seq are zero without history
+	Delivered // publication ID arrived on Channel; Epoch and Seq are zero if the channel has no history
 	Gap       // publications on Channel up to Epoch and Seq were reported lost; ID and N are the previous position, if known
 	DegradedNotified
 	// ClientEnded indicates that the application closed the client.

@@ -8,8 +8,8 @@ import (
 )
 
 // faultRetention is how long a [Faults] retains a fault after it ends. It exceeds the
-// slowest reaction to a fault. With the maximum edge.ping_interval and edge.pong_timeout, a
-// client detects a dead path after 15 minutes.
+// longest time that a reaction to a fault can take. With the maximum edge.ping_interval and
+// edge.pong_timeout, a client takes 15 minutes to detect a dead network path.
 const faultRetention = 16 * time.Minute
 
 // Span records one fault and the period during which it was active.
@@ -110,7 +110,7 @@ func (s *Span) end(at time.Duration) {
 }
 
 // Affecting returns the classes of the faults that may affect the given node or client. It
-// considers active faults and faults that ended within the duration after.
+// considers active faults and faults that ended no more than the given duration ago.
 func (f *Faults) Affecting(node, client string, after time.Duration) (c Class) {
 	for _, s := range f.spans {
 		if (s.On || f.now-s.Ended <= after) && s.Affects(node, client) {

@@ -2,7 +2,7 @@ package event
 
 import "testing"
 
-// TestKinds: a trace has a word for each kind, and no word twice.
+// TestKinds verifies that every event kind has a unique name for traces.
 func TestKinds(t *testing.T) {
 	if got, want := len(Kinds()), int(Note); got != want {
 		t.Errorf("got %d kinds with a name, want all %d", got, want)

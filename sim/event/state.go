@@ -11,7 +11,7 @@ type State struct {
 	Nodes   []*Node // every node seen so far, in order of appearance
 	Leader  string  // the most recent leader; empty before the first election
 	Term    uint64  // Raft term of Leader
-	Vacant  Moment  // Leader stopped or stepped down and has not been replaced
+	Vacant  Moment  // set if Leader stopped or stepped down and has not been replaced
 	Online  int     // number of connected clients
 	Healed  Moment  // all faults have ended
 	Settled Moment  // the recovery period is over
@@ -83,8 +83,9 @@ func (s *State) Client(name string) *Client {
 // Clients returns every client seen so far, keyed by name.
 func (s *State) Clients() map[string]*Client { return s.clients }
 
-// Behind returns the running nodes whose ring is older than version. It omits nodes that
-// are paused, have no ring yet, or are the target of an active fault or planned operation.
+// Behind returns the running nodes whose ring is older than the given version. It omits
+// nodes that are paused, have no ring yet, or are the target of an active fault or planned
+// operation.
 func (s *State) Behind(version uint64) (ids []string) {
 	for _, n := range s.Nodes {
 		if n.Up && !n.Paused && n.Version > 0 && n.Version < version && !s.Faults.targetsNode(n.ID) {
@@ -173,7 +174,7 @@ func (c *Client) observe(e *Event) {
 		}
 	case SocketClosed:
 		if e.Node == c.Entry {
-			c.Entry = c.dialed // a move that ends a relay keeps the same home node
+			c.Entry = c.dialed // when a move only ends a relay, the home node stays the same
 		} else if e.Node == c.dialed {
 			c.dialed = c.Entry
 		}

@@ -7,7 +7,8 @@ import (
 	"hawser/sim/scenario"
 )
 
-// TestFelt: who is hit stands in a fault's words.
+// TestFelt verifies that the affected nodes and clients are derived from the text of a
+// fault's step.
 func TestFelt(t *testing.T) {
 	for _, c := range []struct {
 		code, text   string
@@ -37,7 +38,8 @@ func TestFelt(t *testing.T) {
 	}
 }
 
-// TestClasses: what the language calls planned work is so here.
+// TestClasses verifies that ClassOf and scenario.Verbs agree on which verbs are planned
+// work.
 func TestClasses(t *testing.T) {
 	for _, v := range scenario.Verbs {
 		if got := ClassOf(v.Code) == Planned; got != v.Planned {
@@ -46,7 +48,8 @@ func TestClasses(t *testing.T) {
 	}
 }
 
-// TestClient: a move is no disconnect, and the socket it leaves ends none.
+// TestClient verifies that neither a move nor the closing of the old socket counts as a
+// disconnect.
 func TestClient(t *testing.T) {
 	s := NewState()
 	for i, e := range []Event{

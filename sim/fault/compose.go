@@ -28,7 +28,7 @@ func (d *driver) compose(ctx context.Context, r *running) error {
 	panic("fault: no implementation for composite verb " + f.Verb)
 }
 
-// flap begins one cut and schedules the next.
+// flap begins one network cut and schedules the next.
 func (d *driver) flap(ctx context.Context, r *running, draws *rand.Rand) error {
 	f := r.fault
 	about := func(name string) time.Duration { // 0.5 to 1.5 times the argument
@@ -40,7 +40,8 @@ func (d *driver) flap(ctx context.Context, r *running, draws *rand.Rand) error {
 }
 
 // swizzle cuts off nodes one at a time and reconnects them in a different order before the
-// fault ends. If the fault has no duration, all nodes reconnect when the run heals.
+// fault ends. If the fault has no duration, all nodes reconnect at the heal time, when all
+// faults end.
 func (d *driver) swizzle(ctx context.Context, r *running) error {
 	f, draws, step := r.fault, newRand(r.fault.Seed), r.fault.Duration("step")
 	ids, _ := d.w.Nodes()

@@ -13,7 +13,7 @@ import (
 )
 
 // Drive executes a schedule against w and reports each fault to sink. It must be called
-// once all clients are connected, and blocks until the settle period ends. An error means
+// after all clients have connected. It blocks until the settle period ends. An error means
 // that the run is inconclusive, because w failed to inject a fault or ctx was canceled.
 func Drive(ctx context.Context, schedule *Schedule, w World, sink event.Sink) error {
 	ctx, cancel := context.WithCancel(ctx)
@@ -46,7 +46,7 @@ func Drive(ctx context.Context, schedule *Schedule, w World, sink event.Sink) er
 }
 
 // driver holds the state of one call to [Drive]. The fields after mu are guarded by mu. The
-// other fields belong to Drive's goroutine.
+// other fields are owned by the goroutine that called Drive.
 type driver struct {
 	w        World
 	sink     event.Sink
@@ -82,13 +82,13 @@ type running struct {
 	verb   *scenario.Verb
 	parent *running // the composite fault that this fault is part of
 	parts  int      // number of parts begun
-	works  bool     // a slow operation is in progress on its own goroutine
+	works  bool     // a slow operation is in progress on a separate goroutine
 	ended  bool
 }
 
 func (d *driver) now() time.Duration { return d.w.Now() - d.start }
 
-// schedule queues an action after all actions that are due at or before the same time.
+// schedule queues an action behind any others that are due at the same time or earlier.
 func (d *driver) schedule(at time.Duration, owner *running, do func(context.Context) error) {
 	i := len(d.queue)
 	for i > 0 && d.queue[i-1].at > at {
@@ -97,7 +97,8 @@ func (d *driver) schedule(at time.Duration, owner *running, do func(context.Cont
 	d.queue = slices.Insert(d.queue, i, action{at, owner, do})
 }
 
-// runUntil executes the actions that are due before end and returns at that time.
+// runUntil executes the actions that are due before the given end time. It returns when
+// that time is reached.
 func (d *driver) runUntil(ctx context.Context, end time.Duration) error {
 	for {
 		if err := d.finish(ctx); err != nil {

@@ -14,14 +14,14 @@ import (
 	"hawser/tests/testkit"
 )
 
-// toy is a World of which only the clock is real; restarts take 10s of it.
+// toy is a stub World that implements only the clock. A restart takes 10 s.
 type toy struct {
 	began    time.Time
 	overlaps bool
 	said     []string
-	fail     string // this verb cannot be done
+	fail     string // verb that returns an error
 
-	mu   sync.Mutex // restarts overlap
+	mu   sync.Mutex // needed because restarts can overlap
 	ids  []string
 	down map[string]bool
 }
@@ -78,13 +78,13 @@ func (w *toy) End(_ context.Context, f *Fault) error {
 	return nil
 }
 
-// Add implements event.Sink: it keeps one line for each event.
+// Add implements event.Sink. It records one line for each event.
 func (w *toy) Add(e event.Event) {
 	names := map[event.Kind]string{event.FaultBegan: "+", event.FaultEnded: "-", event.HealedAll: "healed", event.Settled: "settled", event.Note: "#"}
 	w.said = append(w.said, strings.TrimSpace(fmt.Sprintf("%v %s %s %s %s", w.Now()-time.Minute, names[e.Kind], e.ID, e.Fault, e.Text)))
 }
 
-// drive runs a scenario of five nodes, with all connected after a minute.
+// drive runs a scenario with five nodes. The schedule starts one minute into the run.
 func drive(t *testing.T, w *toy, seed uint64, lines ...string) (events []event.Event, err error) {
 	t.Helper()
 	s := parse(t, lines...)
@@ -182,8 +182,8 @@ func TestDrive(t *testing.T) {
 	}
 }
 
-// TestDriveVoid wants a fault that cannot be done to end the run, and to be
-// named.
+// TestDriveVoid verifies that the run ends if a fault cannot be injected, and that the
+// error names the fault.
 func TestDriveVoid(t *testing.T) {
 	for _, overlaps := range []bool{false, true} {
 		for _, verb := range []string{"pause", "restart"} {

@@ -13,8 +13,8 @@ import (
 
 // Freeze returns a copy of s whose steps are the faults that actually began in a run, with
 // fixed times and targets. It ignores all events except FaultBegan. With the same seed, the
-// frozen scenario injects the same faults, and steps can be removed without affecting the
-// rest.
+// frozen scenario injects the same faults. Removing a step from it does not affect the
+// other steps.
 func Freeze(s *scenario.Scenario, events []event.Event) (*scenario.Scenario, error) {
 	frozen := *s
 	frozen.Steps, frozen.Random = nil, nil

@@ -28,12 +28,12 @@ type picker struct {
 	up       map[string]bool
 	disabled map[string]bool // nodes disabled by active faults
 	leader   string
-	voters   int // the first voters entries of ids are voters
+	voters   int // number of voters, which come first in ids
 	rand     *rand.Rand
 }
 
-// resolve chooses the targets on both sides of a step. If careful is set, a count or
-// percentage never disables a majority of the voters.
+// resolve chooses the targets on both sides of a step. If the careful parameter is true, a
+// target given as a count or percentage never disables a majority of the voters.
 func (p *picker) resolve(verb *scenario.Verb, step *scenario.Step, careful bool) (nodes, others []string, err error) {
 	for _, word := range step.Target {
 		found, err := p.pick(word, nodes, verb.DisablesNode, careful)
@@ -65,7 +65,7 @@ func (p *picker) resolve(verb *scenario.Verb, step *scenario.Step, careful bool)
 	return p.ordered(nodes), p.ordered(others), nil
 }
 
-// pick resolves one target word, excluding the nodes in taken.
+// pick resolves one target word, excluding the nodes that are already taken.
 func (p *picker) pick(word string, taken []string, hurts, careful bool) ([]string, error) {
 	free := slices.DeleteFunc(slices.Clone(p.ids), func(id string) bool { return slices.Contains(taken, id) })
 	switch {
@@ -89,8 +89,8 @@ func without(ids, taken []string) []string {
 	return slices.DeleteFunc(ids, func(id string) bool { return slices.Contains(taken, id) })
 }
 
-// quantity converts a count or percentage into a number of targets out of all. For
-// "random", it returns 1 and false.
+// quantity converts a count or percentage into a number of targets, given the total number
+// available. For "random", it returns 1 and false.
 func quantity(word string, all int) (n int, asked bool) {
 	if digits, percent := strings.CutSuffix(word, "%"); percent {
 		share, _ := strconv.Atoi(digits) // validated by the parser
@@ -103,9 +103,10 @@ func quantity(word string, all int) (n int, asked bool) {
 	return min(n, all), true
 }
 
-// draw chooses n healthy nodes at random. If hurts is set, it chooses voters only while a
-// majority of them would remain healthy, although one voter is always allowed. If that
-// yields too few nodes, draw fails when careful is set and adds more voters otherwise.
+// draw chooses n healthy nodes at random. The hurts parameter indicates that the fault
+// disables nodes. In that case, draw chooses voters only while a majority would remain
+// healthy, although it may always choose one voter. If this rule yields too few nodes, draw
+// adds more voters, or fails if the careful parameter is true.
 func (p *picker) draw(free []string, n int, hurts, careful bool) ([]string, error) {
 	p.rand.Shuffle(len(free), func(i, j int) { free[i], free[j] = free[j], free[i] })
 	spare := max((p.voters-1)/2, 1)
@@ -140,7 +141,7 @@ func (p *picker) draw(free []string, n int, hurts, careful bool) ([]string, erro
 	return drawn, nil
 }
 
-// ordered sorts nodes by start order, followed by the other endpoints.
+// ordered sorts endpoints so that the nodes come first, in the order in which they started.
 func (p *picker) ordered(ends []string) []string {
 	rank := func(end string) int {
 		if i := slices.Index(p.ids, end); i >= 0 {
@@ -152,7 +153,8 @@ func (p *picker) ordered(ends []string) []string {
 	return ends
 }
 
-// pickClients resolves target words to sorted client numbers. The run has count clients.
+// pickClients resolves target words to sorted client numbers. The count parameter is the
+// total number of clients in the run.
 func pickClients(words []string, count int, r *rand.Rand) ([]int, error) {
 	chosen := map[int]bool{}
 	for _, word := range words {

@@ -36,8 +36,8 @@ func TestScheduleRepeats(t *testing.T) {
 	}
 }
 
-// TestScheduleStreams wants a line to change nothing of the others, and a
-// longer run to begin as the short one.
+// TestScheduleStreams verifies that adding a line does not affect the other steps, and that
+// a longer run starts with the same steps as a shorter run.
 func TestScheduleStreams(t *testing.T) {
 	pauses := "every 20s~5s pause random for 3s p=0.5"
 	only := func(s *scenario.Scenario, before time.Duration) (steps []string) {
@@ -75,13 +75,13 @@ func TestScheduleChance(t *testing.T) {
 			}
 		}
 	}
-	// Binomial, 9990 draws: σ is 46.
+	// The count is binomial with 9990 trials, so the standard deviation is 46.
 	if n < 2800 || n > 3200 {
 		t.Errorf("%d of 9990 happened with p=0.3", n)
 	}
 }
 
-// TestSwarm holds the combination rule of DESIGN against 800 seeds.
+// TestSwarm uses 800 seeds to verify the rules in DESIGN.md for combining random faults.
 func TestSwarm(t *testing.T) {
 	s := parse(t, "random faults=crash,pause,cut,drop-clients,restart rate=2/m", "length 10m")
 	calm, crowded, faults := 0, 0, 0
@@ -113,7 +113,8 @@ func TestSwarm(t *testing.T) {
 			t.Errorf("%s is on for %d of 800 seeds: want about half", verb, n)
 		}
 	}
-	// 2 a minute for 10 minutes, 2^U(-1,1) is 1.08 on average.
+	// The base rate gives 20 faults in 10 minutes. The random factor 2^U(-1,1) has a mean
+	// of 1.08.
 	if mean := float64(faults) / float64(800-calm); mean < 19 || mean > 24 {
 		t.Errorf("%.1f faults a run: want about 21.6", mean)
 	}
@@ -122,7 +123,8 @@ func TestSwarm(t *testing.T) {
 	}
 }
 
-// TestSwarmSpares wants a majority of the voters to be well at each moment.
+// TestSwarmSpares verifies that random faults always leave a majority of the voters
+// healthy.
 func TestSwarmSpares(t *testing.T) {
 	s := parse(t, "random faults=crash,pause,cut,restart,swizzle-clog rate=20/m", "length 10m", "settle 0s")
 	for seed := range uint64(24) {
@@ -153,7 +155,8 @@ func TestSwarmSpares(t *testing.T) {
 	}
 }
 
-// TestFreeze wants a frozen scenario to do the same, and to freeze to itself.
+// TestFreeze verifies that a frozen scenario injects the same faults as the original and
+// that freezing it again changes nothing.
 func TestFreeze(t *testing.T) {
 	lines := []string{"clients 20", "every 10s~3s pause random for 3s", "at 20s drop-clients 30% how=silent", "at 30s swizzle-clog 3 for 20s",
 		"at 40s flap n1 <-> others for 20s", "at 50s cut leader -> nats for 4s", "at 1m join", "at 75s deploy batch=2",
@@ -186,8 +189,8 @@ func TestFreeze(t *testing.T) {
 	}
 }
 
-// TestFreezeReads wants what a swarm did on S1 to be a scenario, also where the
-// file names tiers that cannot do all of it.
+// TestFreezeReads verifies that the random faults of an S1 run freeze to a valid scenario,
+// even if the file lists tiers that do not support all of them.
 func TestFreezeReads(t *testing.T) {
 	lines := []string{"tier S1 S0", "random rate=6/m", "length 10m", "settle 0s"}
 	for seed := range uint64(16) {
@@ -205,7 +208,7 @@ func TestFreezeReads(t *testing.T) {
 	}
 }
 
-// done is what a toy was told, without what was skipped.
+// done returns the lines that w has recorded, except for skipped steps.
 func done(w *toy) string {
 	return strings.Join(slices.DeleteFunc(slices.Clone(w.said), func(line string) bool { return strings.Contains(line, "skipped") }), "\n")
 }

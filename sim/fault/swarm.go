@@ -9,10 +9,10 @@ import (
 	"hawser/sim/scenario"
 )
 
-// Random faults use swarm testing (Groce et al., 2012): runs with many faults of a few
-// types find bugs that an even mix hides. Each type is enabled with probability 1/2. Of
-// every 8 consecutive seeds, one has no random faults and serves as a baseline, and one
-// enables at least three types.
+// Random faults use swarm testing (Groce et al., 2012). Runs with many faults of a few
+// types find bugs that an even mix of all types would hide. Each type is enabled with
+// probability 1/2. In every 8 consecutive seeds, one seed has no random faults and serves
+// as a baseline. Another enables at least three types.
 const (
 	seedsInRow  = 8
 	calmSeed    = 0 // seed modulo seedsInRow
@@ -49,8 +49,8 @@ func classes(s *scenario.Scenario, seed uint64) []*scenario.Verb {
 	return on
 }
 
-// addSwarm schedules each enabled verb as a Poisson process. Each verb's rate is between
-// half and twice its equal share of the total rate.
+// addSwarm schedules each enabled verb as a Poisson process. It divides the total rate
+// equally among the verbs and then scales each verb's rate by a factor between 0.5 and 2.
 func (s *Schedule) addSwarm() {
 	on := classes(s.scenario, s.seed)
 	for _, verb := range on {

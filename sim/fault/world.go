@@ -28,8 +28,9 @@ type World interface {
 	End(ctx context.Context, f *Fault) error
 }
 
-// Overlapping is a World that accepts other calls while Begin runs a slow verb on another
-// goroutine. In any other World, steps that are due during a slow verb are delayed.
+// Overlapping is a World that accepts other calls while Begin runs a slow operation on
+// another goroutine. In any other World, steps that become due during a slow operation are
+// delayed.
 type Overlapping interface {
 	World
 	// Overlaps reports whether overlapping calls are allowed. The result must not change.
@@ -51,7 +52,7 @@ type Fault struct {
 	Verb    string // a name from scenario.Verbs
 	Code    string // fault ID, such as "F20"
 	At      time.Duration
-	For     time.Duration     // 0 means until the run heals or the operation completes
+	For     time.Duration     // 0 means until all faults end or the operation completes
 	Nodes   []string          // targeted nodes; a network fault may also list "nats" and "clients"
 	Others  []string          // the other side of a network fault; never empty for such a fault
 	OneWay  bool              // only traffic from Nodes to Others is affected
@@ -60,17 +61,17 @@ type Fault struct {
 	Seed    uint64            // seed for the fault's own random choices
 }
 
-// Value returns the numeric value of an argument, or its default. The unit is seconds,
-// bytes or a fraction from 0 to 1. A flag is 1 if present and 0 otherwise. Value panics if
-// the verb has no such argument.
+// Value returns the numeric value of the named argument, or its default. The value is in
+// seconds or bytes, or is a fraction from 0 to 1. A flag is 1 if present and 0 otherwise.
+// Value panics if the verb has no such argument.
 func (f *Fault) Value(name string) float64 { return scenario.VerbNamed(f.Verb).Value(f.Args, name) }
 
-// Duration returns the value of a duration argument, or its default.
+// Duration returns the value of the named duration argument, or its default.
 func (f *Fault) Duration(name string) time.Duration {
 	return time.Duration(f.Value(name) * float64(time.Second))
 }
 
-// Word returns the value of a word argument, or its default.
+// Word returns the value of the named keyword argument, or its default.
 func (f *Fault) Word(name string) string {
 	if word := f.Args[name]; word != "" {
 		return word

@@ -12,18 +12,18 @@ func (c Config) Assumptions() []string {
 	f := c.Faults
 	var kinds []string
 	for _, k := range c.Clients.Kinds {
-		kinds = append(kinds, fmt.Sprintf("%.3g %% %s (round trip %s, network change %s, path reset %s, %.2g %% miss a move)",
+		kinds = append(kinds, fmt.Sprintf("%.3g%% %s (round trip %s, network change %s, path reset %s, %.2g%% miss a move)",
 			100*k.Share, k.Name, short(k.RTT), every(k.NetworkChange), every(k.PathReset), 100*k.MoveMiss))
 	}
 	return []string{
-		fmt.Sprintf("Each node crashes %s (%.3g %% of crashes take down the machine), pauses for %s %s, and is slow for %s %s.",
+		fmt.Sprintf("Each node crashes %s (%.3g%% of crashes take down the machine), pauses for %s %s, and is slow for %s %s.",
 			every(f.CrashMTBF), 100*f.MachineShare, short(f.PauseMean), every(f.PauseMTBF), short(f.JitterLength), every(f.JitterMTBF)),
-		fmt.Sprintf("%.3g %% of network paths fail for %s %s. NATS fails for %s %s. Deploys per day: %.3g.",
+		fmt.Sprintf("%.3g%% of network paths fail for %s %s. NATS fails for %s %s. Deploys per day: %.3g.",
 			100*f.CutShare, short(f.CutMean), every(f.CutMTBF), short(f.NATSMean), every(f.NATSMTBF), c.Operations.DeploysPerDay),
 		"Clients: " + strings.Join(kinds, "; ") + ".",
 		fmt.Sprintf("A connection attempt takes %d round trips and %v of CPU (measured without TLS), so its duration depends mainly on the round-trip time.",
 			c.Costs.RoundTrips, c.Costs.Handshake),
-		"Load balancers never route to a failed node. Kernels, NICs and partitions between nodes are not modelled.",
+		"Load balancers never route to a failed node. Kernels, NICs and partitions between nodes are not modeled.",
 	}
 }
 

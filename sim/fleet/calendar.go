@@ -8,7 +8,7 @@ import (
 // event is a function scheduled at a point in virtual time.
 type event struct {
 	at    time.Duration
-	order uint64 // breaks ties in scheduling order
+	order uint64 // breaks ties so that the event scheduled first runs first
 	do    func()
 }
 
@@ -63,8 +63,8 @@ type cohort struct {
 	detectedAt time.Duration // when the clients detected the disconnect
 }
 
-// cohorts is a binary min-heap of scheduled cohorts. It avoids container/heap because
-// boxing each of the many cohorts in an interface would double their cost.
+// cohorts is a binary min-heap of scheduled cohorts. It avoids container/heap because there
+// are many cohorts, and boxing each in an interface would double the cost.
 type cohorts struct {
 	heap    []cohort
 	count   uint64

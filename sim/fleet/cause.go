@@ -2,8 +2,8 @@ package fleet
 
 import "hawser/proto/cause"
 
-// Cause is the true reason that a connection closed. A real node cannot always determine
-// it. [Causes] lists the close code that the node would record.
+// Cause is the true reason that a connection closed, which a real node cannot always
+// determine. [Causes] lists the close code that the node would record.
 type Cause uint8
 
 // Close causes. [Causes] describes each of them.
@@ -58,7 +58,7 @@ var Causes = [numCauses]CauseInfo{
 	NetworkChanged:  {"network_changed", Client, false, cause.PeerLost, "The device switched networks."},
 	PathReset:       {"path_reset", Network, false, cause.PeerLost, "A NAT, proxy or router dropped the connection."},
 	PathCut:         {"path_cut", Network, false, cause.PongTimeout, "A network path dropped all packets for longer than the ping interval plus the pong timeout."},
-	StormCut:        {"storm_cut", Network, false, cause.PeerLost, "The configured storm occurred: a carrier or region dropped its connections simultaneously."},
+	StormCut:        {"storm_cut", Network, false, cause.PeerLost, "A carrier or region dropped its connections simultaneously, as configured by the storm setting."},
 	ProcessCrashed:  {"process_crashed", Fabric, false, cause.PeerLost, "The node's process died, and its machine reset the connections."},
 	MachineLost:     {"machine_lost", Fabric, false, cause.PeerLost, "The node's machine died, and clients detected the failure by timeout."},
 	NodePaused:      {"node_paused", Fabric, false, cause.PeerLost, "The node was paused for longer than the client's ping timeout."},

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// fill places the initial clients in 100 batches, so that bounded-load placement acts as it
-// would on gradual arrivals.
+// fill places the initial clients in 100 batches, so that bounded-load placement behaves as
+// if they had arrived gradually.
 func (f *fleet) fill() {
 	const parts = 100
 	for part := range parts {
@@ -81,8 +81,8 @@ func (f *fleet) leave() {
 	}
 }
 
-// closeRandom closes a Poisson-distributed number of connections of one kind across all
-// nodes, given their mean lifetime.
+// closeRandom closes random connections of one client kind across all nodes. The number
+// closed follows a Poisson distribution based on the given mean lifetime.
 func (f *fleet) closeRandom(d *dice, kind uint8, cause Cause, mean time.Duration) {
 	if mean == 0 {
 		return

@@ -8,7 +8,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// near wants got within a share of want.
+// near checks that got equals want within the given relative tolerance.
 func near(t *testing.T, what string, got, want, share float64) {
 	t.Helper()
 	if math.Abs(got-want) > share*math.Abs(want) {
@@ -16,8 +16,9 @@ func near(t *testing.T, what string, got, want, share float64) {
 	}
 }
 
-// TestUsersComeAndGo is M/G/∞: the mean is rate × stay, and the closes are those
-// of the stay.
+// TestUsersComeAndGo compares the model with an M/G/∞ queue. The mean number of connections
+// must equal the arrival rate times the session length, and the close rate must match the
+// session length.
 func TestUsersComeAndGo(t *testing.T) {
 	c := calm(50_000, 8, 12*time.Hour)
 	c.Swing = 0
@@ -30,32 +31,33 @@ func TestUsersComeAndGo(t *testing.T) {
 	}
 }
 
-// TestPathHazard: an exponential time of 100 h is 0.01 closes per hour, and by
-// the definition of the rate 1/12 % per five minutes.
+// TestPathHazard verifies that a mean connection lifetime of 100 hours gives 0.01 closes
+// per connection-hour. That is a disconnect rate of 1/12 of a percent per five minutes.
 func TestPathHazard(t *testing.T) {
 	c := calm(50_000, 4, 24*time.Hour)
 	c.Clients.Kinds = []Kind{{Name: "path", Share: 1, RTT: time.Millisecond, PathReset: 100 * time.Hour}}
 	paths := row(run(t, c).Causes, "path_reset")
 	near(t, "closes per connection hour", paths.PerConnHour, 0.01, 0.03)
 	near(t, "rate in percent", paths.Percent, 1.0/12, 0.03)
-	// The SDK waits rand(0, 50 ms), then one attempt of 4 ms.
+	// The SDK waits for a random time of up to 50 ms and then makes one attempt, which
+	// takes 4 ms.
 	near(t, "median reconnect", paths.Reconnect.P50.Seconds(), 0.029, 0.05)
 	near(t, "p99 reconnect", paths.Reconnect.P99.Seconds(), 0.0535, 0.05)
 }
 
-// TestCrashHazard: what crashes close is 1/MTBF per connection hour, whatever
-// the number of nodes.
+// TestCrashHazard verifies that crashes cause 1/MTBF closes per connection-hour, regardless
+// of the number of nodes.
 func TestCrashHazard(t *testing.T) {
 	c := calm(64_000, 32, 2*24*time.Hour)
 	c.Faults.CrashMTBF, c.Faults.MachineShare = 24*time.Hour, 0
-	c.Operations.Detector = false // which would be awake all the time
+	c.Operations.Detector = false // with this many crashes, the detector would run continuously
 	crashed := row(run(t, c).Causes, "process_crashed")
-	crashes := 32 * 2.0 // expected
+	crashes := 32 * 2.0 // expected number of crashes
 	near(t, "closes per connection hour", crashed.PerConnHour, 1.0/24, 3/math.Sqrt(crashes))
 }
 
-// TestLostMachine: clients find out by silence, at any time from the pong timeout
-// to that and a ping interval.
+// TestLostMachine verifies that clients detect a dead machine by timeout. Detection takes
+// at least the pong timeout and at most one ping interval longer.
 func TestLostMachine(t *testing.T) {
 	testkit.SkipIfShort(t)
 	c := calm(32_000, 8, 6*time.Hour)
@@ -68,9 +70,9 @@ func TestLostMachine(t *testing.T) {
 	near(t, "p99 detection", lost.Detection.P99.Seconds(), 10+0.99*25, 0.03)
 }
 
-// TestStormQueue: N clients on n nodes that admit a burst and then so many a
-// second need (N/n - burst) / rate, and a little for those whose slot and
-// wait do not meet.
+// TestStormQueue verifies the duration of a reconnect storm. With N clients and n
+// rate-limited nodes, it should last (N/n - burst) / rate. It lasts slightly longer because
+// some clients do not retry exactly in their assigned slot.
 func TestStormQueue(t *testing.T) {
 	c := calm(160_000, 8, 2*time.Hour)
 	c.Faults.Storm = 1
@@ -89,8 +91,9 @@ func TestStormQueue(t *testing.T) {
 	}
 }
 
-// TestQueueOfHandshakes: without a limit the CPU is the queue, and it serves
-// at its rate (D/D/c): the last of a storm waits for all before it.
+// TestQueueOfHandshakes verifies that without an accept rate limit, handshakes queue for
+// the CPU and are served at a constant rate (D/D/c). The last client in a storm waits for
+// all the others.
 func TestQueueOfHandshakes(t *testing.T) {
 	n := newNode(0, "n", Edge{})
 	first, last := n.work(0, time.Millisecond, 1000)
@@ -102,8 +105,9 @@ func TestQueueOfHandshakes(t *testing.T) {
 	}
 }
 
-// TestDeploy: with moves nobody is closed; without, everybody at least once, and
-// those who went to a node whose turn was still to come twice or more.
+// TestDeploy verifies that a deploy closes no connections if moves are enabled. If they are
+// disabled, every client is disconnected at least once. A client that reconnects to a node
+// that has not restarted yet is disconnected again.
 func TestDeploy(t *testing.T) {
 	c := calm(40_000, 8, 6*time.Hour)
 	c.Operations.DeploysPerDay = 4
@@ -118,7 +122,8 @@ func TestDeploy(t *testing.T) {
 	}
 }
 
-// TestWeights: nodes of other weights end with their shares.
+// TestWeights verifies that each node ends up with a share of the connections that matches
+// its weight.
 func TestWeights(t *testing.T) {
 	c := calm(60_000, 6, 3*time.Hour)
 	c.Clients, _ = PopulationOf("mobile")

@@ -10,15 +10,15 @@ import (
 type Config struct {
 	// Seed determines all random choices. The default is 1.
 	Seed uint64 `json:"seed"`
-	// Conns is the number of connections at the busiest hour. The default is 1,270,000, as
-	// in the reference deployment (see [ReferenceRate]).
+	// Conns is the number of connections at the busiest hour. The default is 1,270,000,
+	// which matches the reference deployment (see [ReferenceRate]).
 	Conns int `json:"conns"`
 	// Nodes is the number of nodes, which differ only in their weights. The default is 32.
 	Nodes int `json:"nodes"`
 	// Length is the simulated duration. The default is 7 days.
 	Length time.Duration `json:"length_ns"`
-	// Swing is the fraction of Conns by which the load falls at the quietest hour. It does
-	// not apply to clients that never leave. The default is 0.3.
+	// Swing is the drop in load from the busiest hour to the quietest, as a fraction of
+	// Conns. It does not apply to clients that never leave. The default is 0.3.
 	Swing float64 `json:"swing"`
 	// Clients is the mix of client kinds. The default is the "mixed" population.
 	Clients Population `json:"clients"`
@@ -51,10 +51,10 @@ type Operations struct {
 	// DeploysPerDay is the number of rolling restarts per day. The default is 1.
 	DeploysPerDay float64 `json:"deploys_per_day"`
 	// DeployBatch is the number of nodes that restart at a time. The default is 1% of the
-	// nodes, but at least one.
+	// nodes, with a minimum of one node.
 	DeployBatch int `json:"deploy_batch"`
-	// Moves makes planned work move sessions without disconnecting them. If it is false,
-	// their connections are closed instead. The default is true.
+	// Moves controls whether planned work moves sessions without disconnecting them. If it
+	// is false, their connections are closed instead. The default is true.
 	Moves bool `json:"moves"`
 	// Detector enables the failure detector. If it is false, a dead node stays in the ring
 	// until it restarts. The default is true.
@@ -63,37 +63,38 @@ type Operations struct {
 	// default is true.
 	Rebalance bool `json:"rebalance"`
 	// RebalanceRate is the number of sessions that a rebalance moves per second. The
-	// default is 200, as in the admin API, or the rate that moves all connections in an
-	// hour if that is higher.
+	// default is 200, which matches the admin API. In a large fleet, the default is raised
+	// so that all connections could be moved in an hour.
 	RebalanceRate int `json:"rebalance_rate"`
 }
 
 // Faults configures random failures. Each MTBF is a mean time between failures, and 0
 // disables that failure.
 type Faults struct {
-	// CrashMTBF applies to each node. The default is 32 weeks, or one crash per week in a
-	// cluster of 32 nodes.
+	// CrashMTBF is the mean time between crashes of each node. The default is 32 weeks,
+	// which is one crash per week in a cluster of 32 nodes.
 	CrashMTBF time.Duration `json:"crash_mtbf_ns"`
 	// MachineShare is the fraction of crashes that also take down the machine. The default
 	// is 0.5.
 	MachineShare float64 `json:"machine_share"`
-	// PauseMTBF applies to each node. A pause models a stalled VM and lasts PauseMean on
-	// average. The defaults of 30 days and 1 s are estimates.
+	// PauseMTBF is the mean time between pauses of each node. A pause models a stalled VM
+	// and lasts PauseMean on average. The defaults of 30 days and 1 s are estimates.
 	PauseMTBF time.Duration `json:"pause_mtbf_ns"`
 	PauseMean time.Duration `json:"pause_mean_ns"`
-	// JitterMTBF applies to each node. The node has erratic latency for JitterLength, and
-	// its connections then have a mean lifetime of JitterHazard. The defaults are 60 days,
-	// 10 minutes and 10 hours.
+	// JitterMTBF is the mean time between periods of erratic latency on each node (default
+	// 60 days). Each period lasts JitterLength (default 10 minutes). During it, the node's
+	// connections have a mean lifetime of JitterHazard (default 10 hours).
 	JitterMTBF   time.Duration `json:"jitter_mtbf_ns"`
 	JitterLength time.Duration `json:"jitter_length_ns"`
 	JitterHazard time.Duration `json:"jitter_hazard_ns"`
-	// CutMTBF applies to the whole fleet. The fraction CutShare of the network paths drops
-	// all packets for CutMean on average. The defaults are 3 days, 5% and 20 s.
+	// CutMTBF is the mean time between network outages in the whole fleet (default 3 days).
+	// In each outage, a fraction of the network paths given by CutShare (default 5%) drops
+	// all packets. An outage lasts CutMean on average (default 20 s).
 	CutMTBF  time.Duration `json:"cut_mtbf_ns"`
 	CutMean  time.Duration `json:"cut_mean_ns"`
 	CutShare float64       `json:"cut_share"`
-	// NATSMTBF applies to the whole fleet. A NATS outage lasts NATSMean on average. The
-	// defaults are 30 days and 30 s.
+	// NATSMTBF is the mean time between NATS outages in the whole fleet (default 30 days).
+	// An outage lasts NATSMean on average (default 30 s).
 	NATSMTBF time.Duration `json:"nats_mtbf_ns"`
 	NATSMean time.Duration `json:"nats_mean_ns"`
 	// Storm is the fraction of all connections that drop simultaneously halfway through the
@@ -207,7 +208,7 @@ func (c Config) checkCapacity() error {
 // Expect estimates the CPU time of [Run] for c. The estimate was calibrated with the
 // "mixed" population on 32 to 1000 nodes. Each node costs 0.35 s per simulated day, and
 // each ring change costs 40 µs per node. Startup changes the ring once per node, and a
-// deploy twice per node.
+// deploy changes it twice per node.
 func (c Config) Expect() time.Duration {
 	days, nodes := c.Length.Hours()/24, float64(c.Nodes)
 	changes := nodes * (1 + 2*c.Operations.DeploysPerDay*days)

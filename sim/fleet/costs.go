@@ -27,13 +27,14 @@ type Costs struct {
 	// RelayTimeout is how long an entry node waits for an unresponsive home node. The
 	// default matches edge/transport.
 	RelayTimeout time.Duration `json:"relay_timeout_ns"`
-	// ProbeTimeout is the timeout of a direct probe, and Vote is how long a voter probes a
-	// suspected node (three probes of 300 ms). The defaults match cluster/detector.
+	// ProbeTimeout is the timeout of a direct probe. Vote is how long a voter spends
+	// probing a node that is suspected of having failed (three probes of 300 ms). The
+	// defaults match cluster/detector.
 	ProbeTimeout time.Duration `json:"probe_timeout_ns"`
 	Vote         time.Duration `json:"vote_ns"`
 	// Restart is the time from a process exit until the node rejoins the ring. Repair is
-	// the same time after a machine failure. The defaults of 5 s and 10 minutes are
-	// estimates.
+	// the corresponding time after a machine failure. The defaults of 5 s and 10 minutes
+	// are estimates.
 	Restart time.Duration `json:"restart_ns"`
 	Repair  time.Duration `json:"repair_ns"`
 	// EchoRTT is the median round-trip time of a node's echo messages through NATS, and
@@ -45,8 +46,8 @@ type Costs struct {
 	// rand(0, min(BackoffMost, BackoffFirst × 2ⁿ)).
 	BackoffFirst time.Duration `json:"backoff_first_ns"`
 	BackoffMost  time.Duration `json:"backoff_most_ns"`
-	// AtOnce is the maximum jitter before the first reconnect after a stable connection, if
-	// the server did not request a delay.
+	// AtOnce is the maximum random delay before the first reconnect attempt after a stable
+	// connection is lost. It applies only if the server did not request a delay.
 	AtOnce time.Duration `json:"at_once_ns"`
 	// RetryAfter is the minimum delay before clients reconnect after the server closes
 	// their connection. The default matches actors.DefaultRetryAfter.

@@ -10,7 +10,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// deploy is the state of a rolling restart. The zero value means that none is in progress.
+// deploy is the state of a rolling restart. The zero value means that no restart is in
+// progress.
 type deploy struct {
 	number  int
 	queue   []int           // nodes waiting to restart
@@ -52,8 +53,8 @@ func (f *fleet) startDeploy() {
 	}
 }
 
-// deployStep advances the deploy by one step. It starts no restart while another node is
-// down, because that could cause an outage.
+// deployStep advances the deploy by one step. It does not start a restart while another
+// node is down, because that could cause an outage.
 func (f *fleet) deployStep() {
 	d := &f.deploy
 	if len(d.queue)+len(d.stopped) == 0 {
@@ -82,7 +83,7 @@ func (f *fleet) othersUp() bool {
 	return true
 }
 
-// stopNode starts draining a node, as the real process does on SIGTERM.
+// stopNode starts draining a node, which simulates SIGTERM.
 func (f *fleet) stopNode(i int) *nodeStopping {
 	n, e := f.nodes[i], f.cfg.Edge
 	s := &nodeStopping{node: i, deadline: f.now + e.DrainTimeout, sessions: n.total}

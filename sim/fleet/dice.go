@@ -120,8 +120,8 @@ func (t *table) draw(d *dice) int {
 	return min(sort.Search(len(t.sums), func(i int) bool { return t.sums[i] > at }), len(t.sums)-1)
 }
 
-// split assigns count items independently to random indexes. It calls part for the indexes
-// that receive items, possibly more than once per index.
+// split assigns each of count items to a random index, independently of the other items. It
+// calls the part callback for each index that receives items, possibly more than once.
 func (t *table) split(d *dice, count int, part func(i, n int)) {
 	if count <= 2*len(t.sums) { // a single draw costs about a tenth of a binomial draw
 		for range count {

@@ -36,8 +36,9 @@ func TestDice_Moments(t *testing.T) {
 	}
 }
 
-// TestTable_Split: the parts are all of it, nobody without weight gets any, and
-// large and small counts go by the weights.
+// TestTable_Split verifies that the parts add up to the total and that indexes with zero
+// weight receive nothing. Both large and small counts must be distributed according to the
+// weights.
 func TestTable_Split(t *testing.T) {
 	d := newDice(5, "test")
 	weights := []float64{0, 1, 0, 3, 4, 0}
@@ -73,7 +74,8 @@ func TestLatencies_Quantile(t *testing.T) {
 	}
 }
 
-// TestCohorts: they come out by time, and those of one moment as they went in.
+// TestCohorts verifies that cohorts are returned in time order, with ties in insertion
+// order.
 func TestCohorts(t *testing.T) {
 	d := newDice(1, "test")
 	var q cohorts

@@ -30,8 +30,8 @@
 // closed_form_test.go compare the model with analytic results for user sessions (M/G/∞),
 // crashes, detection times, storms and CPU queuing (D/D/c).
 //
-// After each step, [Run] verifies that opened connections equal closed plus online
-// connections, and panics if they do not. A seed gives identical results only on the same
+// After each step, [Run] verifies that the connection counts satisfy opened = closed +
+// online, and panics if they do not. A seed gives identical results only on the same
 // architecture, because Go may fuse floating-point operations on some architectures.
 //
 // # Simplifications
@@ -41,21 +41,21 @@
 //     voters always agree.
 //   - There are no elections. In a real cluster, losing the leader delays an eviction by
 //     0.9 to 1.8 s.
-//   - A client that misses a move is closed immediately instead of after
+//   - A client that fails to complete a move is disconnected immediately instead of after
 //     cluster.move_within.
 //   - The entry node serves a client unless it is full. The random choice in home.Entry is
 //     not modeled.
-//   - A moved session does not return to its ring owner at the next reconnect.
+//   - A session that has moved does not return to its ring owner at the next reconnect.
 //
 // # Limits
 //
 // [Config.Validate] accepts at most 10^9 connections, 2000 nodes, 366 days and 4 client
 // kinds. The peak load must not exceed 99% of the nodes' connection limit or accept rate.
 //
-// A mass disconnect is split into at most 64 cohorts, and is not split at all once 2^20
+// A mass disconnect is split into at most 64 cohorts. It is not split at all once 2^20
 // cohorts are waiting. The model tracks 10,000 storms individually and reports the largest
 // 50. Later storms count only toward the totals.
 //
 // Run starts no goroutines and depends only on its Config. [Config.Expect] estimates its
-// CPU time, which is about an hour for a week with 1000 nodes.
+// CPU time, which is about an hour for a simulated week with 1000 nodes.
 package fleet

@@ -6,8 +6,9 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// planFaults schedules all faults before the run starts. This lets the detector start ahead
-// of each fault, and exposes different policies to the same faults.
+// planFaults schedules all faults before the run starts. This allows the failure detector
+// to be started ahead of each fault. It also ensures that runs with different policies see
+// the same faults.
 func (f *fleet) planFaults() {
 	c := f.cfg.Faults
 	for i := range f.nodes {
@@ -33,7 +34,8 @@ func (f *fleet) planRecurring(mean time.Duration, do func()) {
 	}
 }
 
-// crash kills the process of node i, and also its machine if machine is set.
+// crash kills the process of node i. If the machine parameter is true, the machine also
+// goes down.
 func (f *fleet) crash(i int, machine bool) {
 	n := f.nodes[i]
 	if !n.up {
@@ -69,9 +71,9 @@ func (f *fleet) start(i int) {
 	f.stale = true
 }
 
-// pause suspends a node like a frozen VM. Only clients whose ping timeout expires during
-// the pause reconnect. If the node is evicted, it keeps its other connections and registers
-// again one second after it resumes.
+// pause suspends a node like a frozen VM. Clients reconnect only if their ping timeout
+// expires during the pause. If the node is evicted, it keeps the remaining connections and
+// registers again one second after it resumes.
 func (f *fleet) pause(i int, length time.Duration) {
 	n := f.nodes[i]
 	if !n.up {
@@ -96,8 +98,8 @@ func (f *fleet) pause(i int, length time.Duration) {
 }
 
 // timeoutShare returns the fraction of connections that time out during an outage of the
-// given length. The time since each connection's last traffic is uniformly distributed over
-// the ping interval.
+// given length. It assumes that the time since each connection's last traffic is uniformly
+// distributed over the ping interval.
 func (f *fleet) timeoutShare(silence time.Duration) float64 {
 	e := f.cfg.Edge
 	return min(1, max(0, float64(silence-e.PongTimeout)/float64(e.PingInterval)))

@@ -104,7 +104,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// step simulates the step that finishes at end.
+// step simulates the step that finishes at the given time.
 func (f *fleet) step(end time.Duration) {
 	f.runScheduled(end)
 	f.now = end
@@ -117,8 +117,8 @@ func (f *fleet) step(end time.Duration) {
 	f.check()
 }
 
-// runScheduled runs the events and cohorts that are due before end, in time order. Events
-// run before cohorts that are due at the same time.
+// runScheduled runs the events and cohorts that are due before the given time, in time
+// order. If an event and a cohort are due at the same time, the event runs first.
 func (f *fleet) runScheduled(end time.Duration) {
 	for {
 		at, due := f.events.first()

@@ -9,7 +9,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// small is a fleet that a test can afford, in which everything happens.
+// small returns a fleet that is cheap to simulate but experiences every kind of event.
 func small() Config {
 	c := DefaultConfig()
 	c.Conns, c.Nodes, c.Length = 20_000, 8, 2*time.Hour
@@ -23,7 +23,7 @@ func small() Config {
 	return c
 }
 
-// calm is a fleet of load generators to which nothing happens by itself.
+// calm returns a fleet of load generators with no random faults.
 func calm(conns, nodes int, length time.Duration) Config {
 	c := DefaultConfig()
 	c.Conns, c.Nodes, c.Length = conns, nodes, length
@@ -42,7 +42,8 @@ func run(t testing.TB, c Config) *Report {
 	return r
 }
 
-// row is the closes of a cause or group; a zero Row when there are none.
+// row returns the row for the named cause or group, or the zero Row if there were no such
+// closes.
 func row(rows []Row, name string) Row {
 	for _, r := range rows {
 		if r.Name == name {
@@ -52,7 +53,8 @@ func row(rows []Row, name string) Row {
 	return Row{}
 }
 
-// TestSameSeed wants the same bytes of the same seed, and others of another.
+// TestSameSeed verifies that the same seed produces identical output and that a different
+// seed does not.
 func TestSameSeed(t *testing.T) {
 	testkit.SkipIfShort(t)
 	print := func(seed uint64) string {
@@ -73,8 +75,8 @@ func TestSameSeed(t *testing.T) {
 	}
 }
 
-// TestConservation: Run itself checks each step; what it reports must add up
-// as well.
+// TestConservation verifies that the totals in the report are consistent. Run already
+// checks the counts after each step.
 func TestConservation(t *testing.T) {
 	testkit.SkipIfShort(t)
 	for seed := range uint64(3) {
@@ -109,7 +111,8 @@ func TestConservation(t *testing.T) {
 	}
 }
 
-// TestLawIsChecked: a connection that comes from nowhere must stop the run.
+// TestLawIsChecked verifies that the run panics if a connection appears without having been
+// opened.
 func TestLawIsChecked(t *testing.T) {
 	f := newFleet(small())
 	f.step(step)
@@ -122,7 +125,8 @@ func TestLawIsChecked(t *testing.T) {
 	f.check()
 }
 
-// TestConfig_Expect: who asks for a large fleet is told that it takes long.
+// TestConfig_Expect verifies that the estimated run time is short for the default fleet and
+// long for a large fleet.
 func TestConfig_Expect(t *testing.T) {
 	c := DefaultConfig()
 	if got := c.Expect(); got > 2*time.Minute {

@@ -29,8 +29,8 @@ func (r *Report) WriteJSON(w io.Writer) error {
 	return e.Encode(r)
 }
 
-// WriteHTML writes a self-contained HTML page with the contents of the text report and a
-// timeline.
+// WriteHTML writes a self-contained HTML page that contains a timeline and everything in
+// the text report.
 func (r *Report) WriteHTML(w io.Writer) error {
 	return pageTemplate.Execute(w, struct {
 		*Report

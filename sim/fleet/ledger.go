@@ -31,7 +31,7 @@ type ledger struct {
 // tally holds the latency histograms for one close cause.
 type tally struct{ detection, reconnect, attempt latency.Histogram }
 
-// windowLength is the period over which disconnect rates are expressed. It matches the
+// windowLength is the unit of time for disconnect rates. It matches the unit used for the
 // reference deployment.
 const windowLength = 5 * time.Minute
 

@@ -1,9 +1,10 @@
 package fleet
 
-// move moves count sessions from node i to node to, or to their ring owners if to is -1. It
-// returns the number of sessions that left node i. Each client opens its new connection
-// before closing the old one, and stays where it is if admission control rejects it. If
-// moves are disabled, the connections are closed instead.
+// move moves count sessions from node i to the given destination node. If the destination
+// is -1, the sessions move to their ring owners. It returns the number of sessions that
+// left node i. Each client opens its new connection before closing the old one. If
+// admission control rejects the new connection, the client stays where it is. If moves are
+// disabled, the connections are closed instead.
 func (f *fleet) move(i, count, to int, closed Cause) (gone int) {
 	n := f.nodes[i]
 	before := n.total
@@ -30,8 +31,8 @@ func (f *fleet) missShare(kind int) float64 {
 	return f.cfg.Clients.Kinds[kind].MoveMiss
 }
 
-// kindsOf chooses count of a node's connections at random and returns the number of each
-// kind.
+// kindsOf chooses the given number of a node's connections at random and returns how many
+// there are of each client kind.
 func (f *fleet) kindsOf(n *node, count int) (picked [maxKinds]int) {
 	left := n.total
 	for kind, online := range n.online {
@@ -51,7 +52,7 @@ func (f *fleet) kindsOf(n *node, count int) (picked [maxKinds]int) {
 	return picked
 }
 
-// handOver transfers as many of count sessions as the destination node admits.
+// handOver transfers up to count sessions, as many as the destination node admits.
 func (f *fleet) handOver(from, to int, kind uint8, count int) {
 	if to < 0 || to == from || !f.nodes[to].responds(f.now) {
 		return

@@ -23,14 +23,14 @@ type node struct {
 	beats       uint64 // heartbeats sent by this incarnation
 
 	online [maxKinds]int
-	total  int // sum of online
+	total  int // sum of the counts in the online field
 
 	bucket *rate.Limiter // accept rate limiter; nil means unlimited
 	slots  admission.Slots
 	most   int           // connection limit; 0 means unlimited
 	busy   time.Duration // when the CPU will finish its queued handshakes
 
-	peak            int // highest value of total
+	peak            int // highest value that the total field has reached
 	opened, refused int64
 }
 
@@ -60,7 +60,7 @@ func (n *node) serves(now time.Duration) bool {
 func (n *node) responds(now time.Duration) bool { return n.up && now >= n.pausedUntil }
 
 // admit applies the connection limit and then the accept rate limit to k new sockets. It
-// returns the number admitted and the number rejected because the node is full.
+// returns how many were admitted and how many were rejected because the node is full.
 func (n *node) admit(now time.Duration, k int) (admitted, full int) {
 	if n.most > 0 {
 		room := max(0, n.most-n.total)
@@ -78,8 +78,8 @@ func (n *node) admit(now time.Duration, k int) (admitted, full int) {
 	return k, full
 }
 
-// work queues k handshakes, which the CPU processes sequentially. It returns the delays
-// until the first and last are complete.
+// work queues k handshakes, which the CPU processes sequentially. It returns the time until
+// the first handshake completes and the time until the last one completes.
 func (n *node) work(now, each time.Duration, k int) (first, last time.Duration) {
 	begin := max(n.busy, now)
 	n.busy = begin + time.Duration(k)*each

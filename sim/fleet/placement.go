@@ -14,8 +14,8 @@ import (
 // cluster/detector.
 const loadsEvery = 2 * time.Second
 
-// onward caches where the sessions that hash to one node are currently placed. Its table is
-// computed on first use in each generation.
+// onward caches the current placement of the sessions that hash to one node. Its table is
+// computed on first use after each routing change.
 type onward struct {
 	here       bool // the node keeps all of these sessions
 	generation int  // generation in which table was computed
@@ -121,8 +121,8 @@ func (f *fleet) boundedShare() float64 {
 func (f *fleet) load(id string) (sessions, most int) { return f.nodes[f.byID[id]].total, 0 }
 
 // homesOf returns the distribution of home nodes for the sessions that hash to node i, or
-// nil if node i keeps them all. Like View.Place, it walks the ring past full nodes,
-// starting from each point that node i has at full health.
+// nil if node i keeps them all. Like View.Place, it walks the ring and skips full nodes. It
+// starts one walk from each ring point that node i owns at full health.
 func (f *fleet) homesOf(i int) *table {
 	o := &f.onward[i]
 	if o.here {
@@ -151,8 +151,8 @@ func (f *fleet) points(i int) int {
 	return ring.PointsOf(f.view.State.GetConfig().GetPointsPerWeight_100(), weight, ring.HealthyPermille)
 }
 
-// walk returns the first node at or after hash that is not full. If all nodes are full, it
-// returns the owner of hash.
+// walk returns the first node on the ring that is not full, starting at hash. If all nodes
+// are full, it returns the owner of hash.
 func (f *fleet) walk(hash uint64) (int, bool) {
 	owner := -1
 	for id := range f.view.Ring.Walk(hash) {
@@ -168,14 +168,15 @@ func (f *fleet) walk(hash uint64) (int, bool) {
 }
 
 // servesLocally reports whether node i keeps the clients that the load balancer sends to
-// it. It does so unless it exceeds its share. This approximates home.Entry.
+// it. A node keeps them unless it exceeds its share of the load. This rule approximates
+// home.Entry.
 func (f *fleet) servesLocally(i int) bool {
 	return f.onward[i].here || !f.full[i] && ring.Placeable(f.view.Node(f.nodes[i].id))
 }
 
-// eachHome distributes count sessions over their home nodes. The sessions hash to node
-// from, or to any node if from is -1. If the ring is empty, part is called with a home of
-// -1.
+// eachHome distributes count sessions over their home nodes. The from parameter is the node
+// that the sessions hash to, or -1 for any node. If the ring is empty, the part callback
+// receives -1 as the home node.
 func (f *fleet) eachHome(from, count int, part func(home, n int)) {
 	homes := &f.homes
 	if from >= 0 {

@@ -9,7 +9,7 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// until steps f until the condition holds and returns when that was.
+// until advances f until the condition holds and returns the time at which it did.
 func until(t *testing.T, f *fleet, limit time.Duration, is func() bool) time.Duration {
 	t.Helper()
 	for end := f.now.Truncate(step) + step; end <= limit; end += step {
@@ -22,7 +22,7 @@ func until(t *testing.T, f *fleet, limit time.Duration, is func() bool) time.Dur
 	return 0
 }
 
-// watched is a calm fleet whose detector has learned.
+// watched returns a fault-free fleet whose failure detector has finished warming up.
 func watched(t *testing.T, change func(*Config)) *fleet {
 	t.Helper()
 	c := calm(8_000, 8, 24*time.Hour)
@@ -37,8 +37,9 @@ func watched(t *testing.T, change func(*Config)) *fleet {
 
 func (f *fleet) stateOf(i int) clusterv1.NodeState { return f.view.Node(f.nodes[i].id).GetState() }
 
-// TestDetection: the production detector evicts dead nodes as fast as it was
-// measured to: 2.4 s for a process, and some 4 s for a machine.
+// TestDetection verifies that the production detector evicts dead nodes as quickly as in
+// real measurements. These showed 2.4 s for a dead process and about 4 s for a dead
+// machine.
 func TestDetection(t *testing.T) {
 	for name, c := range map[string]struct {
 		machine bool
@@ -54,8 +55,8 @@ func TestDetection(t *testing.T) {
 	}
 }
 
-// TestWithoutDetector: the dead node stays in the ring, and its clients are
-// served all the same.
+// TestWithoutDetector verifies that a dead node stays in the ring when the detector is
+// disabled, and that its clients are still served.
 func TestWithoutDetector(t *testing.T) {
 	c := calm(8_000, 8, 3*time.Hour)
 	c.Operations.Detector = false
@@ -66,8 +67,9 @@ func TestWithoutDetector(t *testing.T) {
 	}
 }
 
-// TestPause: a short pause passes unnoticed. A longer one evicts the node, which keeps its
-// connections and comes back. Only a pause beyond the ping timeout costs connections.
+// TestPause verifies that a short pause has no effect. After a longer pause, the node is
+// evicted but keeps its connections and rejoins. Connections are lost only if the pause
+// exceeds the ping timeout.
 func TestPause(t *testing.T) {
 	f := watched(t, nil)
 	f.pause(1, 1500*time.Millisecond)
@@ -87,7 +89,8 @@ func TestPause(t *testing.T) {
 	}
 }
 
-// TestRagged: the jitter rule takes a ragged node's weight, and gives it back.
+// TestRagged verifies that the jitter rule reduces the weight of a node with erratic
+// latency and later restores it.
 func TestRagged(t *testing.T) {
 	f := watched(t, nil)
 	f.addJitter(3)
@@ -100,7 +103,8 @@ func TestRagged(t *testing.T) {
 	until(t, f, f.now+time.Hour, func() bool { return health() == 1000 })
 }
 
-// TestNATSAway: nobody is accused while the voters hear nobody.
+// TestNATSAway verifies that a NATS outage causes no evictions or health changes, even
+// though the voters receive no heartbeats.
 func TestNATSAway(t *testing.T) {
 	f := watched(t, nil)
 	f.natsEnd = f.now + 30*time.Second
@@ -113,8 +117,9 @@ func TestNATSAway(t *testing.T) {
 	}
 }
 
-// TestHomesArePlaces: where the model sends the sessions of a node is where the
-// ring's own Diff says that its keys go, and for a full node where Place does.
+// TestHomesArePlaces verifies that the model places sessions in the same way as the ring.
+// It compares the model with the ring's Diff for a failed node, and with Place for a full
+// node.
 func TestHomesArePlaces(t *testing.T) {
 	f := newFleet(calm(80_000, 10, time.Hour))
 	before := f.view.Ring

@@ -40,8 +40,8 @@ type Population struct {
 const maxKinds = 4
 
 // Populations lists the built-in populations. Their failure rates are estimates, not
-// measurements of real users, and should be replaced with your own data. The report
-// separates the disconnects that they cause from those that hawser causes.
+// measurements of real users, so replace them with your own data. The report lists the
+// disconnects caused by these failures separately from those caused by hawser.
 var Populations = []Population{
 	// The lab clients are load generators that never leave or change networks. Their 10 ms
 	// round-trip time was chosen to match the reference reconnect time, so the model cannot

@@ -37,7 +37,7 @@ func (f *fleet) cutAll(i int, cause Cause, storm int16) {
 
 // scheduleDetection schedules the time at which the clients in c detect their disconnect. A
 // reset or close frame is detected immediately. A dead machine is detected only by the ping
-// timeout, which started up to one ping interval before the failure.
+// timeout, whose timer started up to one ping interval before the failure.
 func (f *fleet) scheduleDetection(c cohort) {
 	e, k := f.cfg.Edge, f.cfg.Clients.Kinds[c.kind]
 	switch c.cause {
@@ -64,13 +64,13 @@ func (f *fleet) scheduleDetection(c cohort) {
 // spreadParts is the number of cohorts into which a large cohort is split.
 const spreadParts = 64
 
-// maxCohorts is the number of waiting cohorts at which new cohorts are no longer split. All
-// clients of an unsplit cohort reconnect at one random time. This limits a large storm to
-// about 200 MB of memory.
+// maxCohorts limits the number of waiting cohorts. Once it is reached, new cohorts are no
+// longer split, and all clients in such a cohort reconnect at the same random time. This
+// limits the memory for a large storm to about 200 MB.
 const maxCohorts = 1 << 20
 
-// spread schedules a cohort's clients uniformly over an interval. A small cohort is
-// scheduled client by client, and a large cohort in spreadParts groups.
+// spread schedules a cohort's clients uniformly over an interval. The clients of a small
+// cohort are scheduled individually. A large cohort is split into spreadParts groups.
 func (f *fleet) spread(c cohort, from, over time.Duration, notices bool) {
 	c.notices = notices
 	each := func(count int, at time.Duration) {
@@ -93,9 +93,9 @@ func (f *fleet) spread(c cohort, from, over time.Duration, notices bool) {
 	})
 }
 
-// gap schedules a cohort's reconnects after an exponentially distributed time without a
-// network, plus the SDK's initial delay. The time without a network counts as detection
-// time, because the client cannot reconnect during it.
+// gap schedules the reconnects of a cohort whose clients are temporarily offline. The delay
+// is an exponentially distributed offline time plus the SDK's initial delay. The offline
+// time counts as detection time, because the client cannot reconnect during it.
 func (f *fleet) gap(c cohort, mean time.Duration) {
 	wait := f.cfg.Costs.AtOnce
 	each := func(count int, gap time.Duration) {
@@ -161,8 +161,8 @@ func (f *fleet) dial(c cohort) {
 	f.scheduleRejected(c, &slots)
 }
 
-// Retry-After values in seconds. A rate-limited client waits at most maxSlotSeconds, and a
-// client rejected by a full node waits fullRetry.
+// Retry-After values, in seconds. A rate-limited client waits at most maxSlotSeconds. A
+// client that is rejected by a full node waits for fullRetry seconds.
 const (
 	maxSlotSeconds = int(admission.MaxSlotWait / time.Second)
 	fullRetry      = 5
@@ -193,8 +193,8 @@ func (f *fleet) scheduleRejected(c cohort, slots *[maxSlotSeconds + 1]int) {
 	}
 }
 
-// retry schedules the next attempt for count clients after a delay of at least floor plus
-// backoff.
+// retry schedules the next attempt for count clients. The delay is the given minimum plus
+// the backoff.
 func (f *fleet) retry(c cohort, count int, floor time.Duration) {
 	if count == 0 {
 		return
@@ -238,8 +238,8 @@ func (f *fleet) establish(c cohort, entry, count int) {
 	})
 }
 
-// queue charges count handshakes to the entry node's CPU and returns the delays of the
-// first and last.
+// queue adds count handshakes to the entry node's CPU queue and returns the delays of the
+// first and last handshake.
 func (f *fleet) queue(entry, count int, resumes bool) (first, last time.Duration) {
 	costs := f.cfg.Costs
 	each := costs.Handshake
@@ -265,8 +265,9 @@ func (f *fleet) relay(entry, home int) (at int, takes time.Duration) {
 	return entry, costs.RelayTimeout
 }
 
-// measure records the reconnect times of count clients. Their CPU delays are spread between
-// first and last, and their round-trip times follow the distribution for their kind.
+// measure records the reconnect times of count clients. Their CPU delays are drawn
+// uniformly from the given range, and their round-trip times follow the distribution for
+// their client kind.
 func (f *fleet) measure(c cohort, count int, first, last time.Duration) {
 	l := f.ledger.of(c.cause)
 	paths := &f.rtt[c.kind]

@@ -11,7 +11,7 @@ import (
 
 // Published results for the reference deployment, a different WebSocket system that served
 // 1.27 million connections on 32 nodes for seven days. The source does not state which
-// closes were counted or what the clients were.
+// closes were counted or what kinds of clients were used.
 const (
 	ReferenceRate = 0.0027 // percent of connections per five minutes
 	ReferenceP99  = 83 * time.Millisecond

@@ -12,8 +12,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestReport_Forms: all three say that they are modelled, and JSON is read back
-// as it was.
+// TestReport_Forms verifies that all three report formats state that the results come from
+// a model, and that the JSON survives a round trip.
 func TestReport_Forms(t *testing.T) {
 	testkit.SkipIfShort(t)
 	r := run(t, small())
@@ -26,7 +26,7 @@ func TestReport_Forms(t *testing.T) {
 	if lines := strings.Count(text.String(), "\n"); lines > 70 || !strings.HasPrefix(text.String(), "MODELLED") {
 		t.Errorf("text of %d lines: want at most 70, beginning with MODELLED:\n%s", lines, text.String())
 	}
-	for _, want := range []string{"modelled", "<svg", "process_crashed", "node-1", "0.0027 %", "83 ms", "Each node crashes"} {
+	for _, want := range []string{"modelled", "<svg", "process_crashed", "node-1", "0.0027%", "83 ms", "Each node crashes"} {
 		if !strings.Contains(page.String(), want) {
 			t.Errorf("the page has no %q", want)
 		}
@@ -40,7 +40,7 @@ func TestReport_Forms(t *testing.T) {
 	}
 }
 
-// TestCauses: each has a row that nodes could record.
+// TestCauses verifies that every cause has a name, a description and a valid close code.
 func TestCauses(t *testing.T) {
 	for c := range numCauses {
 		info := Causes[c]
@@ -50,7 +50,7 @@ func TestCauses(t *testing.T) {
 	}
 }
 
-// TestPopulations: those that come along can be used.
+// TestPopulations verifies that the built-in populations are valid.
 func TestPopulations(t *testing.T) {
 	for _, p := range Populations {
 		if err := p.validate(); err != nil {
@@ -59,8 +59,8 @@ func TestPopulations(t *testing.T) {
 	}
 }
 
-// BenchmarkHour is an hour of the reference fleet. A week is 168 of them: the
-// aim is 5 minutes and 1 GB, so below 1.7 s each.
+// BenchmarkHour simulates one hour of the reference fleet. The goal is to simulate a week
+// (168 hours) in 5 minutes with 1 GB of memory, so each hour must take less than 1.7 s.
 func BenchmarkHour(b *testing.B) {
 	c := DefaultConfig()
 	c.Length = time.Duration(b.N) * time.Hour

@@ -15,8 +15,8 @@ import (
 // MaxSeeds is the maximum number of runs in a [Study].
 const MaxSeeds = 1000
 
-// Study summarizes runs that differ only in their seed. A simulated week contains only a
-// few crashes, or none, so the disconnect rate of a single run is unreliable.
+// Study summarizes runs that differ only in their seed. A simulated week contains at most a
+// few crashes, so the disconnect rate of a single run is unreliable.
 type Study struct {
 	Schema   int    `json:"schema"`
 	Modelled bool   `json:"modelled"` // always true
@@ -36,8 +36,9 @@ type StudyRun struct {
 	Reconnect time.Duration `json:"reconnect_p99_ns"`
 }
 
-// Estimate describes one quantity across the runs. Low and High are the 95 % confidence interval
-// of the mean (Student's t). It covers the randomness of the model, not errors in its assumptions.
+// Estimate describes one quantity across the runs. Low and High bound the 95% confidence
+// interval of the mean (Student's t). The interval covers the randomness of the model, not
+// errors in its assumptions.
 type Estimate struct {
 	Mean float64 `json:"mean"`
 	Low  float64 `json:"low"`
@@ -79,8 +80,9 @@ func estimate(values []float64) Estimate {
 	return Estimate{Mean: mean, Low: max(0, mean-margin), High: mean + margin, Min: slices.Min(values), Max: slices.Max(values)}
 }
 
-// studentT returns the 97.5th percentile of Student's t distribution. Beyond the table it uses
-// the Cornish-Fisher expansion, whose error there is below 0.3 %.
+// studentT returns the 97.5th percentile of Student's t distribution. For degrees of
+// freedom that are not in the table, it uses the Cornish-Fisher expansion, which is
+// accurate to 0.3% in that range.
 func studentT(freedom int) float64 {
 	table := []float64{12.706, 4.303, 3.182, 2.776, 2.571, 2.447}
 	if freedom <= len(table) {
@@ -102,7 +104,7 @@ func (s *Study) WriteText(w io.Writer) error {
 	t, c := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0), s.Config
 	fmt.Fprintf(t, "MODELLED (tier S2): %s peak connections, %d nodes, %s, %s clients, seeds %d to %d\n\n",
 		report.Count(c.Conns), c.Nodes, days(c.Length), c.Clients.Name, c.Seed, s.Runs[len(s.Runs)-1].Seed)
-	fmt.Fprint(t, "\tmean\t95 % interval of the mean\trange of runs\t\n")
+	fmt.Fprint(t, "\tmean\t95% interval of the mean\trange of runs\t\n")
 	row := func(name string, e Estimate, format func(float64) string) {
 		fmt.Fprintf(t, "%s\t%s\t%s to %s\t%s to %s\t\n", name, format(e.Mean), format(e.Low), format(e.High), format(e.Min), format(e.Max))
 	}

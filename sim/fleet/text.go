@@ -37,7 +37,7 @@ func (r *Report) writeComparison(w io.Writer) {
 	fmt.Fprintf(w, "caused by network paths\t%s\t\t\n", percent(r.Groups[Network].Percent))
 	fmt.Fprintf(w, "caused by client networks\t%s\t\t\n", percent(r.Groups[Client].Percent))
 	fmt.Fprintf(w, "reconnect p99, all causes\t%s\t%s\t\n", short(r.Abnormal.Reconnect.P99), short(ReferenceP99))
-	fmt.Fprint(w, "\nThe rate is the percentage of connections closed per five minutes.\nThe reference is a published result for another system, which does not state which closes it counts.\n")
+	fmt.Fprint(w, "\nThe rate is the percentage of connections closed per five minutes.\nThe reference is a published result for another system. Its source does not state which closes were counted.\n")
 	fmt.Fprint(w, "The rate for one seed depends on a few crashes. Use --seeds to get a confidence interval.\n")
 }
 
@@ -91,7 +91,7 @@ func (r *Report) writeStorms(w io.Writer) {
 		return
 	}
 	const shown = 6
-	fmt.Fprintf(w, "\nlargest of %d storms\tday\tclients\tattempts/s\trefused\t99.9 %% reconnected\tall reconnected\t\n", r.Total)
+	fmt.Fprintf(w, "\nlargest of %d storms\tday\tclients\tattempts/s\trefused\t99.9%% reconnected\tall reconnected\t\n", r.Total)
 	for _, s := range r.Storms[:min(shown, len(r.Storms))] {
 		fmt.Fprintf(w, "%s\t%.2f\t%s\t%s\t%s\t%s\t%s\t\n", strings.TrimSpace(s.Cause+" "+s.Node), s.At.Hours()/24,
 			report.Count(s.Clients), report.Count(s.Peak), report.Count(s.Refused), short(s.Most), short(s.All))
@@ -101,9 +101,9 @@ func (r *Report) writeStorms(w io.Writer) {
 // percent formats a percentage with two significant digits.
 func percent(p float64) string {
 	if p == 0 {
-		return "0 %"
+		return "0%"
 	}
-	return fmt.Sprintf("%.2g %%", p)
+	return fmt.Sprintf("%.2g%%", p)
 }
 
 // short formats a duration with about three significant digits, or as "-" if it is zero.

@@ -7,10 +7,10 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// The model runs the leader's failure detector only around faults. At other times
-// heartbeats have no effect, which the tests in cluster/health verify.
+// The model runs the leader's failure detector only shortly before and after faults. At
+// other times, heartbeats have no effect, as the tests in cluster/health verify.
 const (
-	wakeBefore = 220 * time.Second // seven clean windows for the jitter rule, plus a margin
+	wakeBefore = 220 * time.Second // seven jitter-free measurement windows, plus a margin
 	wakeAfter  = 12 * time.Minute  // time for the jitter rule to restore a node's health
 	watchTick  = 200 * time.Millisecond
 	heartbeat  = health.DefaultHeartbeat
@@ -104,7 +104,7 @@ func (f *fleet) echoesOf(n *node) []uint32 {
 	return rtts
 }
 
-// applyEffect performs an action requested by the detector, as cluster/detector does.
+// applyEffect performs an action requested by the detector. It mirrors cluster/detector.
 func (f *fleet) applyEffect(e health.Effect) {
 	switch e := e.(type) {
 	case health.ProbeRequest:
@@ -142,7 +142,8 @@ func (f *fleet) probe(e health.ProbeRequest) {
 	})
 }
 
-// vote decides whether to evict a suspected node. In this model, the voters always agree.
+// vote decides whether to evict a node that is suspected of having failed. In this model,
+// the voters always agree.
 func (f *fleet) vote(e health.Confirm) {
 	d := f.watch.detector
 	if d == nil {

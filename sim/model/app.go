@@ -11,8 +11,8 @@ import (
 	"hawser/sim/scenario"
 )
 
-// app is a backend application that publishes directly to NATS. On a channel with history,
-// it retries each publication with the same ID until JetStream acknowledges it. Later
+// app is a backend application that publishes directly to NATS. If a channel has history,
+// the app retries each publication with the same ID until JetStream acknowledges it. Later
 // publications wait in a queue.
 type app struct {
 	w        *world
@@ -24,7 +24,7 @@ type app struct {
 	rng      *rand.Rand
 	channels []clients.Target
 	number   int
-	current  *publication // awaiting acknowledgment, or nil
+	current  *publication // publication awaiting acknowledgment, or nil
 	queue    []publication
 	ended    bool
 }
@@ -95,7 +95,7 @@ func (a *app) sendQueued() {
 	}
 }
 
-// sendToNATS runs do on the NATS server if the server is reachable.
+// sendToNATS runs the given function on the NATS server if the server is reachable.
 func (a *app) sendToNATS(do func()) {
 	b := a.w.bus
 	if b.up() && a.w.network.reaches(a.host, b.host) {

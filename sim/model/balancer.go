@@ -8,7 +8,7 @@ import (
 )
 
 // balancer models the load balancer. It routes clients to the nodes that were ready at its
-// last health check, and detects a readiness change within one second.
+// last health check. It detects a change in readiness within one second.
 type balancer struct {
 	w            *world
 	rng          *rand.Rand
@@ -34,8 +34,8 @@ func (f *balancer) scheduleCheck() {
 	})
 }
 
-// choose returns the nodes to dial, in order. The result is the node that url names, or
-// else all ready nodes in random order.
+// choose returns the nodes to dial, in order. If url names a node, the result is that node.
+// Otherwise it is all ready nodes in random order.
 func (f *balancer) choose(url string) []*member {
 	if id, named := strings.CutPrefix(url, "ws://"); named {
 		return []*member{f.w.named(id)}

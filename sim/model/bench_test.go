@@ -10,8 +10,8 @@ import (
 	"hawser/sim/scenario"
 )
 
-// BenchmarkRun is five minutes of three nodes and 60 clients, with a crash: ten
-// publications a second to some 12 readers each.
+// BenchmarkRun simulates five minutes with three nodes, 60 clients and one crash. There are
+// ten publications per second, each with about 12 subscribers.
 func BenchmarkRun(b *testing.B) {
 	s := &scenario.Scenario{Name: "bench", Nodes: 3, Length: 5 * time.Minute, Tiers: []scenario.Tier{scenario.S0},
 		Clients: []scenario.ClientGroup{{Count: 60, Kind: "sdk", Channels: 10, Each: 2, History: true}},

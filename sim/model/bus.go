@@ -27,8 +27,8 @@ type link struct {
 	interests map[string]bool // subjects subscribed on the server
 }
 
-// replicaLag is the maximum staleness of a response to a direct get, which any replica may
-// serve.
+// replicaLag is how out of date the response to a JetStream direct get can be. Any replica
+// may serve such a request.
 const replicaLag = 5 * time.Millisecond
 
 func newBus(w *world) *bus {
@@ -92,7 +92,7 @@ func channelOf(subject string) (kind, tenant, channel string) {
 	return kind, tenant, channel
 }
 
-// handleMessage processes a message that has reached the NATS server. The stored callback
+// handleMessage processes a message that has reached the NATS server. The "stored" callback
 // may be nil.
 func (b *bus) handleMessage(subject, id string, data []byte, stored func(s *stream, seq uint64)) {
 	kind, tenant, channel := channelOf(subject)

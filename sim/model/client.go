@@ -57,7 +57,7 @@ const (
 	stableAfter    = sdk.DefaultStableAfter
 )
 
-// lost describes a socket failure that came without a close frame from the node.
+// lost describes a socket failure in which the node sent no close frame.
 func (s *socket) lost() machine.End {
 	e := machine.EndOf(cause.PeerLost)
 	e.Unanswered = !s.link.open
@@ -182,8 +182,8 @@ func (c *client) enter(state machine.State) {
 	}
 }
 
-// dialNodes dials the given nodes in order until one does not refuse the connection. The
-// state machine may cancel the attempt in the meantime.
+// dialNodes dials the given nodes in order, moving on to the next whenever a node refuses
+// the connection. The state machine may cancel the attempt in the meantime.
 func (c *client) dialNodes(nodes []*member, attempt int) {
 	if len(nodes) == 0 || attempt != c.attempt && attempt != c.move.attempt {
 		c.w.after(innerLatency, c.life, func() { c.lost(attempt, machine.EndOf(cause.PeerLost)) })
@@ -329,7 +329,7 @@ func (c *client) lost(attempt int, e machine.End) {
 // leave closes the client permanently.
 func (c *client) leave() { c.step(machine.CloseCalled{}) }
 
-// upTo returns a random duration less than most.
+// upTo returns a random duration below the given limit.
 func (w *world) upTo(rng *rand.Rand, most time.Duration) time.Duration {
 	return time.Duration(rng.Int64N(int64(cmp.Or(most, 1))))
 }

@@ -11,9 +11,10 @@ import (
 	"hawser/sim/event"
 )
 
-// TestStrayMove: a node that was cut off reads the connect of a move that its
-// client has given up. That is no reason for the client to stay away. There is
-// no journal: while it writes, the node finds out that the socket has ended.
+// TestStrayMove covers a node that was cut off and later reads the connect command of a
+// move that the client has abandoned. The client must still reconnect. The journal is
+// disabled because the node would otherwise detect the closed socket while writing the
+// journal record.
 func TestStrayMove(t *testing.T) {
 	for seed := range seeds(6) {
 		var ends []string
@@ -36,11 +37,11 @@ func TestStrayMove(t *testing.T) {
 				c.current.conn.Move(&clientv1.Move{Url: "ws://" + to.id, WithinMs: 5000})
 				pass(3 * time.Second)
 			}
-			home := c.current.home // who reads the connect elsewhere relays it, and drops it with the socket
+			home := c.current.home // any other node would relay the connect command and drop it when the socket closes
 			others := slices.DeleteFunc(slices.Clone(w.nodes), func(n *member) bool { return n == home })
 			way := w.network.path(c.host, home.host)
 			move(others[0])
-			pass(stableAfter - 10*time.Second) // so that the connection is stable before the connect is read
+			pass(stableAfter - 10*time.Second) // the connection must become stable before the node reads the connect command
 			way.cuts++
 			move(home)
 			move(others[1])

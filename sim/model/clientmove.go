@@ -14,7 +14,7 @@ type move struct {
 	attempt int
 	next    *socket             // nil until a node accepts the connection
 	answer  *clientv1.Connected // connect response on the new socket
-	late    bool                // waiting for the subscribe responses has timed out
+	late    bool                // the wait for the subscribe responses has timed out
 }
 
 // askedToMove handles a move request received on s.
@@ -23,7 +23,7 @@ func (c *client) askedToMove(s *socket, m *clientv1.Move) {
 }
 
 // scheduleTwin makes a twin-session client periodically open a second socket for its
-// session without a move request.
+// session, even though no move was requested.
 func (c *client) scheduleTwin() {
 	const least, more = 10 * time.Second, 20 * time.Second
 	c.w.after(least+c.w.upTo(c.rng, more), c.life, func() {
@@ -53,9 +53,9 @@ func (c *client) establishMove(s *socket, m *clientv1.Connected) {
 	c.checkMoveReady()
 }
 
-// checkMoveReady notifies the state machine when the new socket can take over. That is the
-// case when every subscription has a response, the wait has timed out, or the old socket
-// has closed.
+// checkMoveReady notifies the state machine when the new socket can take over. The socket
+// can take over once every subscription has a response, the wait has timed out, or the old
+// socket has closed.
 func (c *client) checkMoveReady() {
 	s := c.move.next
 	if s == nil || c.move.answer == nil {
@@ -79,7 +79,7 @@ func (c *client) takeOver(within time.Duration) {
 		c.emitHealth()
 	}
 	c.posts.flush(c)
-	if !old.link.over && c.crowd.Kind != "twin-session" { // a twin-session client lets the node close it
+	if !old.link.over && c.crowd.Kind != "twin-session" { // a twin-session client leaves the old socket for the node to close
 		c.retire(old, min(within, commandTimeout))
 	}
 }

@@ -40,8 +40,8 @@ func (c *client) subscribeAll(s *socket) {
 	}
 }
 
-// sendSubscribe sends the subscribe command for subscription i on s. It supersedes a
-// pending request for the same subscription on the current socket.
+// sendSubscribe sends the subscribe command for subscription i on s. The new command
+// supersedes any pending request for the same subscription on the current socket.
 func (c *client) sendSubscribe(s *socket, i int) {
 	sub := c.subs[i]
 	s.link.phases[sub] = requested
@@ -159,9 +159,9 @@ func (c *client) grant(s *socket, sub *subscription, m *clientv1.Subscribed) {
 	c.checkMoveReady()
 }
 
-// has reports whether the client has already received every publication between since and
-// from. The SDKs make the same check, because the old connection keeps delivering during a
-// move.
+// has reports whether the client has already received every publication between the two
+// given positions. The SDKs make the same check, because the old connection keeps
+// delivering during a move.
 func (s *subscription) has(since, from *clientv1.Position) bool {
 	return s.read != nil && since != nil && from != nil && since.Incarnation == from.Incarnation && from.Incarnation == s.read.Incarnation &&
 		since.Seq <= from.Seq && from.Seq <= s.read.Seq

@@ -5,8 +5,9 @@
 // # Structure
 //
 // A world holds one cluster with its clients and publishing applications. Package fault
-// injects faults into it. The event loop runs turns, such as a message arrival, a timer or
-// an actor activation, in time order. The seed orders simultaneous turns.
+// injects faults into it. The event loop runs units of work, called turns, in time order. A
+// turn can be a message arrival, a timer or an actor activation. The seed determines the
+// order of simultaneous turns.
 //
 // Each turn belongs to the lifetime of a process or connection. The loop discards the turn
 // if that lifetime has ended, and delays it while the process is paused.
@@ -20,13 +21,13 @@
 // The model runs these components unmodified:
 //
 //   - actors.System, with shards scheduled through actors.Deps.Dispatch
-//   - cluster/fabric's subscriptions, gap repair, history reads and acknowledgments,
+//   - cluster/fabric's subscriptions, gap repair, history reads and acknowledgments, driven
 //     through fabric.Manual
 //   - cluster/ring, cluster/home and cluster/health
 //   - the reconnect state machine in edge/client/machine
 //   - the node configuration
 //
-// It reimplements cluster/detector and the subscription handling of edge/client.
+// The model reimplements cluster/detector and the subscription handling of edge/client.
 // ../DESIGN.md lists the model's assumptions.
 //
 // # Concurrency

@@ -8,8 +8,8 @@ import (
 	"hawser/edge/sessions/evacuate"
 )
 
-// evacuation holds the state of [home.Evacuation], which runs while a node cannot deliver
-// publications.
+// evacuation holds the state of [home.Evacuation], which moves clients away from a node
+// that cannot deliver publications.
 type evacuation struct {
 	running  bool
 	rules    home.Evacuation[*actors.Conn]

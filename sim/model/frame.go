@@ -11,9 +11,9 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// frame is a decoded WebSocket frame. Encoding and decoding real frames would take half of
-// the run time, so the bytes on a socket contain only an index into the frames table. They
-// are padded to the real size so that outboxes fill realistically.
+// frame is a decoded WebSocket frame. Encoding and decoding real frames would consume half
+// of the run time, so the bytes on a socket contain only an index into the frames table.
+// The index is padded to the frame's real size so that outboxes fill realistically.
 type frame struct {
 	message *clientv1.ServerMessage // set for a data frame
 	close   cause.Code              // set for a close frame

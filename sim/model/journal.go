@@ -128,8 +128,8 @@ func (j *journal) close(a *account, why string) {
 	j.w.emit(event.Event{Kind: event.JournalClosed, Session: a.Session, Node: a.node, N: int64(a.Generation), Cause: why})
 }
 
-// closeOrphans closes the records left open by the given incarnation of a node and by
-// earlier incarnations.
+// closeOrphans closes the journal records that a node left open in the given incarnation or
+// an earlier one.
 func (j *journal) closeOrphans(node string, incarnation uint64) {
 	left := slices.Collect(maps.Values(j.open))
 	slices.SortFunc(left, func(a, b *account) int { return cmp.Compare(a.key, b.key) })

@@ -100,8 +100,8 @@ func (n *member) register() {
 // evicted reports whether the ring marks this incarnation of the node as down.
 func (n *member) evicted() bool { return membership.IsDown(n.view.Node(n.id), n.start) }
 
-// rejoinAfterEviction registers an evicted node again and restores the journal records of
-// its connections, which stay open.
+// rejoinAfterEviction registers an evicted node again. The node's connections stayed open,
+// so it also restores their journal records.
 func (n *member) rejoinAfterEviction() {
 	if !n.registered {
 		return
@@ -116,7 +116,7 @@ func (n *member) rejoinAfterEviction() {
 	})
 }
 
-// healthState holds the state of a node's own health checks.
+// healthState holds the state of the health checks that a node runs on itself.
 type healthState struct {
 	checking bool
 	canary   time.Duration  // when the NATS connection last worked
@@ -165,9 +165,9 @@ func (n *member) checkHealth() {
 	n.w.after(degradeEvery, n.life, n.checkHealth)
 }
 
-// canaryOK reports whether the node's canary message has returned through NATS in time. The
-// canary is tracked only while health checks run, so a connected node that is not being
-// checked passes.
+// canaryOK reports whether the node's canary, a test message that it sends to itself
+// through NATS, has returned in time. The canary is tracked only while health checks are
+// running. At other times, any connected node passes.
 func (n *member) canaryOK() bool {
 	return n.link != nil && (!n.status.checking || n.w.now-n.status.canary <= canaryTimeout)
 }

@@ -23,8 +23,8 @@ type turn struct {
 	do  func()
 }
 
-// life is the lifetime of a process or connection. Its turns are discarded after it ends,
-// and delayed while its process is paused.
+// life is the lifetime of a process or connection. Its scheduled work is delayed while the
+// process is paused, and discarded once the lifetime ends.
 type life struct {
 	process *life // the owning process; nil if this is a process
 	ended   bool
@@ -41,7 +41,8 @@ func (l *life) root() *life {
 
 func (l *life) over() bool { return l.ended || l.process != nil && l.process.ended }
 
-// after schedules do to run after d, unless its process or connection has ended by then.
+// after schedules a function to run after the delay d, unless its process or connection has
+// ended by then.
 func (l *loop) after(d time.Duration, of *life, do func()) { l.at(l.now+d, of, do) }
 
 func (l *loop) at(at time.Duration, of *life, do func()) {
@@ -80,8 +81,8 @@ func (l *loop) pop() turn {
 	}
 }
 
-// step runs the next turn that is due at or before until. If there is no such turn, it
-// advances the clock to until and returns false.
+// step runs the next turn that is due by the given time. If there is no such turn, it
+// advances the clock to that time and returns false.
 func (l *loop) step(until time.Duration) bool {
 	if len(l.turns) == 0 || l.turns[0].at > until {
 		l.now = max(l.now, until)

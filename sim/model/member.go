@@ -109,7 +109,7 @@ func (n *member) launch() error {
 	return nil
 }
 
-// every calls do at intervals of d until the process ends.
+// every calls the given function at intervals of d until the process ends.
 func (n *member) every(d time.Duration, do func()) {
 	n.w.after(d, n.life, func() {
 		do()
@@ -218,9 +218,9 @@ type receiver struct{ *member }
 
 var _ fabric.Receiver = receiver{}
 
-// maxUndispatched is the number of publications after which pending shard activations run
-// immediately. In production, the fabric blocks until the shards catch up, which is
-// impossible on a single goroutine.
+// maxUndispatched is the number of delivered publications after which pending shard
+// activations are run immediately. In production, the fabric blocks until the shards catch
+// up, but blocking is impossible on a single goroutine.
 const maxUndispatched = 512
 
 // Deliver implements fabric.Receiver.
@@ -253,8 +253,8 @@ func (r receiver) DeliverSession(tenant, session string, data []byte) bool {
 	return r.system.DeliverSession(tenant, session, data)
 }
 
-// acceptAll is an authenticator that accepts every client and uses its token as the user
-// ID.
+// acceptAll is an authenticator that accepts every client and uses the client's token as
+// the user ID.
 type acceptAll struct{}
 
 // Verify implements ports.Authenticator.
@@ -305,7 +305,7 @@ func (f fence) CheckSession(node, tenant, session string, ifSilent bool, done fu
 	})
 }
 
-// sendTo runs do on another node if that node is reachable through NATS.
+// sendTo runs the given function on another node if that node is reachable through NATS.
 func (l *link) sendTo(to *member, do func()) {
 	l.up.send(func() {
 		if to.link != nil {

@@ -16,7 +16,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// parse reads a scenario for this tier.
+// parse parses a scenario for tier S0.
 func parse(t *testing.T, text string) *scenario.Scenario {
 	t.Helper()
 	s, err := sim.Rules(nil).Parse(t.Name(), []byte("scenario test\ntier S0\n"+text))
@@ -26,7 +26,8 @@ func parse(t *testing.T, text string) *scenario.Scenario {
 	return s
 }
 
-// rehearse plays a scenario and judges it. A void run fails the test.
+// rehearse runs a scenario and checks its invariants. It fails the test if the run is
+// inconclusive.
 func rehearse(t *testing.T, s *scenario.Scenario, seed uint64, m mutant) *report.Result {
 	t.Helper()
 	run := func(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log) error {
@@ -40,7 +41,7 @@ func rehearse(t *testing.T, s *scenario.Scenario, seed uint64, m mutant) *report
 	return result
 }
 
-// clean fails the test for each broken invariant.
+// clean reports a test error for each violated invariant.
 func clean(t *testing.T, r *report.Result) {
 	t.Helper()
 	for _, c := range r.Checks {
@@ -56,7 +57,7 @@ clients 6 channels=2
 app rate=5/s
 `
 
-// TestSameSeed is what replays and shrinking stand on.
+// TestSameSeed verifies that runs are deterministic, which replay and shrinking depend on.
 func TestSameSeed(t *testing.T) {
 	testkit.SkipIfShort(t)
 	s := parse(t, small+"random rate=6/m\nlength 90s\nsettle 20s\n")
@@ -73,8 +74,8 @@ func TestSameSeed(t *testing.T) {
 	}
 }
 
-// TestNoFault: when nothing is broken nobody is disconnected, nothing is lost,
-// and what must be judged was.
+// TestNoFault verifies that a run without faults has no disconnects or losses and evaluates
+// the required invariants.
 func TestNoFault(t *testing.T) {
 	s := parse(t, small+"length 2m\nsettle 30s\n")
 	for seed := range seeds(3) {
@@ -93,8 +94,8 @@ func TestNoFault(t *testing.T) {
 	}
 }
 
-// TestLongHeartbeat: a socket that ended without a word is no leak while its node
-// cannot know.
+// TestLongHeartbeat verifies that a silently dropped socket does not count as a leak before
+// its node can detect the failure.
 func TestLongHeartbeat(t *testing.T) {
 	s := parse(t, small+"set edge.ping_interval 5m\nset edge.pong_timeout 30s\nat 10s drop-clients 50% how=silent\nlength 1m\nsettle 20s\n")
 	for seed := range seeds(3) {
@@ -102,7 +103,7 @@ func TestLongHeartbeat(t *testing.T) {
 	}
 }
 
-// TestBatch: the nodes of a batch restart together.
+// TestBatch verifies that the nodes in a deploy batch restart together.
 func TestBatch(t *testing.T) {
 	for batch := 1; batch <= 2; batch++ {
 		s := parse(t, "nodes 5\n"+small[len("nodes 3\n"):]+fmt.Sprintf("at 10s deploy n1 n2 n3 n4 batch=%d gap=2s\nlength 70s\nsettle 40s\n", batch))
@@ -116,7 +117,8 @@ func TestBatch(t *testing.T) {
 	}
 }
 
-// stoppedAtOnce is how many nodes were red at a time, once all had been ready.
+// stoppedAtOnce returns the largest number of nodes that were not ready at the same time,
+// ignoring cluster startup.
 func stoppedAtOnce(r *report.Result) (most int) {
 	var red []report.Span
 	for _, s := range r.Timeline.Spans {
@@ -136,7 +138,7 @@ func stoppedAtOnce(r *report.Result) (most int) {
 	return most
 }
 
-// seeds is how many to play: a third of them in a sampled run.
+// seeds returns the number of seeds to run, which is n, or a third of n in a sampled run.
 func seeds(n uint64) uint64 {
 	if testkit.Sampled() {
 		return (n + 2) / 3
@@ -144,7 +146,7 @@ func seeds(n uint64) uint64 {
 	return n
 }
 
-// TestFaults plays each verb of this tier by itself.
+// TestFaults runs each verb of this tier in a separate scenario.
 func TestFaults(t *testing.T) {
 	testkit.SkipIfShort(t)
 	steps := map[string]string{
@@ -176,7 +178,7 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-// TestHostile: clients that break the rules hurt themselves only.
+// TestHostile verifies that clients that violate the protocol do not affect other clients.
 func TestHostile(t *testing.T) {
 	testkit.SkipIfShort(t)
 	for _, kind := range []string{"no-backoff", "slow-reader", "never-pong", "twin-session"} {
@@ -190,14 +192,14 @@ func TestHostile(t *testing.T) {
 	}
 }
 
-// TestMutants breaks one rule at a time: the checkers have to notice.
+// TestMutants introduces one bug at a time and verifies that the checkers detect it.
 func TestMutants(t *testing.T) {
 	testkit.SkipIfShort(t)
 	once := 0
 	for _, c := range []struct {
 		name   string
 		mutant mutant
-		breaks []string // one of them at least
+		breaks []string // at least one of these invariants must be violated
 	}{
 		{"a publication is dropped between fabric and actors", mutant{lose: func(_ string, seq uint64) bool {
 			once++

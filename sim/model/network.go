@@ -98,7 +98,7 @@ func (n *network) upTo(d time.Duration) time.Duration {
 	return time.Duration(n.rng.Int64N(int64(d)))
 }
 
-// reaches reports whether the network between a and b is open in both directions.
+// reaches reports whether traffic can flow in both directions between the two hosts.
 func (n *network) reaches(a, b *host) bool { return n.path(a, b).cuts == 0 && n.path(b, a).cuts == 0 }
 
 // pipe is one direction of a TCP connection. Messages may be delayed, but are never
@@ -127,11 +127,11 @@ func (p *pipe) blocked() bool {
 	return p.relay != nil && p.relay.paused
 }
 
-// stalled reports whether a message sent now would have to wait. A pipe stays stalled after
-// a cut ends until TCP retransmits the lost data, which can be much later.
+// stalled reports whether a message sent now would have to wait. After a cut ends, the pipe
+// stays stalled until TCP retransmits the lost data, which can happen much later.
 func (p *pipe) stalled() bool { return len(p.held) > 0 || p.blocked() }
 
-// send calls do when the message arrives.
+// send calls the given function when the message arrives.
 func (p *pipe) send(do func()) { p.sendAfter(0, do) }
 
 // sendBytes is like send, but adds the time needed to transmit n bytes on a throttled path.

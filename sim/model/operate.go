@@ -15,7 +15,7 @@ import (
 // operationTimeout limits how long a simulated operator waits for an operation.
 const operationTimeout = 2 * time.Minute
 
-// runAdminCommand submits an operator's command to the leader and retries until it receives
+// runAdminCommand submits an operator's command to the leader. It retries until it receives
 // a result or times out.
 func (w *world) runAdminCommand(ctx context.Context, f *fault.Fault, what string, c *clusterv1.Command) (*clusterv1.Result, error) {
 	id := f.ID + "-" + what
@@ -63,8 +63,8 @@ func (w *world) undrain(ctx context.Context, f *fault.Fault) error {
 	})
 }
 
-// ignoring returns nil if err matches one, and err otherwise. Callers ignore timeouts
-// because the checkers report slow operations.
+// ignoring returns nil if err matches the given error, and err otherwise. Callers use it to
+// ignore timeouts, because the checkers already report slow operations.
 func ignoring(err, one error) error {
 	if errors.Is(err, one) {
 		return nil
@@ -72,7 +72,7 @@ func ignoring(err, one error) error {
 	return err
 }
 
-// terminate shuts down a process gracefully, as edge/node does on SIGTERM.
+// terminate shuts down a process gracefully. It mirrors the SIGTERM handling in edge/node.
 func (w *world) terminate(ctx context.Context, n *member) {
 	end := w.now + w.cfg.Node.DrainTimeout
 	n.stopping = true

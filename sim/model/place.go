@@ -12,7 +12,8 @@ import (
 
 // This file adapts resume tokens and session placement to the rules in cluster/home.
 
-// token holds the contents of a resume token. Clients receive only its index.
+// token holds the contents of a resume token. Clients receive only the token's index in a
+// table.
 type token struct {
 	ports.ResumeState
 	expires time.Duration

@@ -90,8 +90,8 @@ func (p *posts) done(c *client, command uint32) {
 	}
 }
 
-// refused handles a publish error. A publication that was rejected because a newer
-// connection took over is resent on that connection.
+// refused handles a publish error. If the publication was rejected because a newer
+// connection took over, it is resent on the newer connection.
 func (p *posts) refused(c *client, command uint32, e *clientv1.Error) {
 	one := p.remove(command)
 	switch {

@@ -118,7 +118,7 @@ func (g *raftGroup) elect() {
 }
 
 // nodeStarted handles the start of n. If n was the leader and no other leader has been
-// elected, it resumes in a new term.
+// elected, n becomes the leader again in a new term.
 func (g *raftGroup) nodeStarted(n *member) {
 	if g.leader == n {
 		g.term++
@@ -126,8 +126,8 @@ func (g *raftGroup) nodeStarted(n *member) {
 	}
 }
 
-// propose submits a command to the leader on behalf of n. It calls done exactly once on n.
-// An error means that the outcome of the command is unknown.
+// propose submits a command to the leader on behalf of n. The done callback runs exactly
+// once, on n. An error means that the outcome of the command is unknown.
 func (g *raftGroup) propose(n *member, c *clusterv1.Command, done func(*clusterv1.Result, error)) {
 	answered := false
 	once := func(r *clusterv1.Result, err error) {
@@ -153,8 +153,8 @@ func (g *raftGroup) forward(n *member, c *clusterv1.Command, until time.Duration
 	leader := g.leader
 	w.after(w.network.delay(w.network.path(n.host, leader.host))+g.round(), leader.life, func() {
 		if g.leader != leader || !g.hasQuorum(leader) {
-			// An entry from a deposed leader reaches the next leader's log half of the
-			// time.
+			// An entry from a deposed leader has a 50% chance of reaching the next leader's
+			// log.
 			if g.rng.IntN(2) == 0 {
 				g.apply(c)
 			}

@@ -35,8 +35,8 @@ func play(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Con
 	return w.run(ctx, func() error { return fault.Drive(ctx, fault.NewSchedule(s, seed), w, sink{w}) })
 }
 
-// run forms the cluster, connects the clients, calls drive to inject the faults, and shuts
-// down.
+// run forms the cluster, connects the clients, injects the faults through the drive
+// callback, and shuts down.
 func (w *world) run(ctx context.Context, drive func() error) error {
 	if err := w.form(ctx); err != nil {
 		return fmt.Errorf("model: the cluster failed to form: %w", err)
@@ -90,7 +90,7 @@ func (w *world) connectClients(ctx context.Context) error {
 	return err
 }
 
-// settled reports whether the client is connected and has all its subscriptions.
+// settled reports whether the client is connected and subscribed to all its channels.
 func (c *client) settled() bool {
 	for _, sub := range c.subs {
 		if sub.source == nil {

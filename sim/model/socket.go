@@ -11,8 +11,8 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// socket is a client's WebSocket connection, either directly to its home node or through a
-// relaying entry node. The actors use it as their transport.
+// socket is a client's WebSocket connection. It leads to the home node either directly or
+// through an entry node that relays it. The actors use it as their transport.
 type socket struct {
 	w      *world
 	client *client
@@ -105,7 +105,7 @@ func (s *socket) attach(n *member, connect *clientv1.ClientMessage) {
 	s.conn.Receive([]*clientv1.ClientMessage{connect}, commandBytes)
 }
 
-// commandBytes is the size that each command counts toward the byte rate limit.
+// commandBytes is the number of bytes that each command counts against the byte rate limit.
 const commandBytes = 64
 
 // refuse rejects the handshake with HTTP 503.
@@ -132,8 +132,8 @@ func (s *socket) pong() {
 	})
 }
 
-// hangUp closes the socket from the client side. The code PeerLost stands for a reset, and
-// any other code for a close frame.
+// hangUp closes the socket from the client side. The code PeerLost simulates a reset. Any
+// other code simulates a close frame.
 func (s *socket) hangUp(code cause.Code) {
 	if s.near.ended {
 		return
@@ -199,7 +199,7 @@ func (s *socket) closed(code cause.Code) {
 	s.end(s.entry)
 }
 
-// end removes the socket from the list of n.
+// end removes the socket from n's list of sockets.
 func (s *socket) end(n *member) {
 	s.far.ended = true
 	if n == nil {

@@ -10,9 +10,9 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// stream models the JetStream stream of one history class. It implements the guarantees
-// that the fabric relies on. Sequence numbers are never reused, the oldest messages are
-// removed first, and each message refers to the previous message on its subject.
+// stream models the JetStream stream of one history class, including the guarantees that
+// the fabric relies on. Sequence numbers are never reused, and the oldest messages are
+// removed first. Each message refers to the previous message on its subject.
 type stream struct {
 	name     string
 	keeps    int // maximum number of messages per subject
@@ -21,7 +21,7 @@ type stream struct {
 	epochs   int // number of epochs so far
 	first    uint64
 	last     uint64
-	messages []stored // indexed by sequence number minus first; a removed message has Seq 0
+	messages []stored // indexed by offset from the first sequence number; a removed message has Seq 0
 	leaving  []uint64 // removed messages that a lagging replica may still return
 	subjects map[string]*subjectIndex
 	ids      map[string]uint64 // sequence numbers by message ID, for deduplication
@@ -33,8 +33,9 @@ type stored struct {
 	gone time.Duration // when the message was evicted; 0 if it is still stored
 }
 
-// subjectIndex lists the sequence numbers of one subject's messages. The first gone entries
-// have been evicted, but a lagging replica may still return them.
+// subjectIndex lists the sequence numbers of one subject's messages. The gone field counts
+// the leading entries that have been evicted. A lagging replica may still return those
+// messages.
 type subjectIndex struct {
 	seqs []uint64
 	gone int
@@ -85,7 +86,8 @@ func (s *stream) add(now time.Duration, at, subject, id string, data []byte) (m 
 	return &next.Message, false
 }
 
-// expire removes expired messages, and evicted messages that no replica can still return.
+// expire removes messages that have expired. It also removes evicted messages once no
+// replica can return them.
 func (s *stream) expire(now time.Duration) {
 	for len(s.leaving) > 0 {
 		seq := s.leaving[0]
@@ -107,7 +109,7 @@ func (s *stream) remove(seq uint64) {
 	m := &s.messages[seq-s.first]
 	of := s.subjects[m.Subject]
 	of.seqs, of.gone = of.seqs[1:], max(0, of.gone-1)
-	*m = stored{at: m.at} // keep the timestamp for the binary search in end
+	*m = stored{at: m.at} // keep the timestamp for the binary search in the end method
 	for len(s.messages) > 0 && s.messages[0].Seq == 0 {
 		s.messages = s.messages[1:]
 		s.first++
@@ -129,13 +131,13 @@ func (s *stream) firstSeq() uint64 {
 	return s.first + uint64(i)
 }
 
-// end returns the last sequence number that the stream had at the given time.
+// end returns the stream's last sequence number as of the given time.
 func (s *stream) end(then time.Duration) uint64 {
 	i := sort.Search(len(s.messages), func(i int) bool { return s.messages[i].at > then })
 	return s.first + uint64(i) - 1
 }
 
-// read serves a direct get from the state that the stream had at the given time.
+// read serves a direct get from the stream's state as of the given time.
 func (s *stream) read(q streams.Query, then time.Duration) (a streams.Response) {
 	if len(q.MultiLast) > 0 {
 		return s.lasts(q.MultiLast, then)

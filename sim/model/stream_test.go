@@ -17,7 +17,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// jetStream is a stream of a real server, read as package fabric reads it.
+// jetStream is a stream on a real NATS server. It is read in the same way as in package
+// fabric.
 type jetStream struct {
 	t      *testing.T
 	nc     *nats.Conn
@@ -44,7 +45,8 @@ func newJetStream(t *testing.T, keeps int) *jetStream {
 	return j
 }
 
-// add stores a message as stream.add does, and returns what subscribers get of it.
+// add is the real counterpart of stream.add. It stores a message and returns it as
+// subscribers would receive it.
 func (j *jetStream) add(subject, id, data string) (m streams.Message, again bool) {
 	j.t.Helper()
 	ack, err := j.js.PublishMsg(j.t.Context(), &nats.Msg{Subject: subject, Data: []byte(data), Header: nats.Header{nats.MsgIdHdr: {id}}})
@@ -76,7 +78,7 @@ func (j *jetStream) read(q streams.Query) streams.Response {
 	if err != nil {
 		j.t.Fatal(err)
 	}
-	defer func() { _ = answers.Unsubscribe() }() // the connection ends with the test
+	defer func() { _ = answers.Unsubscribe() }() // the connection is closed at the end of the test anyway
 	if err := j.nc.PublishRequest("$JS.API.DIRECT.GET.S", inbox, question); err != nil {
 		j.t.Fatal(err)
 	}
@@ -92,7 +94,7 @@ func (j *jetStream) read(q streams.Query) streams.Response {
 	}
 }
 
-// textOf is what the fabric goes by of an answer.
+// textOf formats the parts of a response that the fabric depends on.
 func textOf(a streams.Response) string {
 	var b strings.Builder
 	for _, m := range a.Messages {
@@ -102,8 +104,9 @@ func textOf(a streams.Response) string {
 	return b.String()
 }
 
-// TestStreamIsLikeJetStream does the same at the simulator's stream and at a real one.
-// The simulated runs prove as much as the two have in common.
+// TestStreamIsLikeJetStream applies the same operations to the simulated stream and to a
+// real JetStream stream, and compares the results. Simulated runs are valid only to the
+// extent that the two agree.
 func TestStreamIsLikeJetStream(t *testing.T) {
 	testkit.SkipIfShort(t)
 	const keeps = 3
@@ -120,7 +123,7 @@ func TestStreamIsLikeJetStream(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		subject, id := subjects[r.IntN(3)], fmt.Sprint("id", step-r.IntN(2)) // the last one stays empty
+		subject, id := subjects[r.IntN(3)], fmt.Sprint("id", step-r.IntN(2)) // the last subject never receives a message
 		got, gotAgain := model.add(now, "", subject, id, fmt.Append(nil, step))
 		want, wantAgain := real.add(subject, id, fmt.Sprint(step))
 		if got.Seq != want.Seq || got.Prev != want.Prev || gotAgain != wantAgain {

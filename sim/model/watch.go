@@ -17,14 +17,15 @@ const (
 	voteTime   = 900 * time.Millisecond // three probe timeouts
 	loadsEvery = 2 * time.Second
 
-	// After calmAfter without a connectivity change, the detectors tick less often. This
-	// saves about 10% of the run time. The next change restores the normal interval.
+	// Once connectivity has been stable for calmAfter, the detectors tick less often. This
+	// saves about 10% of the run time. The next connectivity change restores the normal
+	// interval.
 	calmAfter = time.Minute
 	calmTick  = 800 * time.Millisecond // must be less than the pause limit in cluster/health
 )
 
-// watch starts the node's heartbeats and, on a voter, the failure detector. It reimplements
-// cluster/detector around the production logic in cluster/health.
+// watch starts the node's heartbeats. On a voter, it also starts the failure detector. It
+// reimplements cluster/detector but uses the production logic in cluster/health.
 func (n *member) watch() {
 	n.beat()
 	n.w.after(watchTick, n.life, n.tickDetector)
@@ -123,8 +124,8 @@ func (n *member) carryOut(e health.Effect) {
 	}
 }
 
-// probeSuspect probes a node whose heartbeat is late. If the machine is up but the process
-// is not, the probe is refused immediately.
+// probeSuspect probes a node whose heartbeat is late. If the machine is running but the
+// process is not, the probe is refused immediately.
 func (n *member) probeSuspect(e health.ProbeRequest) {
 	const timeout = 500 * time.Millisecond
 	other := n.w.named(e.Node)
@@ -141,8 +142,8 @@ func (n *member) probeSuspect(e health.ProbeRequest) {
 	})
 }
 
-// confirm collects votes on a suspected node and evicts it if a majority of the voters
-// cannot reach it.
+// confirm collects votes on a node that is suspected of having failed. It evicts the node
+// if a majority of the voters cannot reach it.
 func (n *member) confirm(e health.Confirm) {
 	g, suspect, now := n.w.group, n.w.named(e.Node), n.w.time()
 	down, up := 0, 0
@@ -183,7 +184,8 @@ func (n *member) confirm(e health.Confirm) {
 	})
 }
 
-// broadcastLoads sends every node's session count to all nodes if n is the leader.
+// broadcastLoads sends the session counts of all nodes to every node. It does nothing
+// unless n is the leader.
 func (n *member) broadcastLoads() {
 	if n.w.group.leader != n || n.detector == nil || n.link == nil {
 		return

@@ -14,14 +14,14 @@ type wire struct{ *member }
 
 var _ fabric.Wire = wire{}
 
-// sendToServer runs do on the NATS server.
+// sendToServer runs the given function on the NATS server.
 func (w wire) sendToServer(do func(l *link)) {
 	if l := w.link; l != nil {
 		l.up.send(func() { do(l) })
 	}
 }
 
-// sendToNode runs do on the node.
+// sendToNode runs the given function on the node.
 func (l *link) sendToNode(do func()) {
 	l.down.send(func() {
 		do()

@@ -52,7 +52,7 @@ type world struct {
 	lastChange time.Duration     // time of the last connectivity change
 	rest       func()            // suspends the running coroutine; nil outside a coroutine
 
-	pongDelays map[string]time.Duration // keyed by the nodes on the canary release; nil if there are none
+	pongDelays map[string]time.Duration // keyed by the nodes that run the canary (trial) release; nil if there are none
 }
 
 // mutant enables deliberate bugs that are used to test the checkers.
@@ -107,8 +107,8 @@ type sink struct{ w *world }
 func (s sink) Add(e event.Event) { s.w.emit(e) }
 
 // nodeConfig returns the configuration shared by all nodes. It adds the scenario's settings
-// and channel rules to c, and fixes the values that would otherwise depend on the host
-// machine.
+// and channel rules to c. It also sets constant values for anything that would otherwise
+// depend on the host machine.
 func nodeConfig(s *scenario.Scenario, c config.Config) (config.Config, error) {
 	if len(s.Set) > 0 {
 		c.Auth.AllowAnonymous = true // otherwise validation requires a signing key
@@ -143,7 +143,7 @@ func (w *world) streamOf(channel string) string {
 	return name
 }
 
-// subjectOf returns a channel's NATS subject of the given kind.
+// subjectOf returns the NATS subject for the given message kind and channel.
 func (w *world) subjectOf(kind, tenant, channel string) string {
 	return w.fabricConfig.Prefix + "." + kind + "." + tenant + "." + channel
 }
@@ -163,7 +163,7 @@ var errTimeout = errors.New("model: operation timed out")
 // pollInterval is how often a waiting operation checks its condition.
 const pollInterval = 50 * time.Millisecond
 
-// await runs the event loop until done returns true or the timeout expires.
+// await runs the event loop until the done callback returns true or the timeout expires.
 func (w *world) await(ctx context.Context, most time.Duration, done func() bool) error {
 	for end := w.now + most; !done(); {
 		if ctx.Err() != nil {
@@ -187,8 +187,8 @@ type coroutine struct {
 	rest func()                  // yields from inside the operation
 }
 
-// eachConcurrently calls do for every node that the fault targets. Each call runs as a
-// coroutine, so the others proceed while one waits.
+// eachConcurrently calls the do callback for every node that f targets. Each call runs as a
+// coroutine, so a call that waits does not block the others.
 func (w *world) eachConcurrently(ctx context.Context, f *fault.Fault, do func(n *member) error) error {
 	var errs []error
 	var errands []*coroutine

@@ -77,9 +77,10 @@ func NewCollector(s *scenario.Scenario, tier scenario.Tier, seed uint64) *Collec
 		subscribed: make(map[string]bool), closes: make(map[Close]uint64), faults: make(map[Injected]uint64), skipped: make(map[string]uint64)}
 }
 
-// Around makes the result retain the events around the point at which broken first returns
-// true, instead of the final events. The function is called after each event, so the
-// Collector must come after the checkers in the log's list of sinks.
+// Around makes the result keep the events surrounding the first violation instead of the
+// final events. The broken callback reports whether a violation has occurred. It is called
+// after each event, so the Collector must come after the checkers in the log's list of
+// sinks.
 func (c *Collector) Around(broken func() bool) { c.tail.broken = broken }
 
 // Observe records an event.
@@ -108,8 +109,7 @@ func (c *Collector) Observe(e *event.Event) {
 	c.timeline.observe(e, c.state)
 }
 
-// advance accumulates the time-weighted metrics for a period of length d in the current
-// state.
+// advance updates the time-weighted metrics, given that the current state has lasted for d.
 func (c *Collector) advance(d time.Duration) {
 	if d <= 0 {
 		return
@@ -189,9 +189,9 @@ func (c *Collector) converge(e *event.Event) {
 	})
 }
 
-// Result returns the summary of the run, including the given checks. The virtual argument
-// is the simulated duration, and real is the wall-clock duration. The caller must set
-// Version and Void.
+// Result returns the summary of the run, including the given checks. The last two arguments
+// are the simulated duration and the wall-clock duration. The caller must set Version and
+// Void.
 func (c *Collector) Result(checks []Check, virtual, real time.Duration) *Result {
 	c.advance(virtual - c.state.Now)
 	r := &Result{Schema: Schema, Scenario: c.scenario.Name, File: c.scenario.File, Tier: string(c.tier), Seed: c.seed, Replay: c.replay(),

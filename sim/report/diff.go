@@ -41,13 +41,13 @@ type Difference struct {
 	RunsA, RunsB int      // number of runs compared
 	VoidA, VoidB int      // inconclusive runs, which are excluded along with their counterparts
 	Changes      []Change // one entry per metric, in the order of Figures
-	Broken       []string // invariants violated only in b
-	Mended       []string // invariants violated only in a
+	Broken       []string // invariants violated only in the second set
+	Mended       []string // invariants violated only in the first set
 }
 
-// Diff compares the runs in b with the baseline runs in a. If every run has a counterpart
-// with the same scenario, tier and seed, Diff uses a paired comparison, which detects
-// smaller differences. Inconclusive runs and their counterparts are excluded.
+// Diff compares two sets of runs, using the first as the baseline. If every run has a
+// counterpart with the same scenario, tier and seed, Diff uses a paired comparison, which
+// detects smaller differences. Inconclusive runs and their counterparts are excluded.
 func Diff(a, b []*Result) *Difference {
 	d := &Difference{}
 	a, b, d.VoidA, d.VoidB = dropInconclusive(a, b)
@@ -99,8 +99,8 @@ func dropInconclusive(a, b []*Result) (wholeA, wholeB []*Result, voidA, voidB in
 	return slices.DeleteFunc(slices.Clone(a), lost), slices.DeleteFunc(slices.Clone(b), lost), voidA, voidB
 }
 
-// pair returns the runs of b in the order of their counterparts in a. It returns nil unless
-// every run has exactly one counterpart.
+// pair reorders the runs in b to match their counterparts in the baseline set. It returns
+// nil unless every run has exactly one counterpart.
 func pair(a, b []*Result) []*Result {
 	partners := make(map[key]*Result)
 	for _, r := range b {
@@ -175,7 +175,7 @@ func moments(x []float64) (mean, variance float64) {
 
 // student returns the 97.5th percentile of Student's t distribution, using the series in
 // Abramowitz and Stegun, 26.7.5. The series is inaccurate for 1 and 2 degrees of freedom,
-// so exact values are used there.
+// so exact values are used in those cases.
 func student(freedom float64) float64 {
 	switch {
 	case freedom < 1.5:

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// runs are results with one figure, around a mean.
+// runs returns n results with a single metric, normally distributed around the given mean.
 func runs(n int, figure string, mean, spread float64, random *rand.Rand) (all []*Result) {
 	for i := range n {
 		all = append(all, &Result{Scenario: "s", Tier: "S1", Seed: uint64(i), Figures: map[string]float64{figure: mean + spread*random.NormFloat64()}})
@@ -19,7 +19,7 @@ func runs(n int, figure string, mean, spread float64, random *rand.Rand) (all []
 func TestDiff(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
 	noisy := runs(20, "reconnect.p99", 2, 0.5, random)
-	slower := make([]*Result, len(noisy)) // by 0.1 s each, which only pairs can tell
+	slower := make([]*Result, len(noisy)) // each run is 0.1 s slower, which only a paired comparison can detect
 	for i, r := range noisy {
 		slower[len(noisy)-1-i] = &Result{Scenario: "s", Tier: "S1", Seed: r.Seed, Figures: map[string]float64{"reconnect.p99": r.Figures["reconnect.p99"] + 0.1 + 0.01*random.NormFloat64()}}
 	}
@@ -57,7 +57,7 @@ func TestDiffBroken(t *testing.T) {
 	}
 }
 
-// TestDiffVoid wants runs without a verdict not to count as good ones.
+// TestDiffVoid verifies that inconclusive runs are not counted as successful.
 func TestDiffVoid(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
 	before, after := runs(3, "gaps", 3, 0, random), runs(3, "gaps", 3, 0, random)
@@ -75,7 +75,7 @@ func TestDiffVoid(t *testing.T) {
 	}
 }
 
-// TestStudent compares with the tables.
+// TestStudent compares the computed percentiles with published tables.
 func TestStudent(t *testing.T) {
 	for freedom, want := range map[float64]float64{1: 12.706, 2: 4.303, 3: 3.182, 4: 2.776, 9: 2.262, 30: 2.042, 1000: 1.962} {
 		if got := student(freedom); math.Abs(got-want) > 0.03 {

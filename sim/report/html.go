@@ -165,8 +165,8 @@ func (r *Result) bars(name string) (bars []bar) {
 	return bars
 }
 
-// ticks returns evenly spaced axis times at a round interval, with about ten or fewer in
-// the given length.
+// ticks returns the times at which to label an axis of the given length. They are spaced at
+// a round interval, chosen to give at most about ten labels.
 func ticks(length time.Duration) (all []time.Duration) {
 	step := time.Second
 	for _, factor := range []time.Duration{5, 2, 3, 2, 5, 2, 3, 2, 6, 4} { // 5 s, 10 s, 30 s, 1 m, 5 m, 10 m, 30 m, 1 h, 6 h, 1 d

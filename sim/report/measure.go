@@ -10,7 +10,7 @@ import (
 	"hawser/sim/scenario"
 )
 
-// window is the period over which disconnect rates are expressed.
+// window is the unit of time for disconnect rates.
 const window = 5 * time.Minute
 
 // figures computes the value of every metric in [Figures].
@@ -52,8 +52,8 @@ func (r *Result) breaches(id string) float64 {
 	return 0
 }
 
-// proofs returns a missed budget for each invariant in the scenario's proves statement that
-// was never evaluated.
+// proofs returns a missed budget for each invariant that the scenario's "proves" statement
+// lists but that was never evaluated.
 func proofs(ids []string, checks []Check) (missed []Budget) {
 	for _, id := range ids {
 		if !slices.ContainsFunc(checks, func(c Check) bool { return c.ID == id && c.Judged+c.Count > 0 }) {

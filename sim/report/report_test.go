@@ -52,7 +52,7 @@ func TestText(t *testing.T) {
 	}
 }
 
-// written is what a Write… method writes.
+// written returns the output of the given write function.
 func written(t *testing.T, write func(io.Writer) error) string {
 	t.Helper()
 	var b bytes.Buffer
@@ -62,7 +62,7 @@ func written(t *testing.T, write func(io.Writer) error) string {
 	return b.String()
 }
 
-// TestLength: a text fits on a screen, whatever happened.
+// TestLength verifies that the text report fits on one screen even if every check fails.
 func TestLength(t *testing.T) {
 	r := run(t, 7, true)
 	for i := range r.Checks {
@@ -115,7 +115,8 @@ func TestHTML(t *testing.T) {
 	}
 }
 
-// TestDigest: equal runs have equal digests, and others have not.
+// TestDigest verifies that identical runs have the same digest and that different runs do
+// not.
 func TestDigest(t *testing.T) {
 	a, b, c := run(t, 7, false), run(t, 7, false), run(t, 8, false)
 	if a.Digest != b.Digest || a.Digest == c.Digest {
@@ -123,7 +124,8 @@ func TestDigest(t *testing.T) {
 	}
 }
 
-// TestFigures: each has a value, and the made-up run has the expected ones.
+// TestFigures verifies that every metric has a value and that the synthetic run produces
+// the expected values.
 func TestFigures(t *testing.T) {
 	r := run(t, 7, true)
 	for _, f := range report.Figures {
@@ -144,7 +146,7 @@ func TestFigures(t *testing.T) {
 	}
 }
 
-// TestSkipped: a step that hit nobody is told with its reason.
+// TestSkipped verifies that a step without a target is reported, along with the reason.
 func TestSkipped(t *testing.T) {
 	c := report.NewCollector(&scenario.Scenario{Name: "idle"}, scenario.S1, 1)
 	for range 2 {
@@ -157,7 +159,8 @@ func TestSkipped(t *testing.T) {
 	}
 }
 
-// TestUnproven: a run that did not judge what it is to prove misses that.
+// TestUnproven verifies that a run misses a budget if it never evaluates an invariant
+// listed in its "proves" statement.
 func TestUnproven(t *testing.T) {
 	s := &scenario.Scenario{Name: "idle", Proves: []string{"I5", "I12"}, Budgets: []scenario.Budget{{Figure: "online.mean", Limit: 3, Text: "online.mean >= 3"}}}
 	r := report.NewCollector(s, scenario.S1, 1).Result(check.All(s).Finish(time.Minute), time.Minute, time.Second)
@@ -172,7 +175,7 @@ func TestUnproven(t *testing.T) {
 	}
 }
 
-// TestTrace is the form of a trace: people and scripts read its columns.
+// TestTrace verifies the trace format, because people and scripts rely on its columns.
 func TestTrace(t *testing.T) {
 	var b bytes.Buffer
 	trace := report.NewTrace(&b, "made-up, seed 7")

@@ -29,7 +29,7 @@ type Result struct {
 	Void    string             `json:"void,omitempty"` // why the run is inconclusive, if it is
 
 	Timeline Timeline `json:"timeline"`
-	Last     []Line   `json:"last,omitempty"` // events around the first violation, or else the final events
+	Last     []Line   `json:"last,omitempty"` // events around the first violation, or the final events if there was no violation
 }
 
 // Check is the result for one invariant.

@@ -12,9 +12,9 @@ import (
 	"hawser/sim/scenario"
 )
 
-// run is a made-up run of ten minutes: three nodes, 40 clients, a restart, a
-// cut of NATS and a crash. With loss a client misses a publication and nobody
-// tells it.
+// run returns a synthetic ten-minute run with three nodes, 40 clients, a restart, a NATS
+// partition and a crash. If loss is true, one client misses a publication without being
+// notified.
 func run(t *testing.T, seed uint64, loss bool) *report.Result {
 	t.Helper()
 	s := &scenario.Scenario{Name: "made-up", File: "scenarios/made-up.sim", Tiers: []scenario.Tier{scenario.S1}, Settle: time.Minute,
@@ -73,7 +73,7 @@ func run(t *testing.T, seed uint64, loss bool) *report.Result {
 	add(event.Event{Kind: event.Ready, Node: "n3", Text: "no canary from NATS for 5s"})
 	degraded := func(on bool) {
 		for c := range 40 {
-			if c%3 != 0 { // the others are on n1
+			if c%3 != 0 { // the other clients are on n1
 				add(event.Event{Kind: event.DegradedNotified, Client: fmt.Sprintf("c%d", c), Node: "n3", OK: on})
 			}
 		}

@@ -148,7 +148,7 @@ func (f Figure) Format(value float64) string {
 	case "s":
 		return short(time.Duration(value * float64(time.Second)))
 	case "%":
-		return fmt.Sprintf("%.3g %%", value)
+		return fmt.Sprintf("%.3g%%", value)
 	}
 	if value == float64(uint64(value)) {
 		return Count(uint64(value))

@@ -17,7 +17,7 @@ type Timeline struct {
 // Span is a period during which one timeline row had one state.
 type Span struct {
 	Row   string        `json:"row"`   // a node, "leader", or a fault such as "F20 crash"
-	State string        `json:"state"` // up, red or paused for a node; otherwise the leader's ID or the fault's step
+	State string        `json:"state"` // for a node, "up", "red" (not ready) or "paused"; otherwise the leader's ID or the fault's step
 	From  time.Duration `json:"from_ns"`
 	To    time.Duration `json:"to_ns"`
 	Fault bool          `json:"fault,omitempty"`
@@ -37,7 +37,8 @@ type timeline struct {
 	spans []Span
 }
 
-// advance records the number of connected clients for the period from at to at+d.
+// advance records the number of connected clients for a period of length d that starts at
+// the given time.
 func (t *timeline) advance(at, d time.Duration, online int) {
 	if t.part == 0 {
 		t.part = time.Second

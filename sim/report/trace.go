@@ -113,7 +113,7 @@ type tail struct {
 	broken func() bool // may be nil
 	ring   [tailLen]event.Event
 	next   int
-	left   int // one more than the number of events still to retain; 0 before a violation
+	left   int // number of events still to retain, plus one; 0 before a violation
 }
 
 func (t *tail) observe(e *event.Event) {

@@ -2,11 +2,11 @@
 // describes a cluster, its clients, the faults to inject and the invariants to test. See
 // deploy/manual/operate/simulator.md for the language reference.
 //
-// Each line of a file is a statement. The at and every statements define steps, which are
-// faults or planned operations. A step has a verb from [Verbs] and usually a target.
+// Each line of a file is a statement. The "at" and "every" statements define steps, which
+// are faults or planned operations. A step has a verb from [Verbs] and usually a target.
 // Package fault resolves targets such as "leader", "random" and "30%" at run time.
 //
-// [Parse] reports all errors in a file at once, each with its line and column.
+// [Parse] reports all the errors in a file in one pass, each with its line and column.
 // [Scenario.String] returns the canonical form of a scenario. [Shrink] reduces a failing
 // scenario to a smaller one that fails in the same way.
 //

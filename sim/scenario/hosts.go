@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Joins reports whether l applies to the traffic between hosts a and b, in either
+// Joins reports whether l applies to the traffic between the two given hosts, in either
 // direction.
 func (l Link) Joins(a, b string) bool {
 	return MatchesHost(l.From, a) && MatchesHost(l.To, b) || MatchesHost(l.From, b) && MatchesHost(l.To, a)
@@ -16,9 +16,9 @@ func (s *Scenario) Lossy() bool {
 	return slices.ContainsFunc(s.Links, func(l Link) bool { return l.Loss > 0 })
 }
 
-// MatchesHost reports whether a host pattern such as "node*" matches a host. Clients are named c0,
-// c1 and so on, and nodes n1, n2 and so on. NATS servers are named nats, or nats1, nats2
-// and so on.
+// MatchesHost reports whether a pattern such as "node*" matches the given host. Clients are
+// named c0, c1 and so on. Nodes are named n1, n2 and so on. A single NATS server is named
+// nats, and multiple servers are named nats1, nats2 and so on.
 func MatchesHost(word, host string) bool {
 	switch word {
 	case "*", host:
@@ -33,7 +33,8 @@ func MatchesHost(word, host string) bool {
 	return false
 }
 
-// isNumbered reports whether host consists of the prefix kind and a number, as in "n3".
+// isNumbered reports whether host consists of the given prefix followed by a number, as in
+// "n3".
 func isNumbered(host, kind string) bool {
 	rest, ok := strings.CutPrefix(host, kind)
 	return ok && rest != "" && strings.Trim(rest, "0123456789") == ""

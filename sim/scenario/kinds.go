@@ -7,7 +7,7 @@ type Kind struct {
 	Name    string
 	Code    string // fault ID of the misbehavior; empty for well-behaved clients
 	Tiers   []Tier
-	Hostile bool // the client's own disconnects and losses are not violations
+	Hostile bool // this client's disconnects and lost messages are not violations
 	Doc     string
 }
 

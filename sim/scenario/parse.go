@@ -21,8 +21,8 @@ const (
 	maxTimes  = 10000   // repetitions of one step
 )
 
-// Rules validates the names in a scenario that other packages define. A nil function
-// accepts any name.
+// Rules validates scenario names that are defined by other packages, such as invariant IDs.
+// A nil function accepts any name.
 type Rules struct {
 	// Set validates one hawser.yml key. It also receives all keys that the scenario sets,
 	// because one value can depend on another.
@@ -82,7 +82,7 @@ type parser struct {
 	errors     Errors
 	first      map[string]int // line number of each statement seen so far
 	atEnd      []func()       // checks that run after the whole file is parsed
-	misspelled []string       // statements that a misspelled word may have meant
+	misspelled []string       // statements that a misspelled word may have been intended as
 	line       *line
 	words      []word // unread words of the current line
 }
@@ -97,8 +97,8 @@ type statement struct {
 	args       []Arg
 }
 
-// statements is assigned in init to avoid an initialization cycle, because the parse
-// functions use it to suggest corrections.
+// statements is assigned in init to avoid an initialization cycle. The parse functions
+// refer to it when they suggest corrections.
 var statements []statement
 
 func init() {
@@ -210,7 +210,7 @@ func (p *parser) fail(w word, format string, args ...any) {
 	})
 }
 
-// maybeMisspelled reports whether an unknown word may be a misspelling of one of the
+// maybeMisspelled reports whether an unknown word may be a misspelling of one of the given
 // statements. The parser uses it to suppress follow-on errors.
 func (p *parser) maybeMisspelled(statements ...string) bool {
 	return slices.ContainsFunc(statements, func(name string) bool { return slices.Contains(p.misspelled, name) })

@@ -143,8 +143,8 @@ func (p *parser) tiers() {
 	}
 }
 
-// knownTiers returns the tiers that must support the scenario, or nil if the tier statement
-// may be misspelled.
+// knownTiers returns the tiers that must support the scenario. It returns nil if the tier
+// statement might have been misspelled.
 func (p *parser) knownTiers() []Tier {
 	if p.maybeMisspelled("tier") {
 		return nil

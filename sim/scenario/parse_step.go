@@ -11,8 +11,8 @@ import (
 	"hawser/proto/textfile"
 )
 
-// step parses an at or every statement. The caller has already consumed "at", but leaves
-// "every" unread.
+// step parses an "at" or "every" statement. The caller has already consumed the word "at",
+// but leaves "every" unread.
 func (p *parser) step() {
 	step := Step{Line: p.line.number, Chance: 1}
 	begin := p.line
@@ -181,7 +181,7 @@ func (p *parser) healAt() (at time.Duration, known bool) {
 	return p.s.HealAt(), !mistaken && !p.maybeMisspelled("heal", "length")
 }
 
-// times returns the number of times that the step occurs up to end.
+// times returns how often the step occurs up to and including the given end time.
 func (s *Step) times(end time.Duration) int {
 	switch {
 	case s.At > end:
@@ -192,7 +192,8 @@ func (s *Step) times(end time.Duration) int {
 	return 1 + int((end-s.At)/s.Every)
 }
 
-// checkStep runs the checks on a step that depend on the rest of the file.
+// checkStep runs the checks for a step that cannot be done until the whole file has been
+// parsed.
 func (p *parser) checkStep(w word, verb *Verb, step Step) {
 	for _, tier := range p.knownTiers() {
 		if !verb.In(tier) {

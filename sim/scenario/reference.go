@@ -41,7 +41,7 @@ func sentence(doc string, args []Arg) string {
 	return doc
 }
 
-// describeTarget returns the verb's target type, and "`for`" if the verb accepts a
+// describeTarget returns the verb's target type, followed by "`for`" if the verb accepts a
 // duration.
 func (v *Verb) describeTarget() string {
 	scope := map[Scope]string{Nothing: "", NewNode: "", Nodes: "nodes", Clients: "clients", Neighbour: "two sides"}[v.Scope]
@@ -51,8 +51,8 @@ func (v *Verb) describeTarget() string {
 	return scope
 }
 
-// codes lists the verb's fault IDs. The syntax that selects each alternative ID follows it
-// in parentheses.
+// codes lists the verb's fault IDs. Each alternative ID is followed by the syntax that
+// selects it, in parentheses.
 func (v *Verb) codes() string {
 	codes := []string{v.Code}
 	for syntax, code := range v.Codes {

@@ -57,7 +57,7 @@ type ClientGroup struct {
 type App struct {
 	Rate     float64 // publications per second across all channels that clients use
 	Size     int     // bytes per publication
-	Channels string  // "history", "fire" or "" for both
+	Channels string  // "history", "fire" (no history), or "" for both
 }
 
 // Link configures the network between two groups of hosts. If several links match, the last
@@ -89,7 +89,7 @@ type Step struct {
 // run injects many faults of a few types. See package fault.
 type Swarm struct {
 	Line  int
-	Verbs []string // candidate verbs; empty means all verbs of the tier that have Verb.Swarm
+	Verbs []string // candidate verbs; if empty, all of the tier's verbs for which Verb.Swarm is set
 	Rate  float64  // total faults per second
 }
 

@@ -12,7 +12,8 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "regenerate testdata/mistakes.txt and the tables in the manual")
 
-// strict has a few names, as those who know them would.
+// strict is a set of Rules that accepts only a few names. It stands in for the packages
+// that define them.
 var strict = Rules{
 	Set: func(key string, all map[string]string) error {
 		if key != "edge.ping_interval" {
@@ -35,8 +36,8 @@ var strict = Rules{
 	},
 }
 
-// TestMistakes holds what people are told against testdata. Rewrite it with
-// -rewrite and read the diff.
+// TestMistakes compares the parser's error messages with a golden file. Regenerate the file
+// with -rewrite and review the diff.
 func TestMistakes(t *testing.T) {
 	text, err := os.ReadFile("testdata/mistakes.sim")
 	if err != nil {
@@ -66,8 +67,8 @@ func TestMistakes(t *testing.T) {
 	}
 }
 
-// TestOneMistake wants one error for one mistake, and none for what would be
-// right without it.
+// TestOneMistake verifies that a single mistake produces exactly one error, with no
+// follow-on errors.
 func TestOneMistake(t *testing.T) {
 	for _, text := range []string{
 		"scenari x\nlength 1m",
@@ -134,7 +135,8 @@ length 10m
 	}
 }
 
-// TestTables wants the tables to keep what their comments say.
+// TestTables verifies that the tables of the scenario language satisfy their documented
+// constraints.
 func TestTables(t *testing.T) {
 	for _, v := range Verbs {
 		if v.Lasts && v.Slow {
@@ -181,8 +183,8 @@ func TestOn(t *testing.T) {
 	}
 }
 
-// FuzzParse: nothing panics, and what is read is written so that it reads the
-// same again.
+// FuzzParse verifies that the parser never panics and that any parsed scenario can be
+// printed and parsed again unchanged.
 func FuzzParse(f *testing.F) {
 	for _, name := range []string{"testdata/mistakes.sim", "../testdata/no-silent-gap.sim", "../testdata/fail-static.sim", "../testdata/bounded.sim"} {
 		text, err := os.ReadFile(name)

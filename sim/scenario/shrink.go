@@ -9,10 +9,11 @@ import (
 // error stops [Shrink].
 type Trial func(s *Scenario) (fails bool, err error)
 
-// Shrink reduces the failing scenario s to a smaller scenario for which trial still reports
-// a failure. It removes steps, then clients and applications, and then shortens durations.
-// It repeats until it makes no progress or has run the given number of trials. If trial
-// returns an error, Shrink returns that error with the best scenario so far.
+// Shrink reduces the failing scenario s to a smaller scenario that still fails according to
+// the trial function. It removes steps, then removes clients and applications, and finally
+// shortens durations. It repeats this process until it makes no progress or has run the
+// given number of trials. If a trial returns an error, Shrink returns that error with the
+// best scenario so far.
 //
 // The scenario should be frozen (see fault.Freeze), so that removing a step does not change
 // the other steps. Trials run sequentially. The result is a local minimum, not necessarily
@@ -39,7 +40,8 @@ type shrinker struct {
 
 func (s *shrinker) canContinue() bool { return s.err == nil && s.left > 0 }
 
-// try applies change to a copy of the best scenario and keeps the copy if it still fails.
+// try applies the given change to a copy of the best scenario and keeps the copy if it
+// still fails.
 func (s *shrinker) try(change func(*Scenario)) bool {
 	if !s.canContinue() {
 		return false
@@ -94,8 +96,8 @@ func (s *shrinker) removeClients() {
 	}
 }
 
-// shortenTimes tries to end the run soon after the last fault, and to shorten the settle
-// period and each fault.
+// shortenTimes tries to end the run soon after the last fault. It also tries to shorten the
+// settle period and each fault.
 func (s *shrinker) shortenTimes() {
 	last := time.Duration(0)
 	for _, step := range s.best.Steps {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// big has 40 pauses, a crash of n2 and a cut of n3 among them, and 300 clients.
+// big returns a scenario with 300 clients, 40 pauses, a crash of n2 and a cut of n3.
 func big(t *testing.T) *Scenario {
 	t.Helper()
 	var b strings.Builder
@@ -35,7 +35,8 @@ func has(s *Scenario, verb string) bool {
 	return slices.ContainsFunc(s.Steps, func(step Step) bool { return step.Verb == verb })
 }
 
-// needsBoth fails with a crash and a cut, and at least 10 clients of kind sdk.
+// needsBoth simulates a failure that requires a crash, a cut and at least 10 clients of
+// kind sdk.
 func needsBoth(s *Scenario) bool {
 	return has(s, "crash") && has(s, "cut") && slices.ContainsFunc(s.Clients, func(c ClientGroup) bool { return c.Kind == "sdk" && c.Count >= 10 })
 }

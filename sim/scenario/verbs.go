@@ -28,20 +28,20 @@ type Verb struct {
 	Args  []Arg
 	Tiers []Tier
 
-	// Lasts indicates that the fault stays active until World.End is called, after the
-	// "for" duration or when the run heals. Other verbs are complete when World.Begin
-	// returns and do not accept "for".
+	// Lasts indicates that the fault stays active until World.End is called. That happens
+	// after the "for" duration or at the heal time. Other verbs are complete when
+	// World.Begin returns, so they do not accept "for".
 	Lasts bool
-	// Slow indicates that World.Begin may block while nodes stop or sessions move. A verb
-	// cannot be both Slow and Lasts.
+	// Slow indicates that World.Begin may block while nodes stop or sessions move. Slow and
+	// Lasts cannot both be set.
 	Slow bool
 	// DisablesNode indicates that a targeted node may be unable to vote while the fault is active.
 	DisablesNode bool
 	// Planned indicates deliberate work by an operator. Under guarantee P4, such work must
 	// not disconnect clients.
 	Planned bool
-	// As names the simpler verb from which package fault builds this verb. It is empty if a
-	// World implements the verb directly.
+	// As names the simpler verb that package fault uses to implement this verb. It is empty
+	// if a World implements the verb directly.
 	As string
 	// Swarm is the step template used for random faults. If it is empty, the verb is never
 	// chosen at random.
@@ -158,9 +158,9 @@ func VerbNamed(name string) *Verb {
 	return nil
 }
 
-// Value returns the numeric value of an argument, or its default. The unit is seconds,
-// bytes or a fraction from 0 to 1. A flag is 1 if present and 0 otherwise. Value panics if
-// the verb has no such argument.
+// Value returns the numeric value of the named argument, or its default. The value is in
+// seconds or bytes, or is a fraction from 0 to 1. A flag is 1 if present and 0 otherwise.
+// Value panics if the verb has no such argument.
 func (v *Verb) Value(args map[string]string, name string) float64 {
 	arg := v.Arg(name)
 	if arg == nil {

@@ -17,8 +17,9 @@ import (
 // inBubble calls f in virtual time and waits for every goroutine that f started. If the
 // goroutines deadlock, the process panics and prints their stacks.
 //
-// Package synctest requires a *testing.T, so inBubble runs a synthetic test even outside go
-// test. This is the only code that depends on the internals of package testing.
+// Package synctest requires a *testing.T, so inBubble runs a synthetic test even when it is
+// not running under "go test". This is the only code that depends on the internals of
+// package testing.
 func inBubble(f func()) (err error) {
 	null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
 	if err != nil {

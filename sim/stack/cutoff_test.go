@@ -2,7 +2,7 @@ package stack
 
 import "testing"
 
-// TestCutOff plays the scenarios in which a node cannot serve its clients.
+// TestCutOff runs the scenarios in which a node cannot serve its clients.
 func TestCutOff(t *testing.T) {
 	for _, name := range []string{"cut-off-node", "all-cut-off", "evicted-in-pause"} {
 		t.Run(name, func(t *testing.T) { play(t, name) })

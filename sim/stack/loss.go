@@ -13,8 +13,8 @@ import (
 	"hawser/sim/fault"
 )
 
-// messageLoss silently drops publications from NATS to a node, to simulate the loss that a
-// slow consumer suffers.
+// messageLoss silently drops publications on their way from NATS to a node. This simulates
+// the messages that NATS drops for a slow consumer.
 type messageLoss struct {
 	broker string        // host:port; other connections are unaffected
 	on     bool          // whether the scenario can drop messages
@@ -25,7 +25,7 @@ type messageLoss struct {
 
 type dialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
 
-// over wraps dial so that its NATS connections can lose messages.
+// over wraps the given dial function so that its NATS connections can lose messages.
 func (k *messageLoss) over(dial dialFunc) dialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)

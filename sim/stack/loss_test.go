@@ -9,8 +9,7 @@ import (
 	"testing/iotest"
 )
 
-// script is a connection from which a server's words can be read, one byte at a
-// time.
+// script is a connection that returns prepared server output one byte at a time.
 type script struct {
 	net.Conn
 	words io.Reader
@@ -18,7 +17,8 @@ type script struct {
 
 func (s script) Read(p []byte) (int, error) { return s.words.Read(p) }
 
-// TestMessageLoss: live messages get lost whole, and nothing else.
+// TestMessageLoss verifies that only live messages are dropped, and that they are dropped
+// in their entirety.
 func TestMessageLoss(t *testing.T) {
 	const (
 		info  = "INFO {\"a\":1}\r\n"
@@ -27,7 +27,7 @@ func TestMessageLoss(t *testing.T) {
 		other = "MSG _INBOX.n1.7 3 2\r\nok\r\n"
 	)
 	for _, c := range []struct {
-		loss uint64 // of 1e6
+		loss uint64 // parts per million
 		want string
 	}{{0, info + fire + live + other + fire}, {1_000_000, info + other}} {
 		k := &messageLoss{rng: rand.New(rand.NewPCG(1, 1))}

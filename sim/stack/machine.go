@@ -78,7 +78,7 @@ func (m *machine) Start() (driver.Process, error) {
 	if err := os.CopyFS(m.dir()+backup, os.DirFS(m.dir())); err != nil && !errors.Is(err, fs.ErrExist) {
 		return nil, err
 	}
-	sockets := m.host.Process() // bind to this process so that a crash invalidates its sockets
+	sockets := m.host.Process() // tie the sockets to this process so that a crash invalidates them
 	n, err := node.NewOn(node.Host{Listen: listenOn(sockets), Dial: m.loss.over(sockets.DialContext)}, cfg, m.w.logOf(cfg.Node.ID))
 	if err != nil {
 		return nil, err
@@ -136,9 +136,9 @@ func (w *world) Twin(n *driver.Node) (driver.Process, error) {
 	return twin.Start()
 }
 
-// inherit prepares the disk for the next process. Depending on disk, it is unchanged,
-// empty, missing the unsynced ring cache, or restored from a backup taken when the previous
-// process started.
+// inherit prepares the disk for the next process. The disk parameter selects one of four
+// states: unchanged, empty, missing the unsynced ring cache, or restored from a backup. The
+// backup is taken when the previous process starts.
 func (m *machine) inherit(before, disk string) error {
 	switch disk {
 	case "empty":
@@ -158,9 +158,9 @@ func (m *machine) inherit(before, disk string) error {
 // backup is the suffix of a data directory's backup copy.
 const backup = ".backup"
 
-// listenOn returns a listen function whose client connections block on write if the client
-// stops reading, like real sockets. This is safe because the transport holds no locks while
-// it writes.
+// listenOn returns a listen function for a node. As with real sockets, writes to a client
+// connection block if the client stops reading. Blocking is safe because the transport
+// holds no locks while it writes.
 func listenOn(process *network.Process) func(via, address string) (net.Listener, error) {
 	return func(via, address string) (net.Listener, error) {
 		l, err := process.Listen(via, address)

@@ -15,8 +15,9 @@ import (
 	"hawser/tests/testkit"
 )
 
-// playVariable has this program play a scenario instead of its tests: what a run
-// leaves behind in packages of others must not reach the next.
+// playVariable is the environment variable that makes the test binary run a scenario
+// instead of the tests. Each run needs a new process, because state left in third-party
+// packages must not affect the next run.
 const playVariable = "STACK_TEST_PLAYS"
 
 func TestMain(m *testing.M) {
@@ -46,7 +47,8 @@ func playHere(name string) error {
 	return r.Do(context.Background()).Result.WriteJSON(os.Stdout)
 }
 
-// brief has all parts of a cluster in a minute, for the race detector.
+// brief is a one-minute scenario that exercises every cluster component. It is used with
+// the race detector.
 const brief = `scenario brief
 tier S1
 nodes 3
@@ -58,8 +60,8 @@ length 35s
 settle 25s
 `
 
-// TestScenarios plays some of those that shake most parts. All of them, with
-// many seeds, are for hawser sim.
+// TestScenarios runs a few built-in scenarios that cover the most components. Use hawser
+// sim to run all of them with many seeds.
 func TestScenarios(t *testing.T) {
 	testkit.SkipIfShort(t)
 	if testkit.Sampled() {
@@ -71,8 +73,8 @@ func TestScenarios(t *testing.T) {
 	}
 }
 
-// play runs a scenario, by its name or its text, in a process of its own. All must
-// hold.
+// play runs a scenario in a separate process and fails the test if any check fails. The
+// scenario is given by name or as source text.
 func play(t *testing.T, scenario string) *report.Result {
 	t.Helper()
 	if testkit.Sampled() && scenario != brief {
@@ -100,7 +102,7 @@ func play(t *testing.T, scenario string) *report.Result {
 	return r
 }
 
-// TestBatch: the nodes of a batch restart together.
+// TestBatch verifies that the nodes in a deploy batch restart together.
 func TestBatch(t *testing.T) {
 	r := play(t, `scenario batches
 tier S1
@@ -116,8 +118,8 @@ settle 30s
 	}
 }
 
-// TestLateMoves: a client whose node gives it up before the next one has it is seen
-// where it is.
+// TestLateMoves verifies that a move is recorded even if the old node closes the connection
+// before the new node has accepted the client.
 func TestLateMoves(t *testing.T) {
 	r := play(t, `scenario late-moves
 tier S1
@@ -135,8 +137,9 @@ settle 30s
 	}
 }
 
-// TestClonedMachine: the first of two processes with one id gives way, also when its
-// clients come and go meanwhile, so that it learns first that its accounts are closed.
+// TestClonedMachine verifies that the older of two processes with the same node ID exits.
+// Clients keep reconnecting during the test, so the older process first detects the
+// conflict when it finds its journal records closed.
 func TestClonedMachine(t *testing.T) {
 	r := play(t, `scenario cloned-machine
 tier S1
@@ -155,7 +158,8 @@ settle 30s
 	}
 }
 
-// stoppedAtOnce is how many nodes were red at a time, once all had been ready.
+// stoppedAtOnce returns the largest number of nodes that were not ready at the same time,
+// ignoring cluster startup.
 func stoppedAtOnce(r *report.Result) (most int) {
 	var red []report.Span
 	for _, s := range r.Timeline.Spans {

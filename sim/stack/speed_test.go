@@ -9,7 +9,7 @@ import (
 	"hawser/sim/scenario"
 )
 
-// BenchmarkRun is the speed of virtual time, on one CPU:
+// BenchmarkRun measures how fast virtual time advances on one CPU:
 //
 //	GOGC=400 GOMAXPROCS=1 go test ./sim/stack -run '^$' -bench Run -benchtime 1x
 func BenchmarkRun(b *testing.B) {
@@ -17,7 +17,7 @@ func BenchmarkRun(b *testing.B) {
 	for _, c := range []struct {
 		name    string
 		clients int
-		rate    float64 // of publications, a second
+		rate    float64 // publications per second
 		leader  string  // cluster.leader_timeout
 	}{
 		{"nodes", 0, 0, "500ms"},

@@ -59,15 +59,15 @@ func Run(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Conf
 	err = inBubble(func() {
 		inside, cancel := context.WithCancelCause(context.Background())
 		defer cancel(nil)
-		go haltLoop(inside, func() { cancel(context.Cause(ctx)) }, &halt) // exits when inside is canceled
+		go haltLoop(inside, func() { cancel(context.Cause(ctx)) }, &halt) // exits when the inner context is canceled
 		w := &world{scenario: s, seed: seed, net: network.New(seed), dir: dir}
 		failed = w.run(inside, cfg, log)
 	})
 	return errors.Join(err, failed)
 }
 
-// haltLoop polls halt and cancels the run when it is set. Waiting directly on a context
-// from outside the bubble would stop virtual time.
+// haltLoop polls the halt flag and cancels the run when the flag is set. Waiting directly
+// on a context created outside the synctest bubble would stop virtual time.
 func haltLoop(ctx context.Context, cancel func(), halt *atomic.Bool) {
 	ticker := time.NewTicker(10 * time.Second)
 	defer ticker.Stop()
@@ -83,8 +83,9 @@ func haltLoop(ctx context.Context, cancel func(), halt *atomic.Bool) {
 	}
 }
 
-// memoryDir returns a memory file system if one is available, which makes the nodes' fsync
-// calls cheap. Otherwise it returns "", for the default temporary directory.
+// memoryDir returns a directory on an in-memory file system, where the nodes' fsync calls
+// are cheap. If none is available, it returns "", which selects the default temporary
+// directory.
 func memoryDir() string {
 	const shm = "/dev/shm"
 	if info, err := os.Stat(shm); err == nil && info.IsDir() {

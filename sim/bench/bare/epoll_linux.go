@@ -21,9 +21,9 @@ import (
 	"hawser/proto/codec"
 )
 
-// epollServer implements connect, subscribe and publish on a single epoll loop, with one
-// write per message and subscriber. It does not buffer output, and closes a subscriber
-// whose socket buffer is full.
+// epollServer implements connect, subscribe and publish on a single epoll loop. It makes
+// one write for each message to each subscriber. It does not buffer output, so it
+// disconnects a subscriber whose socket buffer is full.
 //
 // It accepts only the benchmark's fixed handshake key and does not validate frames, so it
 // listens only on loopback.
@@ -32,21 +32,21 @@ type epollServer struct {
 	listener int
 	addr     string // listen address
 	epoll    int
-	wake     int // eventfd that stops run
+	wake     int // eventfd that stops the run method
 
-	// Owned by run.
+	// Owned by the run method.
 	conns    map[int]*epollConn // by descriptor
 	channels map[string][]*epollConn
 	buf      []byte
 }
 
-// epollConn is a client connection. It is owned by run.
+// epollConn is a client connection. It is owned by the server's run method.
 type epollConn struct {
 	fd       int
 	codec    codec.Protocol
 	upgraded bool
 	channel  string
-	in       []byte // an incomplete frame or request; nil when none
+	in       []byte // incomplete frame or HTTP request, or nil
 }
 
 func newEpollServer() (s *epollServer, err error) {
@@ -102,7 +102,8 @@ func (s *epollServer) close() {
 	}
 }
 
-// stop causes run to return. It may be called from any goroutine before close.
+// stop causes the run method to return. It may be called from any goroutine, but not after
+// close.
 func (s *epollServer) stop() { _, _ = unix.Write(s.wake, []byte{1, 0, 0, 0, 0, 0, 0, 0}) }
 
 // run serves clients until stop is called.
@@ -238,7 +239,7 @@ func (s *epollServer) command(c *epollConn, m *clientv1.ClientMessage) bool {
 	return true
 }
 
-// publish sends a message to all subscribers of a channel, assuming that they use the
+// publish sends a message to all subscribers of a channel. It assumes that they use the
 // publisher's wire format. It returns false if the publisher's connection must be closed.
 func (s *epollServer) publish(from *epollConn, m *clientv1.Publish) bool {
 	push := encode(from.codec, publication(m))

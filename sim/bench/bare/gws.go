@@ -36,12 +36,12 @@ const (
 	maxFrame   = 8 << 20  // bytes
 )
 
-// gwsServer implements connect, subscribe and publish as the gws documentation recommends,
-// with a goroutine and a read buffer per connection and a Broadcaster for fan-out. Unlike
-// hawser, it has no NATS, actors, tokens or limits.
+// gwsServer implements connect, subscribe and publish in the way that the gws documentation
+// recommends. Each connection has a goroutine and a read buffer, and a Broadcaster handles
+// fan-out. Unlike hawser, it has no NATS, actors, tokens or limits.
 //
-// A frame whose 64-bit length has the top bit set crashes it, so it listens only on
-// loopback.
+// The server listens only on loopback, because it crashes on a frame whose 64-bit length
+// has the top bit set.
 type gwsServer struct {
 	gws.BuiltinEventHandler
 	upgrader *gws.Upgrader

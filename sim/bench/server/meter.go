@@ -28,7 +28,7 @@ type Usage struct {
 // caches.
 func (u Usage) User() int64 { return u.Heap + u.Stack + u.Runtime }
 
-// add adds other to u and copies its Go flag.
+// add adds the usage in other to u and copies other.Go.
 func (u *Usage) add(other Usage) {
 	u.CPU += other.CPU
 	u.RSS += other.RSS
@@ -46,8 +46,8 @@ type Meter interface {
 }
 
 // NewMeter returns a meter that reads /proc if pid is set, and the admin endpoint
-// otherwise. Only the admin endpoint works across hosts and reports the Go heap. If neither
-// is set, NewMeter returns NoMeter.
+// otherwise. Only the admin endpoint works across hosts and reports the Go heap. If both
+// pid and admin are unset, NewMeter returns NoMeter.
 func NewMeter(admin string, pid int) Meter {
 	switch {
 	case pid > 0:

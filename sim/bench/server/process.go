@@ -31,13 +31,13 @@ const (
 type Process struct {
 	// Immutable after Start.
 	Name    string
-	Exited  chan struct{} // closed by wait after it sets err
+	Exited  chan struct{} // closed by the wait method after it sets err
 	command *exec.Cmd
 	cleanup func()        // called after the process exits
 	found   chan struct{} // closed when Addrs has been set
 	reading sync.WaitGroup
 
-	err error // set by wait
+	err error // set by the wait method
 
 	mu    sync.Mutex
 	tail  []string  // guarded by mu; the last lines of output
@@ -72,7 +72,7 @@ var OpenToAll = []string{"--edge.accept_rate=0", "--edge.max_connections=0", "--
 	"--channels=[{pattern: '>', subscribe: allow, publish: allow, publish_to: channel}]"}
 
 // StartHawser starts a node with embedded NATS on free loopback ports. It passes the
-// OpenToAll flags, followed by more.
+// OpenToAll flags, followed by any additional flags.
 func StartHawser(ctx context.Context, launch Launcher, more ...string) (*Process, error) {
 	dir, err := os.MkdirTemp("", "hawser-bench-")
 	if err != nil {
@@ -136,7 +136,7 @@ func (p *Process) Start(onLine func(line string)) error {
 	for _, r := range []io.Reader{stdout, stderr} {
 		p.reading.Go(func() { p.read(r, onLine) })
 	}
-	go p.wait() // Stop waits for this goroutine through Exited
+	go p.wait() // Stop waits for this goroutine by receiving from Exited
 	return nil
 }
 
@@ -175,7 +175,7 @@ func (p *Process) findAddrs(text string) {
 	}
 }
 
-// ready waits for the addresses, then for /readyz.
+// ready waits until the process has printed its addresses and /readyz succeeds.
 func (p *Process) ready(ctx context.Context) error {
 	select {
 	case <-p.found:

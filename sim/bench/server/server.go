@@ -34,7 +34,7 @@ type Server struct {
 	Healthy string         // path under Admin that returns 200 when the node is ready
 	Meter   Meter
 
-	process *Process // owned by run; nil before the first start
+	process *Process // owned by the command's goroutine; nil before the first start
 }
 
 // Start starts the process. Call Ready to wait until it is serving.
@@ -51,8 +51,8 @@ func (s *Server) Start() error {
 	return nil
 }
 
-// Ready waits until the health check passes and accepts returns true for the node's
-// metrics.
+// Ready waits until the health check passes and the accepts callback returns true for the
+// node's metrics.
 func (s *Server) Ready(ctx context.Context, accepts func(map[string]float64) bool) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, serverStart, fmt.Errorf("%s did not become ready within %v", s.Name, serverStart))
 	defer cancel()

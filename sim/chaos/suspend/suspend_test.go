@@ -9,7 +9,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestProcess: a process that writes all the time stands still, until it may go on.
+// TestProcess verifies that a continuously writing process produces no output while it is
+// suspended and continues after it is resumed.
 func TestProcess(t *testing.T) {
 	testkit.SkipIfShort(t)
 	c := exec.Command("sh", "-c", "while :; do echo $((n += 1)); done")
@@ -22,7 +23,7 @@ func TestProcess(t *testing.T) {
 	}
 	defer func() {
 		_ = c.Process.Kill()
-		_ = c.Wait() // it was killed
+		_ = c.Wait() // fails because the process was killed
 	}()
 	lines := bufio.NewReader(out)
 	if _, err := lines.ReadString('\n'); err != nil {
@@ -37,7 +38,7 @@ func TestProcess(t *testing.T) {
 	if err := c.Process.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
-	for range 100_000 { // more than the pipe holds
+	for range 100_000 { // more than the pipe can buffer
 		if _, err := lines.ReadString('\n'); err != nil {
 			t.Fatal(err)
 		}

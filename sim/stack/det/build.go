@@ -12,17 +12,17 @@ import (
 	"strings"
 )
 
-// ErrUnavailable indicates that a prerequisite of Build is missing. The wrapping error
-// names it.
+// ErrUnavailable indicates that a prerequisite of Build is missing. The error that wraps it
+// names the prerequisite.
 var ErrUnavailable = errors.New("exact replay is not available here")
 
 // Build compiles the main package pkg, such as "hawser/edge/cmd/hawser", with the patched
-// runtime. It writes the binary to out and leaves the overlay next to it. dir is a
-// directory in the module, or "" for the working directory.
+// runtime. It writes the binary to the path out and leaves the overlay files next to the
+// binary. The dir parameter is a directory in the module, or "" for the working directory.
 //
-// The first build also compiles the standard library, which takes about 2 minutes of CPU.
-// Later builds use the build cache. Use the binary only for simulations, because its random
-// numbers are predictable.
+// The first build also compiles the standard library, which takes about 2 minutes of CPU
+// time. Later builds use the build cache. Use the binary only for simulations, because its
+// random numbers are predictable.
 func Build(ctx context.Context, dir, pkg, out string) error {
 	tool, err := exec.LookPath("go")
 	if err != nil {

@@ -27,7 +27,7 @@ func TestApplyRefuses(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		edit edit
-		want string // "": that it works
+		want string // expected error; empty for success
 	}{
 		{"once", edit{file: "a.go", find: "three", put: "$ four"}, ""},
 		{"missing", edit{file: "a.go", find: "four"}, `a.go of go1.99 contains "four" 0 times`},
@@ -49,7 +49,7 @@ func TestApplyRefuses(t *testing.T) {
 	}
 }
 
-// TestToolchain fails when the Go that is in use needs other edits.
+// TestToolchain fails if the edits do not apply to the current Go version.
 func TestToolchain(t *testing.T) {
 	testkit.SkipIfShort(t)
 	root, err := exec.Command("go", "env", "GOROOT").Output()

@@ -8,11 +8,13 @@
 //   - A turn lasts from when a goroutine in a synctest bubble is scheduled until it blocks,
 //     yields or exits. Only one goroutine runs at a time.
 //   - An edit replaces a piece of text that occurs exactly once in a standard library file.
-//   - The overlay consists of the patched files and their list for go build -overlay.
+//   - The overlay consists of the patched files and the JSON file that lists them for go
+//     build -overlay.
 //
 // The scheduler is in turns.go.txt, which is added to package runtime. The edits call into
-// it. If a new Go version breaks an edit, TestToolchain reports which one. go test
-// ./sim/stack/det -replay also builds and runs a program, which takes about 20 s of CPU.
+// it. If a new Go version breaks an edit, TestToolchain reports which one. The command "go
+// test ./sim/stack/det -replay" also builds and runs a program, which takes about 20 s of
+// CPU.
 //
 // # What is deterministic
 //
@@ -22,8 +24,9 @@
 // would affect behavior.
 //
 // Runs can still differ because of real sockets and processes, the machine's memory size,
-// the host name, the Go version or runtime.GC. Concurrent bubbles and goroutines that wait
-// for each other in system calls, such as on a pipe, also break determinism.
+// the host name, the Go version or runtime.GC. Running several bubbles concurrently also
+// breaks determinism. So do goroutines that wait for each other in system calls, for
+// example on a pipe.
 //
 // To debug a seed that does not repeat (exit code 4), run it twice, calling Record before
 // each run and WriteTurns after it. The first line that differs is close to the cause.

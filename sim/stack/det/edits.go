@@ -14,8 +14,9 @@ var added []byte
 
 const addedName = "src/runtime/hawser_det.go"
 
-// edit replaces find with put. find must occur exactly once in file. A "$" in put expands
-// to find.
+// edit is a text replacement in a standard library file. The text in the find field must
+// occur exactly once in the file and is replaced by the put field. A "$" in the replacement
+// expands to the original text.
 type edit struct{ file, find, put string }
 
 var edits = []edit{
@@ -38,8 +39,9 @@ var edits = []edit{
 	{"src/crypto/internal/sysrand/rand.go", "var firstUse atomic.Bool\n", "$\n//go:linkname detRead\nfunc detRead([]byte) bool\n"},
 	{"src/crypto/internal/sysrand/rand.go", "func Read(b []byte) {\n", "$\tif detRead(b) {\n\t\treturn\n\t}\n"},
 
-	// Order simultaneous timers by a random value chosen at creation, because select starts
-	// its timers in address order.
+	// Order simultaneous timers by a random value that is chosen when each timer is
+	// created. It cannot be chosen later, because select starts its timers in address
+	// order.
 	{"src/runtime/time.go", "lockInit(&t.mu, lockRankTimer)\n", "$\tt.rand = rand32()\n"},
 	{"src/runtime/time.go", "t.rand = cheaprand()", ""},
 	{"src/runtime/time.go", "return tw.timer.rand < other.timer.rand",

@@ -24,9 +24,10 @@ var hash uint64
 //go:linkname record runtime.detLog
 var record [][12]uint64
 
-// Seed makes the next synctest bubble deterministic, so that it repeats in a new process
-// with the same seed. It reports whether this is supported, which is true only in binaries
-// produced by Build. It sets GOMAXPROCS to 1 and must not be called inside a bubble.
+// Seed makes the next synctest bubble deterministic, so that a new process with the same
+// seed repeats it exactly. It reports whether this is supported, which is true only in
+// binaries produced by Build. It sets GOMAXPROCS to 1 and must not be called inside a
+// bubble.
 func Seed(seed uint64) bool {
 	seedOf = seed
 	runtime.GOMAXPROCS(1)
@@ -42,9 +43,10 @@ func Schedule() (count, digest uint64) { return turns, hash }
 // turn uses 96 bytes.
 func Record(n int) { record = make([][12]uint64, n) }
 
-// WriteTurns writes the recorded turns of the last bubble, one per line. Each line has the
-// time, the goroutine, how the turn ended, a checksum of its random numbers, and its stack.
-// The first line that differs between two runs is close to the source of nondeterminism.
+// WriteTurns writes the recorded scheduling turns of the last bubble, one per line. Each
+// line shows the time, the goroutine, how the turn ended, a checksum of the turn's random
+// numbers, and the stack. The first line that differs between two runs is close to the
+// source of nondeterminism.
 func WriteTurns(w io.Writer) error {
 	for _, t := range record[:min(turns, uint64(len(record)))] {
 		var where strings.Builder

@@ -7,8 +7,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// inBubble runs a benchmark in virtual time, which package testing has for tests
-// only.
+// inBubble runs a benchmark in virtual time, which package testing supports only for tests.
 func inBubble(b *testing.B, f func(t *testing.T)) {
 	all := func(pat, str string) (bool, error) { return true, nil }
 	if !testing.RunTests(all, []testing.InternalTest{{Name: b.Name(), F: func(t *testing.T) { testkit.Bubble(t, f) }}}) {
@@ -16,8 +15,8 @@ func inBubble(b *testing.B, f func(t *testing.T)) {
 	}
 }
 
-// BenchmarkSegment is one write that is read: 300 clients talk to 3 servers, of
-// which each echoes.
+// BenchmarkSegment measures one write and the corresponding read, with 300 clients and 3
+// echo servers.
 func BenchmarkSegment(b *testing.B) {
 	b.ReportAllocs()
 	inBubble(b, func(t *testing.T) {

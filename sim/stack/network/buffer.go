@@ -9,7 +9,7 @@ type segmentBuffer struct {
 	read   int // offset of the first unread byte
 	ready  int // number of unread bytes that have arrived
 	marks  []mark
-	passed int // number of marks that have arrived
+	passed int // number of segments that have arrived
 }
 
 // mark records the size and arrival time of one segment.
@@ -49,7 +49,7 @@ func (q *segmentBuffer) append(p []byte, at int64) {
 	q.marks = append(q.marks, mark{at, len(p)})
 }
 
-// advance marks the segments due by now as readable and reports whether any data can be
+// advance makes the segments that have arrived readable and reports whether any data can be
 // read.
 func (q *segmentBuffer) advance(now int64) bool {
 	for q.passed < len(q.marks) && q.marks[q.passed].at <= now {

@@ -34,20 +34,20 @@ type Conn struct {
 	in            stream // inbound direction
 	reader        waiter
 	writer        waiter
-	expiry        int64 // time at which the connection times out; 0 unless the peer is silent
+	expiry        int64 // time at which the connection times out; 0 unless the peer is unreachable
 	unacked       bool  // expiry is a retransmission timeout, not a keepalive timeout
 	errorReported bool  // the reset or timeout has been reported, which happens only once
 	closed        bool
-	finished      bool // CloseWrite
-	readClosed    bool // CloseRead
-	abrupt        bool // SetLinger(0)
+	finished      bool // CloseWrite was called
+	readClosed    bool // CloseRead was called
+	abrupt        bool // SetLinger(0) was called
 	blocking      bool
 }
 
 var _ net.Conn = (*Conn)(nil)
 
-// Limits on the bytes that the peer has not read. At the limit, Write blocks on a blocking
-// Conn and fails on any other.
+// Limits on the number of bytes that the peer has not read. At the limit, Write blocks if
+// SetBlocking is enabled and fails otherwise.
 const (
 	maxBlockingBytes = 256 << 10
 	maxUnreadBytes   = 16 << 20
@@ -123,7 +123,8 @@ func (c *Conn) readable() int64 {
 	return soonest(c.in.next(), c.reader.deadline, c.expiry)
 }
 
-// soonest returns the earliest of the given times, ignoring zeros in others.
+// soonest returns the earliest of the given times. It ignores zero values except in the
+// first argument.
 func soonest(at int64, others ...int64) int64 {
 	for _, other := range others {
 		if other > 0 {
@@ -247,10 +248,10 @@ func (c *Conn) CloseRead() error {
 	return nil
 }
 
-// LocalAddr implements net.Conn. It is a *net.TCPAddr.
+// LocalAddr implements net.Conn. The result is a *net.TCPAddr.
 func (c *Conn) LocalAddr() net.Addr { return c.local }
 
-// RemoteAddr implements net.Conn. It is a *net.TCPAddr.
+// RemoteAddr implements net.Conn. The result is a *net.TCPAddr.
 func (c *Conn) RemoteAddr() net.Addr { return c.remote }
 
 // SetDeadline implements net.Conn.
@@ -293,8 +294,9 @@ func (c *Conn) fail(op string, err error) error {
 }
 
 // SetBlocking controls whether Write blocks when the peer has 256 KiB of unread data. By
-// default, Write does not block, and fails with a deadline error at 16 MiB. See the package
-// comment for when blocking is safe. Call SetBlocking before the first Write.
+// default, Write never blocks. Instead, it fails with a deadline error at 16 MiB of unread
+// data. See the package comment for when blocking is safe. Call SetBlocking before the
+// first Write.
 func (c *Conn) SetBlocking(on bool) {
 	c.circuit.mu.Lock()
 	defer c.circuit.mu.Unlock()

@@ -14,17 +14,17 @@
 //
 // # Blocking and virtual time
 //
-// Virtual time advances only when every goroutine in the bubble is durably blocked, and
-// waiting for a sync.Mutex does not count. If one goroutine holds a mutex while it waits
-// for time to pass, and another tries to lock that mutex, the bubble hangs. The package
-// avoids this in three ways:
+// Virtual time advances only when every goroutine in the bubble is durably blocked, and a
+// goroutine that waits for a sync.Mutex is not durably blocked. If one goroutine holds a
+// mutex while it waits for time to pass, and another tries to lock that mutex, the bubble
+// hangs. The package avoids this in three ways:
 //
 //   - By default, Write never blocks. If the peer leaves 16 MiB unread, Write fails with a
 //     deadline error. gws, nats.go, crypto/tls, HTTP/2 and the hawser client all hold a
 //     lock while they write.
 //   - Listener.SetBlocking and Conn.SetBlocking make Write block at 256 KiB, like a real
 //     socket. Use them only if the writer holds no contended lock. The hawser transport
-//     meets this condition, and relies on blocking writes to detect slow clients.
+//     meets this condition and relies on blocking writes to detect slow clients.
 //   - Host.SetPrompt makes connecting instantaneous, for clients such as nats.go that hold
 //     a lock while they connect.
 //
@@ -35,8 +35,9 @@
 //
 //   - Read, Write and Close return the same errors in the same order after a FIN, a reset,
 //     a deadline or unread data (TestKernel).
-//   - A cut link drops traffic silently. A connection resumes at the next retransmission,
-//     or fails with ETIMEDOUT after 150 s if idle and 924 s if it has unacknowledged data.
+//   - A cut link drops traffic silently. Once the link is restored, a connection resumes at
+//     the next retransmission. Otherwise it fails with ETIMEDOUT after 150 s if it is idle,
+//     or after 924 s if it has unacknowledged data.
 //   - A lost reset is not retransmitted, so an idle peer stays half-open (TestLateReset).
 //   - A dial takes one round trip. SYNs are retransmitted after 1 s, 3 s, 7 s and so on,
 //     for up to 127 s.

@@ -49,8 +49,8 @@ func TestHalfOpen(t *testing.T) {
 	})
 }
 
-// TestLateReset: a reset is not sent again, so who does not talk does not learn
-// of it.
+// TestLateReset verifies that a lost reset is not retransmitted, so an idle peer does not
+// detect it.
 func TestLateReset(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *Network) {
 		c, s := dialed(t, n, "a", "b")
@@ -129,7 +129,7 @@ func TestPowerOff(t *testing.T) {
 		c.SetReadDeadline(time.Time{})
 		c.Write([]byte("hello?"))
 		n.Host("b").Restart()
-		wantError(t, c, syscall.ECONNRESET, 220*time.Millisecond) // at its second attempt
+		wantError(t, c, syscall.ECONNRESET, 220*time.Millisecond) // on the second attempt
 		idle.SetReadDeadline(time.Now().Add(time.Hour))
 		wantError(t, idle, os.ErrDeadlineExceeded, time.Hour)
 	})
@@ -210,7 +210,7 @@ func TestRebind(t *testing.T) {
 	})
 }
 
-// TestSlowReader: a blocking Write waits for room, until its deadline.
+// TestSlowReader verifies that a blocking Write waits for buffer space until its deadline.
 func TestSlowReader(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *Network) {
 		c, s := dialed(t, n, "a", "b")
@@ -235,7 +235,8 @@ func TestSlowReader(t *testing.T) {
 	})
 }
 
-// TestWriteIntoTheVoid: a dead machine takes no more than a window.
+// TestWriteIntoTheVoid verifies that at most one window of data can be written to a dead
+// machine.
 func TestWriteIntoTheVoid(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *Network) {
 		c, _ := dialed(t, n, "a", "b")
@@ -255,7 +256,7 @@ func TestWriteIntoTheVoid(t *testing.T) {
 	})
 }
 
-// TestImpatientWrite: all others never wait.
+// TestImpatientWrite verifies that Write never waits on a non-blocking connection.
 func TestImpatientWrite(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *Network) {
 		c, _ := dialed(t, n, "a", "b")
@@ -273,7 +274,8 @@ func TestImpatientWrite(t *testing.T) {
 	})
 }
 
-// TestCloseWakes: closing ends calls that wait at once, also for synctest.Wait.
+// TestCloseWakes verifies that Close wakes blocked calls immediately, so that they have
+// returned after synctest.Wait.
 func TestCloseWakes(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *Network) {
 		c, s := dialed(t, n, "a", "b")

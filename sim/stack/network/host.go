@@ -86,8 +86,8 @@ func (h *Host) DialContext(ctx context.Context, network, address string) (net.Co
 // and its listeners close. A real kernel would close most connections with a FIN instead.
 func (h *Host) Crash() { h.die(false) }
 
-// PowerOff turns the machine off. Its peers receive nothing until they send data after
-// Restart, which triggers a reset.
+// PowerOff turns the machine off without notifying its peers. If a peer sends data after
+// Restart, it receives a reset.
 func (h *Host) PowerOff() { h.die(true) }
 
 func (h *Host) die(off bool) {
@@ -151,8 +151,8 @@ func (h *Host) Restart() {
 
 // Pause simulates SIGSTOP. Connections stay open, but reads and accepts block, and written
 // data is held until Resume. Goroutines that do not use the network keep running. The
-// host's kernel still accepts connections and data; to freeze the whole machine, also cut
-// its links.
+// host's kernel still accepts connections and data. To freeze the whole machine, cut its
+// links as well.
 func (h *Host) Pause() { h.paused.Store(true) }
 
 // Resume undoes Pause.
@@ -164,8 +164,8 @@ func (h *Host) Resume() {
 	}
 }
 
-// thaw releases the traffic held to and from h and wakes its blocked calls. The caller must
-// hold Network.mu.
+// thaw releases the traffic that was held back in either direction and wakes the blocked
+// calls on h. The caller must hold Network.mu.
 func (h *Host) thaw(retransmit bool) {
 	now := h.network.now()
 	for k := h.network.first; k != nil; k = k.next {

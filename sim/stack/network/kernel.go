@@ -107,7 +107,7 @@ func (c *Conn) close(now int64) {
 	c.wakeWriter(now)
 }
 
-// resume restarts inbound traffic that was held by a silent path or a paused sender.
+// resume restarts inbound traffic that was held back by a blocked path or a paused sender.
 func (c *Conn) resume(now int64, retransmit bool) {
 	sender := c.peer
 	if c.in.stalled > 0 && !c.in.silent() &&
@@ -125,7 +125,7 @@ func (c *Conn) resume(now int64, retransmit bool) {
 	}
 }
 
-// updateTimeouts starts the timeouts of both ends if either direction is down, and cancels
+// updateTimeouts starts the timeouts at both ends if either direction is down. It cancels
 // them when connectivity returns.
 func (k *circuit) updateTimeouts(now int64) {
 	deaf := false
@@ -151,8 +151,8 @@ func (k *circuit) updateTimeouts(now int64) {
 	}
 }
 
-// sever sends a FIN in both directions after the data in flight. Later writes trigger a
-// reset.
+// sever sends a FIN in both directions, queued behind any data in flight. Later writes
+// trigger a reset.
 func (k *circuit) sever(now int64) {
 	for i := range k.ends {
 		c := &k.ends[i]

@@ -16,8 +16,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// stories are told by a, who dialed, and b, who accepted. TestKernel tells them
-// over the machine's own loopback too, and wants to hear the same.
+// stories lists sequences of socket operations. Side "a" dialed, and side "b" accepted.
+// TestKernel also runs them over the real loopback interface and expects the same results.
 var stories = []struct{ name, steps string }{
 	{"fin", "a write, a close, b read, b read, b write, b write, b write, b read"},
 	{"fin, then read behind the reset", "a close, b write, b read, b read, b write"},
@@ -34,7 +34,7 @@ var stories = []struct{ name, steps string }{
 	{"crossing", "a write, b write, a read, b read, a closewrite, b closewrite, a read, b read, a close, b close"},
 }
 
-// tell runs the steps of a story and returns what came of them.
+// tell runs a sequence of socket operations and returns their results.
 func tell(a, b net.Conn, steps string, settle func()) string {
 	var out strings.Builder
 	for step := range strings.SplitSeq(steps, ", ") {
@@ -88,7 +88,8 @@ func nameError(err error) string {
 	return fmt.Sprint(err)
 }
 
-// TestKernel holds the errors of a simulated connection against those of Linux.
+// TestKernel verifies that a simulated connection returns the same errors as a Linux
+// socket.
 func TestKernel(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("other kernels have other errors")
@@ -103,7 +104,8 @@ func TestKernel(t *testing.T) {
 				defer b.Close()
 				got = tell(a, b, s.steps, func() { <-time.After(time.Second) })
 			})
-			// Loopback delivers within the call, unless the machine is busy.
+			// Loopback normally delivers data before the call returns, but a busy machine
+			// may need longer.
 			for settle := 2 * time.Millisecond; settle < time.Second; settle *= 4 {
 				if want = tellKernel(t, s.steps, settle); got == want {
 					return

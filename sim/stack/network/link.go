@@ -14,9 +14,9 @@ type Link struct {
 	// Jitter is the maximum random delay added to each segment. Segments on a connection
 	// stay in order, so a late segment delays those that follow.
 	Jitter time.Duration
-	// Loss is the probability of losing a segment, from 0 to 1. As in TCP, the segment is
-	// retransmitted, which delays it and all later segments by 0.2 s, 0.6 s, 1.4 s and so
-	// on.
+	// Loss is the probability of losing a segment, from 0 to 1. As in TCP, a lost segment
+	// is retransmitted, which delays it and all later segments. The total delay is 0.2 s
+	// after one loss, 0.6 s after two, 1.4 s after three, and so on.
 	Loss float64
 	// DialLoss is an additional probability of losing a connection attempt. TCP retries
 	// after 1 s, 3 s, 7 s and so on.
@@ -52,7 +52,8 @@ type path struct {
 // silent reports whether the path blocks all traffic.
 func (p *path) silent() bool { return p.dead() || p.from.paused.Load() }
 
-// dead is like silent, but ignores a paused sender, whose kernel still responds.
+// dead is like the silent method, but ignores a paused sender, because that sender's kernel
+// still responds.
 func (p *path) dead() bool { return p.cut.Load() || p.from.off.Load() || p.to.off.Load() }
 
 // Segment size limits. Larger writes are split. On a link with limited bandwidth, a segment

@@ -21,7 +21,7 @@ type Listener struct {
 	backlog  int
 	blocking bool
 	closed   bool
-	queue    []pendingConn // guarded by mu; at most backlog
+	queue    []pendingConn // guarded by mu; length is limited by the backlog
 }
 
 // pendingConn is a connection in the accept queue, with the time at which it can be
@@ -33,7 +33,7 @@ type pendingConn struct {
 
 var _ net.Listener = (*Listener)(nil)
 
-// Accept implements net.Listener. Connections are *Conn.
+// Accept implements net.Listener. The returned connection is a *Conn.
 func (l *Listener) Accept() (net.Conn, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -116,7 +116,7 @@ func (l *Listener) stop(now int64) (left []pendingConn, open bool) {
 	return left, true
 }
 
-// Addr implements net.Listener. It is a *net.TCPAddr with the host's own IP.
+// Addr implements net.Listener. The result is a *net.TCPAddr with the host's IP address.
 func (l *Listener) Addr() net.Addr { return l.addr }
 
 // SetBlocking applies Conn.SetBlocking to all future connections.

@@ -1,9 +1,9 @@
 package network
 
 // The methods in this file simulate the effects of load balancers, firewalls and NATs on
-// established connections. match receives the names of the dialing and accepting hosts. It
-// runs under a lock and must not call the Network. Each method returns the number of
-// matching connections.
+// established connections. The match callback receives the names of the dialing and
+// accepting hosts. It runs under a lock and must not call methods of the Network. Each
+// method returns the number of matching connections.
 
 // Reset sends a reset to both ends of each matching connection.
 func (n *Network) Reset(match func(from, to string) bool) int {

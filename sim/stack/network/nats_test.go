@@ -18,7 +18,7 @@ func (d natsDialer) Dial(network, address string) (net.Conn, error) {
 	return d.host.DialContext(context.Background(), network, address)
 }
 
-// serveNATS has a server take connections of the network, through pipes.
+// serveNATS starts a NATS server and connects it to the simulated listener through pipes.
 func serveNATS(t *testing.T, l net.Listener) *server.Server {
 	s, err := server.NewServer(&server.Options{DontListen: true, NoSigs: true, NoLog: true})
 	if err != nil {
@@ -43,8 +43,9 @@ func serveNATS(t *testing.T, l net.Listener) *server.Server {
 	return s
 }
 
-// TestPrompt: nats.go connects with a lock held that Publish wants. Without
-// SetPrompt the first Publish during a reconnect stops the clock for ever.
+// TestPrompt verifies that nats.go can reconnect in virtual time. While connecting, nats.go
+// holds a lock that Publish also needs. Without SetPrompt, the first Publish during a
+// reconnect would stop the clock forever.
 func TestPrompt(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *Network) {
 		host := n.Host("nats")
@@ -72,7 +73,7 @@ func TestPrompt(t *testing.T) {
 				n.Cut("a", "nats")
 			}
 			n.Reset(anybody)
-			nc.ForceReconnect() // a reset does not pass a cut
+			nc.ForceReconnect() // a reset cannot cross a cut link
 			<-time.After(cut)
 			n.Join("a", "nats")
 			<-time.After(time.Second)

@@ -59,8 +59,8 @@ func (n *Network) moment(t time.Time) int64 {
 	return max(int64(t.Sub(n.epoch)), 1)
 }
 
-// SetLink sets the conditions from one host to another, including for open connections. It
-// does not affect the reverse direction.
+// SetLink sets the conditions from one host to another. The change also applies to open
+// connections. It does not affect the reverse direction.
 func (n *Network) SetLink(from, to string, l Link) {
 	p := n.between(from, to)
 	n.mu.Lock()
@@ -69,9 +69,10 @@ func (n *Network) SetLink(from, to string, l Link) {
 	p.link.Store(&l)
 }
 
-// SetDefault sets the rule for links that SetLink has not configured, except those from a
-// host to itself. Without a rule, such links are the zero Link. The rule is called once per
-// link, under a lock. It must be deterministic and must not call the Network.
+// SetDefault sets the rule for links that SetLink has not configured, except links from a
+// host to itself. If there is no rule, unconfigured links use the zero Link. The rule is
+// called once per link, under a lock. It must be deterministic and must not call methods of
+// the Network.
 func (n *Network) SetDefault(rule func(from, to string) Link) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -121,8 +122,8 @@ func (n *Network) stream(from, to *Host, dial, side uint64) stream {
 }
 
 // Cut drops all traffic from one host to another, including data in flight. Connections
-// stay open until a program closes them or they time out, after 150 s if idle and 924 s
-// with unacknowledged data.
+// stay open until a program closes them or they time out. The timeout is 150 s for an idle
+// connection and 924 s if there is unacknowledged data.
 func (n *Network) Cut(from, to string) {
 	if p := n.between(from, to); !p.cut.Swap(true) {
 		n.along(p, func(c *Conn, now int64) { c.in.hold(now) })

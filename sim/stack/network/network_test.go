@@ -17,7 +17,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// dialed connects a to a listener of b.
+// dialed connects two hosts and returns both ends of the connection.
 func dialed(t testing.TB, n *Network, a, b string) (client, server *Conn) {
 	t.Helper()
 	l, err := n.Host(b).Listen("tcp", ":0")
@@ -36,7 +36,7 @@ func dialed(t testing.TB, n *Network, a, b string) (client, server *Conn) {
 	return c.(*Conn), s.(*Conn)
 }
 
-// inNetwork runs a test in a bubble, with links of 10 ms.
+// inNetwork runs a test in a synctest bubble, on a network with 10 ms of latency.
 func inNetwork(t *testing.T, f func(t *testing.T, n *Network)) {
 	testkit.Bubble(t, func(t *testing.T) {
 		n := New(1)
@@ -47,8 +47,8 @@ func inNetwork(t *testing.T, f func(t *testing.T, n *Network)) {
 
 func always(l Link) func(from, to string) Link { return func(string, string) Link { return l } }
 
-// wantRead reads as many bytes as want has, which must come after took, within
-// 10 %.
+// wantRead checks that the expected data arrives after the expected delay, with a tolerance
+// of 10%.
 func wantRead(t *testing.T, c net.Conn, want string, took time.Duration) {
 	t.Helper()
 	start := time.Now()
@@ -66,7 +66,8 @@ func wantTook(t *testing.T, start time.Time, want time.Duration) {
 	}
 }
 
-// wantError reads, which must fail after took, within 10 %.
+// wantError checks that a read fails with the expected error after the expected delay, with
+// a tolerance of 10%.
 func wantError(t *testing.T, c net.Conn, want error, took time.Duration) {
 	t.Helper()
 	start := time.Now()
@@ -147,7 +148,7 @@ func TestFullBacklog(t *testing.T) {
 			}
 			defer c.Close()
 			wantTook(t, start, took)
-			go func() { // not before the next one was turned away
+			go func() { // accept only after the next dial has found the backlog full
 				<-time.After(500 * time.Millisecond)
 				s, _ := l.Accept()
 				s.Close()
@@ -157,7 +158,7 @@ func TestFullBacklog(t *testing.T) {
 	})
 }
 
-// arrivals sends 50 segments from a to b, and returns when they came.
+// arrivals sends 50 segments from host "a" to host "b" and returns their arrival times.
 func arrivals(t *testing.T, seed uint64, others ...string) (at []time.Duration) {
 	testkit.Bubble(t, func(t *testing.T) {
 		n := New(seed)
@@ -260,8 +261,8 @@ func TestCorrupt(t *testing.T) {
 	})
 }
 
-// TestHTTP has net/http talk over one connection, in plaintext and with TLS and
-// HTTP/2.
+// TestHTTP verifies that net/http works over a single simulated connection, both in
+// plaintext and with TLS and HTTP/2.
 func TestHTTP(t *testing.T) {
 	for _, secure := range []bool{false, true} {
 		inNetwork(t, func(t *testing.T, n *Network) {
@@ -284,7 +285,7 @@ func TestHTTP(t *testing.T) {
 			transport := client.Transport.(*http.Transport)
 			transport.DialContext = n.Host("client").DialContext
 			if secure {
-				transport.TLSClientConfig.ServerName = "example.com" // as the certificate says
+				transport.TLSClientConfig.ServerName = "example.com" // matches the certificate
 			}
 			first := ""
 			for _, took := range []time.Duration{40*time.Millisecond + handshake, 20 * time.Millisecond, 20 * time.Millisecond} {

@@ -11,11 +11,11 @@ import (
 )
 
 // Process opens sockets for one run of a program on a host. Go cannot kill the goroutines
-// of a crashed program. If the program uses its Process instead of the Host, those
-// goroutines cannot reach the network after Restart.
+// of a crashed program. If the program opens its sockets through its Process rather than
+// the Host, its leftover goroutines cannot reach the network after Restart.
 type Process struct {
 	host *Host
-	over chan struct{} // closed when the process dies, under Network.mu
+	over chan struct{} // closed under Network.mu when the process dies
 }
 
 func newProcess(h *Host) *Process { return &Process{host: h, over: make(chan struct{})} }
@@ -182,8 +182,8 @@ func (n *Network) circuit(p *Process, to *Host, port int) *circuit {
 	return k
 }
 
-// sendSYN returns the round-trip time of a handshake attempt. answered is false if the SYN
-// or its response is lost.
+// sendSYN returns the round-trip time of a handshake attempt. The second result is false if
+// the SYN or its response is lost.
 func (k *circuit) sendSYN() (trip time.Duration, answered bool) {
 	for i := range k.ends {
 		s := &k.ends[i].in

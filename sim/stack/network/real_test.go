@@ -19,7 +19,7 @@ import (
 	"github.com/lxzan/gws"
 )
 
-// layer has Raft's own transport run over a host.
+// layer lets Raft's network transport run on a simulated host.
 type layer struct {
 	net.Listener
 	host *Host
@@ -31,12 +31,12 @@ func (l layer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn
 	return l.host.DialContext(ctx, "tcp", string(address))
 }
 
-// voter is a Raft server whose state is how many commands it has seen.
+// voter is a Raft server whose state is the number of commands that it has applied.
 type voter struct {
 	*raft.Raft
 	host      *Host
 	transport *raft.NetworkTransport
-	applied   chan string // closed never
+	applied   chan string // never closed
 }
 
 func (v *voter) Apply(l *raft.Log) any               { v.applied <- string(l.Data); return nil }
@@ -75,8 +75,8 @@ func newVoter(t *testing.T, h *Host, all []raft.Server) *voter {
 	return v
 }
 
-// TestRaft: three real voters elect a leader, and another one when it is cut
-// off; the old one comes back and agrees.
+// TestRaft verifies that three real Raft voters elect a leader and replace it when it is
+// cut off. The old leader must catch up after it reconnects.
 func TestRaft(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *Network) {
 		var servers []raft.Server
@@ -134,8 +134,9 @@ func TestRaft(t *testing.T) {
 	})
 }
 
-// TestTwoWriters: gws writes under a lock, and a second writer that waits for it
-// would stop virtual time. So a connection to who never reads must end instead.
+// TestTwoWriters verifies that writing to a peer that never reads fails instead of
+// blocking. gws holds a lock while it writes, so a second writer waiting for that lock
+// would stop virtual time.
 func TestTwoWriters(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *Network) {
 		l, err := n.Host("server").Listen("tcp", ":80")

@@ -157,7 +157,7 @@ func (s *stream) next() int64 {
 	return at
 }
 
-// hold stalls everything in flight because the path has gone silent. Data and FINs will be
+// hold stalls everything in flight because the path is blocked. Data and FINs will be
 // retransmitted, but a reset is lost.
 func (s *stream) hold(now int64) {
 	held := s.buffer != nil && s.buffer.postpone(now, never)
@@ -211,7 +211,8 @@ func (s *stream) lose(now int64) {
 	s.stalled = 0
 }
 
-// nextRetry returns the next retransmission time for a segment first sent at since.
+// nextRetry returns the next retransmission time for a segment, given when it was first
+// sent.
 func nextRetry(since, now int64) int64 {
 	wait := retryAfter
 	for since += int64(wait); since < now; since += int64(wait) {

@@ -10,8 +10,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestSwarm: whatever happens to links and machines that stay up, every byte
-// arrives once and in order after they are healed.
+// TestSwarm applies random faults to links and to machines that keep running. It verifies
+// that every byte arrives once and in order after the faults end.
 func TestSwarm(t *testing.T) {
 	testkit.SkipIfShort(t)
 	for seed := range uint64(50) {
@@ -21,7 +21,7 @@ func TestSwarm(t *testing.T) {
 			hosts := []string{"a", "b", "c"}
 			pick := func() string { return hosts[rng.IntN(len(hosts))] }
 			const conns, words = 6, 400
-			done := make(chan uint64) // how many words came in order
+			done := make(chan uint64) // number of words received in order
 			for i := range conns {
 				c, s := dialed(t, n, hosts[i%3], hosts[(i+1)%3])
 				c.SetBlocking(i%2 == 0)
@@ -75,7 +75,7 @@ func TestSwarm(t *testing.T) {
 			if took := time.Since(start); took > 5*time.Minute {
 				t.Errorf("seed %d: all there %v after the last fault", seed, took)
 			}
-			<-time.After(time.Second) // for the last writer's pace
+			<-time.After(time.Second) // wait for the last writer's pause to end
 		})
 	}
 }

@@ -16,11 +16,11 @@ const never = math.MaxInt64
 // methods.
 type waiter struct {
 	timer    *time.Timer
-	now      chan struct{} // immediate wakeups, because a timer would fire only after synctest.Wait; never closed
+	now      chan struct{} // signals immediate wakeups, because a timer would not fire until after synctest.Wait; never closed
 	asleep   bool
 	busy     bool       // a call is in progress
 	turn     *sync.Cond // queues concurrent calls; created on demand
-	deadline int64      // 0: none
+	deadline int64      // 0 if there is no deadline
 }
 
 // enter waits for any call in progress. Calls of the same kind are serialized, as in
@@ -42,8 +42,8 @@ func (w *waiter) leave() {
 	}
 }
 
-// sleep releases mu until the time at, which set may change in the meantime. It may return
-// early.
+// sleep releases mu and waits until the given time. The set method may change that time
+// during the wait. sleep may return early.
 func (w *waiter) sleep(mu *sync.Mutex, now, at int64) {
 	if w.timer == nil {
 		w.timer, w.now = time.NewTimer(time.Hour), make(chan struct{}, 1)
