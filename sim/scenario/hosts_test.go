@@ -17,7 +17,7 @@ func TestFits(t *testing.T) {
 	} {
 		for _, host := range hosts {
 			if got := MatchesHost(word, host); got != slices.Contains(want, host) {
-				t.Errorf("Fits(%q, %q) = %v", word, host, got)
+				t.Errorf("MatchesHost(%q, %q) = %v", word, host, got)
 			}
 		}
 	}
