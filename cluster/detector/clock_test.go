@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// TestClocks: a clock that differs from most others is found, also the leader's, and
-// whatever the way of a heartbeat takes.
+// TestClocks verifies that a clock that differs from the majority is detected, even if it
+// is the leader's clock. The result must not depend on the heartbeat's network delay.
 func TestClocks(t *testing.T) {
 	inWorld(t, 5, 3, func(w *world) {
 		wrong := func(want ...time.Duration) {
@@ -19,7 +19,7 @@ func TestClocks(t *testing.T) {
 			}
 		}
 		wrong(0, 0, 0, 0, 0)
-		w.node(0).clock.Store(int64(time.Minute)) // it leads
+		w.node(0).clock.Store(int64(time.Minute)) // node 0 is the leader
 		w.node(3).clock.Store(int64(-20 * time.Second))
 		wrong(time.Minute, 0, 0, -20*time.Second, 0)
 		w.elect("n1")

@@ -12,10 +12,11 @@ import (
 	"hawser/tests/testkit"
 )
 
-// evictLimit is the promise: kill -9 to DOWN, see cluster/DESIGN.md.
+// evictLimit is the guaranteed maximum time from kill -9 until the node is DOWN (see
+// cluster/DESIGN.md).
 const evictLimit = 5 * time.Second
 
-// TestQuiet: ten minutes of a healthy cluster change nothing.
+// TestQuiet verifies that the ring of a healthy cluster does not change in ten minutes.
 func TestQuiet(t *testing.T) {
 	skipLong(t)
 	inWorld(t, 5, 3, func(w *world) {
@@ -29,8 +30,9 @@ func TestQuiet(t *testing.T) {
 	})
 }
 
-// TestEchoes: heartbeats carry the round trips of the shipped interval. In a calm each
-// stands for seven, and four to six are measured between two heartbeats.
+// TestEchoes verifies that heartbeats carry the round-trip samples for the default echo
+// interval. While latency is normal, a node measures four to six round trips per heartbeat
+// and reports each one seven times.
 func TestEchoes(t *testing.T) {
 	inWorld(t, 3, 3, func(w *world) {
 		m := w.node(1)
@@ -45,14 +47,14 @@ func TestEchoes(t *testing.T) {
 	})
 }
 
-// TestRagged: a node whose round trips become uneven loses weight within seconds,
-// also as it sends few echoes before that.
+// TestRagged verifies that a node loses weight within seconds once its round-trip times
+// become erratic, even though it was sending few echoes beforehand.
 func TestRagged(t *testing.T) {
 	skipLong(t)
 	inWorld(t, 3, 3, func(w *world) {
 		m := w.node(1)
 		m.restart(DefaultEchoInterval)
-		w.pass(3 * time.Minute) // to learn what is usual
+		w.pass(3 * time.Minute) // time to learn the baseline
 		before := m.echoes.Load()
 		w.pass(time.Minute)
 		if sent := m.echoes.Load() - before; sent > 310 {
@@ -66,8 +68,8 @@ func TestRagged(t *testing.T) {
 	})
 }
 
-// checkFleet wants each voter to know all nodes, the others none, and all to
-// know the leader and everyone's load.
+// checkFleet checks that each voter monitors all nodes and that non-voters monitor none.
+// Every node must have the leader's ID and the loads of all nodes.
 func (w *world) checkFleet() {
 	w.t.Helper()
 	for i, m := range w.nodes {
@@ -92,7 +94,8 @@ func (w *world) checkFleet() {
 	}
 }
 
-// TestCrash: a process that is killed refuses connections, and is out fast.
+// TestCrash verifies that a killed process, whose port refuses connections, is evicted
+// quickly.
 func TestCrash(t *testing.T) {
 	inWorld(t, 5, 3, func(w *world) {
 		w.node(4).become(killed)
@@ -109,7 +112,7 @@ func TestCrash(t *testing.T) {
 	})
 }
 
-// TestMachineLost: a machine that is gone answers nothing at all.
+// TestMachineLost verifies that a machine that does not respond at all is evicted in time.
 func TestMachineLost(t *testing.T) {
 	inWorld(t, 5, 3, func(w *world) {
 		w.node(1).become(lost) // a voter
@@ -117,13 +120,14 @@ func TestMachineLost(t *testing.T) {
 	})
 }
 
-// TestLeaderLost: the new leader has listened all along.
+// TestLeaderLost verifies that a failed leader is evicted in time, because the new leader
+// was already monitoring the nodes.
 func TestLeaderLost(t *testing.T) {
 	for _, how := range []condition{killed, lost} {
 		inWorld(t, 5, 3, func(w *world) {
 			begin := time.Now()
 			w.node(0).become(how)
-			w.pass(1500 * time.Millisecond) // an election
+			w.pass(1500 * time.Millisecond) // time for an election
 			w.elect("n1")
 			w.until("n0 down", evictLimit, w.isDown("n0"))
 			if took := time.Since(begin); took > evictLimit {
@@ -133,8 +137,8 @@ func TestLeaderLost(t *testing.T) {
 	}
 }
 
-// TestPaused: SIGSTOP looks like death; afterwards the node finds itself
-// evicted, says so once, and registers anew.
+// TestPaused verifies that a node paused by SIGSTOP is evicted. After it resumes, the node
+// must report the eviction once and register again.
 func TestPaused(t *testing.T) {
 	inWorld(t, 5, 3, func(w *world) {
 		m := w.node(3)
@@ -151,7 +155,7 @@ func TestPaused(t *testing.T) {
 			t.Errorf("n3 votes: %v", s)
 		}
 		w.pass(time.Minute)
-		// Its health may fall by a step before it is down, or not.
+		// The node's health may or may not fall by a step before the eviction.
 		told := slices.DeleteFunc(slices.Clone(w.told()), func(e string) bool { return e == "health n3" })
 		if want := []string{"suspect n3", "down n3", "evicted n3", "rejoined n3"}; !slices.Equal(told, want) {
 			t.Errorf("events %q, want %q", told, want)
@@ -159,7 +163,8 @@ func TestPaused(t *testing.T) {
 	})
 }
 
-// TestShortPause: less than what it takes to be sure is forgiven.
+// TestShortPause verifies that a node is not evicted for a pause that is too short to
+// confirm a failure.
 func TestShortPause(t *testing.T) {
 	skipLong(t)
 	inWorld(t, 5, 3, func(w *world) {
@@ -175,8 +180,8 @@ func TestShortPause(t *testing.T) {
 	})
 }
 
-// TestAsymmetricPartition: the leader alone cannot reach a node. It asks the
-// others, and they can.
+// TestAsymmetricPartition verifies that a node is not evicted if the leader is the only
+// voter that cannot reach it.
 func TestAsymmetricPartition(t *testing.T) {
 	skipLong(t)
 	for _, bothWays := range []bool{false, true} {
@@ -201,8 +206,8 @@ func TestAsymmetricPartition(t *testing.T) {
 	}
 }
 
-// TestMinorityPartition: who is cut off from a majority of the voters is out,
-// whatever the others say.
+// TestMinorityPartition verifies that a node is evicted if it is cut off from a majority of
+// the voters, regardless of what other nodes report.
 func TestMinorityPartition(t *testing.T) {
 	inWorld(t, 5, 3, func(w *world) {
 		for _, other := range []string{"n0", "n1", "n2", "n3"} {
@@ -215,8 +220,8 @@ func TestMinorityPartition(t *testing.T) {
 	})
 }
 
-// TestOwnNATSLost: a leader without NATS hears nobody, and evicts nobody; nor
-// when it hears again.
+// TestOwnNATSLost verifies that a leader evicts no nodes while its own NATS connection is
+// down, or after the connection is restored.
 func TestOwnNATSLost(t *testing.T) {
 	inWorld(t, 5, 3, func(w *world) {
 		w.node(0).nats.Store(false)
@@ -235,7 +240,8 @@ func TestOwnNATSLost(t *testing.T) {
 	})
 }
 
-// TestNATSLostForAll: nothing moves without NATS, for as long as it lasts.
+// TestNATSLostForAll verifies that the ring does not change while NATS is unavailable to
+// all nodes, however long the outage lasts.
 func TestNATSLostForAll(t *testing.T) {
 	inWorld(t, 5, 3, func(w *world) {
 		version := w.view().State.GetVersion()
@@ -254,8 +260,9 @@ func TestNATSLostForAll(t *testing.T) {
 	})
 }
 
-// TestHeartbeatsLostForAll: the leader is connected and hears nobody. That is
-// one cause: freeze, and thaw when it is over.
+// TestHeartbeatsLostForAll verifies that the leader freezes the ring if it is connected to
+// NATS but receives no heartbeats from other nodes. It must unfreeze the ring when the
+// heartbeats resume.
 func TestHeartbeatsLostForAll(t *testing.T) {
 	inWorld(t, 7, 3, func(w *world) {
 		for _, m := range w.nodes[1:] {
@@ -277,8 +284,8 @@ func TestHeartbeatsLostForAll(t *testing.T) {
 	})
 }
 
-// TestManyLost: more than a third at once freezes the ring. An operator thaws
-// it, and then they go.
+// TestManyLost verifies that the ring is frozen if more than a third of the nodes fail
+// together. The nodes must be evicted after an operator unfreezes the ring.
 func TestManyLost(t *testing.T) {
 	skipLong(t)
 	inWorld(t, 9, 3, func(w *world) {
@@ -299,8 +306,8 @@ func TestManyLost(t *testing.T) {
 	})
 }
 
-// TestLinkLost: a node whose own NATS link is down answers probes. It stays a
-// member, and loses its weight.
+// TestLinkLost verifies that a node that has lost NATS but still responds to probes stays a
+// member and loses its weight.
 func TestLinkLost(t *testing.T) {
 	skipLong(t)
 	inWorld(t, 8, 3, func(w *world) {
@@ -317,8 +324,8 @@ func TestLinkLost(t *testing.T) {
 	})
 }
 
-// TestFlapping: a node that dies and comes back again and again has to wait
-// longer each time.
+// TestFlapping verifies that a node that fails repeatedly waits longer each time before it
+// rejoins.
 func TestFlapping(t *testing.T) {
 	skipLong(t)
 	inWorld(t, 5, 3, func(w *world) {
@@ -337,8 +344,9 @@ func TestFlapping(t *testing.T) {
 	})
 }
 
-// TestUnready: a node that beats but does not deliver loses its weight within
-// 14 s, and at most a third of the nodes at a time do.
+// TestUnready verifies that a node loses weight within 14 seconds if it sends heartbeats
+// but cannot deliver messages. At most a third of the nodes may lose weight at the same
+// time.
 func TestUnready(t *testing.T) {
 	skipLong(t)
 	inWorld(t, 9, 3, func(w *world) {
@@ -363,8 +371,8 @@ func TestUnready(t *testing.T) {
 	})
 }
 
-// TestLeaderChangesMidConfirm: the old leader's question comes to nothing, and
-// the new one asks its own.
+// TestLeaderChangesMidConfirm verifies that a vote has no effect if the leader changes
+// before it ends. The new leader must hold a new vote.
 func TestLeaderChangesMidConfirm(t *testing.T) {
 	inWorld(t, 5, 3, func(w *world) {
 		w.node(4).become(lost)
@@ -384,8 +392,8 @@ func TestLeaderChangesMidConfirm(t *testing.T) {
 	})
 }
 
-// TestNoQuorum: commands that do not pass change nothing, and are tried again
-// when they do.
+// TestNoQuorum verifies that commands change nothing while they cannot be committed, and
+// that they are retried later.
 func TestNoQuorum(t *testing.T) {
 	inWorld(t, 5, 3, func(w *world) {
 		w.mu.Lock()
@@ -406,7 +414,7 @@ func TestNoQuorum(t *testing.T) {
 	})
 }
 
-// TestVotersLost: without a majority of answers nobody is evicted.
+// TestVotersLost verifies that no node is evicted unless a majority of the voters responds.
 func TestVotersLost(t *testing.T) {
 	inWorld(t, 9, 3, func(w *world) {
 		w.cut("n0", "n1") // the leader gets no votes
@@ -421,8 +429,8 @@ func TestVotersLost(t *testing.T) {
 	})
 }
 
-// TestDuplicateID: a second process registers with a node's id. The first one
-// learns that it was replaced, and does not fight.
+// TestDuplicateID registers a second process under a node's ID. It verifies that the first
+// process detects the replacement and does not register again.
 func TestDuplicateID(t *testing.T) {
 	inWorld(t, 5, 3, func(w *world) {
 		m := w.node(4)
@@ -441,7 +449,7 @@ func TestDuplicateID(t *testing.T) {
 	})
 }
 
-// TestBecomesVoter: the role comes and goes while the node runs.
+// TestBecomesVoter verifies that a running node can gain and lose the voter role.
 func TestBecomesVoter(t *testing.T) {
 	inWorld(t, 5, 3, func(w *world) {
 		w.mu.Lock()
@@ -459,7 +467,7 @@ func TestBecomesVoter(t *testing.T) {
 	})
 }
 
-// TestAlone: one node has nobody to compare with: no echoes, no events.
+// TestAlone verifies that the only node in a cluster sends no echoes and reports no events.
 func TestAlone(t *testing.T) {
 	inWorld(t, 1, 1, func(w *world) {
 		w.node(0).restart(DefaultEchoInterval)
@@ -473,8 +481,8 @@ func TestAlone(t *testing.T) {
 	})
 }
 
-// TestHearsItselfLate: NATS brings a voter's heartbeats back to it late. It
-// does not have to ask itself whether it lives.
+// TestHearsItselfLate verifies that a voter does not probe itself if NATS delivers its own
+// heartbeats late.
 func TestHearsItselfLate(t *testing.T) {
 	inWorld(t, 1, 1, func(w *world) {
 		for range 10 {
@@ -489,8 +497,9 @@ func TestHearsItselfLate(t *testing.T) {
 	})
 }
 
-// TestRandomFaults: whatever happens to single nodes, one at a time, those
-// that live are not evicted for long, and those that died are.
+// TestRandomFaults injects random faults into one node at a time. It verifies that the
+// failed node is evicted and rejoins after it recovers, and that all other nodes stay
+// active.
 func TestRandomFaults(t *testing.T) {
 	testkit.SkipIfShort(t)
 	rounds := 15
@@ -505,7 +514,7 @@ func TestRandomFaults(t *testing.T) {
 			w.until(fmt.Sprint(m.id, " down after fault ", how), evictLimit, w.isDown(m.id))
 			m.become(up)
 			w.until(m.id+" back", 6*time.Minute, func() bool { return w.isActive(m.id) })
-			w.pass(time.Duration(31+w.rng.IntN(60)) * time.Second) // else three in 30 s freeze the ring
+			w.pass(time.Duration(31+w.rng.IntN(60)) * time.Second) // otherwise three faults within 30 seconds would freeze the ring
 			for _, o := range w.nodes {
 				if !w.isActive(o.id) {
 					t.Fatalf("%s is out: %v", o.id, w.told())
@@ -515,7 +524,7 @@ func TestRandomFaults(t *testing.T) {
 	})
 }
 
-// TestCloseWhileAsking: Close joins what is under way.
+// TestCloseWhileAsking verifies that Close waits for a vote that is in progress.
 func TestCloseWhileAsking(t *testing.T) {
 	inWorld(t, 5, 3, func(w *world) {
 		w.node(4).become(lost)

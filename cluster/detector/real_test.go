@@ -21,7 +21,8 @@ var (
 	_ Prober = (*peer.Port)(nil)
 )
 
-// node is a voter of real parts: NATS, a peer port on loopback and Raft.
+// node is a voter built from real components: NATS, Raft and a peer port on the loopback
+// interface.
 type node struct {
 	t      *testing.T
 	id     string
@@ -32,7 +33,7 @@ type node struct {
 	evicted chan string
 }
 
-// groupPlacement is a Group as control wants it.
+// groupPlacement adapts a placement.Group to the Placement interface.
 type groupPlacement struct{ *placement.Group }
 
 func (g groupPlacement) Term() uint64 {
@@ -50,7 +51,7 @@ func (g groupPlacement) Voters() (ids []string) {
 	return ids
 }
 
-// deaf receives nothing from clients.
+// deaf is a stub fabric.Receiver for a node without clients.
 type deaf struct{ fabric.Receiver }
 
 func (n *node) try(err error) {
@@ -60,8 +61,8 @@ func (n *node) try(err error) {
 	}
 }
 
-// startNode starts all parts but the Control. nats is another node's server;
-// empty: an embedded one.
+// startNode starts all components of a node except the Monitor. The nats parameter is the
+// URL of another node's NATS server. If it is empty, the node starts an embedded server.
 func startNode(t *testing.T, id, nats string) *node {
 	t.Helper()
 	n := &node{t: t, id: id, evicted: make(chan string, 8)}
@@ -111,8 +112,8 @@ func (n *node) control() {
 	n.try(err)
 }
 
-// startCluster starts three voters on one NATS server, and waits until each
-// is heard and one leads.
+// startCluster starts three voters that share one NATS server. It waits until a leader is
+// elected and heartbeats have arrived from every voter.
 func startCluster(t *testing.T) []*node {
 	t.Helper()
 	var nodes []*node
@@ -128,7 +129,7 @@ func startCluster(t *testing.T) []*node {
 	}
 	born := make(chan error, len(nodes))
 	for _, n := range nodes {
-		go func() { born <- n.group.Bootstrap(t.Context(), voters) }() // joined by the receive below
+		go func() { born <- n.group.Bootstrap(t.Context(), voters) }() // the receive below waits for this goroutine
 	}
 	for range nodes {
 		if err := <-born; err != nil {
@@ -155,7 +156,7 @@ func startCluster(t *testing.T) []*node {
 	return nodes
 }
 
-// propose asks whoever leads.
+// propose proposes a command on the current leader.
 func propose(t *testing.T, nodes []*node, c *clusterv1.Command) {
 	t.Helper()
 	testkit.Eventually(t, "a command passes", func() bool {
@@ -164,7 +165,7 @@ func propose(t *testing.T, nodes []*node, c *clusterv1.Command) {
 			return false
 		}
 		r, err := leader.group.Propose(t.Context(), c)
-		// Unchanged: an earlier try passed, and its answer was lost.
+		// CODE_UNCHANGED means that an earlier attempt succeeded but its response was lost.
 		if err == nil && r.GetCode() != clusterv1.Code_CODE_OK && r.GetCode() != clusterv1.Code_CODE_UNCHANGED {
 			t.Fatalf("%v: %v", c, r)
 		}
@@ -183,9 +184,9 @@ func isDown(v *ring.View, id string) bool {
 	return v.Node(id).GetState() == clusterv1.NodeState_NODE_STATE_DOWN
 }
 
-// TestRealParts: over NATS, sockets and Raft the shipped interval gives the jitter
-// detector the samples that it needs. A node that dies is out, and nobody else; a
-// node that is marked down learns it.
+// TestRealParts runs the detector with real NATS, sockets and Raft. It verifies that the
+// default echo interval gives the jitter detector enough samples, that only a failed node
+// is evicted, and that a running node detects its own eviction.
 func TestRealParts(t *testing.T) {
 	testkit.SkipIfShort(t)
 	nodes := startCluster(t)
@@ -230,8 +231,8 @@ func TestRealParts(t *testing.T) {
 	}
 }
 
-// BenchmarkEcho is the cost of one echo, on all sides, through an embedded
-// server.
+// BenchmarkEcho measures the total cost of one echo through an embedded NATS server,
+// including the server's work.
 func BenchmarkEcho(b *testing.B) {
 	cfg := fabric.DefaultConfig()
 	cfg.NodeID = "n1"

@@ -21,36 +21,37 @@ import (
 	"hawser/tests/testkit"
 )
 
-// world is a cluster in memory: real Controls over a bus, a network and a log
-// that can be broken, in the virtual time of a synctest bubble.
+// world is an in-memory cluster that runs in the virtual time of a synctest bubble. It uses
+// real Monitors with a fake message bus, network and Raft log, all of which support fault
+// injection.
 type world struct {
 	t     *testing.T
 	rng   *rand.Rand
-	nodes []*member // by id; never changes
+	nodes []*member // sorted by ID; never modified
 
 	mu     sync.Mutex
 	voters []string
-	cuts   map[[2]string]bool // from, to: neither messages nor probes pass
-	leader string             // may be dead
+	cuts   map[[2]string]bool // keyed by sender and receiver; blocks both messages and probes
+	leader string             // the leader's ID; that node may be dead
 	term   uint64
 	index  uint64
 	state  *clusterv1.State
 	events []Event
-	slow   time.Duration // of the leader's commands
+	slow   time.Duration // delay of the leader's commands
 }
 
-// condition is how a member's process is.
+// condition is the state of a member's process.
 type condition int
 
 const (
 	up      condition = iota
-	killed            // the machine refuses its port
-	lost              // the machine is gone
-	stopped           // SIGSTOP: ports take connections, nobody answers
+	killed            // the machine refuses connections to the process's port
+	lost              // the machine does not respond at all
+	stopped           // paused by SIGSTOP; connections are accepted but get no response
 )
 
-// member is a node of the world: the Gossip, Prober and Placement of its
-// Control.
+// member is a node in a world. It implements Gossip, Prober and Placement for the node's
+// Monitor.
 type member struct {
 	w           *world
 	id          string
@@ -63,9 +64,9 @@ type member struct {
 	replaced    atomic.Uint64
 	behind      atomic.Int32
 	loads       atomic.Pointer[clusterv1.Loads]
-	echoes      atomic.Int32 // sent
-	ragged      atomic.Int64 // each echo comes back late, by up to so many ns
-	clock, off  atomic.Int64 // how wrong the machine's clock is, and what the node was told of it; ns
+	echoes      atomic.Int32 // number of echoes sent
+	ragged      atomic.Int64 // maximum random delay of each echo, in nanoseconds
+	clock, off  atomic.Int64 // actual and reported offsets of the machine's clock, in nanoseconds
 	control     *Monitor
 
 	mu        sync.Mutex
@@ -77,24 +78,25 @@ type listener struct {
 	fn      func(string, []byte, func([]byte))
 }
 
-// inWorld runs a story in a cluster of n nodes, of which the first voters
-// vote and n0 leads, after it has settled.
+// inWorld runs a scenario in a cluster of n nodes after the cluster has settled. The voters
+// parameter is the number of voters. They are the nodes with the lowest IDs, and n0 is the
+// leader.
 func inWorld(t *testing.T, n, voters int, story func(w *world)) {
 	t.Helper()
 	rng := testkit.Random(t)
 	testkit.Bubble(t, func(t *testing.T) {
 		w := newWorld(t, rng, n, voters)
 		for _, m := range w.nodes {
-			m.start(0) // echoes are most of the work, and few tests need them
+			m.start(0) // disable echoes, which are expensive and rarely needed in tests
 		}
-		defer w.close() // also when the story fails
+		defer w.close() // runs even if the scenario fails
 		w.pass(time.Minute)
 		story(w)
 	})
 }
 
-// skipLong skips a story of many minutes with -short, which is for the race detector:
-// the short ones run the same loops.
+// skipLong skips a long scenario if the test cases are being sampled for the race detector
+// (see testkit.Sampled). The short scenarios exercise the same loops.
 func skipLong(t *testing.T) {
 	t.Helper()
 	if testkit.Sampled() {
@@ -126,7 +128,7 @@ func (m *member) registration() *clusterv1.Command {
 	}}}}
 }
 
-// start opens the member's Control.
+// start opens the member's Monitor.
 func (m *member) start(echoes time.Duration) {
 	cfg := DefaultConfig()
 	cfg.NodeID, cfg.EchoInterval = m.id, echoes
@@ -155,7 +157,7 @@ func (m *member) stop() {
 	}
 }
 
-// restart is a new start of the node.
+// restart restarts the node with a new incarnation.
 func (m *member) restart(echoes time.Duration) {
 	m.stop()
 	if err := m.register(context.Background()); err != nil {
@@ -170,13 +172,14 @@ func (w *world) close() {
 	}
 }
 
-// pass lets virtual time pass.
+// pass advances the virtual time by d.
 func (w *world) pass(d time.Duration) {
 	<-time.After(d)
 	synctest.Wait()
 }
 
-// until lets time pass until condition holds, and returns how long that took.
+// until advances the virtual time until the condition function returns true. It returns the
+// elapsed time.
 func (w *world) until(what string, most time.Duration, condition func() bool) time.Duration {
 	w.t.Helper()
 	begin := time.Now()
@@ -195,7 +198,7 @@ func (w *world) note(e Event) {
 	w.events = append(w.events, e)
 }
 
-// told are the events so far, as "kind node".
+// told returns the events so far, each formatted as "kind node".
 func (w *world) told() (all []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -237,7 +240,7 @@ func (w *world) elect(id string) {
 	w.term++
 }
 
-// cut stops all that goes from one node to another.
+// cut blocks all traffic from one node to another.
 func (w *world) cut(from, to string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -256,7 +259,7 @@ func (w *world) passes(from, to string) bool {
 	return !w.cuts[[2]string{from, to}]
 }
 
-// must applies a command as an operator.
+// must applies an operator command that must succeed.
 func (w *world) must(c *clusterv1.Command) {
 	w.t.Helper()
 	if r := w.apply(c); r.GetCode() != clusterv1.Code_CODE_OK {
@@ -309,7 +312,7 @@ func (m *member) register(context.Context) error {
 	return nil
 }
 
-// IsLeader, Term, Voters and Propose make it a Placement.
+// IsLeader, Term, Voters and Propose implement Placement.
 func (m *member) IsLeader() bool {
 	m.w.mu.Lock()
 	defer m.w.mu.Unlock()
@@ -325,7 +328,7 @@ func (m *member) Term() uint64 {
 func (m *member) Voters() []string {
 	m.w.mu.Lock()
 	defer m.w.mu.Unlock()
-	return m.w.voters // replaced as a whole, never changed
+	return m.w.voters // the slice is replaced but never modified
 }
 
 func (m *member) Propose(ctx context.Context, c *clusterv1.Command) (*clusterv1.Result, error) {
@@ -341,7 +344,7 @@ func (m *member) Propose(ctx context.Context, c *clusterv1.Command) (*clusterv1.
 	return m.w.apply(c), nil
 }
 
-// Connected, Tell, Ask and Listen make it a Gossip.
+// Connected, Tell, Ask and Listen implement Gossip.
 func (m *member) Connected() bool { return m.nats.Load() }
 
 func (m *member) Tell(subject string, data []byte) error {
@@ -416,7 +419,7 @@ func (m *member) Listen(subject, _ string, fn func(string, []byte, func([]byte))
 	}, nil
 }
 
-// Probe makes it a Prober.
+// Probe implements Prober.
 func (m *member) Probe(ctx context.Context, node, _ string) (*clusterv1.Probe, time.Duration, error) {
 	i := slices.IndexFunc(m.w.nodes, func(o *member) bool { return o.id == node })
 	to := m.w.nodes[i]

@@ -8,7 +8,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// ring makes n healthy candidates of weight 100.
+// ring returns n healthy candidates with weight 100.
 func ring(n int) []Candidate {
 	all := make([]Candidate, n)
 	for i := range all {
@@ -17,7 +17,7 @@ func ring(n int) []Candidate {
 	return all
 }
 
-// apply puts changes into candidates.
+// apply applies the changes to the candidates.
 func apply(all []Candidate, changes []Change) {
 	for _, c := range changes {
 		for i := range all {
@@ -28,7 +28,7 @@ func apply(all []Candidate, changes []Change) {
 	}
 }
 
-// TestBudgetPaces: of ten nodes, two may go per minute.
+// TestBudgetPaces verifies that at most two of ten nodes lose their weight per minute.
 func TestBudgetPaces(t *testing.T) {
 	var b Budget
 	all := ring(10)
@@ -48,8 +48,8 @@ func TestBudgetPaces(t *testing.T) {
 	}
 }
 
-// TestBudgetSmallCluster: a third of the weight is above the budget, and still
-// one node of three can go, in steps.
+// TestBudgetSmallCluster verifies that one of three nodes can lose its weight step by step,
+// even though a third of the total weight exceeds the budget.
 func TestBudgetSmallCluster(t *testing.T) {
 	var b Budget
 	all := ring(3)
@@ -94,9 +94,9 @@ func TestBudgetGivesBackAtOnce(t *testing.T) {
 	}
 }
 
-// TestBudgetBounds: whatever is wanted, a minute takes at most a fifth (or one
-// step), at most a third of the nodes (or one) are lowered, and someone is
-// left.
+// TestBudgetBounds verifies three limits for random target values. At most a fifth of the
+// weight (or one step) is removed per minute. At most a third of the nodes (or one node) is
+// reduced. At least one node keeps some weight.
 func TestBudgetBounds(t *testing.T) {
 	rng := testkit.Random(t)
 	for range 200 {

@@ -13,8 +13,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// fleet is a Detector with the nodes that it watches, in steps of 200 ms. The
-// nodes beat each second, one after the other, unless a fault says otherwise.
+// fleet simulates a Detector and its monitored nodes in steps of 200 ms. Unless a fault is
+// injected, each node sends one heartbeat per second. The heartbeats are staggered.
 type fleet struct {
 	t       *testing.T
 	d       *Detector
@@ -23,7 +23,7 @@ type fleet struct {
 	seq     uint64
 	silent  map[string]bool
 	change  func(*clusterv1.Heartbeat)
-	effects []Effect // of all ticks
+	effects []Effect // effects of all ticks so far
 }
 
 func newFleet(t *testing.T, nodes int) *fleet {
@@ -38,8 +38,8 @@ func newFleet(t *testing.T, nodes int) *fleet {
 	return f
 }
 
-// run lets time pass and applies what the detector wants of health and
-// freezing, as the ring would.
+// run advances the time by d. It applies the detector's health and freeze effects in place
+// of the ring.
 func (f *fleet) run(d time.Duration) (effects []Effect) {
 	for end := f.now.Add(d); f.now.Before(end); {
 		f.now = f.now.Add(200 * time.Millisecond)
@@ -88,14 +88,14 @@ func (f *fleet) node(id string) *clusterv1.Node {
 	return f.s.Record[i]
 }
 
-// restart registers a node anew.
+// restart registers a node again with the given incarnation.
 func (f *fleet) restart(id string, incarnation uint64) {
 	renewed := proto.CloneOf(f.node(id))
 	renewed.Incarnation = incarnation
 	f.s.Record[slices.Index(f.s.Record, f.node(id))] = renewed
 }
 
-// find returns the effects of one kind.
+// find returns the effects of type E.
 func find[E Effect](effects []Effect) (found []E) {
 	for _, e := range effects {
 		if e, ok := e.(E); ok {
@@ -116,7 +116,7 @@ func (f *fleet) status(id string) Status {
 	return Status{}
 }
 
-// TestDetectorQuiet: nothing happens to a fleet that is well.
+// TestDetectorQuiet verifies that a healthy cluster causes no effects.
 func TestDetectorQuiet(t *testing.T) {
 	f := newFleet(t, 7)
 	if effects := f.run(10 * time.Minute); len(effects) > 0 {
@@ -124,8 +124,8 @@ func TestDetectorQuiet(t *testing.T) {
 	}
 }
 
-// TestDetectorCrash: a node that falls silent is asked after by the fast path
-// within 2 s, and suspect within 3.5 s.
+// TestDetectorCrash verifies that a node whose heartbeats stop is probed within 2 seconds
+// and becomes suspect within 3.5 seconds.
 func TestDetectorCrash(t *testing.T) {
 	f := newFleet(t, 5)
 	f.run(time.Minute)
@@ -152,8 +152,8 @@ func TestDetectorCrash(t *testing.T) {
 	}
 }
 
-// TestDetectorRefused: a port that refuses, and one late heartbeat, are enough
-// to ask.
+// TestDetectorRefused verifies that a refused connection and one late heartbeat together
+// trigger a vote.
 func TestDetectorRefused(t *testing.T) {
 	f := newFleet(t, 5)
 	f.run(time.Minute)
@@ -169,8 +169,8 @@ func TestDetectorRefused(t *testing.T) {
 	}
 }
 
-// TestDetectorRefutes: a node that answers the voters is left in peace for a
-// while, and asked after again with growing patience.
+// TestDetectorRefutes verifies that a suspected node that responds to the voters is not
+// suspected again immediately. The delay between votes must grow.
 func TestDetectorRefutes(t *testing.T) {
 	f := newFleet(t, 5)
 	f.run(time.Minute)
@@ -199,13 +199,14 @@ func TestDetectorRefutes(t *testing.T) {
 	if s := f.status("n3"); s.Suspect != "" || s.Silence > 2*time.Second {
 		t.Errorf("got %+v, want it well", s)
 	}
-	// Silent but alive: it has lost its NATS, and new sessions with it.
+	// The node is alive but has lost its NATS connection, so it should get fewer new
+	// sessions.
 	if got := f.node("n3").GetHealthPermille(); got == Full {
 		t.Errorf("health %d, want it lowered meanwhile", got)
 	}
 }
 
-// TestDetectorUnsure: when too few voters answer, it is tried again.
+// TestDetectorUnsure verifies that a vote is retried if too few voters respond.
 func TestDetectorUnsure(t *testing.T) {
 	f := newFleet(t, 5)
 	f.run(time.Minute)
@@ -220,8 +221,9 @@ func TestDetectorUnsure(t *testing.T) {
 	}
 }
 
-// TestDetectorFreezes: three of eight at once is one cause, not three dead
-// nodes. The ring thaws when they are back.
+// TestDetectorFreezes verifies that the ring is frozen if three of eight nodes fail
+// together, because that suggests a common cause. The ring must be unfrozen when the nodes
+// return.
 func TestDetectorFreezes(t *testing.T) {
 	f := newFleet(t, 8)
 	f.run(time.Minute)
@@ -245,8 +247,8 @@ func TestDetectorFreezes(t *testing.T) {
 	}
 }
 
-// TestDetectorDeathsTogether: of three that die at once the first is not
-// evicted although the others are not suspect yet.
+// TestDetectorDeathsTogether verifies that the first of three simultaneously failing nodes
+// is not evicted, even though the other two are not suspect yet.
 func TestDetectorDeathsTogether(t *testing.T) {
 	f := newFleet(t, 8)
 	f.run(time.Minute)
@@ -269,21 +271,21 @@ func TestDetectorDeathsTogether(t *testing.T) {
 	}
 }
 
-// evict has the ring say that a node is down since now.
+// evict marks a node as down in the ring, effective now.
 func (f *fleet) evict(id string) {
 	gone := proto.CloneOf(f.node(id))
 	gone.State, gone.StateSinceMs = clusterv1.NodeState_NODE_STATE_DOWN, f.now.UnixMilli()
 	f.s.Record[slices.Index(f.s.Record, f.node(id))] = gone
 }
 
-// comeBack registers an evicted node anew.
+// comeBack registers an evicted node again.
 func (f *fleet) comeBack(id string) {
 	f.restart(id, f.node(id).GetIncarnation()+1)
 	f.node(id).State, f.node(id).StateSinceMs = clusterv1.NodeState_NODE_STATE_ACTIVE, f.now.UnixMilli()
 }
 
-// vote lets time pass in which all voters agree with each suspicion, and returns who was
-// evicted.
+// vote advances the time by d while all voters confirm every suspicion. It returns the
+// evicted nodes.
 func (f *fleet) vote(d time.Duration) (evicted []string) {
 	for end := f.now.Add(d); f.now.Before(end); {
 		for _, c := range find[Confirm](f.run(200 * time.Millisecond)) {
@@ -298,7 +300,7 @@ func (f *fleet) vote(d time.Duration) (evicted []string) {
 	return evicted
 }
 
-// wantFrozen fails when the leader has not frozen the ring.
+// wantFrozen fails the test unless the leader has frozen the ring.
 func (f *fleet) wantFrozen() {
 	f.t.Helper()
 	if !strings.HasPrefix(f.s.Frozen, AutoReason) {
@@ -306,9 +308,9 @@ func (f *fleet) wantFrozen() {
 	}
 }
 
-// TestDetectorRecalls: a voter that has just started, and leads, counts what the
-// leader before it has evicted. The simulator found it (sim/model, scenario
-// anything, seed 27): three of five nodes were evicted within 10 s.
+// TestDetectorRecalls verifies that a newly started leader counts the evictions of the
+// previous leader. It is a regression test for a bug in which three of five nodes were
+// evicted within 10 seconds (sim/model, scenario "anything", seed 27).
 func TestDetectorRecalls(t *testing.T) {
 	f := newFleet(t, 5)
 	f.run(time.Second)
@@ -320,9 +322,9 @@ func TestDetectorRecalls(t *testing.T) {
 	f.wantFrozen()
 }
 
-// TestDetectorRecallsWhatItSlept: a voter that was evicted while it was
-// paused counts among the evicted once it leads. The simulator found it (anything,
-// seed 503 of tier S0).
+// TestDetectorRecallsWhatItSlept verifies that a voter that was evicted during a pause
+// counts its own eviction once it becomes the leader. The simulator found this bug
+// (scenario "anything", tier S0, seed 503).
 func TestDetectorRecallsWhatItSlept(t *testing.T) {
 	f := newFleet(t, 5)
 	f.run(time.Minute)
@@ -336,9 +338,10 @@ func TestDetectorRecallsWhatItSlept(t *testing.T) {
 	f.wantFrozen()
 }
 
-// TestDetectorDoubtsWhoCameBack: a voter that starts after a node was evicted and
-// came back, as its own start before did, cannot know that, and evicts two more only
-// when it no longer matters. The simulator found it (anything, seed 931 of S0).
+// TestDetectorDoubtsWhoCameBack covers a voter that starts just after a node has registered
+// again. The voter cannot determine whether that node was evicted, so it must wait for
+// FreezeWindow before it evicts two more nodes. The simulator found this bug (scenario
+// "anything", tier S0, seed 931).
 func TestDetectorDoubtsWhoCameBack(t *testing.T) {
 	f := newFleet(t, 5)
 	f.comeBack("n1")
@@ -352,8 +355,9 @@ func TestDetectorDoubtsWhoCameBack(t *testing.T) {
 	}
 }
 
-// TestDetectorCountsEvictions: a node that was suspect for long before it could be
-// evicted counts from then on. The simulator found it (anything, seed 678 of S0).
+// TestDetectorCountsEvictions verifies that an evicted node counts toward a freeze from the
+// time of its eviction, even if it became suspect much earlier. The simulator found this
+// bug (scenario "anything", tier S0, seed 678).
 func TestDetectorCountsEvictions(t *testing.T) {
 	f := newFleet(t, 5)
 	f.run(time.Minute)
@@ -366,8 +370,8 @@ func TestDetectorCountsEvictions(t *testing.T) {
 	f.wantFrozen()
 }
 
-// TestDetectorCountsOldSuspects: nodes that fell silent one by one, while too few
-// voters could answer, are not evicted all at once.
+// TestDetectorCountsOldSuspects covers nodes that fail one by one while too few voters
+// respond to evict them. It verifies that those nodes are not all evicted together later.
 func TestDetectorCountsOldSuspects(t *testing.T) {
 	f := newFleet(t, 5)
 	f.run(time.Minute)
@@ -378,8 +382,8 @@ func TestDetectorCountsOldSuspects(t *testing.T) {
 	f.wantFrozen()
 }
 
-// TestDetectorThawedByPeople: people who thaw the ring want the dead out, however
-// many there are.
+// TestDetectorThawedByPeople verifies that all failed nodes are evicted after an operator
+// unfreezes the ring, regardless of their number.
 func TestDetectorThawedByPeople(t *testing.T) {
 	f := newFleet(t, 9)
 	f.run(time.Minute)
@@ -395,7 +399,8 @@ func TestDetectorThawedByPeople(t *testing.T) {
 	}
 }
 
-// TestDetectorKeepsManualFreeze: a human froze it, a human thaws it.
+// TestDetectorKeepsManualFreeze verifies that the detector never lifts an operator's
+// freeze.
 func TestDetectorKeepsManualFreeze(t *testing.T) {
 	f := newFleet(t, 5)
 	f.run(time.Minute)
@@ -407,8 +412,8 @@ func TestDetectorKeepsManualFreeze(t *testing.T) {
 	}
 }
 
-// TestDetectorOwnNATS: without its own NATS link a voter hears nobody, and
-// accuses nobody; nor when it is back.
+// TestDetectorOwnNATS verifies that a voter suspects no nodes while its own NATS connection
+// is down, or after the connection is restored.
 func TestDetectorOwnNATS(t *testing.T) {
 	f := newFleet(t, 5)
 	f.run(time.Minute)
@@ -425,7 +430,8 @@ func TestDetectorOwnNATS(t *testing.T) {
 	}
 }
 
-// TestDetectorPaused: after SIGSTOP of the voter itself nobody is accused.
+// TestDetectorPaused verifies that a voter suspects no nodes after it was paused, for
+// example by SIGSTOP.
 func TestDetectorPaused(t *testing.T) {
 	f := newFleet(t, 5)
 	f.run(time.Minute)
@@ -435,8 +441,8 @@ func TestDetectorPaused(t *testing.T) {
 	}
 }
 
-// TestDetectorFollowerIsReady: a voter that does not lead does nothing, and
-// when it is elected it knows who is silent.
+// TestDetectorFollowerIsReady verifies that a follower returns no effects but still tracks
+// missing heartbeats, so that it can act as soon as it is elected.
 func TestDetectorFollowerIsReady(t *testing.T) {
 	f := newFleet(t, 5)
 	f.s.Leading = false
@@ -451,8 +457,8 @@ func TestDetectorFollowerIsReady(t *testing.T) {
 	}
 }
 
-// TestDetectorDuplicate: a second process with the id is reported, and its
-// heartbeats do not keep a dead one alive.
+// TestDetectorDuplicate verifies that a second process with the same node ID is reported.
+// Its heartbeats must not hide the failure of the registered process.
 func TestDetectorDuplicate(t *testing.T) {
 	f := newFleet(t, 5)
 	f.restart("n2", 7)
@@ -472,7 +478,8 @@ func TestDetectorDuplicate(t *testing.T) {
 	}
 }
 
-// TestDetectorNewStart: a node that registers anew is judged anew.
+// TestDetectorNewStart verifies that a node's history is discarded when the node registers
+// again.
 func TestDetectorNewStart(t *testing.T) {
 	f := newFleet(t, 5)
 	f.run(time.Minute)
@@ -483,14 +490,15 @@ func TestDetectorNewStart(t *testing.T) {
 	if s := f.status("n2"); s.Suspect != "" || s.Incarnation != 2 {
 		t.Errorf("got %+v, want a clean sheet", s)
 	}
-	f.d.RecordOutcome(f.now, "n2", 1, Alive) // of the old start
+	f.d.RecordOutcome(f.now, "n2", 1, Alive) // an outcome for the previous incarnation
 	if f.d.MayEvict(f.now, "n2", 1) {
 		t.Error("a verdict about the old start hits the new one")
 	}
 }
 
-// TestDetectorSoftHealth: errors, unready canaries and probes in vain lower a
-// node that beats, within 14 s; it comes back by steps.
+// TestDetectorSoftHealth verifies that errors or failed readiness checks lower a node's
+// health within 14 seconds, even though its heartbeats continue. The health must recover in
+// steps.
 func TestDetectorSoftHealth(t *testing.T) {
 	for what, change := range map[string]func(*clusterv1.Heartbeat){
 		"errors":    func(b *clusterv1.Heartbeat) { b.ErrorsPermille = 1000 },
@@ -515,8 +523,8 @@ func TestDetectorSoftHealth(t *testing.T) {
 	}
 }
 
-// TestDetectorObservers: one observer with a bad path takes nothing; most of
-// them do.
+// TestDetectorObservers verifies that a node keeps its weight if one observer cannot reach
+// it, but loses weight if most observers cannot.
 func TestDetectorObservers(t *testing.T) {
 	f := newFleet(t, 8)
 	blind := map[string]bool{"n1": true}
@@ -540,8 +548,8 @@ func TestDetectorObservers(t *testing.T) {
 	}
 }
 
-// TestDetectorJitter: round trips that grow take half of the weight, unless
-// the policy says no.
+// TestDetectorJitter verifies that increased round-trip times cost a node half of its
+// weight, unless the policy disables jitter detection.
 func TestDetectorJitter(t *testing.T) {
 	for _, on := range []bool{true, false} {
 		f := newFleet(t, 8)
@@ -577,7 +585,8 @@ func TestPolicyOf(t *testing.T) {
 	}
 }
 
-// BenchmarkTick is a leader's work for a thousand nodes, five times a second.
+// BenchmarkTick measures one tick of a leader that monitors 1000 nodes. A leader ticks five
+// times per second.
 func BenchmarkTick(b *testing.B) {
 	f := &fleet{d: NewDetector(begin), now: begin, silent: map[string]bool{}}
 	f.s = TickInput{VoterStatus: VoterStatus{Connected: true, Leading: true}, Policy: DefaultPolicy()}

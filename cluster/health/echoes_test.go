@@ -7,14 +7,15 @@ import (
 	"hawser/tests/testkit"
 )
 
-// node measures its path as cluster/detector does, and a detector hears of it.
+// node simulates a node that measures its round trips like cluster/detector and reports
+// them to a jitter detector.
 type node struct {
 	echoes Echoes
 	jitter *Jitter
 	now    time.Time
 	sent   int
 	trip   func() time.Duration
-	late   func() time.Duration // of its timers
+	late   func() time.Duration // returns the delay of the node's timers
 }
 
 func newNode(l *link) *node {
@@ -23,8 +24,8 @@ func newNode(l *link) *node {
 		late: func() time.Duration { return time.Duration(l.rng.IntN(500)) * time.Microsecond }}
 }
 
-// run goes on for d, and returns after how long the cap was first below Full; 0:
-// it never was.
+// run advances the simulation by d. It returns the time until the cap first fell below
+// Full, or 0 if it never did.
 func (n *node) run(d time.Duration) (found time.Duration) {
 	from := n.now
 	for beat := n.now; n.now.Sub(from) < d; n.sent++ {
@@ -47,7 +48,7 @@ func (n *node) run(d time.Duration) (found time.Duration) {
 	return found
 }
 
-// TestEchoesCalm: few echoes are enough while nothing is wrong, and raise no alarm.
+// TestEchoesCalm verifies that a healthy node sends few echoes and causes no false alarms.
 func TestEchoesCalm(t *testing.T) {
 	testkit.SkipIfShort(t)
 	n := newNode(normal(t))
@@ -63,7 +64,8 @@ func TestEchoesCalm(t *testing.T) {
 	}
 }
 
-// TestEchoesFault: a ragged path is found as soon as with all echoes.
+// TestEchoesFault verifies that jitter is detected as quickly as it would be at the full
+// sampling rate.
 func TestEchoesFault(t *testing.T) {
 	for range 30 {
 		l := normal(t)
@@ -77,8 +79,8 @@ func TestEchoesFault(t *testing.T) {
 	}
 }
 
-// TestEchoesBusy: clients that come in bursts keep a node from its echoes and its
-// timers alike. That is no fault of its path.
+// TestEchoesBusy verifies that bursts of client activity are not mistaken for network
+// jitter. Such bursts delay a node's echoes and timers equally.
 func TestEchoesBusy(t *testing.T) {
 	for _, told := range []bool{true, false} {
 		l := normal(t)
@@ -101,10 +103,10 @@ func TestEchoesBusy(t *testing.T) {
 	}
 }
 
-// TestEchoesLongPath: a node far from NATS that was busy for long, and is not any
-// more, is as well as before.
+// TestEchoesLongPath verifies that a node far from NATS is not penalized when a long period
+// of high load ends.
 func TestEchoesLongPath(t *testing.T) {
-	for _, far := range []time.Duration{5, 20} { // times the usual path of 1 ms
+	for _, far := range []time.Duration{5, 20} { // multiples of the usual 1 ms round trip
 		l := normal(t)
 		n := newNode(l)
 		trip, late := n.trip, n.late

@@ -9,7 +9,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// noise is a raw score second by second.
+// noise returns the raw score for the given second.
 type noise func(rng *rand.Rand, second int) float64
 
 func probeLoss(rng *rand.Rand, _ int) float64 {
@@ -28,8 +28,9 @@ func flapping(_ *rand.Rand, second int) float64 {
 	return 1
 }
 
-// moved sums the changes of one node's share among 32 over an hour, in percent
-// of all sessions: what a cluster would move that follows each change.
+// moved adds up the changes in one node's share of a 32-node cluster over an hour. The
+// result is the percentage of all sessions that would move if the cluster followed every
+// change.
 func moved(rng *rand.Rand, n noise, weigh func(now time.Time, raw float64) float64) (percent float64, changes int) {
 	const others = 31
 	share := func(weight float64) float64 { return weight / (others + weight) }
@@ -45,7 +46,8 @@ func moved(rng *rand.Rand, n noise, weigh func(now time.Time, raw float64) float
 	return percent, changes
 }
 
-// stepped is the policy of this package.
+// stepped returns a function that converts raw scores to weights with this package's
+// smoothing and steps.
 func stepped() func(time.Time, float64) float64 {
 	score, steps := NewScore(begin, 1), NewSteps(begin, Full)
 	return func(now time.Time, raw float64) float64 {
@@ -55,9 +57,9 @@ func stepped() func(time.Time, float64) float64 {
 	}
 }
 
-// TestFlaps repeats the table of the project's research: a score that is used
-// as it is moves several times all sessions per hour for the sake of one noisy
-// node; this package moves a small part of one node's share.
+// TestFlaps compares two policies for one noisy node. Using the raw score directly moves
+// all sessions several times per hour. This package's policy moves only a small part of one
+// node's share.
 func TestFlaps(t *testing.T) {
 	rng := testkit.Random(t)
 	for _, test := range []struct {
@@ -82,8 +84,8 @@ func TestFlaps(t *testing.T) {
 	}
 }
 
-// TestRealFault: what is really broken loses half its weight within 10 s and
-// three quarters within 14 s.
+// TestRealFault verifies that a broken node loses half of its weight within 10 seconds and
+// three quarters within 14 seconds.
 func TestRealFault(t *testing.T) {
 	weigh := stepped()
 	for second := 1; second <= 600; second++ {
@@ -117,8 +119,8 @@ func TestStepsRiseSlowly(t *testing.T) {
 	}
 }
 
-// TestStepsDamp: each fall after a rise doubles the dwell, up to 5 minutes;
-// ten quiet minutes forget it.
+// TestStepsDamp verifies that the dwell time doubles, up to 5 minutes, each time the level
+// falls after a rise. Ten stable minutes must reset the dwell time.
 func TestStepsDamp(t *testing.T) {
 	p := DefaultPolicy()
 	s := NewSteps(begin, Full)
@@ -186,7 +188,7 @@ func TestRawScore(t *testing.T) {
 	}
 }
 
-// TestScoreSpacing: a score does not depend on how often it is stepped.
+// TestScoreSpacing verifies that a score does not depend on how often it is updated.
 func TestScoreSpacing(t *testing.T) {
 	fine, coarse := NewScore(begin, 1), NewScore(begin, 1)
 	for d := 200 * time.Millisecond; d <= 10*time.Second; d += 200 * time.Millisecond {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// walk steps a gate each 200 ms from from to to and returns the last verdict.
+// walk steps a gate every 200 ms through the given time range and returns the last verdict.
 func walk(g *Gate, from, to time.Duration, v VoterStatus) Verdict {
 	var last Verdict
 	for d := from; d <= to; d += 200 * time.Millisecond {
@@ -44,8 +44,8 @@ func TestGateShutsWithoutNATS(t *testing.T) {
 	}
 }
 
-// TestGateShutsAfterPause: a voter that was stopped accuses nobody when it
-// wakes.
+// TestGateShutsAfterPause verifies that a voter cannot evict nodes immediately after it
+// resumes from a pause.
 func TestGateShutsAfterPause(t *testing.T) {
 	g := NewGate(begin)
 	v := VoterStatus{Connected: true, Leading: true, LeadingSince: begin}
@@ -55,7 +55,8 @@ func TestGateShutsAfterPause(t *testing.T) {
 	}
 }
 
-// TestGateAfterElection: a voter that listened before needs half a second.
+// TestGateAfterElection verifies that a new leader waits only half a second before evicting
+// nodes if it was already monitoring them.
 func TestGateAfterElection(t *testing.T) {
 	g := NewGate(begin)
 	v := VoterStatus{Connected: true}
@@ -84,7 +85,7 @@ func TestGateTooMany(t *testing.T) {
 			node := fmt.Sprint("n", i)
 			gone[node] = i >= test.suspects
 			g.RecordSuspect(after(time.Duration(i)*time.Millisecond), node)
-			g.RecordSuspect(after(time.Duration(i)*time.Millisecond), node) // counts once
+			g.RecordSuspect(after(time.Duration(i)*time.Millisecond), node) // each node counts only once
 		}
 		why, got := g.TooMany(DefaultFreezeShare, nil, test.nodes, func(node string) bool { return !gone[node] })
 		if got != test.want {

@@ -9,13 +9,13 @@ import (
 	"hawser/tests/testkit"
 )
 
-// link is a synthetic path: round trips are lognormal around 1 ms, and a share
-// of them is slowed by a factor.
+// link simulates a network path. Round-trip times follow a lognormal distribution around 1
+// ms. A configurable share of them is multiplied by a factor.
 type link struct {
 	rng    *rand.Rand
 	share  float64
 	factor float64
-	rate   int // samples a second
+	rate   int // samples per second
 }
 
 func (l *link) sample() uint32 {
@@ -26,7 +26,8 @@ func (l *link) sample() uint32 {
 	return uint32(1000 * ms)
 }
 
-// run feeds j for d, second by second, and calls each after each second.
+// run feeds samples to j for the duration d. It invokes the callback after every simulated
+// second.
 func (l *link) run(j *Jitter, from time.Time, d time.Duration, each func(now time.Time)) time.Time {
 	for end := from.Add(d); from.Before(end); {
 		from = from.Add(time.Second)
@@ -42,16 +43,16 @@ func (l *link) run(j *Jitter, from time.Time, d time.Duration, each func(now tim
 	return from
 }
 
-// normal is a healthy link with the shipped rate of echoes.
+// normal returns a healthy link with the default echo rate.
 func normal(t *testing.T) *link { return &link{rng: testkit.Random(t), rate: 33} }
 
-// trained is a detector that knows its link.
+// trained returns a jitter detector that has learned the baseline of l.
 func trained(l *link) (*Jitter, time.Time) {
 	j := NewJitter(begin)
 	return j, l.run(j, begin, 5*time.Minute, nil)
 }
 
-// TestJitterNoFalseAlarm runs a day without a fault.
+// TestJitterNoFalseAlarm verifies that a simulated day without faults causes no penalty.
 func TestJitterNoFalseAlarm(t *testing.T) {
 	day := 24 * time.Hour
 	if testkit.Sampled() {
@@ -73,9 +74,9 @@ func TestJitterNoFalseAlarm(t *testing.T) {
 	}
 }
 
-// TestJitterFindsShift: a tenth of the round trips ten times slower is found
-// within 15 s, seldom 20, taken out within 35 s, and forgiven within 60 s of
-// its end.
+// TestJitterFindsShift makes a tenth of the round trips ten times slower. The change must
+// usually be detected within 15 seconds, and always within 20. The cap must reach 0 within
+// 35 seconds and return to Full within 60 seconds after the fault ends.
 func TestJitterFindsShift(t *testing.T) {
 	l := normal(t)
 	const tries = 30
@@ -102,7 +103,8 @@ func TestJitterFindsShift(t *testing.T) {
 	}
 }
 
-// caps feeds j for d, and says after how long it had each cap first.
+// caps feeds samples to j for the duration d. It returns how long j took to first reach
+// each cap.
 func (l *link) caps(j *Jitter, from time.Time, d time.Duration) (end time.Time, at map[uint32]time.Duration) {
 	at = map[uint32]time.Duration{}
 	end = l.run(j, from, d, func(now time.Time) {
@@ -113,8 +115,8 @@ func (l *link) caps(j *Jitter, from time.Time, d time.Duration) (end time.Time, 
 	return end, at
 }
 
-// TestJitterIgnoresSpike: one stall of a few hundred milliseconds is in four
-// overlapping windows, and still one event.
+// TestJitterIgnoresSpike verifies that a single stall of a few hundred milliseconds causes
+// no penalty, even though it appears in four overlapping windows.
 func TestJitterIgnoresSpike(t *testing.T) {
 	l := normal(t)
 	j, now := trained(l)
@@ -135,7 +137,8 @@ func TestJitterIgnoresSpike(t *testing.T) {
 	}
 }
 
-// TestJitterNeedsSamples: 24 a second are too few for a verdict.
+// TestJitterNeedsSamples verifies that 24 samples per second are too few for a window to be
+// evaluated.
 func TestJitterNeedsSamples(t *testing.T) {
 	l := normal(t)
 	j, now := trained(l)
@@ -147,7 +150,8 @@ func TestJitterNeedsSamples(t *testing.T) {
 	})
 }
 
-// TestJitterKeepsCapWithoutSamples: silence is neither abnormal nor clean.
+// TestJitterKeepsCapWithoutSamples verifies that a window without samples counts as neither
+// abnormal nor normal.
 func TestJitterKeepsCapWithoutSamples(t *testing.T) {
 	l := normal(t)
 	j, now := trained(l)
@@ -162,8 +166,8 @@ func TestJitterKeepsCapWithoutSamples(t *testing.T) {
 	}
 }
 
-// TestJitterAcceptsNewNormal: what lasts longer than ten minutes is no fault
-// of the node any more.
+// TestJitterAcceptsNewNormal verifies that latency that stays high for more than ten
+// minutes becomes the new baseline.
 func TestJitterAcceptsNewNormal(t *testing.T) {
 	l := normal(t)
 	j, now := trained(l)

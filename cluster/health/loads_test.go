@@ -9,7 +9,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// TestLoads: a node that has not reported yet is left out, and an old count is marked.
+// TestLoads verifies that the load report omits nodes that have not sent a heartbeat yet
+// and flags outdated counts.
 func TestLoads(t *testing.T) {
 	p := Policy{Heartbeat: time.Second}
 	got := p.Loads([]Status{

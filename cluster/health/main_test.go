@@ -4,8 +4,8 @@ import (
 	"time"
 )
 
-// begin is when all tests begin. The package has no clock of its own.
+// begin is the start time of all tests. The package never reads the real clock.
 var begin = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// after is a moment of the test.
+// after returns the time d after the start of the test.
 func after(d time.Duration) time.Time { return begin.Add(d) }

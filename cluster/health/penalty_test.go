@@ -8,8 +8,9 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// TestReleaseWithoutClientsIsRetried: a node at weight 0 has no samples. It gets its weight
-// back after a pause, which doubles each time the release is still bad.
+// TestReleaseWithoutClientsIsRetried verifies that a node with weight 0, which produces no
+// samples, gets its weight back after a pause. The pause must double each time the release
+// turns out to be still slow.
 func TestReleaseWithoutClientsIsRetried(t *testing.T) {
 	w := newTown(t, "v1", "v1", "v2")
 	w.run(4 * time.Minute)
@@ -81,7 +82,7 @@ func TestNewLeaderKeepsPenaltyEnded(t *testing.T) {
 	f.s.Leading = false
 	f.node("n1").HealthPermille = 0
 	f.run(10 * time.Second)
-	f.node("n1").HealthPermille = Full // by the former leader
+	f.node("n1").HealthPermille = Full // set by the previous leader
 	f.run(time.Second)
 	f.s.Leading = true
 	if changes := find[SetHealth](f.run(time.Minute)); len(changes) > 0 {
@@ -116,8 +117,9 @@ func TestPenaltyHasReason(t *testing.T) {
 	want("")
 }
 
-// TestNewLeaderDiscardsFollowerPenalty: a follower with a broken link misses the heartbeats
-// of a node that the leader still hears. The link is restored before the follower is elected.
+// TestNewLeaderDiscardsFollowerPenalty covers a follower with a broken link that misses a
+// node's heartbeats, while the leader still receives them. The link recovers before the
+// follower is elected, so the new leader must not penalize the node.
 func TestNewLeaderDiscardsFollowerPenalty(t *testing.T) {
 	for _, restored := range []time.Duration{time.Second, 10 * time.Second, time.Minute} {
 		f := newFleet(t, 3)

@@ -13,32 +13,34 @@ import (
 	"hawser/tests/testkit"
 )
 
-// crowd is the clients of one node. Each answers a ping all 25 s, as edge.ping_interval
-// has it, and each has a path of its own: some are slow for good.
+// crowd simulates the clients of one node. Each client responds to a ping every 25 seconds,
+// which is the default edge.ping_interval. Every client has a different network path, and
+// some paths are permanently slow.
 type crowd struct {
 	record  *clusterv1.Node
 	release string
-	shares  [len(networks)]float64 // of the clients, by network
+	shares  [len(networks)]float64 // fraction of the clients on each network
 	clients []person
 	next    int
-	busy    int                                  // seconds left of a burst
-	slow    func(ms float64, client int) float64 // what the node adds; nil: nothing
+	busy    int                                  // seconds remaining in a connection burst
+	slow    func(ms float64, client int) float64 // applies the delay that the node adds; nil if there is none
 }
 
 type person struct {
 	network int
-	ms      float64 // its usual round trip
+	ms      float64 // the client's usual round-trip time
 }
 
-// networks have a median round trip, and a spread of their clients.
+// networks lists the simulated networks. Each has a median round-trip time and a spread
+// among its clients.
 var networks = [...]struct {
 	name       string
 	ms, spread float64
 }{{"198.51.0.0/16", 25, 0.5}, {"203.0.0.0/16", 60, 1}, {"192.0.0.0/16", 300, 0.4}, {"100.64.0.0/16", 900, 0.3}}
 
-// town is nodes with their crowds.
+// town simulates a set of nodes and their clients.
 type town struct {
-	every  int // seconds between two heartbeats
+	every  int // seconds between heartbeats
 	rng    *rand.Rand
 	r      *Releases
 	now    time.Time
@@ -46,9 +48,9 @@ type town struct {
 	news   []Notice
 }
 
-const people = 1000 // clients of each node
+const people = 1000 // number of clients per node
 
-// newTown has nodes whose clients are mostly of the first two networks.
+// newTown returns a town in which most clients are on the first two networks.
 func newTown(t *testing.T, releases ...string) *town {
 	w := &town{every: 1, rng: testkit.Random(t), r: NewReleases(begin), now: begin}
 	for i, release := range releases {
@@ -76,12 +78,12 @@ func (w *town) person(c *crowd) person {
 	return person{0, networks[0].ms}
 }
 
-// restart puts a release on a node.
+// restart restarts a node with the given release.
 func (w *town) restart(c *crowd, release string) {
 	c.release, c.record = release, &clusterv1.Node{Id: c.record.GetId(), StateSinceMs: w.now.UnixMilli()}
 }
 
-// run lets time pass, and returns what was said meanwhile.
+// run advances the time by d and returns the resulting notices.
 func (w *town) run(d time.Duration) (news []Notice) {
 	for end := w.now.Add(d); w.now.Before(end); {
 		w.now = w.now.Add(time.Duration(w.every) * time.Second)
@@ -94,12 +96,12 @@ func (w *town) run(d time.Duration) (news []Notice) {
 	return news
 }
 
-// beat is a heartbeat with the answers since the last one.
+// beat returns a heartbeat with the client round trips since the previous heartbeat.
 func (w *town) beat(c *crowd) *clusterv1.Heartbeat {
 	var answers [len(networks)]latency.Shared
 	for range len(c.clients) * w.every / 25 {
 		c.next = (c.next + 1) % len(c.clients)
-		if w.rng.IntN(60) == 0 { // a session lasts 25 minutes
+		if w.rng.IntN(60) == 0 { // a session lasts 25 minutes on average
 			c.clients[c.next] = w.person(c)
 		}
 		p := c.clients[c.next]
@@ -125,22 +127,23 @@ func (w *town) beat(c *crowd) *clusterv1.Heartbeat {
 	return b
 }
 
-// TestHealthyReleaseIsLeftAlone: in a day, with nodes that get a new release, bursts of
-// connections, and a far network that mostly comes by one node, nothing is said.
+// TestHealthyReleaseIsLeftAlone verifies that a simulated day produces no notices. The day
+// includes new releases, connection bursts and a distant network whose clients mostly use
+// one node.
 func TestHealthyReleaseIsLeftAlone(t *testing.T) {
 	hours := 24
 	if testkit.Sampled() {
 		hours = 2
 	}
 	w := newTown(t, "v1", "v1", "v1")
-	w.every = 5 // a fifth of the work
+	w.every = 5 // cuts the work to a fifth
 	w.crowds = append(w.crowds, w.crowd("far", "v1", 3*people, 0.3, 0.1, 0.5, 0.1))
 	w.run(5 * time.Minute)
 	for hour := range hours {
-		if hour%5 == 4 { // another voter leads, and knows nothing yet
+		if hour%5 == 4 { // a new leader starts without any history
 			w.r = NewReleases(w.now)
 		}
-		if hour%3 == 0 { // the node with the far network leads each release, and the others follow
+		if hour%3 == 0 { // the node with the distant network gets each release before the other nodes
 			w.restart(w.crowds[3-hour/3%4], fmt.Sprint("v", 2+hour/12))
 		}
 		for range 12 {
@@ -152,8 +155,9 @@ func TestHealthyReleaseIsLeftAlone(t *testing.T) {
 	}
 }
 
-// TestJitterOfReleaseIsFound within 15 s, seldom 20, whether all answers are late or only some,
-// and the release is forgiven within a minute of its end.
+// TestJitterOfReleaseIsFound verifies that a slow release is usually detected within 15
+// seconds, and always within 20, whether it delays all clients or only some. The penalty
+// must end within a minute after the delays stop.
 func TestJitterOfReleaseIsFound(t *testing.T) {
 	for name, slow := range map[string]func(ms float64, client int) float64{
 		"all clients 150 ms later": func(ms float64, _ int) float64 { return ms + 150 },
@@ -196,11 +200,11 @@ func TestJitterOfReleaseIsFound(t *testing.T) {
 	}
 }
 
-// late is a node whose answers come 300 ms later.
+// late adds a delay of 300 ms to every round trip.
 func late(ms float64, _ int) float64 { return ms + 300 }
 
-// TestReleaseThatIsBadFromTheStart: there is nothing that was usual with it. It ends with
-// the way back.
+// TestReleaseThatIsBadFromTheStart verifies that a release is penalized even if it was slow
+// from the beginning and never had a normal baseline. A rollback must end the penalty.
 func TestReleaseThatIsBadFromTheStart(t *testing.T) {
 	w := newTown(t, "v1", "v1", "v1")
 	w.run(4 * time.Minute)
@@ -224,7 +228,8 @@ func TestReleaseThatIsBadFromTheStart(t *testing.T) {
 	}
 }
 
-// TestInnocentReleases: what is no release's doing is not laid at its door.
+// TestInnocentReleases verifies that a release is not penalized for slowdowns that have
+// other causes.
 func TestInnocentReleases(t *testing.T) {
 	for name, change := range map[string]func(*town){
 		"all nodes are late": func(w *town) {
@@ -264,8 +269,9 @@ func TestInnocentReleases(t *testing.T) {
 	}
 }
 
-// TestReleaseLosesWeight: as by any other soft fault, at most a third of the nodes, unless
-// the policy says that jitter does not count.
+// TestReleaseLosesWeight verifies that the nodes of a slow release lose weight, unless the
+// policy disables jitter detection. As with other health penalties, at most a third of the
+// nodes is affected.
 func TestReleaseLosesWeight(t *testing.T) {
 	for _, on := range []bool{true, false} {
 		f := newFleet(t, 6)
@@ -300,12 +306,12 @@ func TestReleaseLosesWeight(t *testing.T) {
 	}
 }
 
-// BenchmarkReleases is a voter's work, each 5 s, for 100 nodes with 47 groups of clients
-// each.
+// BenchmarkReleases measures the work that a voter does every 5 seconds for 100 nodes with
+// 47 client groups each.
 func BenchmarkReleases(b *testing.B) {
 	r, now := NewReleases(begin), begin
 	var answers latency.Shared
-	for i := range 3 { // some 140 a second for each node
+	for i := range 3 { // about 140 samples per second for each node
 		answers.Add(time.Duration(20*i) * time.Millisecond)
 	}
 	counts := answers.Since(new(latency.Mark))

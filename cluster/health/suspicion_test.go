@@ -8,7 +8,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// steady is a node that was heard each second for two minutes.
+// steady returns the Suspicion of a node that has sent a heartbeat every second for two
+// minutes.
 func steady() (Suspicion, time.Time) {
 	s, now := NewSuspicion(begin), begin
 	for range 120 {
@@ -20,7 +21,7 @@ func steady() (Suspicion, time.Time) {
 
 func TestSuspicionByMissedBeats(t *testing.T) {
 	p := DefaultPolicy()
-	s := NewSuspicion(begin) // knows no interval: phi says nothing
+	s := NewSuspicion(begin) // phi does not apply without recorded intervals
 	for _, test := range []struct {
 		silence time.Duration
 		missed  int
@@ -39,7 +40,8 @@ func TestSuspicionByMissedBeats(t *testing.T) {
 	}
 }
 
-// TestSuspicionByPhi: a node that was steady is missed sooner, within 3 s.
+// TestSuspicionByPhi verifies that phi detects the failure of a node with regular
+// heartbeats within 3 seconds, which is sooner than counting missed heartbeats.
 func TestSuspicionByPhi(t *testing.T) {
 	p := DefaultPolicy()
 	s, now := steady()
@@ -58,8 +60,8 @@ func TestSuspicionByPhi(t *testing.T) {
 	}
 }
 
-// TestSuspicionOfUnsteady: a node with a bad link gets more time from phi, but
-// no more than the missed beats give.
+// TestSuspicionOfUnsteady verifies that phi allows more time for a node with irregular
+// heartbeats, but that the limit on missed heartbeats still applies.
 func TestSuspicionOfUnsteady(t *testing.T) {
 	rng := testkit.Random(t)
 	s, now := NewSuspicion(begin), begin

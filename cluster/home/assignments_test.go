@@ -8,8 +8,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// TestAssignments: who was told a node that dies before they got there is
-// found again, once.
+// TestAssignments verifies that a connection is returned exactly once for reassignment if
+// its destination fails before the client arrives.
 func TestAssignments(t *testing.T) {
 	const one, two, three = 1, 2, 3
 	view := func(version uint64, b clusterv1.NodeState) *ring.View {

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// TestCondition: a fault is told at once, its end when it lasts.
+// TestCondition verifies that a fault is reported immediately, while a recovery is reported
+// only after a delay.
 func TestCondition(t *testing.T) {
 	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	var c Condition
@@ -22,7 +23,7 @@ func TestCondition(t *testing.T) {
 		{2000 * time.Millisecond, true, false, DegradedNATS},
 		{2100 * time.Millisecond, true, false, ""},
 		{2200 * time.Millisecond, true, true, DegradedEvicted},
-		{2250 * time.Millisecond, false, true, DegradedEvicted}, // others take over
+		{2250 * time.Millisecond, false, true, DegradedEvicted}, // other nodes take over the sessions
 		{2300 * time.Millisecond, false, false, DegradedNATS},
 		{3300 * time.Millisecond, true, false, ""},
 	} {

@@ -8,7 +8,7 @@ import (
 	"hawser/proto/cause"
 )
 
-// leaver is a connection that records what an evacuation does to it.
+// leaver is a fake connection that records the actions of an evacuation.
 type leaver struct {
 	session  string
 	ended    cause.Code
@@ -22,7 +22,7 @@ func (c *leaver) Session() (tenant, session, user string, ok bool) {
 func (c *leaver) Moving() bool              { return false }
 func (c *leaver) Cause() (cause.Code, bool) { return c.ended, c.ended != 0 }
 
-// failingNode is a node that stopped delivering at start.
+// failingNode is a node that stopped delivering messages at the time in its start field.
 type failingNode struct {
 	Evacuation[*leaver]
 	start    time.Time
@@ -90,7 +90,7 @@ func TestEvacuationNeedsAnOutlook(t *testing.T) {
 func TestEvacuationWaitsForRecovery(t *testing.T) {
 	n := newFailingNode(1, PeerUnready, PeerUnready)
 	n.run(time.Minute)
-	n.survey = newFailingNode(0, PeerReady, PeerUnready).survey // NATS is back, and one node was faster
+	n.survey = newFailingNode(0, PeerReady, PeerUnready).survey // NATS has recovered, and another node reconnected first
 	n.run(2 * time.Second)
 	n.Step(n.now(), true, n.survey, n.open)
 	if len(n.conns[0].invited) > 0 || n.RejectsResume(n.now(), "x", false, false) {
@@ -138,8 +138,8 @@ func TestEvacuationAcrossCut(t *testing.T) {
 	}
 }
 
-// TestEvacuationWithoutBetterNode cuts off two nodes, which notice it a second apart. Users
-// close some connections, and the network breaks many.
+// TestEvacuationWithoutBetterNode isolates two nodes, which detect the fault one second
+// apart. Meanwhile, users close some connections and the network breaks many more.
 func TestEvacuationWithoutBetterNode(t *testing.T) {
 	for _, others := range []PeerState{PeerSilent, PeerRefused} {
 		a, b := newFailingNode(200, others, others), newFailingNode(0, others, others)

@@ -9,8 +9,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// TestGuide follows one relayed client for a minute: when is it asked to connect
-// again?
+// TestGuide follows one relayed client for a minute and verifies the times at which it is
+// asked to reconnect.
 func TestGuide(t *testing.T) {
 	three := []int{100, 100, 100}
 	ahead := func(node string) (int, int) { return map[string]int{"n1": 1000, "n2": 2000, "n3": 1000}[node], 0 }
@@ -18,7 +18,7 @@ func TestGuide(t *testing.T) {
 	for name, c := range map[string]struct {
 		view  *ring.View
 		loads ring.Load
-		want  string // seconds
+		want  string // times of the requests in seconds; "!" marks a mandatory move
 	}{
 		"this node has an address":                     {viewOf(three), ahead, "[2 4 8 16 32]"},
 		"one address, the entry has room":              {viewOf(three, oneAddress), even, "[2 4 8 16 32]"},
@@ -48,8 +48,8 @@ func TestGuide(t *testing.T) {
 	}
 }
 
-// TestGuideIsPaced: many guests are asked a part at a time, and what has gone is
-// forgotten.
+// TestGuideIsPaced verifies that a large number of relayed clients is asked to reconnect in
+// batches, and that the state of departed clients is discarded.
 func TestGuideIsPaced(t *testing.T) {
 	v, now := viewOf([]int{100, 100}, drains(2)), time.Unix(1, 0)
 	var guests []RelayedClient[seat]

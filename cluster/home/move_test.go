@@ -9,8 +9,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// TestPacer: over a second the rate comes out, and what was not used piles up
-// for a second at most.
+// TestPacer verifies that the pacer achieves its rate over one second and accumulates at
+// most one second of unused tokens.
 func TestPacer(t *testing.T) {
 	var p pacer
 	taken := 0
@@ -33,8 +33,8 @@ func TestPacer(t *testing.T) {
 	}
 }
 
-// TestDrainTime: a drain without a rate goes on as it began, and takes the 50 s
-// that the admin endpoint tells at its start.
+// TestDrainTime verifies that a drain with the default rate keeps its initial pace. It must
+// take the 50 seconds that the admin API estimates at the start.
 func TestDrainTime(t *testing.T) {
 	var d drainState[seat]
 	steps := 0
@@ -65,7 +65,7 @@ func TestDrainPace(t *testing.T) {
 	now := time.UnixMilli(1_000_000)
 	for name, c := range map[string]struct {
 		rate     int
-		deadline time.Duration // from now; 0 is none
+		deadline time.Duration // relative to now; 0 means no deadline
 		left     int
 		want     float64
 	}{
@@ -84,16 +84,16 @@ func TestDrainPace(t *testing.T) {
 	}
 }
 
-// seat is a connection.
+// seat is a fake connection.
 type seat struct {
 	session string
-	told    *string // the node that its client was sent to
+	told    *string // the node to which the client was sent
 }
 
 func (s seat) Session() (tenant, session, user string, ok bool) { return "t", s.session, "", true }
 func (s seat) Moving() bool                                     { return *s.told != "" }
 
-// yard is the Station of node n1.
+// yard implements MoverHost for node n1.
 type yard []seat
 
 func newYard(conns int) (y yard) {
@@ -116,7 +116,7 @@ func (y yard) Invite(c seat, to string)     { *c.told = to }
 func (y yard) NodeOf(string, string) string { return "" }
 func (y yard) MoveWithin() time.Duration    { return 10 * time.Second }
 
-// second has a Mover look at a state for a second.
+// second steps a Mover through one second with the given state.
 func second(m *Mover[seat], s *clusterv1.State, began time.Time) (p Progress) {
 	for at := time.Duration(0); at < time.Second; at += MoveStep {
 		p = m.Step(ring.NewView(s), 1, began.Add(at))
@@ -132,7 +132,7 @@ func draining1(drain string) *clusterv1.State {
 	return s
 }
 
-// TestDrainsCountAlone: the second drain of a process begins at 0.
+// TestDrainsCountAlone verifies that the second drain of a process starts counting from 0.
 func TestDrainsCountAlone(t *testing.T) {
 	m, now := NewMover("n1", newYard(3)), time.Unix(1, 0)
 	for _, look := range []struct {
@@ -148,9 +148,9 @@ func TestDrainsCountAlone(t *testing.T) {
 	}
 }
 
-// TestDrainOfEarlierStart: a node that starts while the cluster has no leader finds
-// the drain in which its last process ended. To carry it out would be to say that
-// this start has left: the ring would do without the node from then on.
+// TestDrainOfEarlierStart verifies that a node ignores the drain of its previous
+// incarnation. The node can see that drain if it restarts while the cluster has no leader.
+// Completing the drain would take the new incarnation out of the ring.
 func TestDrainOfEarlierStart(t *testing.T) {
 	m := NewMover("n1", newYard(0))
 	if p := m.Step(ring.NewView(draining1("stop-n1-1")), 2, time.Unix(1, 0)); p.Leave || p.Drain != "" {

@@ -11,7 +11,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// viewOf is a cluster of active nodes n1, n2, … with these weights.
+// viewOf returns a view of active nodes n1, n2, … with the given weights.
 func viewOf(weights []int, change ...func(*clusterv1.State)) *ring.View {
 	s := &clusterv1.State{ClusterId: "c", Version: 1}
 	for i, w := range weights {
@@ -52,9 +52,9 @@ func TestPlaceOfSessions(t *testing.T) {
 	ahead := func(node string) (int, int) { return map[string]int{"n1": 2000, "n2": 1000, "n3": 0}[node], 0 }
 	for name, c := range map[string]struct {
 		view  *ring.View
-		node  string // that had it
+		node  string // the session's previous node
 		loads ring.Load
-		want  string // "n1" is the entry; "others" is n2 or n3
+		want  string // "n1" is the entry node; "others" means n2 or n3
 	}{
 		"new":                               {viewOf(three), "", even, "n1"},
 		"new, nobody has told loads":        {viewOf(three), "", unknown, "n1"},
@@ -94,20 +94,20 @@ func TestPlaceOfSessions(t *testing.T) {
 	}
 }
 
-// town is a cluster that clients reach by a balancer which sends each node as many
-// as the others. Nodes count their sessions each second, each at its own moment, and
-// a leader tells the counts every two.
+// town simulates a cluster behind a load balancer that sends every node the same number of
+// clients. Each node counts its sessions once per second, at a different moment than the
+// other nodes. The leader broadcasts the counts every two seconds.
 type town struct {
 	view     *ring.View
 	nodes    []string
-	has      map[string]int // sessions
-	beat     map[string]int // as last counted
-	at       map[string]int // the step of that
+	has      map[string]int // current session count of each node
+	beat     map[string]int // session count in each node's last heartbeat
+	at       map[string]int // step at which that heartbeat was sent
 	loads    map[string]*Loads
-	late     int // how often n1 counts, in steps, when that is less often
-	step     int // of 10 ms
+	late     int // steps between n1's heartbeats, if longer than the usual interval
+	step     int // current step; each step is 10 ms
 	relayed  int
-	sessions []string // where each lives
+	sessions []string // home node of each session
 }
 
 func newTown(weights ...int) *town {
@@ -120,7 +120,7 @@ func newTown(weights ...int) *town {
 	return w
 }
 
-// tick passes 10 ms.
+// tick advances the simulation by 10 ms.
 func (w *town) tick() {
 	w.step++
 	for i, node := range w.nodes {
@@ -143,7 +143,8 @@ func (w *town) tick() {
 	}
 }
 
-// arrive has a client reach an entry; before is where its session lived.
+// arrive connects a client to the given entry node. The before parameter is the session's
+// previous node.
 func (w *town) arrive(entry, before string, rng *rand.Rand) {
 	node := w.loads[entry].Place(w.view, Entry{Self: entry, Own: w.has[entry], Random: rng.Float64()}, Session{"t", fmt.Sprint(rng.Uint64()), before})
 	if node != entry {
@@ -153,15 +154,15 @@ func (w *town) arrive(entry, before string, rng *rand.Rand) {
 	w.sessions = append(w.sessions, node)
 }
 
-// TestBlindBalancer: 12,000 clients connect from cold, and then all of them again
-// at once with their tokens. Shares are kept, and only what they make necessary is
-// passed on.
+// TestBlindBalancer connects 12,000 new clients and then makes all of them resume at the
+// same time. It verifies that the nodes keep their shares and relay no more clients than
+// the shares require.
 func TestBlindBalancer(t *testing.T) {
 	testkit.SkipIfShort(t)
 	const clients = 12000
 	for name, c := range map[string]struct {
 		weights []int
-		relayed float64 // at most, of all
+		relayed float64 // maximum fraction of clients that may be relayed
 	}{
 		"equal":    {[]int{100, 100, 100}, 0.02},
 		"one half": {[]int{100, 100, 50}, 0.15},
@@ -211,8 +212,9 @@ func TestBlindBalancer(t *testing.T) {
 	}
 }
 
-// TestLateCounts: all clients are cut and come back, while the cluster may still believe that
-// one node has all of its own. It serves those that reach it.
+// TestLateCounts disconnects and reconnects all clients while the load report still shows
+// one node's old session count. It verifies that this node serves the clients that connect
+// to it.
 func TestLateCounts(t *testing.T) {
 	testkit.SkipIfShort(t)
 	const clients = 12000
@@ -243,8 +245,8 @@ func TestLateCounts(t *testing.T) {
 	}
 }
 
-// TestStormThroughOneNode: clients that all come by one node are spread as soon as
-// the figures show it.
+// TestStormThroughOneNode verifies that clients that all connect through one node are
+// distributed as soon as the load report shows the imbalance.
 func TestStormThroughOneNode(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	w := newTown(100, 100, 100)

@@ -24,10 +24,11 @@ func (l *link) Session() (tenant, session, user string, ok bool) {
 }
 func (l *link) Moving() bool { return false }
 
-// route returns the index of the node at which a client arrives, or -1 if it does not move.
+// route returns the index of the node at which a client arrives, or -1 if the client does
+// not move.
 type route func(c *movingCluster, session string, from, to int) int
 
-// movingCluster runs a Mover on each node, with the real ring and delayed load reports.
+// movingCluster runs a Mover on each node, using the real ring and delayed load reports.
 type movingCluster struct {
 	state      *clusterv1.State
 	view       *ring.View
@@ -117,7 +118,8 @@ func (c *movingCluster) reportLoads() {
 	}
 }
 
-// runUntil steps all nodes until done, and fails after five minutes.
+// runUntil steps all nodes until the done function returns true. It fails the test after
+// five simulated minutes.
 func (c *movingCluster) runUntil(t *testing.T, done func() bool) {
 	t.Helper()
 	c.view = ring.NewView(c.state)
@@ -149,7 +151,8 @@ func (c *movingCluster) runUntil(t *testing.T, done func() bool) {
 	c.reportLoads()
 }
 
-// rebalance runs a plan, or the ring's plan, to its end and returns the reported arrivals.
+// rebalance runs a plan to completion and returns the number of reported arrivals. If no
+// plan is given, it uses ring.PlanRebalance.
 func (c *movingCluster) rebalance(t *testing.T, plan ...*clusterv1.Transfer) int {
 	t.Helper()
 	if plan == nil {
@@ -229,8 +232,8 @@ func TestRebalanceEndsWithReason(t *testing.T) {
 	}
 }
 
-// TestRebalanceFollowsOwnPlan: an operator's plan may lead away from the shares, and may ask
-// for more sessions than the node has.
+// TestRebalanceFollowsOwnPlan verifies that an operator's plan is followed even if it
+// unbalances the cluster or specifies more sessions than the node has.
 func TestRebalanceFollowsOwnPlan(t *testing.T) {
 	c := newMovingCluster(byPublicURL, 3, 3)
 	if reported := c.rebalance(t, &clusterv1.Transfer{From: "n1", To: "n2", Sessions: 5}); reported != 3 || c.counts()["n2"] != 6 {
@@ -243,8 +246,9 @@ func (c *movingCluster) startDrain(n *movingNode) {
 	record.State, record.Drain = clusterv1.NodeState_NODE_STATE_DRAINING, &clusterv1.Drain{Id: "d", Rate: 200}
 }
 
-// TestRollingRestartMoves: every session moves once. Only the sessions of the first node,
-// and those that fill the last one, move twice.
+// TestRollingRestartMoves verifies that most sessions move only once during a rolling
+// restart. The exceptions are the sessions of the first node and the sessions that refill
+// the last node, which move twice.
 func TestRollingRestartMoves(t *testing.T) {
 	for _, nodes := range []int{3, 8} {
 		c := newMovingCluster(byPublicURL, slices.Repeat([]int{300}, nodes)...)
@@ -261,7 +265,8 @@ func TestRollingRestartMoves(t *testing.T) {
 	}
 }
 
-// TestDrainCountsDepartures: a client that was only asked to move has not moved.
+// TestDrainCountsDepartures verifies that a client counts as moved only after it has left,
+// not when it is asked to move.
 func TestDrainCountsDepartures(t *testing.T) {
 	c := newMovingCluster(func(_ *movingCluster, session string, _, to int) int {
 		if session == "0-0" {
@@ -282,7 +287,8 @@ func TestDrainCountsDepartures(t *testing.T) {
 	}
 }
 
-// TestRebalanceRefillsGiver: a giver that ends below its share gets sessions back.
+// TestRebalanceRefillsGiver verifies that a source node gets sessions back if it falls
+// below its share.
 func TestRebalanceRefillsGiver(t *testing.T) {
 	c := newMovingCluster(func(c *movingCluster, _ string, _, _ int) int { return c.rng.IntN(3) }, 150, 150, 0)
 	c.rebalance(t, &clusterv1.Transfer{From: "n1", To: "n3", Sessions: 140})

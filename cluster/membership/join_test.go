@@ -12,8 +12,9 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// TestEnterTwice: a process that is taken for dead while it still enters begins to enter
-// again. The race detector finds two that do so side by side.
+// TestEnterTwice verifies that two attempts to enter the cluster do not race. A second
+// attempt begins if the process is declared dead during the first. The test relies on the
+// race detector.
 func TestEnterTwice(t *testing.T) {
 	cfg := Config{DataDir: t.TempDir(), Record: &clusterv1.Node{Id: "n1"}}
 	log := conditions.NewLog(slog.New(slog.NewTextHandler(io.Discard, nil)))
@@ -23,7 +24,7 @@ func TestEnterTwice(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer follower.Close()
-	m := &Member{Self: "n1", cfg: cfg, log: log, Follower: follower, record: cfg.Record, rejoins: true} // without a seed to ask
+	m := &Member{Self: "n1", cfg: cfg, log: log, Follower: follower, record: cfg.Record, rejoins: true} // no seeds are configured
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	var both sync.WaitGroup

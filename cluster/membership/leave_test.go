@@ -9,8 +9,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestAwaitLeader: a node that stops during an election still has its sessions moved, and
-// one in a cluster without a majority stops in time.
+// TestAwaitLeader verifies that a node still starts its drain if it stops during an
+// election. If the cluster has no majority, the node must give up in time.
 func TestAwaitLeader(t *testing.T) {
 	const never, milli = time.Hour, time.Millisecond
 	refused := errors.New("no other node takes sessions")

@@ -6,8 +6,9 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// TestIsOver: what an earlier start asked for, such as to be drained as it stops, does not
-// befall the next one when a cut network delivers it late.
+// TestIsOver verifies that a request from an earlier incarnation is recognized as stale.
+// For example, a drain request that was delayed by a partition must not affect the next
+// incarnation.
 func TestIsOver(t *testing.T) {
 	record := &clusterv1.Node{Id: "n1", Incarnation: 3}
 	for incarnation, want := range map[string]bool{"2": true, "3": false, "4": false, "": false, "x": false} {

@@ -9,11 +9,12 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// TestForwarder: all nodes pick the same one, and it is one that serves.
+// TestForwarder verifies that the choice of forwarder is deterministic and that the chosen
+// node is serving clients.
 func TestForwarder(t *testing.T) {
 	active, draining, down := clusterv1.NodeState_NODE_STATE_ACTIVE, clusterv1.NodeState_NODE_STATE_DRAINING, clusterv1.NodeState_NODE_STATE_DOWN
 	for _, c := range []struct {
-		states []clusterv1.NodeState // of a, b and c
+		states []clusterv1.NodeState // states of nodes a, b and c
 		want   string
 	}{
 		{nil, ""},
@@ -32,8 +33,9 @@ func TestForwarder(t *testing.T) {
 	}
 }
 
-// TestIsDown: the ring has this start of the node as down, and not an earlier
-// one, nor a node that is not in a ring yet.
+// TestIsDown verifies that IsDown is true if the ring marks the current incarnation as
+// down. It must be false if only an earlier incarnation is down or the node is not in the
+// ring yet.
 func TestIsDown(t *testing.T) {
 	active, down := clusterv1.NodeState_NODE_STATE_ACTIVE, clusterv1.NodeState_NODE_STATE_DOWN
 	for _, c := range []struct {
@@ -52,8 +54,8 @@ func TestIsDown(t *testing.T) {
 	}
 }
 
-// TestRegistration: a start may be registered again, and not by a copy of its
-// machine.
+// TestRegistration verifies that an incarnation can be registered twice from the same
+// address, but not from a copy of the machine at another address.
 func TestRegistration(t *testing.T) {
 	state, _ := ring.Apply(nil, 1, 1, &clusterv1.Command{Body: &clusterv1.Command_Bootstrap{Bootstrap: &clusterv1.Bootstrap{ClusterId: "c1"}}})
 	for i, c := range []struct {
@@ -69,8 +71,8 @@ func TestRegistration(t *testing.T) {
 	}
 }
 
-// TestDeparture: a node with the longest id can drain as it stops, also when an operator
-// has it drain already.
+// TestDeparture verifies that a node with an ID of the maximum length can drain during
+// shutdown, even if an operator has already started a drain.
 func TestDeparture(t *testing.T) {
 	long := strings.Repeat("n", ring.MaxIDBytes)
 	state := &clusterv1.State{ClusterId: "c1", Nodes: []*clusterv1.Node{
@@ -89,8 +91,8 @@ func TestDeparture(t *testing.T) {
 	}
 }
 
-// TestNameReused checks that a node gets no result that the ring remembers for a removed
-// node with the same id, address and incarnation.
+// TestNameReused verifies that a new node does not receive the cached result of a removed
+// node with the same ID, address and incarnation.
 func TestNameReused(t *testing.T) {
 	var state *clusterv1.State
 	var index uint64
@@ -141,7 +143,8 @@ func TestMustSkip(t *testing.T) {
 	}
 }
 
-// TestSuccessor checks that a removed machine stays out after its id was given to another.
+// TestSuccessor verifies that a removed machine stays out of the cluster after another
+// machine has taken its ID.
 func TestSuccessor(t *testing.T) {
 	member := ring.NewView(&clusterv1.State{ClusterId: "c1", Term: 1, ModifyIndex: 5, Nodes: []*clusterv1.Node{{Id: "n1", JoinedMs: 100}}})
 	removed := ring.NewView(&clusterv1.State{ClusterId: "c1", Term: 1, ModifyIndex: 5})

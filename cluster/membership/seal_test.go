@@ -12,7 +12,7 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// fakeJournal has chapters that are not sealed, and seals them.
+// fakeJournal is a journal that records which of its open segments have been sealed.
 type fakeJournal struct {
 	open, sealed []journal.Segment
 	looks        int
@@ -33,8 +33,9 @@ func (j *fakeJournal) Seal(_ context.Context, c journal.Segment) (int, error) {
 	return 1, nil
 }
 
-// TestSealerTakesTheDeadOnly: what the ring says decides, those that died last
-// come first, and a node that left has time for its last words.
+// TestSealerTakesTheDeadOnly verifies that only the segments of lost incarnations are
+// sealed, starting with the most recent. A node that has left gets a grace period to write
+// its final records.
 func TestSealerTakesTheDeadOnly(t *testing.T) {
 	const active, down, left = clusterv1.NodeState_NODE_STATE_ACTIVE, clusterv1.NodeState_NODE_STATE_DOWN, clusterv1.NodeState_NODE_STATE_LEFT
 	view := ring.NewView(&clusterv1.State{Nodes: []*clusterv1.Node{
@@ -66,7 +67,8 @@ func TestSealerTakesTheDeadOnly(t *testing.T) {
 	}
 }
 
-// TestSealerTriesOn: what failed is tried again at once.
+// TestSealerTriesOn verifies that a failed attempt to seal a segment is retried on the next
+// call.
 func TestSealerTriesOn(t *testing.T) {
 	view := ring.NewView(&clusterv1.State{Nodes: []*clusterv1.Node{{Id: "n1", Incarnation: 2}}})
 	j := &fakeJournal{open: []journal.Segment{{Node: "n1", Incarnation: 1}}, fail: errors.New("no NATS")}

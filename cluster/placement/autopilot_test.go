@@ -11,9 +11,9 @@ import (
 	"hawser/tests/testkit"
 )
 
-// seen makes a member from a word: role (L leader, V voter, S standby, O
-// outside), then marks: x unhealthy, new just so, leaving, left, not (eligible),
-// and a zone.
+// seen builds a member for a test case. The role is L (leader), V (voter), S (standby) or O
+// (not a member). Each mark is "x" (unhealthy), "new" (health just changed), "leaving",
+// "left" or "not" (ineligible). Any other mark is the name of a zone.
 func seen(id, role string, marks ...string) member {
 	m := member{ID: id, Leader: role == "L", Voter: role == "L" || role == "V", Member: role != "O", Eligible: true, Healthy: true, For: time.Hour}
 	for _, mark := range marks {
@@ -100,8 +100,9 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-// TestDecideSettles: from any members, decisions end, keep a quorum of healthy
-// voters, and leave an odd number of them when all are healthy.
+// TestDecideSettles verifies that autopilot stops making changes, whatever the initial
+// members are. Every change must keep a quorum of healthy voters. If all members are
+// healthy, the final number of voters must be odd.
 func TestDecideSettles(t *testing.T) {
 	for seed := range uint64(2000) {
 		random := rand.New(rand.NewPCG(seed, 1))
@@ -141,7 +142,7 @@ func settle(t *testing.T, seed uint64, cfg AutopilotConfig, members []member) {
 	t.Fatalf("seed %d: it never settles: %v", seed, story)
 }
 
-// carry is members after a decision.
+// carry returns a copy of members with the decision d applied.
 func carry(members []member, d decision) []member {
 	next := slices.Clone(members)
 	at := slices.IndexFunc(next, func(m member) bool { return m.ID == d.ID })
@@ -166,8 +167,8 @@ func carry(members []member, d decision) []member {
 	return next
 }
 
-// TestAutopilot grows a cluster from one to three voters with a standby, and
-// replaces one that dies.
+// TestAutopilot verifies that autopilot grows a cluster from one voter to three voters and
+// a standby, and that it replaces a failed voter.
 func TestAutopilot(t *testing.T) {
 	testkit.SkipIfShort(t)
 	c := newTestCluster(t, func(cfg *Config, _ *Deps) {

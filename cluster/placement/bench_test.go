@@ -10,8 +10,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// BenchmarkApply is how many commands a second are agreed on, one after the
-// other and 64 at once.
+// BenchmarkApply measures command throughput with 1 client and with 64 concurrent clients.
 func BenchmarkApply(b *testing.B) {
 	for _, voters := range []int{1, 3} {
 		for _, at := range []int{1, 64} {
@@ -26,7 +25,7 @@ func benchmarkApply(b *testing.B, voters, clients int) {
 	leader := c.bootstrap(nodes...)
 	c.register(nodes...)
 	var weight atomic.Uint32
-	b.SetParallelism(max(1, clients/2)) // times GOMAXPROCS
+	b.SetParallelism(max(1, clients/2)) // the argument is multiplied by GOMAXPROCS
 	b.ResetTimer()
 	run := func() {
 		command := setWeight("n1", 1+weight.Add(1)%9000)
@@ -48,7 +47,7 @@ func benchmarkApply(b *testing.B, voters, clients int) {
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "commands/s")
 }
 
-// BenchmarkRead is a linearizable read of three voters.
+// BenchmarkRead measures a linearizable read in a cluster of three voters.
 func BenchmarkRead(b *testing.B) {
 	c := newTestCluster(b, func(cfg *Config, deps *Deps) { deps.Logger = nil })
 	leader := c.bootstrap("n1", "n2", "n3")
@@ -59,8 +58,8 @@ func BenchmarkRead(b *testing.B) {
 	}
 }
 
-// BenchmarkFailover is how long after the leader has gone the next one has
-// carried out a command, with the default times.
+// BenchmarkFailover measures the time from the loss of the leader until the next leader has
+// applied a command. It uses the default timeouts.
 func BenchmarkFailover(b *testing.B) {
 	c := newTestCluster(b, func(cfg *Config, deps *Deps) {
 		deps.Logger = nil

@@ -7,8 +7,9 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestFirstElectionWaitsForNobody: with timeouts of a minute there is a leader as
-// soon as the voters are there, at the first start and at a restart of all.
+// TestFirstElectionWaitsForNobody verifies that a leader is elected as soon as the voters
+// are running, even with one-minute timeouts. It covers the first start and a restart of
+// all voters.
 func TestFirstElectionWaitsForNobody(t *testing.T) {
 	testkit.SkipIfShort(t)
 	for name, ids := range map[string][]string{"three": {"a", "b", "c"}, "one": {"a"}} {
@@ -17,7 +18,7 @@ func TestFirstElectionWaitsForNobody(t *testing.T) {
 			c = newTestCluster(t, func(cfg *Config, _ *Deps) {
 				cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaseTimeout = time.Minute, time.Minute, time.Minute
 				for _, id := range ids {
-					if addr := c.net.addr(id); addr != "" { // as a node knows it from its last ring
+					if addr := c.net.addr(id); addr != "" { // a real node reads this address from its last ring
 						cfg.Peers = append(cfg.Peers, Voter{id, addr})
 					}
 				}

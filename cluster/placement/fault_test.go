@@ -14,7 +14,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// three is a cluster of three voters with records, and its leader.
+// three starts a cluster of three registered voters. It returns the cluster and its leader.
 func three(t testing.TB, change func(*Config, *Deps)) (*testCluster, *Group) {
 	c := newTestCluster(t, change)
 	leader := c.bootstrap("n1", "n2", "n3")
@@ -22,15 +22,16 @@ func three(t testing.TB, change func(*Config, *Deps)) (*testCluster, *Group) {
 	return c, leader
 }
 
-// TestLeaderCutOff: a leader that is cut off answers nobody, what it was told
-// is unknown, and asking the next one with the same key does it once.
+// TestLeaderCutOff verifies that a partitioned leader completes no requests and reports an
+// unknown outcome for a pending command. Retrying with the same key on the next leader must
+// apply the command exactly once.
 func TestLeaderCutOff(t *testing.T) {
 	testkit.SkipIfShort(t)
 	c, _ := three(t, nil)
 	c.do(setWeight("n1", 150))
 	var old *Group
 	var err error
-	testkit.Eventually(t, "a leader that is cut off is asked before it knows", func() bool { // on a busy machine it may know already
+	testkit.Eventually(t, "a leader that is cut off is asked before it knows", func() bool { // on a busy machine, the leader may have stepped down already
 		c.net.partition()
 		old = c.leader()
 		c.net.partition(old.cfg.NodeID)
@@ -74,15 +75,15 @@ func TestLeaderCutOff(t *testing.T) {
 	}
 }
 
-// TestAlone: one voter of three that comes back alone serves the last ring,
-// and three that come back have a leader again.
+// TestAlone verifies that a restarted voter serves the last ring while the other two voters
+// are down. Once all three are running again, they must elect a leader.
 func TestAlone(t *testing.T) {
 	testkit.SkipIfShort(t)
 	c, leader := three(t, nil)
 	const commands = 30
 	for i := range uint32(commands) {
 		c.do(setWeight("n1", 101+i))
-		for _, g := range c.running() { // a follower that is late writes down several at once
+		for _, g := range c.running() { // wait for each member, or a lagging follower would store several entries together
 			weightAt(t, g, "n1", 101+i)
 		}
 	}
@@ -92,15 +93,15 @@ func TestAlone(t *testing.T) {
 	}
 	for _, node := range []string{"n1", "n2", "n3"} {
 		g := c.start(node)
-		// The last commit index to be written down is that of the command before,
-		// or, at a follower, of the one before that.
+		// The stored commit index lags by one command on the leader and by up to two
+		// commands on a follower.
 		if got := g.View().Node("n1").GetWeight(); got < 101+commands-3 || g.ClusterID() != cluster {
 			t.Fatalf("%s alone: weight %d of cluster %q, want at least %d of %q", node, got, g.ClusterID(), 101+commands-3, cluster)
 		}
 		if _, _, err := g.Read(testContext(t), Stale); err != nil {
 			t.Fatalf("stale read alone: %v", err)
 		}
-		if node != "n3" { // two are a majority
+		if node != "n3" { // two running voters would form a majority
 			c.stop(g)
 		}
 	}
@@ -110,8 +111,8 @@ func TestAlone(t *testing.T) {
 	c.do(setWeight("n1", 1))
 }
 
-// TestManyCommittedLogs: raft 1.8.0 does not start when it has to replay more
-// than 128 batches.
+// TestManyCommittedLogs verifies that a voter restarts with a long committed log. On its
+// own, raft 1.8.0 hangs if it has to replay more than 128 batches.
 func TestManyCommittedLogs(t *testing.T) {
 	testkit.SkipIfShort(t)
 	c := newTestCluster(t, nil)
@@ -141,8 +142,8 @@ func TestManyCommittedLogs(t *testing.T) {
 	c.do(setWeight("n1", 5))
 }
 
-// TestFarBehind: a member that was away while the log was shortened gets a
-// snapshot.
+// TestFarBehind verifies that a member receives a snapshot if the log was truncated while
+// the member was offline.
 func TestFarBehind(t *testing.T) {
 	testkit.SkipIfShort(t)
 	c, _ := three(t, func(cfg *Config, _ *Deps) { cfg.TrailingLogs = 1 })
@@ -151,7 +152,7 @@ func TestFarBehind(t *testing.T) {
 	for i := range uint32(40) {
 		c.do(setWeight("n3", 200+i))
 	}
-	for _, g := range c.running() { // whoever leads later
+	for _, g := range c.running() { // any of them may become the leader later
 		weightAt(t, g, "n3", 239)
 		if err := g.Snapshot(testContext(t)); err != nil {
 			t.Fatalf("snapshot: %v", err)
@@ -169,7 +170,8 @@ func TestFarBehind(t *testing.T) {
 	}
 }
 
-// TestRestore puts a backup back: contents of then, counters of now.
+// TestRestore verifies that Restore brings back the contents of a backup while versions and
+// indexes continue to increase.
 func TestRestore(t *testing.T) {
 	testkit.SkipIfShort(t)
 	c, _ := three(t, nil)
@@ -247,8 +249,8 @@ func TestTransfer(t *testing.T) {
 	testkit.Eventually(t, "another one leads", func() bool { return c.leader().cfg.NodeID != to })
 }
 
-// TestMembers adds, promotes, demotes and removes, and finds a member again
-// that came back with another address.
+// TestMembers verifies that members can be added, promoted, demoted and removed. It also
+// verifies that a member is reachable after restarting with a new address.
 func TestMembers(t *testing.T) {
 	testkit.SkipIfShort(t)
 	var peers []Voter
@@ -284,7 +286,7 @@ func TestMembers(t *testing.T) {
 		t.Fatalf("a command was committed without a majority: %v", result)
 	}
 	c.stop(leader)
-	c.net.forget("n2") // another port: the record is wrong, and there is no quorum to correct it
+	c.net.forget("n2") // n2 gets a new port, and there is no quorum to update its record
 	c.start("n2")
 	peers = c.voters("n2")
 	c.start("n1")
@@ -313,8 +315,8 @@ func TestMembers(t *testing.T) {
 	}
 }
 
-// TestWipedVoter: a voter that lost its disk bootstraps nothing; its cluster
-// fills it again.
+// TestWipedVoter verifies that a voter that lost its disk does not bootstrap a new cluster.
+// The existing cluster must replicate the log to the voter instead.
 func TestWipedVoter(t *testing.T) {
 	testkit.SkipIfShort(t)
 	c, leader := three(t, nil)

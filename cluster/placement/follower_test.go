@@ -15,7 +15,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// history is some states of one cluster, each after one command.
+// testStates returns a sequence of states of one cluster. Each state is the result of one
+// more command.
 func testStates(t testing.TB, cluster string) (states []*clusterv1.State) {
 	t.Helper()
 	var s *clusterv1.State
@@ -92,7 +93,8 @@ func TestFollower(t *testing.T) {
 	}
 }
 
-// TestFollowerRefuses: nothing of another cluster, nothing damaged.
+// TestFollowerRefuses verifies that a Follower rejects damaged updates and updates from
+// another cluster.
 func TestFollowerRefuses(t *testing.T) {
 	states, others := testStates(t, "c1"), testStates(t, "c2")
 	hash := proto.CloneOf(states[3])
@@ -113,8 +115,8 @@ func TestFollowerRefuses(t *testing.T) {
 	}
 }
 
-// TestFollowerTerms: a later term wins over a higher index, as after a restore
-// of a lost cluster.
+// TestFollowerTerms verifies that a later term takes precedence over a higher index. This
+// case arises after a lost cluster is restored.
 func TestFollowerTerms(t *testing.T) {
 	states := testStates(t, "c1")
 	f := openTestFollower(t, "", "c1")
@@ -125,8 +127,8 @@ func TestFollowerTerms(t *testing.T) {
 	}
 }
 
-// TestFollowerDamage: a damaged file is kept for people, and is no reason not
-// to start.
+// TestFollowerDamage verifies that a damaged ring file is kept for inspection and does not
+// prevent startup.
 func TestFollowerDamage(t *testing.T) {
 	states := testStates(t, "c1")
 	for name, damage := range map[string]func([]byte) []byte{
@@ -157,11 +159,12 @@ func TestFollowerDamage(t *testing.T) {
 	}
 }
 
-// TestFollowerDisk: a disk that fails does not stop the ring.
+// TestFollowerDisk verifies that a Follower keeps accepting updates if it cannot write to
+// disk.
 func TestFollowerDisk(t *testing.T) {
 	dir := t.TempDir()
 	f := openTestFollower(t, filepath.Join(dir, "sub", "last.ring"), "")
-	if err := os.WriteFile(filepath.Join(dir, "sub"), nil, 0o600); err != nil { // where a directory is wanted
+	if err := os.WriteFile(filepath.Join(dir, "sub"), nil, 0o600); err != nil { // put a file where the Follower expects a directory
 		t.Fatal(err)
 	}
 	if !f.Offer(update(testStates(t, "c1")[3])) || f.View().Node("n1").GetWeight() != 300 {
@@ -190,7 +193,7 @@ func TestFollowerWait(t *testing.T) {
 	}
 }
 
-// TestFollowerOfGroup: what a Group applies, a Follower takes.
+// TestFollowerOfGroup verifies that a Follower accepts the views that a Group applies.
 func TestFollowerOfGroup(t *testing.T) {
 	testkit.SkipIfShort(t)
 	f := openTestFollower(t, "", "")

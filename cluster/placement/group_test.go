@@ -60,7 +60,8 @@ func TestGroupOfThree(t *testing.T) {
 	}
 }
 
-// TestNoPipeline: replication that is pipelined can lock up, see DESIGN.md.
+// TestNoPipeline verifies that pipelined replication is disabled, because it can stall (see
+// cluster/DESIGN.md).
 func TestNoPipeline(t *testing.T) {
 	c := newTestCluster(t, nil)
 	leader := c.bootstrap("n1", "n2", "n3")
@@ -69,11 +70,11 @@ func TestNoPipeline(t *testing.T) {
 	}
 }
 
-// TestCloseWhileRaftHangs: a node that is told to stop does, and says why its
-// log was not closed.
+// TestCloseWhileRaftHangs verifies that Close returns even if raft hangs. The error must
+// explain why the log was not closed.
 func TestCloseWhileRaftHangs(t *testing.T) {
 	testkit.SkipIfShort(t)
-	t.Parallel() // it waits for stopTimeout
+	t.Parallel() // the test waits for stopTimeout
 	var hang atomic.Bool
 	hanging, release := make(chan struct{}), make(chan struct{})
 	c := newTestCluster(t, func(_ *Config, deps *Deps) {
@@ -92,7 +93,7 @@ func TestCloseWhileRaftHangs(t *testing.T) {
 	proposed := make(chan struct{})
 	go func() {
 		defer close(proposed)
-		_, _ = g.Propose(ctx, setWeight("n1", 250)) // has no answer while raft hangs
+		_, _ = g.Propose(ctx, setWeight("n1", 250)) // gets no result while raft hangs
 	}()
 	<-hanging
 	cancel()
@@ -103,11 +104,11 @@ func TestCloseWhileRaftHangs(t *testing.T) {
 	<-proposed
 }
 
-// TestCloseDuringHeartbeat: the log stays open for a heartbeat that is being handled. raft
-// writes a new term there, and panics when it cannot.
+// TestCloseDuringHeartbeat verifies that the log stays open while a heartbeat is being
+// handled. raft writes the new term to the log and panics if the write fails.
 func TestCloseDuringHeartbeat(t *testing.T) {
 	testkit.SkipIfShort(t)
-	t.Parallel() // it waits for stopTimeout
+	t.Parallel() // the test waits for stopTimeout
 	c := newTestCluster(t, nil)
 	sender, g := c.start("n1"), c.start("n2")
 	sender.addHint("n2", c.net.addr("n2"))
@@ -121,7 +122,7 @@ func TestCloseDuringHeartbeat(t *testing.T) {
 	go func() {
 		defer close(sent)
 		beat := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{Addr: []byte("n1")}, Term: 2}
-		_ = sender.transport.AppendEntries("n2", "n2", beat, new(raft.AppendEntriesResponse)) // has no answer
+		_ = sender.transport.AppendEntries("n2", "n2", beat, new(raft.AppendEntriesResponse)) // gets no response
 	}()
 	<-handling
 	if err := g.Close(t.Context()); err == nil || !strings.Contains(err.Error(), "raft did not shut down") {

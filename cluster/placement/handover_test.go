@@ -8,8 +8,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestHandOver checks that the only voter hands over to a node without a vote, although
-// autopilot wants one voter, and that it never gives a vote to a stopped node.
+// TestHandOver verifies that the only voter can hand over leadership to a non-voter, even
+// though autopilot's target is one voter. A stopped node must never be promoted.
 func TestHandOver(t *testing.T) {
 	testkit.SkipIfShort(t)
 	c := newTestCluster(t, func(cfg *Config, _ *Deps) {
@@ -40,14 +40,14 @@ func TestHandOver(t *testing.T) {
 	}
 }
 
-// TestToleranceAfterRemoval checks that the tolerance falls with the removal of a voter, and
-// not only with autopilot's next report.
+// TestToleranceAfterRemoval verifies that the reported failure tolerance drops as soon as a
+// voter is removed, without waiting for autopilot's next report.
 func TestToleranceAfterRemoval(t *testing.T) {
 	testkit.SkipIfShort(t)
 	c := newTestCluster(t, func(cfg *Config, _ *Deps) { cfg.Autopilot.MaxSilence = 5 * time.Second })
 	leader := c.bootstrap("n1", "n2", "n3")
 	testkit.Eventually(t, "one voter may fail", func() bool { leader = c.leader(); return leader.Autopilot().Tolerance == 1 })
-	if !leader.autopilot.acquire(testContext(t)) { // no further report
+	if !leader.autopilot.acquire(testContext(t)) { // prevents further reports
 		t.Fatal("autopilot does not pause")
 	}
 	defer leader.autopilot.release()

@@ -11,14 +11,14 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestBeats: a heartbeat waits for the common tick, unless that is too far away for the
-// lease. Other requests do not wait.
+// TestBeats verifies that a heartbeat is delayed until the shared tick, unless the delay
+// would endanger the lease. Other requests must not be delayed.
 func TestBeats(t *testing.T) {
 	beat := raft.AppendEntriesRequest{Term: 1}
 	probe := raft.AppendEntriesRequest{Term: 1, PrevLogEntry: 5, PrevLogTerm: 1}
 	for _, tt := range []struct {
 		name         string
-		lease, after time.Duration // since the last tick
+		lease, after time.Duration // the after field is the time since the last tick
 		args         raft.AppendEntriesRequest
 		want         time.Duration
 	}{
@@ -45,7 +45,7 @@ func TestBeats(t *testing.T) {
 	}
 }
 
-// nowhere is a raft.StreamLayer without a network.
+// nowhere is a raft.StreamLayer that has no network.
 type nowhere struct{ net.Listener }
 
 func (nowhere) Accept() (net.Conn, error)                                { return nil, net.ErrClosed }

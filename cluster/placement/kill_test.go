@@ -14,15 +14,16 @@ import (
 	"hawser/tests/testkit"
 )
 
-// killEnv tells the test binary to be the process that is killed.
+// killEnv is the environment variable that makes the test binary run as TestKill's child
+// process.
 const killEnv = "PLACEMENT_TEST_KILL"
 
-// killBatch is how many entries each of its transactions has.
+// killBatch is the number of entries that the child process writes in each transaction.
 const killBatch = 3
 
-// writeUntilKilled appends to the store at path, and says on standard output
-// which index it has acknowledged. It takes off the end sometimes, as a
-// follower of a new leader does.
+// writeUntilKilled appends entries to the store at path and prints each acknowledged index
+// to standard output. It occasionally truncates the log, like a follower after a change of
+// leader.
 func writeUntilKilled(path string) {
 	s, err := openStore(path)
 	if err != nil {
@@ -31,7 +32,7 @@ func writeUntilKilled(path string) {
 	}
 	last, err := s.LastIndex()
 	for err == nil {
-		if last%17 == 0 && last > 2*killBatch { // conflict: shorten, and write again
+		if last%17 == 0 && last > 2*killBatch { // simulate a conflict: truncate the log and write again
 			err = s.DeleteRange(last, last)
 			last--
 		}
@@ -45,8 +46,9 @@ func writeUntilKilled(path string) {
 	fmt.Println("error", err)
 }
 
-// TestKill kills a writing process again and again: what it acknowledged is
-// there, whole and in order, and the commit index is never beyond it.
+// TestKill repeatedly kills a process that is writing to the store. It verifies that all
+// acknowledged entries are intact and in order, and that the commit index never points past
+// the last entry.
 func TestKill(t *testing.T) {
 	rounds := 12
 	if testkit.Sampled() {
@@ -59,7 +61,8 @@ func TestKill(t *testing.T) {
 	}
 }
 
-// runAndKill starts the process, and kills it after some lines.
+// runAndKill starts the child process and kills it after it has printed the given number of
+// lines.
 func runAndKill(t *testing.T, path string, lines int) (acknowledged uint64) {
 	t.Helper()
 	self, err := os.Executable()
@@ -84,7 +87,7 @@ func runAndKill(t *testing.T, path string, lines int) (acknowledged uint64) {
 		}
 		acknowledged = n
 		if seen == lines {
-			_ = child.Process.Kill() // SIGKILL; what was written before is still read
+			_ = child.Process.Kill() // sends SIGKILL; earlier output can still be read
 		}
 	}
 	_ = child.Wait()
@@ -102,7 +105,8 @@ func checkAfterKill(t *testing.T, path string, acknowledged uint64) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// One unacknowledged transaction may be there, or have taken one away.
+	// One unacknowledged transaction may have completed. It may have appended a batch or
+	// deleted the last entry.
 	if last+1 < acknowledged || last > acknowledged+killBatch {
 		t.Fatalf("last index %d, acknowledged %d: want all of it, and at most one transaction more", last, acknowledged)
 	}

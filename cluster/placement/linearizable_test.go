@@ -18,14 +18,16 @@ import (
 	"hawser/tests/testkit"
 )
 
-// input is what a client asked of one register, the weight of a node.
+// input is a client's request to read or write one register. Each register is the weight of
+// a node.
 type input struct {
 	node  string
 	write bool
 	value uint32
 }
 
-// registers is the model: a weight a node, read and written.
+// registers is the sequential model. It has one read/write register for the weight of each
+// node.
 var registers = porcupine.Model{
 	Partition: func(history []porcupine.Operation) (parts [][]porcupine.Operation) {
 		byNode := map[string][]porcupine.Operation{}
@@ -48,22 +50,22 @@ var registers = porcupine.Model{
 	DescribeOperation: func(in, out any) string { return fmt.Sprint(in, " → ", out) },
 }
 
-// workload is clients that read and write while the cluster suffers.
+// workload runs clients that read and write while faults are injected into the cluster.
 type workload struct {
 	cluster *testCluster
 	nodes   []string
 	start   time.Time
-	ended   atomic.Int64 // operations with an answer
+	ended   atomic.Int64 // number of completed operations
 	value   atomic.Uint32
 
 	mu      sync.Mutex
 	history []porcupine.Operation // guarded by mu
 }
 
-// TestLinearizable: clients set and read weights through whichever voter
-// answers, while leaders are cut off, closed and moved. What they saw must be
-// explained by one order. Commands whose outcome is unknown are asked again
-// with their key until one of the voters answers.
+// TestLinearizable verifies that reads and writes are linearizable. Clients set and read
+// weights through any voter while leaders are partitioned, closed or replaced. A command
+// with an unknown outcome is retried with the same idempotency key until a voter returns a
+// result.
 func TestLinearizable(t *testing.T) {
 	testkit.SkipIfShort(t)
 	seed := testkit.Seed(t)
@@ -91,7 +93,7 @@ func TestLinearizable(t *testing.T) {
 	t.Logf("%d operations, %d of them answered", len(w.history), w.ended.Load())
 }
 
-// faults breaks the cluster six times, with work in between.
+// faults injects six faults and lets the clients make progress between them.
 func (w *workload) faults(t *testing.T, random *rand.Rand) {
 	for range 6 {
 		w.progress(t, 40)
@@ -110,41 +112,41 @@ func (w *workload) faults(t *testing.T, random *rand.Rand) {
 			w.cluster.net.partition()
 		case 2:
 			t.Log("stop the leader", leader.cfg.NodeID)
-			_ = leader.streams.Close() // at once, with commands under way
+			_ = leader.streams.Close() // abruptly, while commands are in progress
 			w.cluster.stop(leader)
 			w.progress(t, 40)
 			w.cluster.start(leader.cfg.NodeID)
 		case 3:
 			t.Log("move leadership from", leader.cfg.NodeID)
-			_ = leader.TransferLeadership(testContext(t), "") // may fail: then nothing happened
+			_ = leader.TransferLeadership(testContext(t), "") // a failed transfer changes nothing
 		}
 	}
 	w.progress(t, 40)
 }
 
-// progress waits for more answers.
+// progress waits until the given number of additional operations have completed.
 func (w *workload) progress(t *testing.T, more int64) {
 	t.Helper()
 	want := w.ended.Load() + more
 	testkit.Eventually(t, "clients get on", func() bool { return w.ended.Load() >= want })
 }
 
-// client asks until ctx ends.
+// client sends requests until ctx is done.
 func (w *workload) client(ctx context.Context, id int, random *rand.Rand) {
 	for ctx.Err() == nil {
 		in := input{node: w.nodes[random.IntN(len(w.nodes))], write: random.IntN(2) == 0}
 		op := porcupine.Operation{ClientId: id, Call: int64(time.Since(w.start))}
 		if in.write {
-			in.value = w.value.Add(1) // each is written once
+			in.value = w.value.Add(1) // every write uses a unique value
 		}
 		op.Input = in
 		out, done, possible := w.run(ctx, in, random)
 		op.Output, op.Return = out, int64(time.Since(w.start))
 		if !done {
 			if !in.write || !possible {
-				continue // a read without an answer says nothing
+				continue // a failed read provides no information
 			}
-			op.Return = math.MaxInt64 // may take effect at any time
+			op.Return = math.MaxInt64 // the write may take effect at any later time
 		} else {
 			w.ended.Add(1)
 		}
@@ -154,10 +156,10 @@ func (w *workload) client(ctx context.Context, id int, random *rand.Rand) {
 	}
 }
 
-// run asks one voter after the other. possible is whether a write that was not
-// answered may have been carried out.
+// run sends an operation to one voter after another until it completes. The possible result
+// is true if a write without a response may have been applied.
 func (w *workload) run(ctx context.Context, in input, random *rand.Rand) (out uint32, done, possible bool) {
-	command := setWeight(in.node, in.value) // at most 10000, so there are as many writes
+	command := setWeight(in.node, in.value) // weights are limited to 10000, which also limits the number of writes
 	command.IdempotencyKey = fmt.Appendf(nil, "write %d", in.value)
 	ticker := time.NewTicker(3 * time.Millisecond)
 	defer ticker.Stop()

@@ -22,8 +22,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestMain is also the process that TestKill kills, and fails the package when
-// goroutines are left after its tests.
+// TestMain runs the tests and fails if they leak goroutines. If killEnv is set, it runs as
+// TestKill's child process instead.
 func TestMain(m *testing.M) {
 	if path := os.Getenv(killEnv); path != "" {
 		writeUntilKilled(path)
@@ -32,12 +32,13 @@ func TestMain(m *testing.M) {
 	os.Exit(testkit.Run(m))
 }
 
-// testNet is plaintext TCP on loopback between nodes, with cuts.
+// testNet connects nodes over plaintext TCP on the loopback interface. It can simulate
+// partitions.
 type testNet struct {
-	taken bool // others listen at addrs; set before the first start
+	taken bool // other listeners already use addrs; must be set before the first start
 	mu    sync.Mutex
 	addrs map[string]string      // guarded by mu
-	cut   map[string]bool        // guarded by mu: nodes alone in the dark
+	cut   map[string]bool        // guarded by mu; the nodes that are partitioned from the rest
 	conns map[*testConn]struct{} // guarded by mu
 }
 
@@ -45,14 +46,14 @@ func newTestNet() *testNet {
 	return &testNet{addrs: map[string]string{}, cut: map[string]bool{}, conns: map[*testConn]struct{}{}}
 }
 
-// testLayer is a Layer of one node.
+// testLayer implements Layer for one node.
 type testLayer struct {
 	net.Listener
 	net  *testNet
 	node string
 }
 
-// testConn is a dialed connection; it knows both its ends.
+// testConn is an outgoing connection that records the nodes at both ends.
 type testConn struct {
 	net.Conn
 	net      *testNet
@@ -66,7 +67,7 @@ func (c *testConn) Close() error {
 	return c.Conn.Close()
 }
 
-// listen makes the layer of a node, at its former address if it had one.
+// listen creates the Layer of a node. It reuses the node's previous address, if any.
 func (n *testNet) listen(t testing.TB, node string) *testLayer {
 	t.Helper()
 	n.mu.Lock()
@@ -98,7 +99,7 @@ func (l *testLayer) Dial(node, addr string, timeout time.Duration) (net.Conn, er
 	c := &testConn{raw, l.net, l.node, node}
 	l.net.mu.Lock()
 	defer l.net.mu.Unlock()
-	if l.net.cut[l.node] != l.net.cut[node] { // since the dial: a partition breaks only what it knows
+	if l.net.cut[l.node] != l.net.cut[node] { // a partition that began during the dial has not closed this connection
 		raw.Close()
 		return nil, fmt.Errorf("test: %s and %s are cut off", l.node, node)
 	}
@@ -112,8 +113,8 @@ func (n *testNet) apart(a, b string) bool {
 	return n.cut[a] != n.cut[b]
 }
 
-// partition puts nodes on the other side of a wall from all that are not
-// named, and breaks what crosses it.
+// partition separates the given nodes from all other nodes and closes the connections
+// between the two sides.
 func (n *testNet) partition(nodes ...string) {
 	n.mu.Lock()
 	n.cut = map[string]bool{}
@@ -138,7 +139,7 @@ func (n *testNet) addr(node string) string {
 	return n.addrs[node]
 }
 
-// testCluster is some members over a testNet.
+// testCluster is a set of members connected by a testNet.
 type testCluster struct {
 	t      testing.TB
 	net    *testNet
@@ -146,10 +147,10 @@ type testCluster struct {
 
 	mu     sync.Mutex
 	dirs   map[string]string // guarded by mu
-	groups map[string]*Group // guarded by mu: those that run
+	groups map[string]*Group // guarded by mu; the running members
 }
 
-// running are the members that run, by no order.
+// running returns the running members in no particular order.
 func (c *testCluster) running() (groups []*Group) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -159,14 +160,14 @@ func (c *testCluster) running() (groups []*Group) {
 	return groups
 }
 
-// node is a member that runs, or nil.
+// node returns the member with the given ID, or nil if it is not running.
 func (c *testCluster) node(id string) *Group {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.groups[id]
 }
 
-// dir is a member's directory, made on demand.
+// dir returns a member's data directory, creating it if necessary.
 func (c *testCluster) dir(node string) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -176,7 +177,7 @@ func (c *testCluster) dir(node string) string {
 	return c.dirs[node]
 }
 
-// testConfig has times that a busy machine can keep.
+// testConfig returns a configuration whose timeouts are long enough for a busy machine.
 func testConfig(node, dir string) Config {
 	cfg := DefaultConfig()
 	cfg.NodeID, cfg.DataDir = node, dir
@@ -191,7 +192,7 @@ func newTestCluster(t testing.TB, change func(*Config, *Deps)) *testCluster {
 	return &testCluster{t: t, net: newTestNet(), change: change, dirs: map[string]string{}, groups: map[string]*Group{}}
 }
 
-// start opens a member; the second time with what is on its disk.
+// start opens a member. A restarted member uses its existing data directory.
 func (c *testCluster) start(node string) *Group {
 	c.t.Helper()
 	g, err := c.open(node)
@@ -213,7 +214,7 @@ func (c *testCluster) open(node string) (*Group, error) {
 	return Open(context.Background(), cfg, deps)
 }
 
-// stop closes a member; a second time does nothing.
+// stop closes a member. Stopping a member twice has no effect.
 func (c *testCluster) stop(g *Group) {
 	c.t.Helper()
 	c.mu.Lock()
@@ -235,7 +236,7 @@ func (c *testCluster) voters(nodes ...string) (list []Voter) {
 	return list
 }
 
-// bootstrap starts nodes and makes them a cluster.
+// bootstrap starts the given nodes and forms a cluster from them.
 func (c *testCluster) bootstrap(nodes ...string) *Group {
 	c.t.Helper()
 	for _, node := range nodes {
@@ -254,7 +255,7 @@ func (c *testCluster) bootstrap(nodes ...string) *Group {
 	return c.leader()
 }
 
-// leader waits for one that leads.
+// leader waits for a leader to be elected and returns it.
 func (c *testCluster) leader() *Group {
 	c.t.Helper()
 	var found *Group
@@ -275,7 +276,7 @@ func (n *testNet) alone(node string) bool {
 	return n.cut[node]
 }
 
-// register adds records for nodes, so that weights can be set.
+// register adds records for the given nodes so that their weights can be set.
 func (c *testCluster) register(nodes ...string) {
 	c.t.Helper()
 	for _, node := range nodes {
@@ -296,8 +297,8 @@ func setWeight(node string, weight uint32) *clusterv1.Command {
 	return &clusterv1.Command{Body: &clusterv1.Command_SetWeight{SetWeight: &clusterv1.SetWeight{Id: node, Weight: weight}}}
 }
 
-// do has whoever leads carry out a command, and asks the next leader when that
-// one is lost: on a busy machine it is, now and then.
+// do proposes a command on the current leader. It retries on the next leader if leadership
+// is lost, which occasionally happens on a busy machine.
 func (c *testCluster) do(command *clusterv1.Command) (result *clusterv1.Result) {
 	c.t.Helper()
 	command = proto.CloneOf(command)
@@ -317,10 +318,10 @@ func (c *testCluster) do(command *clusterv1.Command) (result *clusterv1.Result) 
 	return result
 }
 
-// attempt bounds one question, so that a client moves on to another voter.
+// attempt is the timeout for one request, after which a client tries another voter.
 const attempt = 2 * time.Second
 
-// weightAt waits until a member has applied a weight.
+// weightAt waits until g reports the expected weight for the given node.
 func weightAt(t testing.TB, g *Group, node string, want uint32) {
 	t.Helper()
 	testkit.Eventually(t, fmt.Sprintf("weight %d of %s at %s", want, node, g.cfg.NodeID), func() bool {
@@ -335,7 +336,7 @@ func testContext(t testing.TB) context.Context {
 	return ctx
 }
 
-// testLogger writes to the test's log until the test is over.
+// testLogger returns a logger that writes to the test log until the test ends.
 func testLogger(t testing.TB, node string) *slog.Logger {
 	w := &testWriter{t: t}
 	t.Cleanup(func() { w.mu.Lock(); defer w.mu.Unlock(); w.t = nil })
@@ -344,7 +345,7 @@ func testLogger(t testing.TB, node string) *slog.Logger {
 
 type testWriter struct {
 	mu sync.Mutex
-	t  testing.TB // guarded by mu; nil once over
+	t  testing.TB // guarded by mu; nil after the test ends
 }
 
 func (w *testWriter) Write(p []byte) (int, error) {
@@ -356,7 +357,7 @@ func (w *testWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// sameState wants two views to be of one state.
+// sameState fails the test unless both views have the same state.
 func sameState(t testing.TB, got, want *ring.View) {
 	t.Helper()
 	if got.State.GetModifyIndex() != want.State.GetModifyIndex() || got.Ring.Hash() != want.Ring.Hash() || got.State.GetVersion() != want.State.GetVersion() {
@@ -391,7 +392,8 @@ func wantServers(t testing.TB, g *Group, want ...Server) {
 	}
 }
 
-// shortContext is for what must not succeed.
+// shortContext returns a context with a short timeout, for requests that are expected to
+// fail.
 func shortContext(t testing.TB) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
@@ -399,7 +401,8 @@ func shortContext(t testing.TB) context.Context {
 	return ctx
 }
 
-// mustCode is the code that a command ended with.
+// mustCode proposes a command and returns its result code. It fails the test if Propose
+// returns an error.
 func mustCode(t testing.TB, g *Group, command *clusterv1.Command) clusterv1.Code {
 	t.Helper()
 	result, err := g.Propose(testContext(t), command)
@@ -409,7 +412,8 @@ func mustCode(t testing.TB, g *Group, command *clusterv1.Command) clusterv1.Code
 	return result.GetCode()
 }
 
-// forget has a node listen on another port the next time.
+// forget discards a node's address, so that the node listens on a new port after its next
+// start.
 func (n *testNet) forget(node string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

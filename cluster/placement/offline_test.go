@@ -14,8 +14,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestRecover: two of three are lost for good; the third goes on alone, and
-// the others come back empty.
+// TestRecover verifies that one voter can continue alone after the other two are
+// permanently lost. The lost voters then rejoin with empty disks.
 func TestRecover(t *testing.T) {
 	testkit.SkipIfShort(t)
 	c, leader := three(t, nil)
@@ -82,7 +82,8 @@ func checkReport(t *testing.T, dir, cluster string) {
 	}
 }
 
-// TestOfflineEmpty: nothing is made where nothing was.
+// TestOfflineEmpty verifies that the offline operations create no files in an empty or
+// missing directory.
 func TestOfflineEmpty(t *testing.T) {
 	for _, dir := range []string{t.TempDir(), filepath.Join(t.TempDir(), "none")} {
 		if _, err := Inspect(dir); !errors.Is(err, ErrNoState) {
@@ -97,8 +98,8 @@ func TestOfflineEmpty(t *testing.T) {
 	}
 }
 
-// TestUnknownCommand: what a program does not know halts it in the log, and is
-// refused before it gets there.
+// TestUnknownCommand verifies that an unsupported command is rejected before it enters the
+// log, and that a node halts if it finds such a command in the log.
 func TestUnknownCommand(t *testing.T) {
 	c := newTestCluster(t, nil)
 	g := c.bootstrap("n1")
@@ -124,12 +125,13 @@ func TestUnknownCommand(t *testing.T) {
 	newFSM().Apply(&raft.Log{Index: 7, Term: 3, Type: raft.LogCommand, Data: []byte("\xff\xff")})
 }
 
-// TestHistoryErrors: a log that cannot be replayed is an error, not a panic.
+// TestHistoryErrors verifies that a log that cannot be replayed causes an error instead of
+// a panic.
 func TestHistoryErrors(t *testing.T) {
 	dir := t.TempDir()
 	s := openTestStore(t, filepath.Join(dir, logFile))
 	logs := entries(1, 3)
-	logs[1].Data = []byte("\xff\xff") // no command
+	logs[1].Data = []byte("\xff\xff") // not a valid command
 	_ = s.StageCommitIndex(3)
 	mustStore(t, s, logs)
 	if err := s.Close(); err != nil {

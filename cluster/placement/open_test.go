@@ -16,7 +16,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestConfig breaks each field and wants it named.
+// TestConfig makes each field invalid in turn and verifies that the error names the field.
 func TestConfig(t *testing.T) {
 	good := testConfig("n1", "dir")
 	if err := good.Validate(); err != nil {
@@ -56,7 +56,8 @@ func TestConfig(t *testing.T) {
 	}
 }
 
-// TestOpenRefuses: a directory in use, damaged, or of another cluster.
+// TestOpenRefuses verifies that Open rejects a directory that is in use, is damaged or
+// belongs to another cluster.
 func TestOpenRefuses(t *testing.T) {
 	testkit.SkipIfShort(t)
 	cluster := ""
@@ -110,7 +111,8 @@ func TestBootstrapRefuses(t *testing.T) {
 	}
 }
 
-// TestBootstrapDiffers: two lists are found out before anything is written.
+// TestBootstrapDiffers verifies that mismatched voter lists are detected before anything is
+// written.
 func TestBootstrapDiffers(t *testing.T) {
 	c := newTestCluster(t, nil)
 	a, b := c.start("n1"), c.start("n2")
@@ -129,8 +131,8 @@ func TestBootstrapDiffers(t *testing.T) {
 	<-errs
 }
 
-// TestStrangers: who does not begin like a voter of this cluster is turned
-// away, and costs only its connection.
+// TestStrangers verifies that a connection with an invalid greeting is closed without
+// affecting the member.
 func TestStrangers(t *testing.T) {
 	testkit.SkipIfShort(t)
 	c := newTestCluster(t, nil)
@@ -160,7 +162,8 @@ func TestStrangers(t *testing.T) {
 	}
 }
 
-// TestWrongNode: a node that answers at the address of another one is found out.
+// TestWrongNode verifies that a member detects a node that responds at another node's
+// address.
 func TestWrongNode(t *testing.T) {
 	c := newTestCluster(t, nil)
 	a := c.start("n1")

@@ -10,7 +10,8 @@ import (
 
 var _ Layer = (*peer.Layer)(nil)
 
-// TestPeerPort has three voters agree over real peer ports with mutual TLS.
+// TestPeerPort verifies that three voters reach consensus over real peer ports with mutual
+// TLS.
 func TestPeerPort(t *testing.T) {
 	testkit.SkipIfShort(t)
 	ca := peertest.NewCA(t)
@@ -19,7 +20,7 @@ func TestPeerPort(t *testing.T) {
 		ports[node] = peertest.Open(t, peertest.Config(node, ca.Files(t, node)), peer.Deps{})
 	}
 	c := newTestCluster(t, func(cfg *Config, deps *Deps) {
-		_ = deps.Layer.Close() // the test's own
+		_ = deps.Layer.Close() // close the default test Layer
 		deps.Layer = ports[cfg.NodeID].Layer(peer.Raft)
 	})
 	for node, port := range ports {

@@ -50,7 +50,7 @@ func wantEdges(t *testing.T, s *store, first, last uint64) {
 	}
 }
 
-// TestStoreLog is what raft's own tests ask of a log store.
+// TestStoreLog verifies the behavior that raft's own tests require of a log store.
 func TestStoreLog(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "raft.db")
 	s := openTestStore(t, path)
@@ -82,16 +82,16 @@ func TestStoreDeleteRange(t *testing.T) {
 	for _, c := range []struct{ min, max, first, last uint64 }{
 		{1, 100, 101, 300},     // compaction
 		{250, 300, 1, 249},     // conflict with a new leader
-		{1, 300, 0, 0},         // all
+		{1, 300, 0, 0},         // all entries
 		{200, 9000, 1, 199},    // beyond the end
-		{400, 500, 1, 300},     // nothing there
-		{100, 200, 1, 300},     // a hole, as after a restore
-		{300, 300, 1, 299},     // one
+		{400, 500, 1, 300},     // no entries in the range
+		{100, 200, 1, 300},     // leaves a gap, like a restore
+		{300, 300, 1, 299},     // a single entry
 		{299, 298, 1, 300},     // empty range
-		{0, 1 << 63, 0, 0},     // everything there can be
-		{150, 150, 1, 300},     // one in the middle
-		{0, 0, 1, 300},         // below the start
-		{300, 1 << 63, 1, 299}, // the last and beyond
+		{0, 1 << 63, 0, 0},     // a range that covers any log
+		{150, 150, 1, 300},     // a single entry in the middle
+		{0, 0, 1, 300},         // before the first entry
+		{300, 1 << 63, 1, 299}, // from the last entry onward
 	} {
 		s := openTestStore(t, filepath.Join(t.TempDir(), "raft.db"))
 		mustStore(t, s, entries(1, 300))
@@ -132,7 +132,8 @@ func TestStoreStable(t *testing.T) {
 	}
 }
 
-// TestStoreCommitIndex: what is staged is written with the entries, not before.
+// TestStoreCommitIndex verifies that a staged commit index is written together with the
+// next entries, and no earlier.
 func TestStoreCommitIndex(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "raft.db")
 	s := openTestStore(t, path)
@@ -149,7 +150,7 @@ func TestStoreCommitIndex(t *testing.T) {
 	wantCommit(5)
 	_ = s.StageCommitIndex(50)
 	mustStore(t, s, entries(11, 20))
-	wantCommit(20) // never beyond the end
+	wantCommit(20) // the commit index never exceeds the last index
 	_ = s.StageCommitIndex(18)
 	mustStore(t, s, entries(21, 30))
 	wantCommit(18)
@@ -160,12 +161,12 @@ func TestStoreCommitIndex(t *testing.T) {
 	wantCommit(18)
 }
 
-// TestStoreDamage breaks the file in every way we know of, and wants a clear
-// error each time instead of a crash or a wrong entry.
+// TestStoreDamage damages the file in various ways. It verifies that each kind of damage
+// causes a clear error instead of a crash or an incorrect entry.
 func TestStoreDamage(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "raft.db")
 	s := openTestStore(t, path)
-	for i := uint64(0); i < 40; i++ { // many pages
+	for i := uint64(0); i < 40; i++ { // fill many pages
 		mustStore(t, s, entries(i*100+1, i*100+100))
 	}
 	if err := s.Close(); err != nil {
@@ -236,8 +237,8 @@ func TestStoreReadOnly(t *testing.T) {
 	}
 }
 
-// FuzzEntry: whatever is in the file, decoding does not panic, and what was
-// encoded comes back.
+// FuzzEntry verifies that an encoded entry decodes to its original value and that arbitrary
+// data never causes a panic.
 func FuzzEntry(f *testing.F) {
 	f.Add(uint64(1), uint64(2), []byte("data"), []byte("extensions"))
 	f.Fuzz(func(t *testing.T, index, term uint64, data, extensions []byte) {
@@ -253,7 +254,7 @@ func FuzzEntry(f *testing.F) {
 	})
 }
 
-// BenchmarkStore runs the benchmarks that raft ships for its stores.
+// BenchmarkStore runs the store benchmarks that come with the raft library.
 func BenchmarkStore(b *testing.B) {
 	open := func(b *testing.B) *store { return openTestStore(b, filepath.Join(b.TempDir(), "raft.db")) }
 	for name, bench := range map[string]func(*testing.B, raft.LogStore){

@@ -79,7 +79,8 @@ func TestRegister(t *testing.T) {
 	}
 }
 
-// TestRegisterAgain: which start of a node may take its record over.
+// TestRegisterAgain verifies which incarnations of a node may replace the node's existing
+// record.
 func TestRegisterAgain(t *testing.T) {
 	start := func(incarnation uint64, addr string) *clusterv1.RegisterNode {
 		n := node("n1")
@@ -128,7 +129,7 @@ func TestRegisterAgain(t *testing.T) {
 	w.refused(same, &clusterv1.RegisterNode{Node: node("n1")})
 }
 
-// put brings an active node into a state.
+// put moves an active node into the given state.
 func (w *world) put(id string, state clusterv1.NodeState) {
 	w.t.Helper()
 	switch state {
@@ -168,7 +169,7 @@ func TestSetNodeState(t *testing.T) {
 	w.do(&clusterv1.SetNodeState{Id: "n3", Incarnation: 1, State: active})
 }
 
-// automatically marks a body as a loop's.
+// automatically wraps body in a command that is marked as coming from a control loop.
 func automatically(body proto.Message) *clusterv1.Command {
 	c := command(body)
 	c.Automatic = true
@@ -190,7 +191,7 @@ func TestFrozen(t *testing.T) {
 	if w.state.GetVersion() != 2 {
 		t.Errorf("got version %d, want 2: freezing moves no key", w.state.GetVersion())
 	}
-	w.do(ill) // an operator may
+	w.do(ill) // an operator may change a frozen ring
 	w.do(&clusterv1.RegisterNode{Node: node("n3")})
 	if r := w.apply(automatically(&clusterv1.SetNodeState{Id: "n3", Incarnation: 1, State: left})); r.GetCode() != ok {
 		t.Errorf("a node that stops: got %v, want what it says taken", r)
@@ -203,8 +204,9 @@ func TestFrozen(t *testing.T) {
 	w.refused(invalidCode, &clusterv1.Freeze{On: true, Reason: strings.Repeat("x", 257)})
 }
 
-// TestLastNode: what would leave nobody to take sessions is refused, unless it
-// is a fact.
+// TestLastNode verifies that commands are rejected if they would leave no node that accepts
+// sessions. The exceptions are an operator marking a node as down and a node leaving the
+// cluster.
 func TestLastNode(t *testing.T) {
 	w := newWorld(t, "n1", "n2")
 	w.do(&clusterv1.SetWeight{Id: "n2", Weight: 0})
@@ -266,7 +268,8 @@ func TestMaxPoints(t *testing.T) {
 		t.Errorf("got %q, want advice", r.GetMessage())
 	}
 	w.refused(invalidCode, &clusterv1.RegisterNode{Node: node("n3")})
-	// Ill and draining nodes count as healthy, or their recovery would break the bound.
+	// Unhealthy and draining nodes count with all of their points. Otherwise their recovery
+	// could exceed the limit.
 	w.do(&clusterv1.SetHealth{Nodes: []*clusterv1.NodeHealth{{Id: "n1", Incarnation: 1, HealthPermille: 250}}})
 	w.refused(invalidCode, &clusterv1.RegisterNode{Node: node("n3")})
 	w.refused(invalidCode, &clusterv1.SetRingConfig{Config: &clusterv1.RingConfig{MaxPoints: 319}})
@@ -293,7 +296,7 @@ func TestRemove(t *testing.T) {
 	if v := w.view(); v.Node("n1") != nil || v.Pin("acme/a") != "" || v.Pin("acme/b") != "n2" {
 		t.Errorf("got %v: want n1 gone with its pin", w.state)
 	}
-	w.do(&clusterv1.RegisterNode{Node: node("n1")}) // a new machine may have the id
+	w.do(&clusterv1.RegisterNode{Node: node("n1")}) // a new machine may reuse the ID
 }
 
 func TestDrain(t *testing.T) {
@@ -459,7 +462,7 @@ func TestRebalance(t *testing.T) {
 	w.refused(invalidCode, &clusterv1.SetRebalance{Id: "r1", State: finished})
 	w.refused(missing, report(arrow("n3", "n1", 1, 1)))
 	w.do(report(arrow("n2", "n3", 5, 9)))
-	w.do(report(arrow("n1", "n3", 4, 4))) // it has no more to move
+	w.do(report(arrow("n1", "n3", 4, 4))) // the node has no more sessions to move
 	if got := w.state.GetRebalance(); got.GetState() != finished || got.GetTransfers()[0].GetSessions() != 4 || got.GetTransfers()[1].GetMoved() != 5 {
 		t.Fatalf("got %v, want it done", got)
 	}
@@ -474,8 +477,8 @@ func TestRebalance(t *testing.T) {
 	w.refused(conflicting, plan("r3", arrow("n2", "n1", 1, 0)))
 }
 
-// TestRebalanceOutlivesNodes: a rebalance does not wait for nodes that cannot
-// take part any more.
+// TestRebalanceOutlivesNodes verifies that a rebalance does not wait for nodes that can no
+// longer take part.
 func TestRebalanceOutlivesNodes(t *testing.T) {
 	for what, leave := range map[string]proto.Message{
 		"down":    &clusterv1.SetNodeState{Id: "n1", Incarnation: 1, State: down},
@@ -515,13 +518,13 @@ func TestCommandSet(t *testing.T) {
 		t.Error("a command of a newer set is known")
 	}
 	w.refusedCommand(notYet, newer)
-	// A body that this program has never heard of, while the cluster has not
-	// allowed it yet: all programs refuse it alike.
+	// An unknown command from a command set that the cluster does not use yet must be
+	// rejected in the same way by every version.
 	unheard := &clusterv1.Command{CommandSet: CommandSet + 1}
 	w.refusedCommand(notYet, unheard)
 }
 
-// TestHalt: a program that cannot know what the others do stops.
+// TestHalt verifies that Apply halts on a log entry that requires a newer version.
 func TestHalt(t *testing.T) {
 	upgraded := func() *world {
 		w := newWorld(t, "n1")
@@ -561,7 +564,7 @@ func TestIfModifyIndex(t *testing.T) {
 		c.IfModifyIndex = index
 		return c
 	}
-	w.do(&clusterv1.SetWeight{Id: "n2", Weight: 50}) // another node is no matter
+	w.do(&clusterv1.SetWeight{Id: "n2", Weight: 50}) // a change to another node does not matter
 	if r := w.apply(at(seen, &clusterv1.SetWeight{Id: "n1", Weight: 50})); r.GetCode() != ok {
 		t.Fatalf("got %v", r)
 	}
@@ -602,7 +605,8 @@ func TestIdempotencyKey(t *testing.T) {
 	if again := w.apply(heavier); !proto.Equal(again, first) || w.state != state {
 		t.Errorf("got %v and a new state %v, want the first answer %v", again, w.state != state, first)
 	}
-	// A refusal is an answer too, also when the command would pass by now.
+	// A rejection is cached too. The retry must get the same result, even though the
+	// command would now succeed.
 	pin := keyed("k2", &clusterv1.SetPin{Pin: &clusterv1.Pin{Key: "a/s", Node: "n3"}})
 	refused := w.apply(pin)
 	w.do(&clusterv1.RegisterNode{Node: node("n3")})
@@ -626,7 +630,8 @@ func TestIdempotencyKey(t *testing.T) {
 	}
 }
 
-// TestVersion: it grows exactly with what places keys.
+// TestVersion verifies that the version increases if and only if a command affects the
+// placement of keys.
 func TestVersion(t *testing.T) {
 	w := newWorld(t, "n1", "n2", "n3")
 	for _, c := range []struct {
@@ -660,7 +665,7 @@ func TestVersion(t *testing.T) {
 	}
 }
 
-// TestShareCopiesAllFields fails when State gets a field that share forgets.
+// TestShareCopiesAllFields fails if State has a field that shallowCopy does not copy.
 func TestShareCopiesAllFields(t *testing.T) {
 	full := &clusterv1.State{}
 	m := full.ProtoReflect()
@@ -688,7 +693,8 @@ func TestShareCopiesAllFields(t *testing.T) {
 	}
 }
 
-// TestNextKeepsTheRing: a command that moves no key does not cost a ring.
+// TestNextKeepsTheRing verifies that Next reuses the ring after a command that moves no
+// keys.
 func TestNextKeepsTheRing(t *testing.T) {
 	w := newWorld(t, "n1", "n2")
 	v := w.view()
@@ -702,8 +708,8 @@ func TestNextKeepsTheRing(t *testing.T) {
 	}
 }
 
-// TestTicketKeys: of two changes made from the same keys one passes, and none before the
-// voters know the command.
+// TestTicketKeys verifies that only one of two updates based on the same keys succeeds. No
+// update may succeed until the cluster's command set includes SetTicketKeys.
 func TestTicketKeys(t *testing.T) {
 	w := newWorld(t)
 	n := node("n1")

@@ -11,8 +11,8 @@ import (
 
 var sizes = []int{3, 32, 512, 1000}
 
-// sized is a state of n nodes of weight 100. The log of 1000 joins would build
-// 1000 rings, so it is written by hand.
+// sized returns a state with n nodes of weight 100. It constructs the state directly,
+// because applying 1000 registrations would build 1000 rings.
 func sized(n int) *clusterv1.State {
 	s := &clusterv1.State{ClusterId: "c1", CommandSet: 1, Config: withRingDefaults(nil), Health: DefaultHealthPolicy()}
 	for i := range n {
@@ -65,8 +65,8 @@ func BenchmarkNewView(b *testing.B) {
 	}
 }
 
-// BenchmarkApply is one weight change, which builds a ring for its hash, and
-// one report, which does not.
+// BenchmarkApply measures a weight change and a progress report. Only the weight change has
+// to build a ring to compute the ring hash.
 func BenchmarkApply(b *testing.B) {
 	for _, n := range []int{3, 1000} {
 		s := sized(n)
@@ -92,7 +92,7 @@ func BenchmarkDiff(b *testing.B) {
 	}
 }
 
-// BenchmarkSnapshot writes and reads one of 1000 nodes.
+// BenchmarkSnapshot measures writing and reading a snapshot of 1000 nodes.
 func BenchmarkSnapshot(b *testing.B) {
 	s := sized(1000)
 	for b.Loop() {

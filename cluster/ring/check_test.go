@@ -9,8 +9,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// TestFollow: a follower takes what Apply made, at the price of a ring only
-// when there is another one, and refuses the rest.
+// TestFollow verifies that NextChecked accepts the states that Apply produces and rejects
+// invalid states. It must build a new ring only if the ring has changed.
 func TestFollow(t *testing.T) {
 	w := newWorld(t, "n1", "n2")
 	v, err := NewView(nil).NextChecked(Public(w.state))

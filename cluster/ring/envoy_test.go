@@ -12,7 +12,7 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// host is an endpoint of a balancer: hash_key and load_balancing_weight.
+// host is a load balancer endpoint with its hash_key and load_balancing_weight.
 type host struct {
 	key    string
 	weight int
@@ -23,10 +23,10 @@ type entry struct {
 	host string
 }
 
-// envoyRing is the ring of Envoy's ring_hash_lb.cc (RingHashLoadBalancer::Ring),
-// written again from its text: weights are normalised to a sum of 1, scaled so
-// that the least one has a whole number of hashes, and hosts get hashes until
-// the running sum is reached. gRPC's ringhash/ring.go is the same.
+// envoyRing reimplements RingHashLoadBalancer::Ring from Envoy's ring_hash_lb.cc. The
+// weights are normalized to sum to 1 and then scaled so that the smallest weight gets a
+// whole number of hashes. Each host receives hashes until the running total is reached.
+// gRPC's ringhash/ring.go uses the same algorithm.
 func envoyRing(hosts []host, minimum, maximum uint64) []entry {
 	sum, least := 0, math.MaxInt
 	for _, h := range hosts {
@@ -47,7 +47,8 @@ func envoyRing(hosts []host, minimum, maximum uint64) []entry {
 	return ring
 }
 
-// envoyHost is chooseHost of the same file: ketama's search.
+// envoyHost reimplements chooseHost from Envoy's ring_hash_lb.cc, which uses the ketama
+// binary search.
 func envoyHost(ring []entry, h uint64) string {
 	low, high := 0, len(ring)
 	for {
@@ -73,7 +74,7 @@ func envoyHost(ring []entry, h uint64) string {
 	}
 }
 
-// export is what a balancer is told of a ring: see cluster/DESIGN.md.
+// export returns the load balancer configuration for a ring (see cluster/DESIGN.md).
 func export(r *Ring) (hosts []host, size uint64) {
 	for _, n := range r.Nodes() {
 		hosts = append(hosts, host{n, r.Points(n)})
@@ -81,8 +82,8 @@ func export(r *Ring) (hosts []host, size uint64) {
 	return hosts, uint64(r.Len())
 }
 
-// TestEnvoyAgrees: 1000 keys, and the balancer and the fabric say the same of
-// each. Points that share a hash are no matter: with 64 bits there are none.
+// TestEnvoyAgrees verifies that Envoy and hawser choose the same node for each of 1000
+// keys. Hash collisions are ignored, because they practically never occur with 64 bits.
 func TestEnvoyAgrees(t *testing.T) {
 	random := seeded(t)
 	for name, w := range map[string]*world{
@@ -101,11 +102,11 @@ func TestEnvoyAgrees(t *testing.T) {
 	}
 }
 
-// TestEnvoyNearlyAgrees at weights and healths of any kind. Envoy adds up
-// floats, so a host can get a point that is its neighbour's: 1 key in 60,000
-// went elsewhere over many clusters, and such a key costs one hop. Without
-// maximum_ring_size it can round up by a whole point for each of the least
-// host's, and a quarter of the keys differ.
+// TestEnvoyNearlyAgrees compares Envoy's ring with hawser's for arbitrary weights and
+// health values. Envoy sums floating-point numbers, so a host can get a point that belongs
+// to its neighbor. Across many clusters, 1 key in 60,000 went to a different node, at the
+// cost of one extra hop. Without maximum_ring_size, Envoy can round up by a whole point for
+// each point of the smallest host. A quarter of the keys then differ.
 func TestEnvoyNearlyAgrees(t *testing.T) {
 	random := seeded(t)
 	for range 10 {
@@ -128,7 +129,7 @@ func disagree(ours *Ring, theirs []entry, sample []uint64) int {
 	return different
 }
 
-// healths is nodes of weight 100 and these healths.
+// healths returns a cluster whose nodes have weight 100 and the given health values.
 func healths(t testing.TB, permille ...uint32) *world {
 	w := newWorld(t)
 	for i, health := range permille {
@@ -139,7 +140,7 @@ func healths(t testing.TB, permille ...uint32) *world {
 	return w
 }
 
-// weighted is n0, n1 … of these weights.
+// weighted returns a cluster of nodes n0, n1, … with the given weights.
 func weighted(t testing.TB, weights ...uint32) *world {
 	w := newWorld(t)
 	for i, weight := range weights {
@@ -150,7 +151,8 @@ func weighted(t testing.TB, weights ...uint32) *world {
 	return w
 }
 
-// randomWorld has nodes of any weight and health, and one that surely serves.
+// randomWorld returns a cluster whose nodes have random weights and health values. One
+// additional node is guaranteed to accept sessions.
 func randomWorld(t testing.TB, random *rand.Rand, nodes int) *world {
 	w := newWorld(t, "base")
 	for i := range nodes {
@@ -162,8 +164,8 @@ func randomWorld(t testing.TB, random *rand.Rand, nodes int) *world {
 	return w
 }
 
-// TestXXH64 pins the hash to the vectors of its specification, so that a
-// library with another seed or a bug is seen here.
+// TestXXH64 checks the hash against the test vectors in its specification. This catches a
+// library that has a bug or uses a different seed.
 func TestXXH64(t *testing.T) {
 	for text, want := range map[string]uint64{
 		"":    0xef46db3751d8e999,

@@ -7,8 +7,9 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Three nodes join, one gets twice the weight, and one drains. Every step is a
-// command of the log; each voter that applies it has the same state.
+// In this example, three nodes join, one node's weight is doubled, and one node drains.
+// Each step is a command in the log, and every voter that applies the log reaches the same
+// state.
 func Example() {
 	var state *clusterv1.State
 	index := uint64(0)

@@ -12,8 +12,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// randomLog is commands as operators, loops and late messages send them: most
-// can be done, some are nonsense.
+// randomLog returns random commands that imitate operators, control loops and delayed
+// messages. Most of the commands are valid.
 func randomLog(random *rand.Rand, length int) []*clusterv1.Command {
 	log := []*clusterv1.Command{command(&clusterv1.Bootstrap{ClusterId: "c1"})}
 	for i := range length {
@@ -31,7 +31,7 @@ func randomLog(random *rand.Rand, length int) []*clusterv1.Command {
 	return log
 }
 
-// randomBody is any command, about one of a few nodes.
+// randomBody returns a random command body that refers to one of a few nodes.
 func randomBody(random *rand.Rand) proto.Message {
 	id := fmt.Sprint("n", random.IntN(6))
 	incarnation := 1 + random.Uint64N(3)
@@ -77,8 +77,8 @@ func randomBody(random *rand.Rand) proto.Message {
 	return &clusterv1.ReportRebalance{Id: fmt.Sprint("r", random.IntN(50)), Transfers: []*clusterv1.Transfer{{From: id, To: "n1", Sessions: 10, Moved: random.Uint32N(12)}}}
 }
 
-// replay applies a log, checks what holds after each command, and is the state
-// at the end as bytes.
+// replay applies a log and checks the invariants after each command. It returns the encoded
+// final state.
 func replay(t *testing.T, log []*clusterv1.Command) []byte {
 	t.Helper()
 	var s *clusterv1.State
@@ -94,7 +94,7 @@ func replay(t *testing.T, log []*clusterv1.Command) []byte {
 	return snapshot(t, s)
 }
 
-// checkStep has the invariants of every command.
+// checkStep checks the invariants that must hold after every command.
 func checkStep(t *testing.T, before, after *clusterv1.State, r *clusterv1.Result, index uint64) {
 	t.Helper()
 	if err := Check(after); err != nil {
@@ -113,8 +113,8 @@ func checkStep(t *testing.T, before, after *clusterv1.State, r *clusterv1.Result
 	}
 }
 
-// TestLogIsDeterministic: the same log makes the same bytes, and a restart from
-// a snapshot in its middle changes nothing.
+// TestLogIsDeterministic verifies that the same log always produces the same bytes, even if
+// the replay restarts from a snapshot partway through.
 func TestLogIsDeterministic(t *testing.T) {
 	random := seeded(t)
 	for range 5 {
@@ -145,8 +145,8 @@ func replayFromMiddle(t *testing.T, log []*clusterv1.Command, middle int) []byte
 	return snapshot(t, s)
 }
 
-// FuzzApply: whatever a log entry holds, the state stays one that Check takes,
-// nothing is half applied, and two voters agree.
+// FuzzApply applies arbitrary log entries. It verifies that the state always passes Check,
+// that no command is partially applied, and that two voters reach the same state.
 func FuzzApply(f *testing.F) {
 	random := rand.New(rand.NewPCG(1, 1))
 	for _, c := range randomLog(random, 60) {

@@ -21,10 +21,11 @@ const (
 	left     = clusterv1.NodeState_NODE_STATE_LEFT
 )
 
-// TestMain fails the package when goroutines are left after its tests.
+// TestMain runs the tests and fails if they leak goroutines.
 func TestMain(m *testing.M) { os.Exit(testkit.Run(m)) }
 
-// world is a log and its state. Commands that go wrong end the test.
+// world holds a log position and the resulting state. Its methods fail the test if a
+// command has an unexpected result.
 type world struct {
 	t     testing.TB
 	state *clusterv1.State
@@ -32,7 +33,7 @@ type world struct {
 	now   int64
 }
 
-// newWorld is a cluster with active nodes of weight 100.
+// newWorld returns a cluster of active nodes with weight 100.
 func newWorld(t testing.TB, nodes ...string) *world {
 	t.Helper()
 	w := &world{t: t, now: 1_000_000}
@@ -50,13 +51,13 @@ func node(id string) *clusterv1.Node {
 	}
 }
 
-// try applies a body and returns the answer, whatever it is.
+// try applies a command body and returns the result, whether or not the command succeeded.
 func (w *world) try(body proto.Message) *clusterv1.Result {
 	w.t.Helper()
 	return w.apply(command(body))
 }
 
-// apply applies a command and checks what holds for all of them.
+// apply applies a command and checks the invariants that hold for all commands.
 func (w *world) apply(c *clusterv1.Command) *clusterv1.Result {
 	w.t.Helper()
 	w.index++
@@ -75,7 +76,7 @@ func (w *world) apply(c *clusterv1.Command) *clusterv1.Result {
 	return r
 }
 
-// do applies a body that must be done.
+// do applies a command body that must succeed.
 func (w *world) do(body proto.Message) *clusterv1.Result {
 	w.t.Helper()
 	r := w.try(body)
@@ -85,7 +86,7 @@ func (w *world) do(body proto.Message) *clusterv1.Result {
 	return r
 }
 
-// refused applies a body that must end with code.
+// refused applies a command body that must fail with the given code.
 func (w *world) refused(code clusterv1.Code, body proto.Message) *clusterv1.Result {
 	w.t.Helper()
 	return w.refusedCommand(code, command(body))
@@ -107,7 +108,7 @@ func (w *world) refusedCommand(code clusterv1.Code, c *clusterv1.Command) *clust
 	return r
 }
 
-// strip takes remembered answers away.
+// strip returns a copy of s without the cached results.
 func strip(s *clusterv1.State) *clusterv1.State {
 	if s == nil {
 		return &clusterv1.State{}
@@ -121,7 +122,7 @@ func (w *world) view() *View { return NewView(w.state) }
 
 func (w *world) node(id string) *clusterv1.Node { return nodeOf(w.state, id) }
 
-// command wraps a body.
+// command wraps body in a Command.
 func command(body proto.Message) *clusterv1.Command {
 	c := &clusterv1.Command{CommandSet: 1, Actor: "test"}
 	m := c.ProtoReflect()
@@ -136,7 +137,7 @@ func command(body proto.Message) *clusterv1.Command {
 	panic(fmt.Sprintf("no body of type %T", body))
 }
 
-// seeded is a generator whose seed is printed when the test fails.
+// seeded returns a random number generator. Its seed is logged if the test fails.
 func seeded(t testing.TB) *rand.Rand {
 	seed := uint64(time.Now().UnixNano())
 	t.Cleanup(func() {
@@ -147,7 +148,7 @@ func seeded(t testing.TB) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, seed))
 }
 
-// keys is n keys of sessions.
+// keys returns n random session keys.
 func keys(r *rand.Rand, n int) []uint64 {
 	all := make([]uint64, n)
 	for i := range all {
@@ -156,7 +157,7 @@ func keys(r *rand.Rand, n int) []uint64 {
 	return all
 }
 
-// ownersOf is the owner of each key.
+// ownersOf returns the owner of each key.
 func ownersOf(r *Ring, keys []uint64) []string {
 	all := make([]string, len(keys))
 	for i, k := range keys {

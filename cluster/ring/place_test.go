@@ -11,12 +11,12 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// loads is a Load of fixed numbers.
+// loads returns a Load that reports fixed session counts and limits.
 func loads(sessions map[string]int, most map[string]int) Load {
 	return func(node string) (int, int) { return sessions[node], most[node] }
 }
 
-// sessionOf finds a session of tenant acme that node owns.
+// sessionOf returns a session of tenant acme that the given node owns.
 func sessionOf(t testing.TB, v *View, node string) string {
 	t.Helper()
 	for i := range 100_000 {
@@ -51,7 +51,7 @@ func TestPlace(t *testing.T) {
 		{"below the hard limit", loads(map[string]int{"n1": 4}, map[string]int{"n1": 5}), "n1", ReasonOwner, 1},
 		{"two hard limits", loads(map[string]int{"n1": 5, second: 6}, map[string]int{"n1": 5, second: 5}), third, ReasonBoundedLoad, 3},
 		{"all at the limit", loads(map[string]int{"n1": 5, "n2": 5, "n3": 5}, map[string]int{"n1": 5, "n2": 5, "n3": 5}), "n1", ReasonAllFull, 3},
-		// One with no room in its bound is still better than one with none at all.
+		// A node over its load bound is preferred to a node at its hard limit.
 		{"bound before limit", loads(map[string]int{"n1": 500, second: 5, third: 5}, map[string]int{second: 5, third: 5}), "n1", ReasonOwner, 3},
 		{"second's bound before limit", loads(map[string]int{"n1": 5, second: 500, third: 5}, map[string]int{"n1": 5, third: 5}), second, ReasonBoundedLoad, 3},
 	} {
@@ -113,8 +113,8 @@ func TestPlaceOnEmptyRing(t *testing.T) {
 	}
 }
 
-// TestPlaceNeverExceedsBounds fills clusters session by session: nobody gets
-// more than a quarter above its share, unless hard limits leave no room.
+// TestPlaceNeverExceedsBounds fills clusters one session at a time. It verifies that no
+// node exceeds its share by more than 25%, unless hard limits leave no alternative.
 func TestPlaceNeverExceedsBounds(t *testing.T) {
 	random := seeded(t)
 	for range 5 {
@@ -148,7 +148,7 @@ func TestPlaceNeverExceedsBounds(t *testing.T) {
 	}
 }
 
-// boundOf is the bounded load, computed in another way.
+// boundOf computes a node's load bound independently of the code under test.
 func boundOf(v *View, node string, sessions int) int {
 	weight := func(n string) float64 { return float64(v.Node(n).GetWeight()) * float64(v.Node(n).GetHealthPermille()) }
 	sum := 0.0
@@ -208,7 +208,8 @@ func TestExplain(t *testing.T) {
 	}
 }
 
-// TestExplainInJSON: readers of JSON round numbers above 2^53.
+// TestExplainInJSON verifies that hashes are encoded as strings, because JSON parsers round
+// numbers above 2^53.
 func TestExplainInJSON(t *testing.T) {
 	v := newWorld(t, "n1", "n2").view()
 	text, err := json.Marshal(v.Explain("acme", "s1", nil, ""))

@@ -19,7 +19,7 @@ func TestPointsOf(t *testing.T) {
 		{160, 100, 0, 0},
 		{160, 0, 1000, 0},
 		{160, 1, 1000, 2}, // 1.6
-		{160, 1, 250, 1},  // 0.4: never none
+		{160, 1, 250, 1},  // 0.4 is raised to the minimum of 1
 		{1, 1, 250, 1},    // 0.0025
 		{3, 50, 1000, 2},  // 1.5 is rounded up
 		{3, 50, 750, 1},   // 1.125
@@ -48,7 +48,8 @@ func TestOwnerIsFirstPointAtOrAfter(t *testing.T) {
 	}
 }
 
-// TestOwnerAsBySearch compares the index with a plain search.
+// TestOwnerAsBySearch verifies that the lookup table gives the same results as a plain
+// search.
 func TestOwnerAsBySearch(t *testing.T) {
 	random := seeded(t)
 	for _, n := range []int{1, 2, 5, 17} {
@@ -95,7 +96,7 @@ func TestOwners(t *testing.T) {
 		if got := r.Owners(k, 2); !slices.Equal(got, owners[:2]) {
 			t.Fatalf("got %v, want the first two of %v", got, owners)
 		}
-		// Without the owner, the next in line has the key.
+		// If the owner is removed, the key goes to the next node on the ring.
 		w := newRing(without(r, owners[0]))
 		if got, _ := w.Owner(k); got != owners[1] {
 			t.Fatalf("without %s: got %s, want %s", owners[0], got, owners[1])
@@ -148,7 +149,7 @@ func TestSharesAddUp(t *testing.T) {
 		for _, n := range r.Nodes() {
 			sum += r.Share(n)
 		}
-		if sum != 0 { // 2^64
+		if sum != 0 { // 2^64 wraps to 0
 			t.Fatalf("shares of %d nodes: the sum is %d away from 2^64", len(slots), sum)
 		}
 	}
@@ -158,8 +159,9 @@ func TestSharesAddUp(t *testing.T) {
 	}
 }
 
-// TestPointsOfEqualHash wants the lower id to win, by hand as XXH64 has no
-// collision at hand.
+// TestPointsOfEqualHash verifies that the lower node ID wins if two points have the same
+// hash. The points are constructed directly, because no XXH64 collision is readily
+// available.
 func TestPointsOfEqualHash(t *testing.T) {
 	r := &Ring{points: []point{{9, 1}, {5, 2}, {5, 0}, {5, 1}}, nodes: []string{"a", "b", "c"}}
 	slices.SortFunc(r.points, comparePoints)

@@ -10,8 +10,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// TestChangeMovesOnlyItsOwnKeys is promise P5: of 10 000 keys, whatever one
-// node does, a key that moves does so from it or to it.
+// TestChangeMovesOnlyItsOwnKeys verifies guarantee P5 with 10,000 keys: after a change to
+// one node, keys move only to or from that node.
 func TestChangeMovesOnlyItsOwnKeys(t *testing.T) {
 	random := seeded(t)
 	sample := keys(random, 10_000)
@@ -60,7 +60,7 @@ func TestChangeMovesOnlyItsOwnKeys(t *testing.T) {
 }
 
 func anyNode(w *world, random *rand.Rand) *clusterv1.Node {
-	return w.state.Nodes[1+random.IntN(len(w.state.Nodes)-1)] // not base, so that somebody is left
+	return w.state.Nodes[1+random.IntN(len(w.state.Nodes)-1)] // skip the base node, so that one node remains in the ring
 }
 
 func checkMoves(t *testing.T, before, after *Ring, sample []uint64, subject string) {
@@ -78,7 +78,8 @@ func checkMoves(t *testing.T, before, after *Ring, sample []uint64, subject stri
 	}
 }
 
-// TestDiffAgreesWithKeys compares Diff's shares with what a sample of keys does.
+// TestDiffAgreesWithKeys verifies that the shares reported by Diff match the movement of a
+// sample of keys.
 func TestDiffAgreesWithKeys(t *testing.T) {
 	random := seeded(t)
 	const n = 100_000
@@ -95,7 +96,8 @@ func TestDiffAgreesWithKeys(t *testing.T) {
 		}
 		for _, m := range Diff(before, after) {
 			got := counted[[2]string{m.From, m.To}] * (1_000_000 / n)
-			// Five standard deviations of a sample of n at the largest share, 1/2.
+			// The margin is five standard deviations for a sample of n keys and a
+			// worst-case share of 1/2.
 			if off := got - int(m.PPM); off > 8000 || off < -8000 {
 				t.Errorf("%s to %s: diff says %d ppm, keys say %d", m.From, m.To, m.PPM, got)
 			}
@@ -129,8 +131,9 @@ func TestDiff(t *testing.T) {
 	}
 }
 
-// TestSpreadOfShares: with 160 points a node of weight 100 is seldom far from
-// its share. Research has a deviation of 5 % and 12 % at most with 32 nodes.
+// TestSpreadOfShares verifies that with 160 points per node, each of 32 nodes is within 30%
+// of its fair share. An earlier study with 32 nodes found a deviation of 5%, and 12% at
+// most.
 func TestSpreadOfShares(t *testing.T) {
 	var ids []string
 	for i := range 32 {

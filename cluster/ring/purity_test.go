@@ -9,8 +9,9 @@ import (
 	"testing"
 )
 
-// TestNoFloats: Go may fuse x*y+z of floats on arm64 and not on amd64, so one
-// float in here and voters of two architectures have two rings.
+// TestNoFloats verifies that the package uses no floating-point numbers. Go may fuse x*y+z
+// on arm64 but not on amd64, so voters on different architectures could compute different
+// rings.
 func TestNoFloats(t *testing.T) {
 	entries, err := os.ReadDir(".")
 	if err != nil {

@@ -25,7 +25,7 @@ func TestPlanRebalance(t *testing.T) {
 		{"nobody", nil, ""},
 		{"even", map[string]int{"n1": 1000, "n2": 1000, "n3": 1000}, ""},
 		{"within tolerance", map[string]int{"n1": 1049, "n2": 1001, "n3": 950}, ""},
-		{"scale out", map[string]int{"n1": 1500, "n2": 1500}, "n1>n3:500 n2>n3:497 "}, // 950 needed, 5 % more allowed
+		{"scale out", map[string]int{"n1": 1500, "n2": 1500}, "n1>n3:500 n2>n3:497 "}, // 950 moves are needed, and 5% more are allowed
 		{"one session", map[string]int{"n1": 1}, ""},
 		{"three on one", map[string]int{"n1": 3}, "n1>n2:1 n1>n3:1 "},
 	} {
@@ -43,8 +43,9 @@ func TestPlanRebalance(t *testing.T) {
 	}
 }
 
-// TestPlanRebalanceProperty: all end within 5 % of their share (or one
-// session, where 5 % is less), and no plan that does moves 5 % fewer.
+// TestPlanRebalanceProperty verifies that every node ends up within 5% of its share, or
+// within one session if that is more. The plan may make at most 5% more moves than
+// necessary.
 func TestPlanRebalanceProperty(t *testing.T) {
 	random := seeded(t)
 	for range 100 {
@@ -70,7 +71,8 @@ func TestPlanRebalanceProperty(t *testing.T) {
 			needGive += max(0, float64(sessions[id])-share-slack)
 			needTake += max(0, share-slack-float64(sessions[id]))
 		}
-		// A session of rounding for each node, as bands are whole numbers.
+		// Allow one extra move per node, because the target ranges are rounded to whole
+		// sessions.
 		if most := max(needGive, needTake)*1.05 + float64(len(w.state.GetNodes())); float64(moved) > most {
 			t.Fatalf("plan moves %d, want at most %.1f; sessions %v, plan %v", moved, most, sessions, plan)
 		}

@@ -18,7 +18,7 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write testdata anew; read the difference before you commit it")
 
-// goldenWorld has something in every field of a state.
+// goldenWorld returns a cluster in which every field of the state is set.
 func goldenWorld(t testing.TB) *world {
 	w := weighted(t, 50, 100, 200, 400)
 	w.do(&clusterv1.SetHealth{Nodes: []*clusterv1.NodeHealth{{Id: "n1", Incarnation: 1, HealthPermille: 750, Reason: "jitter"}}})
@@ -41,8 +41,8 @@ func snapshot(t testing.TB, s *clusterv1.State) []byte {
 	return b.Bytes()
 }
 
-// TestSnapshotGolden: what release 1.0 wrote is read for ever, and written the
-// same, byte for byte.
+// TestSnapshotGolden verifies that a snapshot in the format of release 0.1.0 can still be
+// read, and that the same state is still written with exactly the same bytes.
 func TestSnapshotGolden(t *testing.T) {
 	name := filepath.Join("testdata", "snapshot-1.bin")
 	w := goldenWorld(t)
@@ -67,8 +67,8 @@ func TestSnapshotGolden(t *testing.T) {
 	}
 }
 
-// TestRingHashGolden is one number for all architectures: points are made of
-// integers only (TestNoFloats), so a run on arm64 must find it too.
+// TestRingHashGolden verifies the ring hash against a fixed value. Points are computed with
+// integers only (see TestNoFloats), so the value must be the same on every architecture.
 func TestRingHashGolden(t *testing.T) {
 	const want = "2223f439ed9998a3"
 	if got := hex(goldenWorld(t).view().Ring.Hash()); got != want {
@@ -86,7 +86,7 @@ func TestSnapshotRoundTrip(t *testing.T) {
 	}
 }
 
-// TestSnapshotDamaged: every cut and every flipped bit is seen.
+// TestSnapshotDamaged verifies that every truncation and every flipped bit is detected.
 func TestSnapshotDamaged(t *testing.T) {
 	whole := snapshot(t, newWorld(t, "n1", "n2").state)
 	for n := range len(whole) {
@@ -104,7 +104,7 @@ func TestSnapshotDamaged(t *testing.T) {
 	}
 }
 
-// sealed is a snapshot of these records with a right checksum.
+// sealed returns a snapshot with the given records and a valid checksum.
 func sealed(t *testing.T, write func(r *recordWriter)) []byte {
 	t.Helper()
 	var b bytes.Buffer
@@ -155,7 +155,7 @@ func TestSnapshotOfAnotherRelease(t *testing.T) {
 	}
 }
 
-// failing is a writer that takes a few bytes.
+// failing is a writer that fails after accepting a few bytes.
 type failing struct{ room int }
 
 var errFull = errors.New("disk is full")
@@ -177,8 +177,8 @@ func TestSnapshotWriteError(t *testing.T) {
 	}
 }
 
-// TestLengthIsNotTrusted: a length of 16 MiB in a file of 20 bytes costs no
-// 16 MiB.
+// TestLengthIsNotTrusted verifies that a tiny file that claims a 16 MiB record does not
+// cause a 16 MiB allocation.
 func TestLengthIsNotTrusted(t *testing.T) {
 	file := append([]byte(magic), byte(kindHeader), 0xff, 0xff, 0xff, 0x07)
 	allocated := testing.AllocsPerRun(1, func() {
@@ -195,9 +195,9 @@ func TestLengthIsNotTrusted(t *testing.T) {
 	}
 }
 
-// FuzzReadSnapshot: any bytes are read or refused; what is read is written
-// back and read the same. The checksum is mended first, or nothing would get
-// past it.
+// FuzzReadSnapshot verifies that arbitrary input is either accepted or rejected with an
+// error. An accepted state must be unchanged after it is written and read again. The
+// checksum is repaired first, because otherwise it would reject nearly all inputs.
 func FuzzReadSnapshot(f *testing.F) {
 	f.Add(snapshot(f, goldenWorld(f).state))
 	f.Add(snapshot(f, &clusterv1.State{}))
