@@ -93,7 +93,7 @@ func TestMetricsExist(t *testing.T) {
 		for _, name := range metricName.FindAllString(query, -1) {
 			base := strings.TrimSuffix(name, "_bucket")
 			if kinds[base] == "" || base != name && kinds[base] != "histogram" {
-				t.Errorf("%s: no metric %s in METRICS.md", query, name)
+				t.Errorf("%s: no metric %s in the metrics reference", query, name)
 			}
 			if kinds[base] == "counter" && !regexp.MustCompile(`(rate|increase)\([^)]*`+name).MatchString(query) && !strings.Contains(query, name+`{job="$job"} - `) && !strings.Contains(query, "- "+name) {
 				t.Errorf("%s: %s is a counter: want its rate", query, name)

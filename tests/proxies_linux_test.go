@@ -33,7 +33,7 @@ func TestProxies(t *testing.T) {
 			f := newFront(t)
 			block := regexp.MustCompile("(?s)```" + map[string]string{"caddy": "caddyfile", "nginx": "nginx", "apache2": "apache"}[name] + "\n(.*?)```").FindStringSubmatch(page)
 			if block == nil {
-				t.Fatalf("PROXIES.md has no file for %s", name)
+				t.Fatalf("proxies.md has no configuration for %s", name)
 			}
 			run(f, f.adapt(block[1], "127.0.0.1:8080", h.Edge, "127.0.0.1:3000", app.Listener.Addr().String()))
 			config := f.checkClients()

@@ -2,17 +2,13 @@ package frame
 
 import (
 	"bytes"
-	"flag"
 	"math/rand/v2"
 	"strings"
 	"testing"
-	"time"
 	"unicode/utf8"
 
 	"hawser/tests/testkit"
 )
-
-var seedFlag = flag.Uint64("seed", 0, "replay TestGuardAgainstReference with this seed; 0 picks one")
 
 // judge runs a Guard over a stream that is split at random positions, and returns the
 // result.
@@ -74,12 +70,7 @@ func FuzzGuard(f *testing.F) {
 // TestGuardAgainstReference is like FuzzGuard, but uses mostly valid streams, which random
 // bytes rarely produce. Half of the streams contain one error.
 func TestGuardAgainstReference(t *testing.T) {
-	seed := *seedFlag
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
-	t.Logf("replay: go test ./edge/frame -run TestGuardAgainstReference -seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := testkit.Random(t)
 	rounds := 5000
 	if testkit.Sampled() {
 		rounds = 500

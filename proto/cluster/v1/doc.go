@@ -10,4 +10,6 @@
 //
 // The package contains only data types. The logic that applies commands is in cluster/ring.
 // Field numbers are never reused, and fields are never removed from a released message.
+// A comment such as "Since 1.2" gives the revision of this schema that added the field. Schema
+// revisions are not related to release numbers.
 package clusterv1
