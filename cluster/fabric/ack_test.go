@@ -9,8 +9,9 @@ import (
 	"hawser/cluster/fabric/natstest"
 )
 
-// Only a replicated stream reports a pending duplicate, and only for a moment, so a service
-// responds in its place.
+// TestPendingDuplicateIsSentAgain verifies that a publication is resent while its duplicate
+// is still pending. Only a replicated stream reports a pending duplicate, and only briefly,
+// so a fake service responds in place of the stream.
 func TestPendingDuplicateIsSentAgain(t *testing.T) {
 	f := openFabric(t, storedConfig(t), newStory(t))
 	eventuallyStored(t, f)

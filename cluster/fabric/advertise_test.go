@@ -7,8 +7,9 @@ import (
 	"testing"
 )
 
-// TestAdvertise: an application that knows one server learns of the others by what
-// each says of itself, so it has to be an address that leads there.
+// TestAdvertise verifies that the server advertises the configured host. A backend
+// discovers the other servers through their advertised addresses, so those addresses must
+// be reachable.
 func TestAdvertise(t *testing.T) {
 	cfg := testConfig()
 	cfg.Embedded.Advertise = "10.9.9.9"

@@ -8,7 +8,7 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// publishOnce waits for what comes of a Publish.
+// publishOnce calls Publish and waits for the result.
 func publishOnce(t *testing.T, f *Fabric, tenant, channel, key, data string, from *clientv1.Sender) error {
 	t.Helper()
 	done := make(chan error, 1)
@@ -16,8 +16,8 @@ func publishOnce(t *testing.T, f *Fabric, tenant, channel, key, data string, fro
 	return natstest.Take(t, "end of the publish", done)
 }
 
-// TestPublishOnce: a key counts within its channel and tenant, and a publication
-// with one still has its sender.
+// TestPublishOnce verifies that an idempotency key is scoped to its channel and tenant, and
+// that a publication with a key keeps its sender.
 func TestPublishOnce(t *testing.T) {
 	s := newStory(t)
 	f := openFabric(t, storedConfig(t), s)
@@ -36,8 +36,8 @@ func TestPublishOnce(t *testing.T) {
 	s.wait("h.room", "a", "b")
 }
 
-// TestPublishKeysWithDots checks that a dot in a key cannot make it collide with the key of a longer
-// channel name, and that such a key still suppresses its own retry.
+// TestPublishKeysWithDots verifies that a key with a dot cannot collide with a key on a
+// longer channel name. It also verifies that a retry with such a key is deduplicated.
 func TestPublishKeysWithDots(t *testing.T) {
 	s := newStory(t)
 	f := openFabric(t, storedConfig(t), s)
@@ -59,7 +59,8 @@ func TestPublishKeysWithDots(t *testing.T) {
 	}
 }
 
-// TestKeyIDIsUnique tries all keys of up to six characters from a small alphabet.
+// TestKeyIDIsUnique verifies that message IDs do not collide, using all keys of up to six
+// characters from a small alphabet.
 func TestKeyIDIsUnique(t *testing.T) {
 	keys := []string{""}
 	for i := 0; len(keys[i]) < 6; i++ {
@@ -79,7 +80,8 @@ func TestKeyIDIsUnique(t *testing.T) {
 	}
 }
 
-// TestKeyIDMatchesEarlierReleases checks the ids on which old and new nodes must agree.
+// TestKeyIDMatchesEarlierReleases verifies the message IDs on which old and new nodes must
+// agree.
 func TestKeyIDMatchesEarlierReleases(t *testing.T) {
 	for _, key := range []string{"post-17", "6f1c2a9e-0b7d-4c58-9d0e-3a1f5b7c9e2d", "order:17.paid", "2026-01-01T00:00:00.123Z", "ann@example.org"} {
 		if got, want := keyID("acme", "room.1", key), "acme.room.1."+key; got != want {

@@ -16,7 +16,7 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// sink is a Receiver that does nothing and holds nobody.
+// sink is a Receiver that discards all messages and has no users or sessions.
 type sink struct{}
 
 func (sink) Deliver(string, *clientv1.Publication) {}
@@ -44,8 +44,8 @@ func benchFabric(b *testing.B, receiver Receiver) *Fabric {
 	return f
 }
 
-// BenchmarkInterest reports the heap bytes of one interest: ours, nats.go's
-// and the embedded server's together. The time is that of 20,000 of them.
+// BenchmarkInterest reports the heap bytes used per channel subscription by the fabric,
+// nats.go and the embedded server combined. The reported time is for 20,000 subscriptions.
 func BenchmarkInterest(b *testing.B) {
 	const channels = 20_000
 	for b.Loop() {
@@ -79,8 +79,7 @@ func heapBytes() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// BenchmarkDispatch is the cost of one message after nats.go, and before the
-// actors.
+// BenchmarkDispatch measures the cost of passing one message from nats.go to the Receiver.
 func BenchmarkDispatch(b *testing.B) {
 	f := benchFabric(b, sink{})
 	sub := &nats.Subscription{}
@@ -99,8 +98,9 @@ func BenchmarkDispatch(b *testing.B) {
 	}
 }
 
-// BenchmarkChannel is the whole way of a publication of 128 bytes: an
-// application over TCP, the embedded server, nats.go, the lane, the Receiver.
+// BenchmarkChannel measures the full path of a 128-byte publication. The path leads from a
+// backend over TCP to the embedded server, and then through nats.go and the lane to the
+// Receiver.
 func BenchmarkChannel(b *testing.B) {
 	f := benchFabric(b, sink{})
 	const channels = 100
@@ -116,8 +116,9 @@ func BenchmarkChannel(b *testing.B) {
 	flood(b, f, subjects)
 }
 
-// BenchmarkDirect is the same for sessions that are elsewhere: what each node
-// pays for each direct message in the cluster, as arbiter of all of them.
+// BenchmarkDirect is like BenchmarkChannel, but sends direct messages to sessions that are
+// not on this node. Every node pays this cost for every direct message in the cluster.
+// Here, the node is also the arbiter for all of them.
 func BenchmarkDirect(b *testing.B) {
 	f := benchFabric(b, sink{})
 	subjects := make([]string, 100)
@@ -127,7 +128,7 @@ func BenchmarkDirect(b *testing.B) {
 	flood(b, f, subjects)
 }
 
-// flood publishes b.N messages of 128 bytes and waits until all came in.
+// flood publishes b.N messages of 128 bytes and waits until all of them have arrived.
 func flood(b *testing.B, f *Fabric, subjects []string) {
 	nc, err := nats.Connect(f.URL())
 	if err != nil {
@@ -141,8 +142,8 @@ func flood(b *testing.B, f *Fabric, subjects []string) {
 		if err := nc.Publish(subjects[sent%uint64(len(subjects))], data); err != nil {
 			b.Fatal(err)
 		}
-		// Stay below the lane's channel, so that nothing is dropped. A direct
-		// message takes two places in it.
+		// Stay below the capacity of the lane's queue, so that nothing is dropped. A direct
+		// message takes two slots in the queue.
 		for sent++; sent-f.messagesIn.Load() > DefaultPendingMessages/4; {
 			runtime.Gosched()
 		}
@@ -156,7 +157,7 @@ func flood(b *testing.B, f *Fabric, subjects []string) {
 	}
 }
 
-// BenchmarkRequest is one request at a time, service included.
+// BenchmarkRequest measures sequential requests, including the time spent in the service.
 func BenchmarkRequest(b *testing.B) {
 	f := benchFabric(b, sink{})
 	nc, err := nats.Connect(f.URL())
@@ -181,7 +182,7 @@ func BenchmarkRequest(b *testing.B) {
 	}
 }
 
-// BenchmarkPublishChannel is the cost to the actor that publishes.
+// BenchmarkPublishChannel measures the cost of a publication to the calling actor.
 func BenchmarkPublishChannel(b *testing.B) {
 	f := benchFabric(b, sink{})
 	data := make([]byte, 128)
@@ -193,8 +194,8 @@ func BenchmarkPublishChannel(b *testing.B) {
 	}
 }
 
-// benchHistory is a node with an embedded server on disk, and a channel with
-// history that it follows.
+// benchHistory opens a node whose embedded server stores streams on disk, and subscribes it
+// to a channel with history.
 func benchHistory(b *testing.B, change func(*Config)) (f *Fabric, at *clientv1.Position) {
 	b.Helper()
 	cfg := testConfig()
@@ -229,7 +230,7 @@ func benchHistory(b *testing.B, change func(*Config)) (f *Fabric, at *clientv1.P
 	return f, <-ready
 }
 
-// BenchmarkDispatchHistory is BenchmarkDispatch for a channel with history.
+// BenchmarkDispatchHistory is like BenchmarkDispatch, but for a channel with history.
 func BenchmarkDispatchHistory(b *testing.B) {
 	f, at := benchHistory(b, nil)
 	n := f.lanes.Of("hw.live.acme.room.0")
@@ -254,8 +255,8 @@ func BenchmarkDispatchHistory(b *testing.B) {
 	}
 }
 
-// BenchmarkChannelHistory is BenchmarkChannel with history: the stream on disk
-// and its republishing come in between. The publisher does not wait for acks.
+// BenchmarkChannelHistory is like BenchmarkChannel, but each message is also stored on disk
+// and republished by a stream. The publisher does not wait for acknowledgements.
 func BenchmarkChannelHistory(b *testing.B) {
 	f, _ := benchHistory(b, nil)
 	const channels = 100
@@ -273,7 +274,7 @@ func BenchmarkChannelHistory(b *testing.B) {
 	flood(b, f, subjects)
 }
 
-// BenchmarkStore is publishing to a stream on disk, 64 at a time, acks awaited.
+// BenchmarkStore measures acknowledged publications to a stream on disk, with 64 in flight.
 func BenchmarkStore(b *testing.B) {
 	f, _ := benchHistory(b, nil)
 	slots := make(chan struct{}, 64)
@@ -293,8 +294,9 @@ func BenchmarkStore(b *testing.B) {
 	}
 }
 
-// BenchmarkFetch is resumes of 10 publications each: of as many channels, so
-// that each has its own read, and of one channel, where a crowd shares them.
+// BenchmarkFetch measures resumes that recover 10 publications each. With a separate
+// channel per resume, each resume needs its own read. With a single channel, the resumes
+// share reads.
 func BenchmarkFetch(b *testing.B) {
 	for name, channels := range map[string]int{"channels=2000": 2000, "channels=1": 1} {
 		b.Run(name, func(b *testing.B) {
@@ -338,8 +340,8 @@ func BenchmarkFetch(b *testing.B) {
 	}
 }
 
-// BenchmarkSubscribeHistory reports the heap bytes of one channel with history
-// that is followed, as BenchmarkInterest, and the time of 20,000 positions.
+// BenchmarkSubscribeHistory is like BenchmarkInterest, but for channels with history. The
+// reported time includes looking up 20,000 positions.
 func BenchmarkSubscribeHistory(b *testing.B) {
 	const channels = 20_000
 	for b.Loop() {

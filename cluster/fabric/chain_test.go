@@ -105,7 +105,7 @@ func TestClassesValidate(t *testing.T) {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}
-	// A class without history may cover part of another.
+	// A class without history may overlap another class.
 	fine := history.Classes{{Pattern: "a.loud.>"}, good, {Pattern: ">"}}
 	if err := fine.Validate(); err != nil {
 		t.Error(err)

@@ -11,8 +11,8 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// TestClientsMakeSoManyChannels: with as many channels as a class may have, clients
-// publish to those, and applications to any.
+// TestClientsMakeSoManyChannels verifies the behavior at Class.MaxChannels. Clients can
+// publish only to existing channels, whereas backends can publish to any channel.
 func TestClientsMakeSoManyChannels(t *testing.T) {
 	cfg := storedConfig(t)
 	cfg.Classes[0].MaxChannels = 3
@@ -38,8 +38,9 @@ func TestClientsMakeSoManyChannels(t *testing.T) {
 	}
 }
 
-// TestChannelLimitTakesEffectPromptly checks that the limit does not wait for the periodic look at
-// the stream. The pace of 20 ms stands for a client that creates channels steadily.
+// TestChannelLimitTakesEffectPromptly verifies that the limit takes effect before the next
+// periodic stream check. The 20ms interval simulates a client that creates channels at a
+// steady rate.
 func TestChannelLimitTakesEffectPromptly(t *testing.T) {
 	cfg := storedConfig(t)
 	cfg.Classes[0].MaxChannels = 5
@@ -58,7 +59,7 @@ func TestChannelLimitTakesEffectPromptly(t *testing.T) {
 	t.Error("250 channels were created, want about 5")
 }
 
-// lookAt has the stream of a channel looked at.
+// lookAt triggers a check of the channel's stream and waits for the result.
 func lookAt(t *testing.T, f *Fabric, channel string) {
 	t.Helper()
 	looked := make(chan *status.Error, 1)
@@ -68,8 +69,8 @@ func lookAt(t *testing.T, f *Fabric, channel string) {
 	}
 }
 
-// TestKnocksAreBounded: publications that wait while the stream does not answer do not
-// pile up.
+// TestKnocksAreBounded verifies that only a limited number of publications can wait for a
+// channel lookup while the stream is not responding.
 func TestKnocksAreBounded(t *testing.T) {
 	cfg := storedConfig(t)
 	cfg.Classes[0].MaxChannels = 1

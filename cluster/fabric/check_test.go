@@ -11,8 +11,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// unchecked opens a node that follows h.room on the lane, and no longer compares it with its
-// stream.
+// unchecked opens a node that subscribes to h.room, and disables the scheduled checks of
+// that channel. It returns the node and the channel's lane.
 func unchecked(t *testing.T) (*Fabric, *bus.Lane) {
 	t.Helper()
 	s := newStory(t)
@@ -23,13 +23,14 @@ func unchecked(t *testing.T) (*Fabric, *bus.Lane) {
 	return f, f.lanes.Of("hw.live.acme.h.room")
 }
 
-// TestCheckAgain: a check may have seen the stream as it was before a reconnect, or a
-// replica that lags, or nothing. Another follows at once, not half a minute later.
+// TestCheckAgain verifies that an inconclusive check is repeated promptly, rather than 30
+// seconds later. A check is inconclusive if it started before a reconnect, reached a
+// lagging replica, or failed.
 func TestCheckAgain(t *testing.T) {
 	testkit.SkipIfShort(t)
 	for name, outcome := range map[string]struct {
 		overtaken bool
-		upTo      uint64 // of two messages
+		upTo      uint64 // position of the replica; the stream has two messages
 		err       *status.Error
 	}{
 		"overtaken": {overtaken: true, upTo: 2},
@@ -47,7 +48,7 @@ func TestCheckAgain(t *testing.T) {
 				if outcome.overtaken {
 					l.CheckAll()
 				}
-				l.firstChecks, l.idleChecks, l.recheckAt = nil, nil, l.now.AddDate(1, 0, 0) // those that are due by the clock
+				l.firstChecks, l.idleChecks, l.recheckAt = nil, nil, l.now.AddDate(1, 0, 0) // cancel the scheduled checks
 				c := l.channels["hw.live.acme.h.room"]
 				l.handleCheck(c, c.chain.last, 0, history.End{Epoch: c.epoch, UpTo: outcome.upTo}, outcome.err)
 			})
@@ -56,8 +57,9 @@ func TestCheckAgain(t *testing.T) {
 	}
 }
 
-// TestCheckWhenLiveAgain: a channel that is not live when its link is back has missed what
-// was published until then, as others have, and is checked when it is live.
+// TestCheckWhenLiveAgain verifies that a channel that is not live when its link reconnects
+// is checked once it becomes live. Like any other channel, it may have missed publications
+// during the outage.
 func TestCheckWhenLiveAgain(t *testing.T) {
 	for name, state := range map[string]channelState{"comparing": stateComparing, "healing": stateRepairing, "doubt": stateVerifying} {
 		t.Run(name, func(t *testing.T) {
@@ -68,7 +70,7 @@ func TestCheckWhenLiveAgain(t *testing.T) {
 				c := l.channels["hw.live.acme.h.room"]
 				c.state, c.checking = state, false
 				l.CheckAll()
-				l.firstChecks, l.idleChecks, l.recheckAt = nil, nil, time.Time{} // those that are due by the clock
+				l.firstChecks, l.idleChecks, l.recheckAt = nil, nil, time.Time{} // cancel the scheduled checks
 				l.resumeDelivery(c)
 			})
 			natstest.Eventually(t, "a check follows", func() bool { return f.Stats().HistoryChecks > before })
@@ -76,15 +78,16 @@ func TestCheckWhenLiveAgain(t *testing.T) {
 	}
 }
 
-// wantCheckAfterSilence: the server of another node was not heard for an hour, as behind
-// a cut cable. When it is heard again, f compares its channels with their streams.
+// wantCheckAfterSilence simulates a network partition in which another node's server sends
+// no heartbeats for an hour. It verifies that f compares its channels with their streams
+// when the heartbeats resume.
 func wantCheckAfterSilence(t *testing.T, f *Fabric, other string) {
 	t.Helper()
 	for _, n := range f.lanes {
 		idle := make(chan struct{})
 		n.Post(func() {
 			l := n.History.(*tracker)
-			l.firstChecks, l.idleChecks, l.recheckAt = nil, nil, time.Time{} // those that are due by the clock
+			l.firstChecks, l.idleChecks, l.recheckAt = nil, nil, time.Time{} // cancel the scheduled checks
 			close(idle)
 		})
 		<-idle

@@ -12,9 +12,9 @@ import (
 	"hawser/tests/testkit"
 )
 
-// Many holders come and go on few channels while NATS connections break. At
-// the end each channel that is still held gets a message once, and the others
-// are gone from the server.
+// TestChurn subscribes to and unsubscribes from a few channels many times while NATS
+// connections break. At the end, it verifies that each subscribed channel receives a
+// message exactly once and that the server has no subscriptions for the other channels.
 func TestChurn(t *testing.T) {
 	testkit.SkipIfShort(t)
 	seed := uint64(time.Now().UnixNano())
@@ -46,7 +46,7 @@ func TestChurn(t *testing.T) {
 				f.Subscribe("acme", name, func(_ *clientv1.Position, err error) { ready <- err })
 				select {
 				case err := <-ready:
-					if err == nil { // else NATS was down
+					if err == nil { // an error means that NATS was down
 						held[h][c]++
 					}
 				case <-time.After(natstest.Patience):

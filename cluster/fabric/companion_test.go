@@ -7,8 +7,8 @@ import (
 	"hawser/cluster/fabric/natstest"
 )
 
-// TestLastServer: of three servers one is left, and starts again. It gives the others
-// up, and has all that it kept.
+// TestLastServer verifies that the last of three servers can remove the other two and
+// restart on its own without losing data.
 func TestLastServer(t *testing.T) {
 	skipShort(t)
 	t.Parallel()
@@ -37,7 +37,7 @@ func TestLastServer(t *testing.T) {
 		t.Errorf("got %+v, want what was kept", n)
 	}
 	closeFabric(t, last)
-	last = c.open("n1", own) // alone from the start
+	last = c.open("n1", own) // starts without any peers
 	eventuallyReady(t, last)
 	eventuallyStored(t, last)
 }

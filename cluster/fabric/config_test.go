@@ -16,7 +16,7 @@ func TestDefaultConfigIsValid(t *testing.T) {
 		t.Error(err)
 	}
 	cfg.URL = "nats://nats.example.org:4222"
-	cfg.Embedded = embedded.Config{} // not looked at
+	cfg.Embedded = embedded.Config{} // ignored
 	if err := cfg.Validate(); err != nil {
 		t.Error(err)
 	}

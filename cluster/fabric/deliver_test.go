@@ -30,7 +30,7 @@ func TestPublishAppNeedsASubscriber(t *testing.T) {
 			}
 		}
 		natstest.Flush(t, nc)
-		f.Request("acme", "slow.call", "ann", "s", "", "", nil, func([]byte, error) {}) // fills the table of requests
+		f.Request("acme", "slow.call", "ann", "s", "", "", nil, func([]byte, error) {}) // fills the request table
 		natstest.Take(t, "the request", received)
 		for range 3 {
 			if err := publishToApp(f, "acme", &clientv1.Publication{Channel: "room"}, "s"); err != status.ErrNoSubscriber {

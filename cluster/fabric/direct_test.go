@@ -15,7 +15,7 @@ import (
 
 const answerOne = `{"status":"delivered","sessions":1}`
 
-// ask sends a direct message and returns the first answer.
+// ask sends a direct message and returns the first response.
 func ask(t *testing.T, nc *nats.Conn, subject string) string {
 	t.Helper()
 	m, err := nc.Request(subject, []byte("hi"), natstest.Patience)
@@ -48,7 +48,8 @@ func TestDirectToUserAndSession(t *testing.T) {
 	}
 }
 
-// A name that no user can have is answered, once, with the reason.
+// TestDirectToNobody verifies that a message to an invalid name gets exactly one response,
+// which gives the reason.
 func TestDirectToNobody(t *testing.T) {
 	nc := natstest.Connect(t, openFabric(t, testConfig(), newRecorder()).URL())
 	for subject, want := range map[string]string{
@@ -77,10 +78,11 @@ func TestDirectWithoutReplyIsDelivered(t *testing.T) {
 	}
 }
 
-// A node alone knows at once that nobody else can hold the target.
+// TestDirectGoneAtOnceWhenAlone verifies that a single node responds "gone" immediately,
+// because no other node can have the target.
 func TestDirectGoneAtOnceWhenAlone(t *testing.T) {
 	cfg := testConfig()
-	cfg.GoneDelay = time.Minute // longer than the test's patience
+	cfg.GoneDelay = time.Minute // longer than the test's timeout
 	f := openFabric(t, cfg, newRecorder())
 	nc := natstest.Connect(t, f.URL())
 	for _, subject := range []string{"hw.user.acme.ann", "hw.session.acme.s1"} {
@@ -93,8 +95,8 @@ func TestDirectGoneAtOnceWhenAlone(t *testing.T) {
 	}
 }
 
-// twoAtOneServer opens two nodes. The second one is a client of the first one's embedded
-// server, so the first is not alone although it has no cluster.
+// twoAtOneServer opens two nodes. The second is a client of the first node's embedded
+// server, so the first node is not alone even though its server is standalone.
 func twoAtOneServer(t *testing.T, goneDelay time.Duration, first, second *recorder) (a, b *Fabric) {
 	t.Helper()
 	cfg := testConfig()
@@ -109,12 +111,12 @@ func twoAtOneServer(t *testing.T, goneDelay time.Duration, first, second *record
 
 func TestDirectToOneOfTwoNodes(t *testing.T) {
 	first, second := newRecorder(), newRecorder()
-	a, _ := twoAtOneServer(t, time.Minute, first, second) // a holder may take its time
+	a, _ := twoAtOneServer(t, time.Minute, first, second) // the node with the target may be slow to respond
 	nc := natstest.Connect(t, a.URL())
 	second.hold("acme", "s2", 1)
 	first.hold("acme", "s1", 1)
 	for _, session := range []string{"s1", "s2"} {
-		for range 20 { // the arbiter is either node
+		for range 20 { // either node may be the arbiter
 			if got := ask(t, nc, "hw.session.acme."+session); got != answerOne {
 				t.Fatalf("%s: got %s, want %s", session, got, answerOne)
 			}
@@ -138,7 +140,7 @@ func TestDirectToNoneOfTwoNodes(t *testing.T) {
 	natstest.Eventually(t, "no verdict is left", func() bool { return a.directs.Size()+b.directs.Size() == 0 })
 }
 
-// One arbiter answers, not every node.
+// TestDirectGoneIsSaidOnce verifies that only one node, the arbiter, responds "gone".
 func TestDirectGoneIsSaidOnce(t *testing.T) {
 	a, b := twoAtOneServer(t, 50*time.Millisecond, newRecorder(), newRecorder())
 	nc := natstest.Connect(t, a.URL())
@@ -157,8 +159,9 @@ func TestDirectGoneIsSaidOnce(t *testing.T) {
 	}
 }
 
-// A publisher names the reply subject; our rights must not carry him further
-// than his own.
+// TestDirectAnswersOnlyToInboxes verifies that responses are sent only to inboxes. The
+// publisher chooses the reply subject and must not be able to use the node's broader
+// permissions.
 func TestDirectAnswersOnlyToInboxes(t *testing.T) {
 	got := newRecorder()
 	f := openFabric(t, testConfig(), got)

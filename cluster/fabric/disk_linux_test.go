@@ -1,8 +1,8 @@
 //go:build !race
 
-// nats-server 2.15.2 has a data race when JetStream is started again (its
-// jsAPIRoutedReqs are replaced without a lock), which does no harm: its old and new
-// queues are both served.
+// nats-server 2.15.2 has a data race when JetStream is restarted, because it replaces
+// jsAPIRoutedReqs without a lock. The race is harmless, because both the old and the new
+// queue are served.
 
 package fabric
 
@@ -19,7 +19,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// smallDisk is a file system of its own, for as long as the test.
+// smallDisk mounts a small file system for the duration of the test and returns its path.
 func smallDisk(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -34,7 +34,8 @@ func smallDisk(t *testing.T) string {
 	return dir
 }
 
-// fill leaves no space on the disk of dir. The file that it returns has it all.
+// fill creates a file that uses all free space on the disk that contains dir, and returns
+// the file's path.
 func fill(t *testing.T, dir string) string {
 	t.Helper()
 	f, err := os.Create(filepath.Join(dir, "ballast"))
@@ -57,8 +58,8 @@ func empty(t *testing.T, ballast string) {
 	}
 }
 
-// TestFullDisk: a server of its own says so, and goes on with the same stream
-// when there is space.
+// TestFullDisk verifies that a standalone server reports a full disk, and continues with
+// the same stream after space is freed.
 func TestFullDisk(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
@@ -85,8 +86,9 @@ func TestFullDisk(t *testing.T) {
 	}
 }
 
-// TestFullDisks: with one disk full, three servers go on with two. With all of them
-// full clients hear why, and with space again all works without a restart.
+// TestFullDisks verifies that a cluster of three servers keeps working when one disk is
+// full. When all disks are full, clients receive an error that gives the cause. After space
+// is freed, the cluster recovers without a restart.
 func TestFullDisks(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
@@ -124,7 +126,7 @@ func TestFullDisks(t *testing.T) {
 		ballast = append(ballast, fill(t, f.cfg.Embedded.StoreDir))
 	}
 	all("say that the disk is full", func(f *Fabric) bool { return f.Halted() != nil })
-	// What came while the last streams closed may have no answer.
+	// A publication that arrives while the last streams are closing may get no response.
 	natstest.Eventually(t, "publishers are told so", func() bool { return publish(nodes[1], "t", "h.x", []byte("full")) == embedded.ErrDiskFull })
 
 	for _, file := range ballast {
@@ -136,7 +138,7 @@ func TestFullDisks(t *testing.T) {
 	}
 }
 
-// streamed is how many publications the stream has.
+// streamed returns the number of publications in the stream.
 func streamed(t *testing.T, f *Fabric) int {
 	t.Helper()
 	return int(natstest.StreamOf(t, natstest.Connect(t, f.URL()), f.Streams()[0].Stream).CachedInfo().State.Msgs)

@@ -13,8 +13,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// The same with the real server: streams outlive a restart, and the guard
-// stands before them.
+// TestStreamsOutliveARestartAndAreGuarded uses a real server to verify that streams survive
+// a restart and are protected against a change of mode.
 func TestStreamsOutliveARestartAndAreGuarded(t *testing.T) {
 	cfg := testConfig()
 	cfg.Embedded.JetStream = true
@@ -46,7 +46,8 @@ func TestStreamsOutliveARestartAndAreGuarded(t *testing.T) {
 	}
 }
 
-// A lone node of a cluster has no JetStream leader, so it must not look ready.
+// TestLoneClusterNodeIsForming verifies that a clustered node without peers is not ready,
+// because it has no JetStream leader.
 func TestLoneClusterNodeIsForming(t *testing.T) {
 	cfg := testConfig()
 	cfg.Embedded.JetStream = true
@@ -58,7 +59,8 @@ func TestLoneClusterNodeIsForming(t *testing.T) {
 	}
 }
 
-// Nor must one that comes back alone, with the streams that it had.
+// TestLoneReturnIsForming verifies that a clustered node is not ready if it restarts with
+// its old streams but without its peers.
 func TestLoneReturnIsForming(t *testing.T) {
 	name, listen, routes := clusterName(), make([]string, 3), make([]string, 3)
 	for i := range listen {
@@ -100,8 +102,9 @@ func jetStream(t *testing.T, f *Fabric) nats.JetStreamContext {
 	return js
 }
 
-// TestSmallPartOfAClusterIsRed: of three embedded servers the last one cannot
-// deliver, though its own canary passes.
+// TestSmallPartOfAClusterIsRed verifies that the last of three embedded servers is not
+// ready. It cannot deliver messages to other nodes, even though it still receives its own
+// canary.
 func TestSmallPartOfAClusterIsRed(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()

@@ -20,14 +20,15 @@ import (
 	"hawser/tests/testkit"
 )
 
-// externalConfig is a node at an external server.
+// externalConfig returns the configuration of a node that uses the external server at url.
 func externalConfig(url string) Config {
 	cfg := testConfig()
 	cfg.URL = url
 	return cfg
 }
 
-// port is the port that the system picked for s, to start it there again.
+// port returns the port that s listens on, so that a server can be restarted on the same
+// port.
 func port(s *server.Server) int { return s.Addr().(*net.TCPAddr).Port }
 
 func TestExternalDownAtOpen(t *testing.T) {
@@ -52,7 +53,7 @@ func TestExternalDownAtOpen(t *testing.T) {
 		t.Fatal(err)
 	}
 	natstest.Take(t, "publication", got.got)
-	closeFabric(t, f) // before the server stops
+	closeFabric(t, f) // close before the server stops
 }
 
 func TestExternalRestart(t *testing.T) {
@@ -69,7 +70,8 @@ func TestExternalRestart(t *testing.T) {
 	natstest.Eventually(t, "red", func() bool { return f.Ready() != nil })
 	natstest.Eventually(t, "all links are down", func() bool { return f.Stats().LinksUp == 0 })
 	wantError(t, publish(f, "acme", "a", nil), status.CodeUnavailable, true)
-	// A live interest is no promise while the server is away.
+	// While the server is down, subscribing fails even if the channel is already
+	// subscribed.
 	wantError(t, trySubscribe(t, f, "acme", "a"), status.CodeUnavailable, true)
 
 	natstest.RunServer(t, p, nil)
@@ -87,11 +89,11 @@ func TestExternalRestart(t *testing.T) {
 	if n := f.Stats().Reconnects; n != 3 {
 		t.Errorf("got %d reconnects, want 3, one a link", n)
 	}
-	closeFabric(t, f) // before the server stops
+	closeFabric(t, f) // close before the server stops
 }
 
-// A server that is stopped, not only disconnected, must leave nothing behind
-// when the fabric closes while it is still trying.
+// TestCloseWhileDisconnected verifies that Close leaks nothing if the server is stopped and
+// the fabric is still trying to reconnect.
 func TestCloseWhileDisconnected(t *testing.T) {
 	s := natstest.RunServer(t, -1, nil)
 	f := openFabric(t, externalConfig(s.ClientURL()), newRecorder())
@@ -101,23 +103,23 @@ func TestCloseWhileDisconnected(t *testing.T) {
 	closeFabric(t, f)
 }
 
-// gate is a dialer whose connections can be made to hold what the server
-// sends, and then to break.
+// gate is a dialer that lets a test block the data from the server and then break the
+// connections.
 type gate struct {
-	mu                sync.Mutex
-	handleEpochChange *sync.Cond
-	holding           bool
-	dials             int
-	conns             []*gatedConn // made since the last cut
+	mu      sync.Mutex
+	changed *sync.Cond
+	holding bool
+	dials   int
+	conns   []*gatedConn // opened since the last call to cut
 }
 
 func newGate() *gate {
 	g := &gate{}
-	g.handleEpochChange = sync.NewCond(&g.mu)
+	g.changed = sync.NewCond(&g.mu)
 	return g
 }
 
-// Dial makes g a nats.CustomDialer.
+// Dial implements nats.CustomDialer.
 func (g *gate) Dial(network, address string) (net.Conn, error) {
 	conn, err := net.Dial(network, address)
 	if err != nil {
@@ -131,7 +133,7 @@ func (g *gate) Dial(network, address string) (net.Conn, error) {
 	return c, nil
 }
 
-// dialed is how many connections were made.
+// dialed returns the number of connections opened so far.
 func (g *gate) dialed() int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -144,7 +146,7 @@ func (g *gate) hold() {
 	g.holding = true
 }
 
-// cut breaks the connections made so far; new ones pass freely.
+// cut breaks the existing connections. New connections are not blocked.
 func (g *gate) cut() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -154,7 +156,7 @@ func (g *gate) cut() {
 		_ = c.Conn.Close()
 	}
 	g.conns = nil
-	g.handleEpochChange.Broadcast()
+	g.changed.Broadcast()
 }
 
 type gatedConn struct {
@@ -168,7 +170,7 @@ func (c *gatedConn) Read(p []byte) (int, error) {
 	c.gate.mu.Lock()
 	defer c.gate.mu.Unlock()
 	for c.gate.holding {
-		c.gate.handleEpochChange.Wait()
+		c.gate.changed.Wait()
 	}
 	if c.broken {
 		return 0, io.EOF
@@ -176,8 +178,9 @@ func (c *gatedConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// A subscription whose round trip is cut must become ready after the
-// reconnect, once, and receive each publication once.
+// TestSubscribePendingAtADisconnect breaks the connection while a subscription is being
+// confirmed. It verifies that the subscription becomes ready exactly once after the
+// reconnect, and that it receives each publication once.
 func TestSubscribePendingAtADisconnect(t *testing.T) {
 	testkit.SkipIfShort(t)
 	s := natstest.RunServer(t, -1, nil)
@@ -223,7 +226,8 @@ func TestSubscribePendingAtADisconnect(t *testing.T) {
 	}
 }
 
-// Nobody waits for good for a NATS that does not answer, or does not come back.
+// TestSubscribeWithoutAnAnswer verifies that a subscription times out if NATS does not
+// respond or does not come back.
 func TestSubscribeWithoutAnAnswer(t *testing.T) {
 	testkit.SkipIfShort(t)
 	for name, gone := range map[string]bool{"silent": false, "gone": true} {
@@ -255,12 +259,13 @@ func TestSubscribeWithoutAnAnswer(t *testing.T) {
 				g.cut()
 				natstest.Eventually(t, "the channel is there again", func() bool { return trySubscribe(t, f, "acme", "a") == nil })
 			}
-			closeFabric(t, f) // before the server stops
+			closeFabric(t, f) // close before the server stops
 		})
 	}
 }
 
-// Holding what the server sends makes a half-open peer: connected, and silent.
+// TestReadyNamesAHalfOpenServer verifies that Ready reports a server that is connected but
+// not responding. The test simulates this by blocking the data from the server.
 func TestReadyNamesAHalfOpenServer(t *testing.T) {
 	testkit.SkipIfShort(t)
 	s := natstest.RunServer(t, -1, nil)
@@ -279,7 +284,8 @@ func TestReadyNamesAHalfOpenServer(t *testing.T) {
 	eventuallyReady(t, f)
 }
 
-// Close must not wait for a server that does not answer, beyond its ctx.
+// TestCloseWithAHalfOpenServer verifies that Close stops waiting for an unresponsive server
+// when its context is done.
 func TestCloseWithAHalfOpenServer(t *testing.T) {
 	s := natstest.RunServer(t, -1, nil)
 	cfg := externalConfig(s.ClientURL())
@@ -291,7 +297,7 @@ func TestCloseWithAHalfOpenServer(t *testing.T) {
 	}
 	eventuallyReady(t, f)
 	g.hold()
-	defer g.cut() // lets nats.go's read loops end
+	defer g.cut() // lets the read loops in nats.go exit
 	ready := make(chan error, 2)
 	f.Subscribe("acme", "room", func(_ *clientv1.Position, err error) { ready <- err })
 	ctx, cancel := context.WithCancel(t.Context())
@@ -322,16 +328,17 @@ func TestWrongPasswordIsRetried(t *testing.T) {
 	if strings.Contains(f.Ready().Error(), "new") {
 		t.Error("the password is in the error")
 	}
-	// nats.go gives up after the second refusal by default.
+	// By default, nats.go gives up after the second rejection.
 	natstest.Eventually(t, "each link was refused more than twice", func() bool { return g.dialed() > 3*3 })
 	natstest.StopServer(s)
 	natstest.RunServer(t, p, password("new"))
 	eventuallyReady(t, f)
-	closeFabric(t, f) // before the server stops
+	closeFabric(t, f) // close before the server stops
 }
 
-// NATS answers a refused SUB and then the round trip, so a round trip alone
-// would call it ready.
+// TestSubscribeThatNATSDoesNotAllow verifies that a denied subscription fails. NATS still
+// completes the round trip after it denies a SUB, so the round trip alone would make the
+// subscription look successful.
 func TestSubscribeThatNATSDoesNotAllow(t *testing.T) {
 	s := natstest.RunServer(t, -1, func(o *server.Options) {
 		o.Users = []*server.User{{Username: "hawser", Password: "x", Permissions: &server.Permissions{
@@ -364,7 +371,7 @@ func TestSubscribeThatNATSDoesNotAllow(t *testing.T) {
 	if n := f.Stats().Interests; n != 2 {
 		t.Errorf("got %d interests, want 2", n)
 	}
-	// It may be allowed later, so it is asked again each time.
+	// The permissions may change, so every attempt is sent to NATS.
 	wantError(t, trySubscribe(t, f, "secret", "room"), status.CodeForbidden, false)
 	for _, tenant := range []string{"acme", "other"} {
 		if err := publish(f, tenant, "room", nil); err != nil {
@@ -378,8 +385,8 @@ func TestSubscribeThatNATSDoesNotAllow(t *testing.T) {
 
 func TestClusterOfEmbeddedServers(t *testing.T) {
 	cfg := testConfig()
-	cfg.User, cfg.Password = "u", "p" // signs in at the routes too
-	cfg.GoneDelay = time.Minute       // the holder may take its time
+	cfg.User, cfg.Password = "u", "p" // also used to authenticate the routes
+	cfg.GoneDelay = time.Minute       // the node with the target may be slow to respond
 	cfg.Embedded.Cluster = embedded.Cluster{Name: "c", Listen: "127.0.0.1:0"}
 	got := newRecorder()
 	a := openFabric(t, cfg, newRecorder())

@@ -60,7 +60,8 @@ func TestPublishChannelReachesOtherNode(t *testing.T) {
 	}
 }
 
-// The caller may use his buffer again as soon as a publish returns.
+// TestPublishCopiesData verifies that the caller may reuse its buffer as soon as a publish
+// call returns.
 func TestPublishCopiesData(t *testing.T) {
 	got := newRecorder()
 	f := openFabric(t, testConfig(), got)
@@ -92,7 +93,7 @@ func TestInterestIsCountedAndLingers(t *testing.T) {
 	natstest.Eventually(t, "the server dropped the subscription", func() bool {
 		return f.server.NATS().GlobalAccount().Interest("hw.fire.acme.room") == 0
 	})
-	f.Unsubscribe("acme", "room") // nobody holds it: ignored
+	f.Unsubscribe("acme", "room") // ignored, because there are no subscribers
 	subscribe(t, f, "acme", "room")
 	if err := publish(f, "acme", "room", []byte("again")); err != nil {
 		t.Fatal(err)
@@ -159,7 +160,7 @@ func TestInterestLimit(t *testing.T) {
 	if n := f.Stats().InterestsRefused; n != 1 {
 		t.Errorf("got %d refused, want 1", n)
 	}
-	subscribe(t, f, "acme", "a") // held already
+	subscribe(t, f, "acme", "a") // already subscribed
 	f.Unsubscribe("acme", "b")
 	natstest.Eventually(t, "b is gone", func() bool { return f.Stats().Interests == 1 })
 	subscribe(t, f, "acme", "c")
@@ -253,13 +254,14 @@ func TestTooLarge(t *testing.T) {
 		t.Errorf("got %d bytes, want %d", len(d.data), most)
 	}
 	wantError(t, publish(f, "acme", "room.one", append(data, 'x')), status.CodeTooLarge, false)
-	// Headers count too.
+	// Headers count toward the limit.
 	wantError(t, publishToApp(f, "acme", &clientv1.Publication{Channel: "room.one", Data: data}, "s"), status.CodeTooLarge, false)
 	wantError(t, request(t, f, "acme", "room.one", "", "s", data).err, status.CodeTooLarge, false)
 	if n := f.Stats().RequestsInFlight; n != 0 {
 		t.Errorf("got %d requests in flight, want 0", n)
 	}
-	// The header size is exact: the largest that passes here passes at NATS.
+	// The header size is computed exactly, so NATS accepts the largest message that the
+	// fabric accepts.
 	in := make(chan *nats.Msg, 1)
 	nc := natstest.Connect(t, f.URL())
 	if _, err := nc.ChanSubscribe("hw.in.>", in); err != nil {
@@ -307,7 +309,7 @@ func TestForeignCanaryIsNotOurs(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// Both lanes see each of the five.
+	// Each of the five messages reaches both lanes.
 	natstest.Eventually(t, "all are counted", func() bool { return f.Stats().ForeignMessages == before.ForeignMessages+10 })
 }
 
@@ -334,7 +336,7 @@ func TestReadyNamesABlockedReceiver(t *testing.T) {
 func TestSlowReceiverDropsAreCounted(t *testing.T) {
 	cfg := testConfig()
 	cfg.DataConns, cfg.PendingMessages = 1, 16
-	cfg.CanaryInterval, cfg.CanaryTimeout = time.Minute, 2*time.Minute // only the first
+	cfg.CanaryInterval, cfg.CanaryTimeout = time.Minute, 2*time.Minute // only the first canary is sent
 	lines := &natstest.Log{}
 	cfg.Logger = lines.Logger()
 	got := newRecorder()
@@ -355,7 +357,7 @@ func TestSlowReceiverDropsAreCounted(t *testing.T) {
 	if n := strings.Count(lines.String(), "messages dropped"); n != 1 {
 		t.Errorf("got %d lines for one overload, want 1", n)
 	}
-	go func() { // ends with the test's last delivery
+	go func() { // exits after the test's last delivery
 		for range got.got {
 		}
 	}()
@@ -394,7 +396,7 @@ func TestCloseDeliversAndPublishesWhatIsLeft(t *testing.T) {
 		t.Error("a closed fabric is ready")
 	}
 	f.Stats()
-	closeFabric(t, f) // again is fine
+	closeFabric(t, f) // closing twice is allowed
 }
 
 func TestCloseEndsRequestsInFlight(t *testing.T) {

@@ -20,19 +20,19 @@ import (
 	"hawser/tests/testkit"
 )
 
-// loser drops as many of the next live messages as it is told to.
+// loser drops a configurable number of the next live messages.
 type loser struct{ left atomic.Int64 }
 
 func (l *loser) drop(*nats.Msg) bool { return l.left.Add(-1) >= 0 }
 
-// storedServer is an external server with streams in dir.
+// storedServer starts an external server that stores its streams in dir.
 func storedServer(t *testing.T, port int, dir string) *server.Server {
 	t.Helper()
 	return natstest.RunServer(t, port, func(o *server.Options) { o.JetStream, o.StoreDir = true, dir })
 }
 
-// compareNever ends the checks of channels against their streams, so that only
-// a live message can show that others are missing.
+// compareNever disables the checks of channels against their streams, so that only a live
+// message can reveal a gap.
 func compareNever(t *testing.T, f *Fabric) {
 	t.Helper()
 	for _, n := range f.lanes {
@@ -44,7 +44,8 @@ func compareNever(t *testing.T, f *Fabric) {
 	}
 }
 
-// stopChecks marks every channel as being checked, unless one really is.
+// stopChecks marks every channel as being checked, which prevents further checks. It
+// returns false and changes nothing if a real check is in progress.
 func stopChecks(l *tracker) bool {
 	for _, c := range l.channels {
 		if c.checking {
@@ -65,7 +66,7 @@ func TestLostLiveMessagesAreHealed(t *testing.T) {
 	f := openFabric(t, cfg, s)
 	eventuallyStored(t, f)
 	follow(t, f, s, "h.room")
-	say(t, f, "h.room", numbers(1, 50)...) // the last is the 50th, which is not dropped
+	say(t, f, "h.room", numbers(1, 50)...) // the last message is the 50th, which is not dropped
 	s.wait("h.room", numbers(1, 50)...)
 	if st := f.Stats(); st.Heals == 0 || st.Healed == 0 || st.LostChannels != 0 {
 		t.Errorf("got %d heals of %d publications and %d losses", st.Heals, st.Healed, st.LostChannels)
@@ -99,7 +100,7 @@ func TestTrimmedLiveMessagesAreToldLost(t *testing.T) {
 	follow(t, f, s, "h.room")
 	say(t, f, "h.room", "1")
 	s.wait("h.room", "1")
-	compareNever(t, f) // on a busy machine a check would read 2 to 9 in time
+	compareNever(t, f) // on a busy machine, a check could read messages 2 to 9 before they are removed
 	l.left.Store(8)
 	say(t, f, "h.room", numbers(2, 9)...)
 	say(t, f, "h.room", "10")
@@ -111,8 +112,8 @@ func TestTrimmedLiveMessagesAreToldLost(t *testing.T) {
 	})
 }
 
-// A channel whose messages were all removed goes on without a loss, as a check
-// saw that none came in between.
+// TestEmptiedChannelGoesOn verifies that no loss is reported after all of a channel's
+// messages are removed, provided that a check confirmed that none were missed.
 func TestEmptiedChannelGoesOn(t *testing.T) {
 	s := newStory(t)
 	f := openFabric(t, emptyable(t), s)
@@ -139,8 +140,9 @@ func TestEmptiedChannelGoesOn(t *testing.T) {
 	}
 }
 
-// Who comes first after all was removed is told where the stream goes on, not
-// its beginning: from there on nothing is missing to him.
+// TestPositionInAnEmptiedStream verifies the position given to the first subscriber after
+// all messages are removed. The position must be the point at which the stream continues,
+// rather than its beginning, so that the subscriber sees no gap.
 func TestPositionInAnEmptiedStream(t *testing.T) {
 	s := newStory(t)
 	f := openFabric(t, emptyable(t), s)
@@ -156,9 +158,10 @@ func TestPositionInAnEmptiedStream(t *testing.T) {
 	s.wait("h.room", "3")
 }
 
-// A node that finds a channel empty does not know what was removed before: a
-// position from then is not recovered. Those of its own time are, also when the
-// stream cannot prove them any more.
+// TestPositionFromBeforeAnEmptiedStream covers a node that subscribes to an emptied
+// channel. Positions from before the subscription are not recovered, because the node has
+// no record of the removed messages. Later positions are recovered, even when the stream
+// can no longer prove that there is no gap.
 func TestPositionFromBeforeAnEmptiedStream(t *testing.T) {
 	s := newStory(t)
 	f := openFabric(t, emptyable(t), s)
@@ -174,7 +177,7 @@ func TestPositionFromBeforeAnEmptiedStream(t *testing.T) {
 	purge()
 	p := follow(t, f, s, "h.room")
 	say(t, f, "h.other", "x")
-	follow(t, f, s, "h.other") // its message says how far the stream goes
+	follow(t, f, s, "h.other") // its message reveals the stream's last sequence number
 	natstest.Eventually(t, "the node knows that nothing came up to 4", func() (known bool) {
 		onChannel(t, f, "h.room", func(l *tracker, c *channel) {
 			l.checkChannel(c)
@@ -191,8 +194,9 @@ func TestPositionFromBeforeAnEmptiedStream(t *testing.T) {
 	}
 }
 
-// Who comes to another node with a position where the channel was empty is
-// recovered there, as long as the stream goes back so far.
+// TestPositionOfAnEmptyChannelIsGoodElsewhere verifies that a position in an empty channel
+// can be recovered on another node, as long as the stream still reaches back to that
+// position.
 func TestPositionOfAnEmptyChannelIsGoodElsewhere(t *testing.T) {
 	cfg := emptyable(t)
 	s := newStory(t)
@@ -215,11 +219,12 @@ func TestPositionOfAnEmptyChannelIsGoodElsewhere(t *testing.T) {
 	if got := catchUp(t, g, "h.room", p); got.err != nil || got.recovered {
 		t.Errorf("after a purge: got %+v, want not recovered", got)
 	}
-	closeFabric(t, g) // before the server stops
+	closeFabric(t, g) // close before the server stops
 }
 
-// recreate deletes a stream and makes it again. The fabric may do so at the same
-// time, and of two at once NATS refuses one: error creating store for stream.
+// recreate deletes a stream and creates it again. The fabric may create the stream
+// concurrently, in which case NATS rejects one of the two requests with "error creating
+// store for stream".
 func recreate(t *testing.T, nc *nats.Conn, name string) {
 	t.Helper()
 	js, err := jetstream.New(nc)
@@ -244,7 +249,7 @@ func TestRecreatedStreamHasAnotherEpoch(t *testing.T) {
 	say(t, f, "h.room", numbers(1, 5)...)
 	s.wait("h.room", numbers(1, 5)...)
 	recreate(t, natstest.Connect(t, f.URL()), "HW_hw_h_all")
-	say(t, f, "h.room", "a") // number 1 again
+	say(t, f, "h.room", "a") // reuses sequence number 1
 	natstest.Eventually(t, "the loss is told", func() bool { return s.snapshot("h.room").lost == 1 })
 	say(t, f, "h.room", "b")
 	natstest.Eventually(t, "it goes on", func() bool {
@@ -259,10 +264,10 @@ func TestRecreatedStreamHasAnotherEpoch(t *testing.T) {
 	}
 }
 
-// TestRecreatedStreamWithoutListeners: a node that follows no channel of a stream
-// takes its name from the last look. It gave positions in the new stream the
-// epoch of the old one, and so found clients of the old one up to date. The
-// simulator found it (sim/model: a purge, and then a deploy).
+// TestRecreatedStreamWithoutListeners verifies that a node detects a recreated stream even
+// if it subscribes to none of the stream's channels. Otherwise the node would use the
+// cached epoch for positions in the new stream, and would consider clients of the old
+// stream up to date.
 func TestRecreatedStreamWithoutListeners(t *testing.T) {
 	testkit.SkipIfShort(t)
 	s := newStory(t)
@@ -301,8 +306,8 @@ func TestDeletedStreamIsMadeAgain(t *testing.T) {
 	s.wait("h.room", "2")
 }
 
-// external opens a node that keeps the newest publications of h.> in ns, so many, and
-// follows h.room.
+// external opens a node that uses the server ns and subscribes it to h.room. The stream
+// retains the given number of publications for each channel in h.>.
 func external(t *testing.T, ns *server.Server, dialer nats.CustomDialer, keeps int) (*Fabric, *story) {
 	t.Helper()
 	cfg := externalConfig(ns.ClientURL())
@@ -315,7 +320,8 @@ func external(t *testing.T, ns *server.Server, dialer nats.CustomDialer, keeps i
 	return f, s
 }
 
-// stopUnder stops the server of f, which has noticed it afterwards. It returns the port.
+// stopUnder stops the server s and waits until f detects the outage. It returns the
+// server's port.
 func stopUnder(t *testing.T, f *Fabric, s *server.Server) int {
 	t.Helper()
 	at := port(s)
@@ -324,8 +330,7 @@ func stopUnder(t *testing.T, f *Fabric, s *server.Server) int {
 	return at
 }
 
-// rewind stops the server, puts an older copy of its store in place, and
-// starts it again.
+// rewind stops the server, replaces its store with an older copy, and restarts it.
 func rewind(t *testing.T, s *server.Server, dir, copied string) *server.Server {
 	t.Helper()
 	p := port(s)
@@ -339,8 +344,9 @@ func rewind(t *testing.T, s *server.Server, dir, copied string) *server.Server {
 	return storedServer(t, p, dir)
 }
 
-// A server that lost the end of its stream, as after a power failure, gives
-// numbers out twice. Connected clients are told, and old positions refused.
+// TestRewoundStream simulates a power failure, after which a server has lost the end of its
+// stream and reuses sequence numbers. It verifies that connected clients are notified and
+// old positions are rejected.
 func TestRewoundStream(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
@@ -395,13 +401,14 @@ func TestRewoundStream(t *testing.T) {
 				t.Errorf("position in what was lost: got %+v, want not recovered", got)
 			}
 			nc.Close()
-			closeFabric(t, f) // before the server stops
+			closeFabric(t, f) // close before the server stops
 		})
 	}
 }
 
-// TestRewoundStreamThatGrewAsLong: what comes next seems to follow the last message, and
-// follows another one with its number.
+// TestRewoundStreamThatGrewAsLong verifies that a rewind is detected even if the stream has
+// grown back to its previous length. The next message then appears to follow the node's
+// last message, but actually follows a different message with the same sequence number.
 func TestRewoundStreamThatGrewAsLong(t *testing.T) {
 	testkit.SkipIfShort(t)
 	dir, copied := filepath.Join(t.TempDir(), "js"), filepath.Join(t.TempDir(), "copy")
@@ -418,7 +425,7 @@ func TestRewoundStreamThatGrewAsLong(t *testing.T) {
 	eventuallyStored(t, f)
 	say(t, f, "h.room", numbers(4, 6)...)
 	s.wait("h.room", numbers(1, 6)...)
-	compareNever(t, f) // only the next message can tell
+	compareNever(t, f) // only the next message can reveal the rewind
 
 	stopUnder(t, f, ns)
 	g.hold()
@@ -435,7 +442,7 @@ func TestRewoundStreamThatGrewAsLong(t *testing.T) {
 			}
 		}
 	}
-	press("a", "b", "c") // 4 to 6 once more
+	press("a", "b", "c") // reuses sequence numbers 4 to 6
 	g.cut()
 	eventuallyReady(t, f)
 	press("d")
@@ -443,11 +450,12 @@ func TestRewoundStreamThatGrewAsLong(t *testing.T) {
 		t.Fatalf("got %+v, want the loss of a, b and c told", s.snapshot("h.room"))
 	}
 	nc.Close()
-	closeFabric(t, f) // before the server stops
+	closeFabric(t, f) // close before the server stops
 }
 
-// TestNoLossAfterARestart: a channel of which only the newest message is kept misses
-// nothing when NATS restarts, whatever its stream has removed since.
+// TestNoLossAfterARestart verifies that a NATS restart causes no loss on a channel that
+// retains only its newest message, regardless of what the stream has removed in the
+// meantime.
 func TestNoLossAfterARestart(t *testing.T) {
 	testkit.SkipIfShort(t)
 	dir := t.TempDir()
@@ -465,10 +473,11 @@ func TestNoLossAfterARestart(t *testing.T) {
 	if n := s.snapshot("h.room").lost; n != 0 {
 		t.Errorf("got %d losses, want none", n)
 	}
-	closeFabric(t, f) // before the server stops
+	closeFabric(t, f) // close before the server stops
 }
 
-// While NATS is away nothing is lost, and afterwards all of it comes.
+// TestServerRestartLosesNothing verifies that publications stored while the node is
+// disconnected are all delivered after it reconnects.
 func TestServerRestartLosesNothing(t *testing.T) {
 	testkit.SkipIfShort(t)
 	dir := t.TempDir()
@@ -477,7 +486,7 @@ func TestServerRestartLosesNothing(t *testing.T) {
 	f, s := external(t, ns, g, 100)
 	say(t, f, "h.room", "1")
 	p := stopUnder(t, f, ns)
-	g.hold() // the node comes back later than the others
+	g.hold() // the node reconnects later than the other clients
 	ns = storedServer(t, p, dir)
 	nc := natstest.Connect(t, ns.ClientURL())
 	js, err := jetstream.New(nc)
@@ -495,10 +504,11 @@ func TestServerRestartLosesNothing(t *testing.T) {
 		t.Errorf("got %d losses, want none", n)
 	}
 	nc.Close()
-	closeFabric(t, f) // before the server stops
+	closeFabric(t, f) // close before the server stops
 }
 
-// What waits for a message that is missing is bounded; the stream has it all.
+// TestHeldMessagesOverflow verifies that the buffer used during a gap repair is bounded,
+// and that the dropped messages are read from the stream.
 func TestHeldMessagesOverflow(t *testing.T) {
 	const dropped = 500
 	s, f := healLate(t, DefaultRecoveryMessages, 10_000, maxHeldMessages+dropped)
@@ -508,37 +518,40 @@ func TestHeldMessagesOverflow(t *testing.T) {
 	}
 }
 
-// Only what a node missed counts as missed, not what came while the stream could not
-// be read: a busy channel would be told lost for one message.
+// TestOneLostMessageOfABusyChannelIsHealed verifies that messages received during a gap
+// repair do not count as missed. Otherwise a single missing message on a busy channel would
+// be reported as a loss.
 func TestOneLostMessageOfABusyChannelIsHealed(t *testing.T) {
 	s, _ := healLate(t, 300, 10_000, 800)
 	s.wait("h.room", numbers(1, 802)...)
 }
 
-// The same when the stream has removed the message: what is left of the channel is
-// no proof that nothing is missing before it.
+// TestOneRemovedMessageOfABusyChannelIsToldLost verifies that a loss is reported if the
+// stream has already removed the missing message. The remaining messages do not prove that
+// nothing is missing before them.
 func TestOneRemovedMessageOfABusyChannelIsToldLost(t *testing.T) {
 	s, _ := healLate(t, 300, 700, 800)
 	natstest.Eventually(t, "the loss is told", func() bool { return s.snapshot("h.room").lost == 1 })
 }
 
-// healLate loses the second message of h.room, has more come, and only then has the
-// stream read, which keeps some of a channel. A heal may bring limit messages.
+// healLate drops the second message of h.room and publishes additional messages before it
+// lets the repair read the stream. Its numeric arguments are the recovery limit, the number
+// of messages retained per channel, and the number of additional messages.
 func healLate(t *testing.T, limit, keeps, more int) (*story, *Fabric) {
 	t.Helper()
 	drops := new(loser)
 	cfg := storedConfig(t)
 	cfg.RecoveryMessages, cfg.Classes[0].MaxMessages, cfg.dropLive = limit, keeps, drops.drop
-	cfg.PendingMessages = DefaultPendingMessages // all come at once
+	cfg.PendingMessages = DefaultPendingMessages // all messages arrive in one burst
 	s := newStory(t)
 	f := openFabric(t, cfg, s)
 	eventuallyStored(t, f)
-	say(t, f, "h.other", "x") // the stream begins with it, whatever is removed of h.room
+	say(t, f, "h.other", "x") // stays at the start of the stream when messages of h.room are removed
 	follow(t, f, s, "h.room")
 	say(t, f, "h.room", "1")
 	s.wait("h.room", "1")
 	onChannel(t, f, "h.room", func(_ *tracker, c *channel) {
-		c.state = stateRepairing // by a read that has no answer
+		c.state = stateRepairing // simulates a read that gets no response
 		c.nextRequest()
 	})
 	drops.left.Store(1)
@@ -565,7 +578,7 @@ func TestFetchesAreBounded(t *testing.T) {
 	s := newStory(t)
 	f := openFabric(t, cfg, s)
 	eventuallyStored(t, f)
-	p := follow(t, f, s, "h.room") // takes the first token
+	p := follow(t, f, s, "h.room") // uses the rate limiter's first token
 	errs := make(chan error, 10)
 	for range 10 {
 		f.Fetch("acme", "h.other", &clientv1.Position{Incarnation: p.Incarnation, Seq: 1}, func(_ []*clientv1.Publication, _ bool, err error) { errs <- err })
@@ -582,7 +595,8 @@ func TestFetchesAreBounded(t *testing.T) {
 	}
 }
 
-// A crowd that comes back to one channel is served by one read.
+// TestFetchesShareReads verifies that a single read serves many clients that resume the
+// same channel.
 func TestFetchesShareReads(t *testing.T) {
 	s := newStory(t)
 	f := openFabric(t, storedConfig(t), s)
@@ -613,7 +627,8 @@ func TestFetchesShareReads(t *testing.T) {
 	}
 }
 
-// Followers answer resumes while the stream has no leader.
+// TestResumeWithoutAStreamLeader verifies that followers serve resumes while the stream has
+// no leader.
 func TestResumeWithoutAStreamLeader(t *testing.T) {
 	testkit.SkipIfShort(t)
 	c := newTrio(t)
@@ -640,10 +655,11 @@ func TestResumeWithoutAStreamLeader(t *testing.T) {
 	})
 	say(t, f, "h.room", "10")
 	s.wait("h.room", numbers(1, 10)...)
-	closeFabric(t, f) // before the servers stop
+	closeFabric(t, f) // close before the servers stop
 }
 
-// A publication that no stream takes is an error that may be tried again.
+// TestPublishWithoutAStream verifies that a publication fails with a temporary error if no
+// stream accepts it.
 func TestPublishWithoutAStream(t *testing.T) {
 	ns := natstest.RunServer(t, -1, nil) // without JetStream
 	cfg := externalConfig(ns.ClientURL())
@@ -661,7 +677,7 @@ func TestPublishWithoutAStream(t *testing.T) {
 	}
 	defer p.Close()
 	wantError(t, p.Store(t.Context(), "acme", "h.room", nil), status.CodeUnavailable, true)
-	closeFabric(t, f) // before the server stops
+	closeFabric(t, f) // close before the server stops
 }
 
 func TestPublisherStores(t *testing.T) {
@@ -683,12 +699,13 @@ func TestPublisherStores(t *testing.T) {
 	wantError(t, p.Store(t.Context(), "acme", "h..room", nil), status.CodeBadName, false)
 }
 
-// sweepAlways has a node sweep however few channels wait.
+// sweepAlways makes a node use a sweep no matter how few channels are waiting.
 func sweepAlways(f *Fabric) {
 	f.history.Reader.Do(func() { f.history.Reader.SweepThreshold = 1 })
 }
 
-// Many channels that are read at the same time are swept.
+// TestSweepReadsManyChannels verifies that concurrent fetches for many channels are served
+// by a sweep.
 func TestSweepReadsManyChannels(t *testing.T) {
 	cfg := storedConfig(t)
 	cfg.RecoveryMessages = 8
@@ -708,7 +725,7 @@ func TestSweepReadsManyChannels(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for range 20 { // more than one may be sent
+	for range 20 { // exceeds the recovery limit
 		if err := pub.Store(t.Context(), "acme", "h.c7", nil); err != nil {
 			t.Fatal(err)
 		}
@@ -721,7 +738,7 @@ func TestSweepReadsManyChannels(t *testing.T) {
 	results := make(chan result, channels)
 	before := f.Stats().StreamReads
 	reader, held, asked := f.history.Reader, make(chan struct{}), make(chan struct{})
-	reader.Do(func() { close(held); <-asked }) // or the first ones are read alone
+	reader.Do(func() { close(held); <-asked }) // otherwise the first channels would be read individually
 	<-held
 	for i := range channels {
 		since := &clientv1.Position{Incarnation: p.Incarnation, Seq: uint64(i + 1)}
@@ -747,7 +764,7 @@ func TestSweepReadsManyChannels(t *testing.T) {
 			t.Errorf("channel %d: got %q, %v", r.channel, r.texts, r.ok)
 		}
 	}
-	if reads := f.Stats().StreamReads - before; reads > 20 { // 4 or 5, unless one has to be read again
+	if reads := f.Stats().StreamReads - before; reads > 20 { // normally 4 or 5, unless a read is retried
 		t.Errorf("got %d reads for %d channels", reads, channels)
 	}
 }

@@ -19,8 +19,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// Config is a node with an embedded server and two classes: channels
-// below "h" have history, the others not.
+// storedConfig returns the configuration of a node with an embedded server. Only the
+// channels that match h.> have history.
 func storedConfig(t *testing.T) Config {
 	cfg := testConfig()
 	cfg.Embedded.JetStream, cfg.Embedded.StoreDir = true, t.TempDir()
@@ -28,41 +28,42 @@ func storedConfig(t *testing.T) Config {
 	return cfg
 }
 
-// emptyable is Config with a stream that tests can remove messages from,
-// as age does.
+// emptyable is like storedConfig, but lets tests remove messages from the stream to
+// simulate expiry.
 func emptyable(t *testing.T) Config {
 	cfg := storedConfig(t)
 	cfg.removable = true
 	return cfg
 }
 
-// historyClass keeps 100 publications of each channel.
+// historyClass returns a class that retains 100 publications per channel.
 func historyClass(pattern string) history.Class {
 	return history.Class{Pattern: pattern, History: true, MaxMessages: 100, MaxBytes: 16 << 20}
 }
 
-// story is a Receiver that checks what it gets of channels with history as
-// the contract says: without a gap, in order, once, or Lost first.
+// story is a Receiver that verifies the delivery guarantee for channels with history.
+// Publications must arrive once and in order, and every gap must be announced by a call to
+// Lost.
 type story struct {
 	sink
 	t *testing.T
 
-	mu                sync.Mutex
-	handleEpochChange *sync.Cond
-	channels          map[string]*chapter
+	mu       sync.Mutex
+	changed  *sync.Cond
+	channels map[string]*chapter
 }
 
-// chapter is one channel's.
+// chapter holds the publications that a story has received for one channel.
 type chapter struct {
 	at    *clientv1.Position // nil until subscribed
-	texts []string           // after at, and after each loss
+	texts []string           // payloads received since the subscription or the last loss
 	seqs  []uint64
 	lost  int
 }
 
 func newStory(t *testing.T) *story {
 	s := &story{t: t, channels: make(map[string]*chapter)}
-	s.handleEpochChange = sync.NewCond(&s.mu)
+	s.changed = sync.NewCond(&s.mu)
 	return s
 }
 
@@ -87,7 +88,7 @@ func (s *story) Deliver(_ string, p *clientv1.Publication) {
 		s.t.Errorf("%s: got %d after %d", channel, seq, c.seqs[n-1])
 	}
 	c.seqs, c.texts = append(c.seqs, seq), append(c.texts, string(data))
-	s.handleEpochChange.Broadcast()
+	s.changed.Broadcast()
 }
 
 func (s *story) Lost(_, channel string, p *clientv1.Position) {
@@ -96,10 +97,11 @@ func (s *story) Lost(_, channel string, p *clientv1.Position) {
 	c := s.chapter(channel)
 	c.at, c.seqs, c.texts = p, nil, nil
 	c.lost++
-	s.handleEpochChange.Broadcast()
+	s.changed.Broadcast()
 }
 
-// joined is called from ready, on the goroutine that delivers.
+// joined records the channel's starting position. It is called from the ready callback, on
+// the dispatch goroutine.
 func (s *story) joined(channel string, p *clientv1.Position) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -114,7 +116,7 @@ func (s *story) snapshot(channel string) chapter {
 	return c
 }
 
-// wait waits until the texts of a channel are these.
+// wait blocks until the channel has received exactly the given payloads.
 func (s *story) wait(channel string, want ...string) {
 	s.t.Helper()
 	if !natstest.Poll(func() bool { return strings.Join(s.snapshot(channel).texts, " ") == strings.Join(want, " ") }) {
@@ -149,7 +151,7 @@ func tryFollow(t *testing.T, f *Fabric, s *story, channel string) (*clientv1.Pos
 	return r.p, r.err
 }
 
-// fetched is the outcome of one Fetch.
+// fetched is the result of one Fetch call.
 type fetched struct {
 	texts     []string
 	recovered bool
@@ -169,7 +171,7 @@ func catchUp(t *testing.T, f *Fabric, channel string, since *clientv1.Position) 
 	return natstest.Take(t, "fetch of "+channel, done)
 }
 
-// wantFetch checks an answer that has to be whole.
+// wantFetch verifies that a Fetch recovered exactly the given payloads.
 func wantFetch(t *testing.T, got fetched, want ...string) {
 	t.Helper()
 	if got.err != nil || !got.recovered || strings.Join(got.texts, " ") != strings.Join(want, " ") {
@@ -177,7 +179,7 @@ func wantFetch(t *testing.T, got fetched, want ...string) {
 	}
 }
 
-// numbers are "from" to "to" as texts.
+// numbers returns the integers in the given inclusive range as strings.
 func numbers(from, to int) (texts []string) {
 	for i := from; i <= to; i++ {
 		texts = append(texts, fmt.Sprint(i))
@@ -185,18 +187,19 @@ func numbers(from, to int) (texts []string) {
 	return texts
 }
 
-// say publishes texts to a channel with history, each once the last is stored.
+// say publishes texts to a channel with history. It waits for each to be stored before it
+// sends the next.
 func say(t *testing.T, f *Fabric, channel string, texts ...string) {
 	t.Helper()
 	for _, text := range texts {
-		key, err := rand.Text(), error(nil) // one without an answer may be there, and is not to come twice
+		key, err := rand.Text(), error(nil) // an unacknowledged attempt may have been stored, so deduplicate retries
 		if !natstest.Poll(func() bool { err = publishOnce(t, f, "acme", channel, key, text, nil); return err == nil }) {
 			t.Fatalf("publish %s to %s: %v", text, channel, err)
 		}
 	}
 }
 
-// eventuallyStored waits until the streams of f work.
+// eventuallyStored waits until the streams of f are usable.
 func eventuallyStored(t *testing.T, f *Fabric) {
 	t.Helper()
 	if !natstest.Poll(func() bool { return f.history.Ready() == nil }) {
@@ -204,7 +207,8 @@ func eventuallyStored(t *testing.T, f *Fabric) {
 	}
 }
 
-// StreamOf is the stream behind a class of an application's connection.
+// TestHistoryFromPublishToFetch verifies that publications are delivered live and can be
+// fetched from an earlier position.
 func TestHistoryFromPublishToFetch(t *testing.T) {
 	s := newStory(t)
 	f := openFabric(t, storedConfig(t), s)
@@ -218,14 +222,14 @@ func TestHistoryFromPublishToFetch(t *testing.T) {
 	wantFetch(t, catchUp(t, f, "h.room", at))
 	wantFetch(t, catchUp(t, f, "h.room", begin), numbers(1, 5)...)
 
-	// Another epoch, and one beyond the end.
+	// Positions from another epoch or past the end are not recovered.
 	if got := catchUp(t, f, "h.room", &clientv1.Position{Incarnation: "x", Seq: 1}); got.recovered || got.err != nil {
 		t.Errorf("other epoch: got %+v", got)
 	}
 	if got := catchUp(t, f, "h.room", &clientv1.Position{Incarnation: begin.Incarnation, Seq: 99}); got.recovered || got.err != nil {
 		t.Errorf("beyond the end: got %+v", got)
 	}
-	// A channel of no class.
+	// A channel that matches no class has no history.
 	if got := catchUp(t, f, "room", at); got.recovered || got.err != nil || got.texts != nil {
 		t.Errorf("no history: got %+v", got)
 	}
@@ -240,7 +244,7 @@ func TestApplicationPublishesWithAnyClient(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Headers of the server's own names must not fool the nodes.
+	// Nodes must ignore publisher headers that have the same names as the server's headers.
 	m := &nats.Msg{Subject: "hw.pub.acme.h.room", Data: []byte("a"), Header: nats.Header{
 		"Nats-Sequence": {"77"}, "Nats-Last-Sequence": {"76"}, "Nats-Stream": {"X"}, "Status": {"404"}, "Nats-Msg-Id": {"1"}}}
 	for range 3 { // the last two are duplicates
@@ -263,7 +267,7 @@ func TestSubscribeBeginsAtTheEndOfTheStream(t *testing.T) {
 	if p.Seq != 3 {
 		t.Errorf("got position %d, want 3", p.Seq)
 	}
-	// An empty channel begins where the stream is.
+	// An empty channel starts at the stream's current position.
 	if p := follow(t, f, s, "h.empty"); p.Seq != 3 {
 		t.Errorf("empty channel: got position %d, want 3", p.Seq)
 	}
@@ -303,7 +307,7 @@ func TestTooFarBehindIsNotRecovered(t *testing.T) {
 	say(t, f, "h.big", strings.Repeat("x", 60), strings.Repeat("y", 60))
 	s.wait("h.room", numbers(1, 9)...)
 	natstest.Eventually(t, "both big ones came", func() bool { return len(s.snapshot("h.big").texts) == 2 })
-	// All at once, so that one round has to serve them.
+	// Fetch concurrently, so that a single round has to serve all requests.
 	type result struct {
 		since uint64
 		got   int
@@ -345,7 +349,7 @@ func TestStreamIsMadeAndUpdated(t *testing.T) {
 	_, err := tryFollow(t, f, s, "h.room")
 	wantError(t, err, status.CodeUnavailable, true)
 	wantError(t, publish(f, "acme", "h.room", nil), status.CodeUnavailable, true)
-	eventuallyReady(t, f) // fire works
+	eventuallyReady(t, f) // channels without history work
 	leads.Store("yes", true)
 	eventuallyStored(t, f)
 	p := follow(t, f, s, "h.room")

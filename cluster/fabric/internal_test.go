@@ -13,10 +13,10 @@ import (
 	"hawser/tests/testkit"
 )
 
-// heard is one call of a listener.
+// heard records one call to a listener.
 type heard struct{ subject, data string }
 
-// listen collects what comes on subject until the test ends.
+// listen collects the messages on subject until the test ends.
 func listen(t *testing.T, f *Fabric, subject string) <-chan heard {
 	t.Helper()
 	got := make(chan heard, 100)
@@ -29,7 +29,7 @@ func listen(t *testing.T, f *Fabric, subject string) <-chan heard {
 	return got
 }
 
-// settle waits until the server has all subscriptions of the control link.
+// settle waits until the server has registered all subscriptions of the control link.
 func settle(t *testing.T, f *Fabric) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), natstest.Patience)
@@ -46,8 +46,7 @@ func mustTell(t *testing.T, f *Fabric, subject, data string) {
 	}
 }
 
-// twoNodes are nodes on one NATS server that permits them what PROTOCOL.md
-// says.
+// twoNodes opens two nodes that share one external NATS server.
 func twoNodes(t *testing.T) (a, b *Fabric) {
 	t.Helper()
 	url := natstest.RunServer(t, server.RANDOM_PORT, nil).ClientURL()
@@ -78,7 +77,8 @@ func TestTellReachesListeners(t *testing.T) {
 	}
 }
 
-// TestListenOneOfAQueue: each message goes to one listener of a queue.
+// TestListenOneOfAQueue verifies that each message goes to exactly one listener in a queue
+// group.
 func TestListenOneOfAQueue(t *testing.T) {
 	a, b := twoNodes(t)
 	const messages = 40
@@ -122,7 +122,7 @@ func TestAskIsAnswered(t *testing.T) {
 		t.Errorf("got %q, %v, want yes n3", answer, err)
 	}
 	done := make(chan string, 1)
-	go func() { // ends with the answer below, which the test waits for
+	go func() { // exits after the response below, which the test waits for
 		answer, err := a.Ask(t.Context(), "later", nil)
 		done <- string(answer)
 		if err != nil {
@@ -148,14 +148,14 @@ func TestAskFails(t *testing.T) {
 	if e := wantError(t, err, status.CodeUnavailable, true); !strings.Contains(e.Message, "no node is listening on confirm.n2") {
 		t.Errorf("got %q, want it to say that nobody listens", e.Message)
 	}
-	listen(t, f, "confirm.*") // never answers
+	listen(t, f, "confirm.*") // never responds
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	_, err = f.Ask(ctx, "confirm.n2", nil)
 	wantError(t, err, status.CodeTimeout, true)
 
 	failed := make(chan error, 1)
-	go func() { // ends with Close
+	go func() { // exits when the fabric is closed
 		_, err := f.Ask(context.WithoutCancel(t.Context()), "confirm.n2", nil)
 		failed <- err
 	}()
@@ -184,7 +184,8 @@ func TestInternalSubjects(t *testing.T) {
 	wantError(t, err, status.CodeBadName, false)
 }
 
-// TestListenEnds: after stop nothing comes, and stop may be repeated.
+// TestListenEnds verifies that no messages arrive after stop is called, and that stop can
+// be called twice.
 func TestListenEnds(t *testing.T) {
 	f := openFabric(t, testConfig(), newRecorder())
 	other := listen(t, f, "other")
@@ -207,7 +208,8 @@ func TestListenEnds(t *testing.T) {
 	}
 }
 
-// TestInternalSurvivesReconnect: listeners come back with NATS.
+// TestInternalSurvivesReconnect verifies that listeners receive messages again after NATS
+// restarts.
 func TestInternalSurvivesReconnect(t *testing.T) {
 	testkit.SkipIfShort(t)
 	s := natstest.RunServer(t, server.RANDOM_PORT, nil)
@@ -232,10 +234,10 @@ func TestInternalSurvivesReconnect(t *testing.T) {
 		t.Errorf("got %v, want again", beat)
 	}
 	natstest.Take(t, "what was asked for while NATS was down", late)
-	closeFabric(t, f) // before its server stops
+	closeFabric(t, f) // close before the server stops
 }
 
-// listenDown is listen while NATS is down.
+// listenDown is like listen, but can be called while NATS is down.
 func listenDown(t *testing.T, f *Fabric, subject string) <-chan heard {
 	t.Helper()
 	got := make(chan heard, 10)
@@ -247,8 +249,9 @@ func listenDown(t *testing.T, f *Fabric, subject string) <-chan heard {
 	return got
 }
 
-// TestInternalAnswersInboxesOnly: who asks chooses the reply subject, and a
-// node may publish more than he.
+// TestInternalAnswersInboxesOnly verifies that responses are sent only to inboxes. The
+// requester chooses the reply subject, and a node has broader permissions than the
+// requester.
 func TestInternalAnswersInboxesOnly(t *testing.T) {
 	f := openFabric(t, testConfig(), newRecorder())
 	asked := make(chan struct{}, 2)
@@ -276,7 +279,8 @@ func TestInternalAnswersInboxesOnly(t *testing.T) {
 	}
 }
 
-// TestInternalOverflow: a listener that blocks loses messages, which count.
+// TestInternalOverflow verifies that messages are dropped and counted while a listener is
+// blocked.
 func TestInternalOverflow(t *testing.T) {
 	f := openFabric(t, testConfig(), newRecorder())
 	entered, release := make(chan struct{}, 1), make(chan struct{})

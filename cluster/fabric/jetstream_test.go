@@ -11,7 +11,8 @@ import (
 	"hawser/cluster/fabric/natstest"
 )
 
-// leafnode runs a server below a hub that has JetStream in the domain hub.
+// leafnode starts a leaf node that is connected to a hub server. The hub runs JetStream in
+// the domain "hub".
 func leafnode(t *testing.T, change func(*server.Options)) *server.Server {
 	t.Helper()
 	at := freeAddress(t)
@@ -26,7 +27,8 @@ func leafnode(t *testing.T, change func(*server.Options)) *server.Server {
 	})
 }
 
-// historyAt publishes to a channel with history at an external NATS, and reads it.
+// historyAt publishes to a channel with history on an external NATS server, and reads the
+// publications back.
 func historyAt(t *testing.T, cfg Config) {
 	t.Helper()
 	cfg.Classes = history.Classes{historyClass("h.>")}
@@ -39,15 +41,16 @@ func historyAt(t *testing.T, cfg Config) {
 	s.wait("h.room", "1", "2")
 }
 
-// A client of a leafnode reaches the streams of the hub in a domain of their
-// own.
+// TestHistoryInADomain verifies that a node connected to a leaf node can use the hub's
+// streams through a JetStream domain.
 func TestHistoryInADomain(t *testing.T) {
 	cfg := testConfig()
 	cfg.URL, cfg.JetStreamDomain = leafnode(t, func(*server.Options) {}).ClientURL(), "hub"
 	historyAt(t, cfg)
 }
 
-// A leafnode with JetStream of its own says that it is a cluster, and is alone.
+// TestHistoryAtALoneLeafnode verifies that history works on a standalone leaf node that
+// runs its own JetStream. Such a server reports that it is part of a cluster.
 func TestHistoryAtALoneLeafnode(t *testing.T) {
 	cfg := testConfig()
 	cfg.URL = leafnode(t, func(o *server.Options) {

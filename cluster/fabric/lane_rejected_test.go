@@ -11,8 +11,8 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// TestSubscribeBeyondNATSLimit: a connection that may have few subscriptions has
-// those channels refused that it cannot have, and delivers the others.
+// TestSubscribeBeyondNATSLimit verifies that subscriptions over the NATS limit are
+// rejected, and that the other channels still receive messages.
 func TestSubscribeBeyondNATSLimit(t *testing.T) {
 	const most, channels = 30, 100
 	s := natstest.RunServer(t, -1, func(o *server.Options) { o.MaxSubs = most })
@@ -60,5 +60,5 @@ func TestSubscribeBeyondNATSLimit(t *testing.T) {
 			t.Errorf("got a publication to %s, which was refused", d.name)
 		}
 	}
-	closeFabric(t, f) // before the server stops
+	closeFabric(t, f) // close before the server stops
 }

@@ -14,10 +14,10 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// TestMain fails the package when goroutines are left after its tests.
+// TestMain runs the tests and fails if they leak goroutines.
 func TestMain(m *testing.M) { os.Exit(natstest.RunTests(m)) }
 
-// TestBroker: a fabric is what the actors take a broker for.
+// TestBroker runs the actors' broker conformance tests against a Fabric.
 func TestBroker(t *testing.T) {
 	brokertest.Run(t, func(t *testing.T) brokertest.Subject {
 		node := newRecorder()
@@ -32,8 +32,8 @@ func TestBroker(t *testing.T) {
 	})
 }
 
-// testConfig is an embedded server without streams, on a free port, with
-// short times.
+// testConfig returns a configuration with short timeouts and an embedded server that runs
+// on a free port without JetStream.
 func testConfig() Config {
 	cfg := DefaultConfig()
 	cfg.NodeID = "n1"
@@ -46,7 +46,7 @@ func testConfig() Config {
 	return cfg
 }
 
-// openFabric opens a fabric that the test closes at its end.
+// openFabric opens a fabric and closes it when the test ends.
 func openFabric(t *testing.T, cfg Config, receiver Receiver) *Fabric {
 	t.Helper()
 	f, err := Open(t.Context(), cfg, receiver)
@@ -66,7 +66,7 @@ func closeFabric(t *testing.T, f *Fabric) {
 	}
 }
 
-// delivery is one call of a Receiver.
+// delivery records one call to a Receiver.
 type delivery struct {
 	kind         bus.Kind
 	tenant, name string
@@ -74,8 +74,8 @@ type delivery struct {
 	data         string
 }
 
-// recorder is a Receiver that keeps what came. held says which users and
-// sessions this node has.
+// recorder is a Receiver that records all deliveries. Its held field lists the users and
+// sessions on this node.
 type recorder struct {
 	got  chan delivery
 	mu   sync.Mutex
@@ -116,7 +116,7 @@ func (r *recorder) DeliverSession(tenant, session string, data []byte) bool {
 	return r.holds(tenant, session) > 0
 }
 
-// subscribe waits until the channel is live.
+// subscribe subscribes to a channel and waits until the subscription is ready.
 func subscribe(t *testing.T, f *Fabric, tenant, channel string) {
 	t.Helper()
 	if err := trySubscribe(t, f, tenant, channel); err != nil {
@@ -131,14 +131,15 @@ func trySubscribe(t *testing.T, f *Fabric, tenant, channel string) error {
 	return natstest.Take(t, "ready of "+channel, ready)
 }
 
-// publish waits until the publication is on its way, or stored.
+// publish sends a publication and waits until it is queued or, for a channel with history,
+// stored.
 func publish(f *Fabric, tenant, channel string, data []byte) error {
 	done := make(chan error, 2)
 	f.PublishChannel(tenant, &clientv1.Publication{Channel: channel, Data: data}, func(err error) { done <- err })
 	return <-done
 }
 
-// answer is the outcome of one Request.
+// answer is the result of one Request call.
 type answer struct {
 	data string
 	err  error
@@ -151,7 +152,7 @@ func request(t *testing.T, f *Fabric, tenant, method, user, session string, data
 	return natstest.Take(t, "answer of "+method, done)
 }
 
-// wantError checks code, text part and temporary of an *Error.
+// wantError verifies that err is a *status.Error with the given code and temporary flag.
 func wantError(t *testing.T, err error, code uint32, temporary bool) *status.Error {
 	t.Helper()
 	e, ok := err.(*status.Error)

@@ -24,7 +24,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// trio is a NATS cluster of three servers with streams.
+// trio is a NATS cluster of three servers with JetStream enabled.
 type trio struct {
 	t       *testing.T
 	options [3]*server.Options
@@ -57,7 +57,7 @@ func newTrio(t *testing.T) *trio {
 	return c
 }
 
-// freeAddress is an address that nobody listens on.
+// freeAddress returns an address that is not in use.
 func freeAddress(t *testing.T) string {
 	t.Helper()
 	l, err := freeport.Hold(testkit.Host(t))
@@ -77,7 +77,7 @@ func (c *trio) start(i int) {
 	if !s.ReadyForConnections(natstest.Patience) {
 		c.t.Fatal("server does not listen")
 	}
-	c.options[i].Port = port(s) // the same one next time
+	c.options[i].Port = port(s) // reuse the port after a restart
 	c.servers[i] = s
 }
 
@@ -109,19 +109,21 @@ func (c *trio) urls() string {
 	return strings.Join(all, ",")
 }
 
-// entry is one call of a node's Receiver for a channel, or of the test's own.
+// entry records one event on a channel, which is either a call to a node's Receiver or an
+// action of the test.
 type entry struct {
-	kind byte // 'a'fter a position, 'd'elivery, 'l'ost, 'e'nd of the subscription
+	kind byte // 'a' subscribed at a position, 'd' delivery, 'l' loss, 'e' unsubscribed
 	inc  string
 	seq  uint64
 	text string
 }
 
-// ledger is a Receiver that notes all, to be judged when the truth is known.
+// ledger is a Receiver that records every call, for later comparison with the stream's
+// contents.
 type ledger struct {
 	sink
 	mu      sync.Mutex
-	entries map[string][]entry // by channel
+	entries map[string][]entry // keyed by channel
 }
 
 func newLedger() *ledger { return &ledger{entries: make(map[string][]entry)} }
@@ -140,7 +142,8 @@ func (l *ledger) Lost(_, channel string, p *clientv1.Position) {
 	l.note(channel, entry{'l', p.Incarnation, p.Seq, ""})
 }
 
-// last is the newest position in a channel; ok false: not subscribed.
+// last returns the newest position in a channel. ok is false if the channel is not
+// subscribed.
 func (l *ledger) last(channel string) (p *clientv1.Position, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -158,7 +161,7 @@ func (l *ledger) last(channel string) (p *clientv1.Position, ok bool) {
 	return p, ok
 }
 
-// truth is what the stream took: for each channel the texts by number.
+// truth holds the publications that the stream stored, by channel and sequence number.
 type truth struct {
 	mu    sync.Mutex
 	texts map[string]map[uint64]string
@@ -179,7 +182,7 @@ func (r *truth) add(channel string, seq uint64, text string) {
 	r.order[channel] = append(r.order[channel], seq)
 }
 
-// next is the first number of a channel after seq; 0: none.
+// next returns the channel's first sequence number after seq, or 0 if there is none.
 func (r *truth) next(channel string, seq uint64) uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -191,8 +194,9 @@ func (r *truth) next(channel string, seq uint64) uint64 {
 	return 0
 }
 
-// check goes through what a node noted of a channel. It returns an error for
-// a gap, a repetition, a wrong order, or an end that is not the stream's.
+// check verifies the entries that a node recorded for a channel. It returns an error if
+// there is a gap, a duplicate or an out-of-order message, or if the entries end before the
+// stream does.
 func (r *truth) check(channel string, entries []entry) (lost int, err error) {
 	at, on := uint64(0), false
 	for i, e := range entries {
@@ -209,7 +213,7 @@ func (r *truth) check(channel string, entries []entry) (lost int, err error) {
 			at = max(at, e.seq)
 		case 'd':
 			if !on || e.seq <= at && i > 0 && entries[i-1].kind == 'a' {
-				continue // before the subscription
+				continue // predates the subscription
 			}
 			if want := r.next(channel, at); e.seq != want || e.text != r.texts[channel][want] {
 				return lost, fmt.Errorf("%s: entry %d: got %d %q after %d, want %d %q", channel, i, e.seq, e.text, at, want, r.texts[channel][want])
@@ -223,16 +227,16 @@ func (r *truth) check(channel string, entries []entry) (lost int, err error) {
 	return lost, nil
 }
 
-// resume is one Fetch and its answer.
+// resumed records one Fetch call and its result.
 type resumed struct {
 	node      int
 	channel   string
-	since, at uint64 // at: what the node had delivered before
+	since, at uint64 // the at field is the node's position before the call
 	seqs      []uint64
 	recovered bool
 }
 
-// check compares an answer with the truth.
+// checkResume compares the result of a Fetch with the stored publications.
 func (r *truth) checkResume(q resumed) error {
 	if !q.recovered {
 		return nil
@@ -250,13 +254,13 @@ func (r *truth) checkResume(q resumed) error {
 	return nil
 }
 
-// model is one run of two nodes at a cluster under random faults.
+// model is one test run in which two nodes use a NATS cluster under random faults.
 type model struct {
 	t        *testing.T
 	rng      *rand.Rand
 	cluster  *trio
 	gates    [2]*gate
-	loss     [2]*atomic.Uint64 // live messages that are dropped, of 256
+	loss     [2]*atomic.Uint64 // number of live messages dropped out of every 256
 	ledgers  [2]*ledger
 	nodes    [2]*Fabric
 	channels []string
@@ -264,7 +268,7 @@ type model struct {
 
 	mu      sync.Mutex
 	resumes []resumed
-	failed  int // resumes with an error
+	failed  int // number of resumes that returned an error
 }
 
 func newModel(t *testing.T, seed uint64, keep int) *model {
@@ -278,9 +282,9 @@ func newModel(t *testing.T, seed uint64, keep int) *model {
 		cfg.NodeID, cfg.Dialer = fmt.Sprintf("n%d", i+1), m.gates[i]
 		cfg.Classes = history.Classes{historyClass("h.>")}
 		cfg.Classes[0].MaxMessages = keep
-		cfg.RecoveryMessages = 1_000_000 // on a busy machine a node may be far behind
+		cfg.RecoveryMessages = 1_000_000 // on a busy machine, a node may fall far behind
 		dice, loss := rand.New(rand.NewPCG(seed, uint64(i+1))), m.loss[i]
-		cfg.DataConns = 1 // the dice are of one goroutine
+		cfg.DataConns = 1 // the random source is not safe for concurrent use
 		cfg.dropLive = func(*nats.Msg) bool { return dice.Uint64N(256) < loss.Load() }
 		m.nodes[i] = openFabric(t, cfg, m.ledgers[i])
 		eventuallyStored(t, m.nodes[i])
@@ -294,7 +298,7 @@ func newModel(t *testing.T, seed uint64, keep int) *model {
 	return m
 }
 
-// subscribe tries until it succeeds.
+// subscribe retries the subscription until it succeeds.
 func (m *model) subscribe(node int, channel string) {
 	m.t.Helper()
 	ok := natstest.Poll(func() bool {
@@ -312,7 +316,8 @@ func (m *model) subscribe(node int, channel string) {
 	}
 }
 
-// PublishLoop publishes until ctx ends, each message until it is stored.
+// publishLoop publishes until ctx is done. It retries each message until the message is
+// stored.
 func (m *model) publishLoop(ctx context.Context, nc *nats.Conn, channel string, rng *rand.Rand) {
 	js, err := jetstream.New(nc)
 	if err != nil {
@@ -336,12 +341,12 @@ func (m *model) publishLoop(ctx context.Context, nc *nats.Conn, channel string, 
 			return
 		}
 		if rng.IntN(8) == 0 {
-			ticks.Sleep(ctx, time.Duration(rng.IntN(40))*time.Millisecond) // load has to come in bursts
+			ticks.Sleep(ctx, time.Duration(rng.IntN(40))*time.Millisecond) // makes the load bursty
 		}
 	}
 }
 
-// resume asks a node for what came after some earlier position.
+// resume fetches the publications after a random earlier position from a random node.
 func (m *model) resume() {
 	node, channel := m.rng.IntN(len(m.nodes)), m.channels[m.rng.IntN(len(m.channels))]
 	m.ledgers[node].mu.Lock()
@@ -368,7 +373,7 @@ func (m *model) resume() {
 	})
 }
 
-// churn gives up a subscription and takes it again.
+// churn unsubscribes from a random channel and subscribes again.
 func (m *model) churn() {
 	node, channel := m.rng.IntN(len(m.nodes)), m.channels[m.rng.IntN(len(m.channels))]
 	m.ledgers[node].note(channel, entry{kind: 'e'})
@@ -376,7 +381,7 @@ func (m *model) churn() {
 	m.subscribe(node, channel)
 }
 
-// fault does one thing that must not lose a message.
+// fault injects one random fault, which must not cause any message to be lost.
 func (m *model) fault() string {
 	node, i := m.rng.IntN(len(m.nodes)), m.rng.IntN(3)
 	switch m.rng.IntN(7) {
@@ -409,7 +414,7 @@ func (m *model) fault() string {
 	return "stall"
 }
 
-// run does faults for a while and checks everything at the end.
+// run injects faults for the given number of steps and then verifies the results.
 func (m *model) run(steps int) (lost int) {
 	ctx, cancel := context.WithCancel(m.t.Context())
 	var publishers sync.WaitGroup
@@ -440,7 +445,8 @@ func (m *model) run(steps int) (lost int) {
 	return m.verdict()
 }
 
-// verdict waits until every node has all of every channel, and judges.
+// verdict waits until every node has caught up on every channel, and then verifies the
+// deliveries. It returns the number of reported losses.
 func (m *model) verdict() (lost int) {
 	for i := range m.nodes {
 		for _, channel := range m.channels {
@@ -465,9 +471,9 @@ func (m *model) verdict() (lost int) {
 	return lost
 }
 
-// TestModel runs two nodes and eight channels at a NATS cluster under random
-// faults. Nothing may be missing, repeated or out of order; as the stream keeps
-// all, nothing may be told lost either, and every resume succeeds.
+// TestModel runs two nodes and eight channels on a NATS cluster under random faults. It
+// verifies that no publication is missing, duplicated or out of order. The stream retains
+// everything, so no loss may be reported and every resume must succeed.
 func TestModel(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
@@ -488,8 +494,8 @@ func TestModel(t *testing.T) {
 	m.report(lost, unproven)
 }
 
-// TestModelWithTrimming is the same with a stream that keeps next to nothing:
-// losses happen, and each is told.
+// TestModelWithTrimming is like TestModel, but the stream retains very few messages. It
+// verifies that every resulting loss is reported.
 func TestModelWithTrimming(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
@@ -515,13 +521,14 @@ func (m *model) report(lost, unproven int) {
 		s := f.Stats()
 		m.t.Logf("node %d: heals %d, healed %d, lost %d, held dropped %d, checks %d, reads %d, errors %d, reconnects %d",
 			i+1, s.Heals, s.Healed, s.LostChannels, s.HeldDropped, s.HistoryChecks, s.StreamReads, s.StreamReadErrors, s.Reconnects)
-		closeFabric(m.t, f) // before the servers stop
+		closeFabric(m.t, f) // close before the servers stop
 	}
 	m.t.Logf("%d published; %d resumes, %d recovered, %d unproven, %d with an error; %d losses told",
 		published, len(m.resumes), recovered, unproven, m.failed, lost)
 }
 
-// Three nodes with embedded servers form one NATS cluster; one of them may go.
+// TestHistoryInAClusterOfEmbeddedServers verifies that three embedded servers form one NATS
+// cluster, and that history survives the loss of one server.
 func TestHistoryInAClusterOfEmbeddedServers(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()

@@ -13,7 +13,8 @@ import (
 	"hawser/cluster/fabric/natstest"
 )
 
-// Moving the leader's replica is the most disruptive move, because it needs an election.
+// TestMoveReplicaKeepsHistory verifies that history survives a replica move. It moves the
+// leader's replica, which is the most disruptive case because it requires an election.
 func TestMoveReplicaKeepsHistory(t *testing.T) {
 	skipShort(t)
 	t.Parallel()
@@ -55,7 +56,8 @@ func TestMoveReplicaKeepsHistory(t *testing.T) {
 		t.Errorf("move to a server without a tag: got %v, want %v", err, embedded.ErrMoveRejected)
 	}
 
-	// The epoch contains the creation time, which the new replica reports only as the leader.
+	// The epoch contains the stream's creation time. The new replica reports that time only
+	// when it is the leader.
 	nc := natstest.Connect(t, f.URL())
 	if !pollFor(time.Minute, func() bool {
 		if after, err = f.Placement(t.Context(), stream); err == nil && after.Leader != "N4" {

@@ -15,13 +15,13 @@ import (
 	"hawser/tests/testkit"
 )
 
-// leaf is the outcome of one History.
+// leaf is the result of one History call.
 type leaf struct {
 	h   *clientv1.History
 	err error
 }
 
-// texts are the data of a page.
+// texts returns the payloads of the page.
 func (l leaf) texts() (texts []string) {
 	for _, p := range l.h.GetPublications() {
 		texts = append(texts, string(p.Data))
@@ -36,7 +36,7 @@ func turn(t *testing.T, f *Fabric, q *clientv1.GetHistory) leaf {
 	return natstest.Take(t, "page of "+q.Channel, done)
 }
 
-// wantPage checks a page, and returns the position for the next.
+// wantPage verifies a page and returns the position for the next page.
 func wantPage(t *testing.T, l leaf, more, gap bool, want ...string) *clientv1.Position {
 	t.Helper()
 	if l.err != nil || l.h.More != more || l.h.Gap != gap || strings.Join(l.texts(), " ") != strings.Join(want, " ") {
@@ -70,7 +70,8 @@ func TestHistoryPages(t *testing.T) {
 	for n := 1; n <= 8; n++ {
 		wantPage(t, turn(t, f, room(&clientv1.GetHistory{Limit: uint32(n), Newest: true})), false, false, numbers(max(1, 8-n), 7)...)
 	}
-	// Of another epoch, or beyond the end: from the beginning, and said so.
+	// For a position from another epoch or past the end, the page starts at the beginning
+	// and reports a gap.
 	wantPage(t, turn(t, f, room(&clientv1.GetHistory{Since: &clientv1.Position{Incarnation: "x", Seq: 5}, Limit: 2})), true, true, "1", "2")
 	wantPage(t, turn(t, f, room(&clientv1.GetHistory{Since: &clientv1.Position{Incarnation: p.Incarnation, Seq: 500}, Limit: 2})), true, true, "1", "2")
 
@@ -95,7 +96,8 @@ func TestHistoryPageAfterTrim(t *testing.T) {
 	wantPage(t, turn(t, f, &clientv1.GetHistory{Channel: "h.room", Since: p, Limit: 1}), true, true, "3")
 }
 
-// Large publications: a page ends before it is too long, and each is delivered.
+// TestHistoryPageBytes verifies that pages respect the size limit, and that large
+// publications are still delivered.
 func TestHistoryPageBytes(t *testing.T) {
 	f := openFabric(t, storedConfig(t), newStory(t))
 	eventuallyStored(t, f)
@@ -125,13 +127,13 @@ func TestHistoryPageBytes(t *testing.T) {
 		t.Errorf("got %v on %d pages, want %s on 7", got, pages, want)
 	}
 	l := turn(t, f, &clientv1.GetHistory{Channel: "h.room", Newest: true, Limit: 100})
-	if l.err != nil || len(l.h.Publications) != 1 || l.h.More { // 140 KiB do not fit beside
+	if l.err != nil || len(l.h.Publications) != 1 || l.h.More { // the 140 KiB publication does not fit on the same page
 		t.Errorf("newest: got %d, %v", len(l.h.GetPublications()), l.err)
 	}
 }
 
-// TestHistoryPagesAgainstModel compares random pages of a stream that many
-// channels share, of which some speak in bursts, with what was published.
+// TestHistoryPagesAgainstModel compares random pages with the publications that were sent.
+// Many channels share the stream, and some of them publish in bursts.
 func TestHistoryPagesAgainstModel(t *testing.T) {
 	seed := rand.Uint64()
 	r := rand.New(rand.NewPCG(seed, 0))
@@ -187,8 +189,9 @@ func TestHistoryPagesAgainstModel(t *testing.T) {
 	}
 }
 
-// TestHistoryPagesAreShared: who asks for the same page while it waits gets
-// that read; too many are refused; and the close answers all.
+// TestHistoryPagesAreShared verifies that concurrent requests for the same page share one
+// read. It also verifies that excess requests are rejected and that Close completes all
+// pending requests.
 func TestHistoryPagesAreShared(t *testing.T) {
 	cfg := storedConfig(t)
 	cfg.PendingFetches, cfg.FetchRate = 40, 5
@@ -229,8 +232,8 @@ func TestHistoryPagesAreShared(t *testing.T) {
 	wantError(t, natstest.Take(t, "answer", answers).err, status.CodeUnavailable, true)
 }
 
-// TestHistoryPagesBackwards follows earlier from the newest page to the oldest, over publications
-// of very different sizes in a stream that another channel shares.
+// TestHistoryPagesBackwards verifies paging backward from the newest page to the oldest.
+// The publications vary widely in size, and another channel shares the stream.
 func TestHistoryPagesBackwards(t *testing.T) {
 	cfg := storedConfig(t)
 	cfg.Classes[0].MaxMessages = 150

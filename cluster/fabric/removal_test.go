@@ -19,27 +19,26 @@ import (
 	"hawser/tests/testkit"
 )
 
-// inside is embedded servers of one cluster, each with its own address for
-// routes.
+// inside is a cluster of embedded servers, each with its own route address.
 type inside struct {
 	t      *testing.T
-	name   string // of the NATS cluster; open sets it
+	name   string // name of the NATS cluster; set by open
 	routes []string
 }
 
-// clusterName returns the name of a NATS cluster that no other test has. Servers go on
-// dialing those that have stopped, whose ports another test's may get.
+// clusterName returns a unique NATS cluster name. Servers keep dialing their stopped peers,
+// and another test may have reused those ports.
 func clusterName() string { return "c-" + rand.Text() }
 
-// open starts a node whose server knows the routes of all before it. The first
-// one makes the streams.
+// open starts a node whose server has routes to all previously opened nodes. The first node
+// creates the streams.
 func (c *inside) open(id string, change func(*Config)) *Fabric {
 	c.t.Helper()
 	c.name = cmp.Or(c.name, clusterName())
 	for {
 		cfg, listen := storedConfig(c.t), freeAddress(c.t)
 		cfg.NodeID, cfg.Embedded.Cluster = id, embedded.Cluster{Name: c.name, Listen: listen}
-		for _, route := range append(slices.Clone(c.routes), listen) { // its own does no harm, and NATS wants one
+		for _, route := range append(slices.Clone(c.routes), listen) { // NATS requires a route, and a route to itself is harmless
 			cfg.Embedded.Cluster.Routes = append(cfg.Embedded.Cluster.Routes, "nats://"+route)
 		}
 		if change != nil {
@@ -47,7 +46,7 @@ func (c *inside) open(id string, change func(*Config)) *Fabric {
 		}
 		f, err := Open(c.t.Context(), cfg, newRecorder())
 		if err != nil && strings.Contains(err.Error(), "cannot listen on "+listen) {
-			continue // another server was faster
+			continue // another server took the port first
 		}
 		if err != nil {
 			c.t.Fatalf("open: %v", err)
@@ -58,8 +57,8 @@ func (c *inside) open(id string, change func(*Config)) *Fabric {
 	}
 }
 
-// skipShort skips a test with -short, which is for the race detector: most of what runs
-// when servers come and go is nats-server's, and TestHalfOfTheServersGoOn has ours.
+// skipShort skips a test when cases are sampled for the race detector. Membership changes
+// mostly exercise nats-server's code, and TestHalfOfTheServersGoOn covers hawser's part.
 func skipShort(t *testing.T) {
 	t.Helper()
 	if testkit.Sampled() {
@@ -67,7 +66,7 @@ func skipShort(t *testing.T) {
 	}
 }
 
-// pollFor is poll for what takes its time.
+// pollFor is like natstest.Poll, but takes a time limit for slow conditions.
 func pollFor(limit time.Duration, condition func() bool) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
@@ -83,8 +82,8 @@ func pollFor(limit time.Duration, condition func() bool) bool {
 	return true
 }
 
-// awaitCopies waits until a node sees n whole copies of its stream, and no
-// other.
+// awaitCopies waits until a node reports exactly n replicas of its stream, all of them
+// current.
 func awaitCopies(t *testing.T, f *Fabric, n int) {
 	t.Helper()
 	whole := func() bool {
@@ -96,7 +95,8 @@ func awaitCopies(t *testing.T, f *Fabric, n int) {
 	}
 }
 
-// expel takes a node's server out, as the node that leads does.
+// expel removes a node's server from the cluster in the same way as the leader node,
+// retrying until it succeeds.
 func expel(t *testing.T, f *Fabric, node string, how embedded.RemovalOptions) {
 	t.Helper()
 	var err error
@@ -105,8 +105,9 @@ func expel(t *testing.T, f *Fabric, node string, how embedded.RemovalOptions) {
 	}
 }
 
-// Each of three nodes is replaced by one with another id. NATS counted the old
-// ones for ever, so that the third replacement ended all streams.
+// TestReplacedServersDoNotCount replaces each of three nodes with a node that has a
+// different ID. It verifies that the old servers no longer count toward the quorum.
+// Otherwise the third replacement would make all streams unavailable.
 func TestReplacedServersDoNotCount(t *testing.T) {
 	skipShort(t)
 	t.Parallel()
@@ -147,8 +148,9 @@ func TestReplacedServersDoNotCount(t *testing.T) {
 	}
 }
 
-// Of four servers two have gone for good, one after the other: half of them is
-// no majority, and yet has everything.
+// TestHalfOfTheServersGoOn verifies that a cluster of four servers recovers after two of
+// them fail permanently, one after the other. The remaining two are not a majority, but
+// they have all the data.
 func TestHalfOfTheServersGoOn(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
@@ -156,7 +158,7 @@ func TestHalfOfTheServersGoOn(t *testing.T) {
 	a, b := c.open("n1", nil), c.open("n2", nil)
 	eventuallyReady(t, a)
 	awaitCopies(t, a, 2)
-	say(t, a, "h.room", "1") // the stream's leader may be new, and not every server know yet where it is
+	say(t, a, "h.room", "1") // the stream may have a new leader that some servers have not discovered yet
 	closeFabric(t, b)
 	natstest.Eventually(t, "JetStream has lost its leader", func() bool { return a.Group(nil).Leader == "" })
 	expel(t, a, "n2", embedded.RemovalOptions{})
@@ -166,7 +168,8 @@ func TestHalfOfTheServersGoOn(t *testing.T) {
 	}
 }
 
-// What only one server has is not thrown away without a word.
+// TestOnlyCopyStays verifies that removing a server does not silently discard data that
+// exists only on that server.
 func TestOnlyCopyStays(t *testing.T) {
 	skipShort(t)
 	t.Parallel()
@@ -206,7 +209,8 @@ func TestOnlyCopyStays(t *testing.T) {
 	expel(t, others[0], holder, embedded.RemovalOptions{Abandon: true})
 }
 
-// One that is up gives its streams away, and then goes.
+// TestLivingServerGivesItsStreamsAway verifies that a running server moves its replicas to
+// other servers before it is removed.
 func TestLivingServerGivesItsStreamsAway(t *testing.T) {
 	skipShort(t)
 	t.Parallel()
@@ -217,17 +221,18 @@ func TestLivingServerGivesItsStreamsAway(t *testing.T) {
 	}
 	awaitCopies(t, nodes[0], 3)
 	expel(t, nodes[0], "n2", embedded.RemovalOptions{})
-	expel(t, nodes[0], "n2", embedded.RemovalOptions{}) // it is out: nothing to do
+	expel(t, nodes[0], "n2", embedded.RemovalOptions{}) // does nothing, because the server is already removed
 	natstest.Eventually(t, "three others have the copies", func() bool {
 		c := nodes[0].Streams()[0].Replicas
 		return len(c.Replicas) == 3 && c.Missing() == 0 && !slices.ContainsFunc(c.Replicas, func(r streams.Replica) bool { return r.Server == "n2" })
 	})
 	off := func() bool { return !nodes[1].server.NATS().JetStreamEnabled() }
 	natstest.Eventually(t, "its JetStream is off", off)
-	testkit.Stays(t, 3*time.Second, "its JetStream is off", off) // the guard of the disk must not start it
+	testkit.Stays(t, 3*time.Second, "its JetStream is off", off) // diskLoop must not restart JetStream
 }
 
-// The server of a node that waits at the door is none.
+// TestHeldServerDoesNotCount verifies that a server does not count toward the quorum while
+// its node is waiting to be admitted.
 func TestHeldServerDoesNotCount(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()

@@ -31,7 +31,7 @@ func TestRequestAndAnswer(t *testing.T) {
 	}
 }
 
-// Headers of the NATS micro protocol, ADR-32.
+// Headers of the NATS micro protocol (ADR-32).
 const headerText, headerCode = "Nats-Service-Error", "Nats-Service-Error-Code"
 
 func TestRequestErrors(t *testing.T) {
@@ -88,7 +88,7 @@ func TestRequestTimesOut(t *testing.T) {
 	if n := f.Stats().RequestTimeouts; n != 3 {
 		t.Errorf("got %d timeouts, want 3", n)
 	}
-	// An answer after the timeout is counted and goes nowhere.
+	// A response that arrives after the timeout is counted and discarded.
 	if err := natstest.Take(t, "request", asked).Respond(nil); err != nil {
 		t.Fatal(err)
 	}
@@ -115,7 +115,7 @@ func TestRequestsAreBounded(t *testing.T) {
 	}
 	for range 3 {
 		m := natstest.Take(t, "request", asked)
-		// The second answer must not reach anyone.
+		// The second response must be discarded.
 		if err := m.Respond([]byte("ok")); err != nil {
 			t.Fatal(err)
 		}
@@ -134,8 +134,8 @@ func TestRequestsAreBounded(t *testing.T) {
 func TestAnswerToAForgedInboxIsIgnored(t *testing.T) {
 	f := openFabric(t, testConfig(), newRecorder())
 	nc := natstest.Connect(t, f.URL())
-	// A request goes after the subscription for answers on the same link: once
-	// it is refused, the server has both.
+	// Requests use the same link as the subscription for responses. Once this request has
+	// failed, the server must therefore have registered that subscription.
 	wantError(t, request(t, f, "acme", "no.one", "", "s", nil).err, status.CodeUnavailable, true)
 	for _, id := range []string{"zzzz", "!", "-1", "0"} {
 		if err := nc.Publish(f.requests.Inbox+id, nil); err != nil {
@@ -145,9 +145,9 @@ func TestAnswerToAForgedInboxIsIgnored(t *testing.T) {
 	natstest.Eventually(t, "all are counted", func() bool { return f.Stats().LateReplies == 4 })
 }
 
-// TestRequestBesideAnArchive: a stream over the calls acknowledges each of them, and
-// the service's answer is still the one that counts, also when that looks like an
-// acknowledgement.
+// TestRequestBesideAnArchive covers a backend's stream that stores and acknowledges every
+// request. It verifies that the caller still gets the service's response, even if that
+// response looks like an acknowledgement.
 func TestRequestBesideAnArchive(t *testing.T) {
 	s := natstest.RunServer(t, -1, func(o *server.Options) { o.JetStream, o.StoreDir = true, t.TempDir() })
 	f := openFabric(t, externalConfig(s.ClientURL()), newRecorder())
@@ -163,10 +163,10 @@ func TestRequestBesideAnArchive(t *testing.T) {
 		}
 	}
 	stored := make(chan string, 100)
-	var calls uint64 // each is followed by an order
+	var calls uint64 // each call is followed by an order
 	natstest.Service(t, nc, "hw.rpc.acme.shop.quote", func(m *nats.Msg) {
 		calls++
-		go func(want uint64) { // once JetStream has it, which acknowledges it then
+		go func(want uint64) { // waits until JetStream has stored and acknowledged the request
 			for t.Context().Err() == nil {
 				stream, err := js.Stream(t.Context(), "CALLS")
 				if err == nil && stream.CachedInfo().State.Msgs >= want {
@@ -194,11 +194,12 @@ func TestRequestBesideAnArchive(t *testing.T) {
 			t.Errorf("order: got %+v, want %s", got, want)
 		}
 	}
-	closeFabric(t, f) // before the server stops
+	closeFabric(t, f) // close before the server stops
 }
 
-// TestAcknowledgementAsAnswer: a service that passes on an acknowledgement is heard
-// also where hawser may not ask JetStream, once no other answer has come.
+// TestAcknowledgementAsAnswer covers a service that forwards an acknowledgement as its
+// response, on a server that denies hawser access to the JetStream API. It verifies that
+// the acknowledgement is returned if no other response arrives.
 func TestAcknowledgementAsAnswer(t *testing.T) {
 	s := natstest.RunServer(t, -1, func(o *server.Options) {
 		o.Users = []*server.User{
@@ -229,5 +230,5 @@ func TestAcknowledgementAsAnswer(t *testing.T) {
 	if got := natstest.Take(t, "answer", answers); got.data != ack || got.err != nil {
 		t.Errorf("got %+v, want %s", got, ack)
 	}
-	closeFabric(t, f) // before the server stops
+	closeFabric(t, f) // close before the server stops
 }

@@ -10,14 +10,15 @@ import (
 	"hawser/proto/names"
 )
 
-// TestNobodyRemovesFromTheMiddle: who missed what was removed could not be told.
+// TestNobodyRemovesFromTheMiddle verifies that messages cannot be removed from the middle
+// of a stream. Such a gap could not be detected or reported to clients.
 func TestNobodyRemovesFromTheMiddle(t *testing.T) {
 	s := newStory(t)
 	f := openFabric(t, storedConfig(t), s)
 	eventuallyStored(t, f)
 	p := follow(t, f, s, "h.room")
 	say(t, f, "h.room", numbers(1, 5)...)
-	s.wait("h.room", numbers(1, 5)...) // a fetch need not have what is still on its way here
+	s.wait("h.room", numbers(1, 5)...) // a fetch may omit messages that have not reached this node yet
 	stream := natstest.StreamOf(t, natstest.Connect(t, f.URL()), "HW_hw_h_all")
 	if err := stream.Purge(t.Context(), jetstream.WithPurgeSubject("hw.pub.acme.h.room"), jetstream.WithPurgeKeep(2)); err == nil {
 		t.Error("a purge was allowed")
@@ -28,9 +29,9 @@ func TestNobodyRemovesFromTheMiddle(t *testing.T) {
 	wantFetch(t, catchUp(t, f, "h.room", p), numbers(1, 5)...)
 }
 
-// TestOtherRulesThanBefore: a rule with another pattern has a stream of its own,
-// and the one before no longer takes what nobody gets. Old positions are refused,
-// also when the rule comes back.
+// TestOtherRulesThanBefore verifies that a rule with a changed pattern gets a new stream,
+// and that the old stream stops accepting publications. Old positions are rejected, even
+// after the original rule is restored.
 func TestOtherRulesThanBefore(t *testing.T) {
 	ns := storedServer(t, -1, t.TempDir())
 	nc := natstest.Connect(t, ns.ClientURL())

@@ -13,12 +13,12 @@ import (
 	"hawser/proto/codec"
 )
 
-// senderRecorder is a Receiver that keeps the senders of publications.
+// senderRecorder is a Receiver that records the senders of publications.
 type senderRecorder struct{ got chan string }
 
 func newHearer() *senderRecorder { return &senderRecorder{make(chan string, 64)} }
 
-// fromOf is a sender in one line.
+// fromOf formats a sender as a single line.
 func fromOf(from *clientv1.Sender) string {
 	if from == nil {
 		return "the application"
@@ -37,8 +37,9 @@ func (h *senderRecorder) wait(t *testing.T, what string) (heard string) {
 	return natstest.Take(t, what, h.got)
 }
 
-// TestSender: live subscribers on another node and readers of the history get
-// the sender; with and without history. The traceparent goes with what is live.
+// TestSender verifies that the sender reaches both live subscribers on another node and
+// readers of the history. It covers channels with and without history. Live messages must
+// also carry the traceparent.
 func TestSender(t *testing.T) {
 	const trace = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 	cfg := storedConfig(t)
@@ -92,11 +93,11 @@ func TestSender(t *testing.T) {
 	}
 	failed := make(chan error, 1)
 	f.PublishChannel("acme", &clientv1.Publication{Channel: "room", Sender: &clientv1.Sender{User: " ann"}}, func(err error) { failed <- err })
-	wantError(t, natstest.Take(t, "refusal", failed), status.CodeBadName, false) // NATS would make "ann" of it
+	wantError(t, natstest.Take(t, "refusal", failed), status.CodeBadName, false) // NATS would trim the ID to "ann"
 }
 
-// TestSenderOfApplication: an application that publishes for a client may name it,
-// and can pass on the headers that it got.
+// TestSenderOfApplication verifies that a backend can name a client as the sender of a
+// publication, for example by forwarding the headers that it received.
 func TestSenderOfApplication(t *testing.T) {
 	h := newHearer()
 	f := openFabric(t, testConfig(), h)

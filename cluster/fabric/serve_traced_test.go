@@ -11,8 +11,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestServeTraced checks that a service receives the trace of a request, and that a response
-// that is too large for NATS becomes an error instead of a timeout.
+// TestServeTraced verifies that a handler receives the trace of a request. It also verifies
+// that an oversized response produces an error instead of a timeout.
 func TestServeTraced(t *testing.T) {
 	const parent, state = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01", "vendor=1"
 	f := openFabric(t, testConfig(), newRecorder())

@@ -13,7 +13,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// onChannel runs fn on the goroutine that owns a channel, and waits for it.
+// onChannel runs fn on the goroutine that owns the named channel, and waits for fn to
+// return.
 func onChannel(t *testing.T, f *Fabric, name string, fn func(*tracker, *channel)) {
 	t.Helper()
 	found := make(chan bool, len(f.lanes))
@@ -36,7 +37,7 @@ func onChannel(t *testing.T, f *Fabric, name string, fn func(*tracker, *channel)
 	}
 }
 
-// liveSubjectOf is the subject under which a lane follows a channel.
+// liveSubjectOf returns the live subject of a tracked channel.
 func liveSubjectOf(l *tracker, name string) string {
 	for subject, c := range l.channels {
 		if c.name == name {
@@ -46,9 +47,9 @@ func liveSubjectOf(l *tracker, name string) string {
 	return ""
 }
 
-// An answer of a replica that lags behind what was delivered moves nothing: no
-// loss is told, whoever joins gets the position that was reached, and it goes
-// on without a gap.
+// TestPositionOfALaggingReplicaIsRefused verifies that a position from a lagging replica is
+// ignored. No loss is reported, new subscribers get the node's current position, and
+// delivery continues without a gap.
 func TestPositionOfALaggingReplicaIsRefused(t *testing.T) {
 	testkit.SkipIfShort(t)
 	for name, stale := range map[string]history.End{
@@ -83,9 +84,10 @@ func TestPositionOfALaggingReplicaIsRefused(t *testing.T) {
 	}
 }
 
-// A check of a busy channel sees an end that the node has passed when the answer is
-// there, or one that it reaches a moment later. Neither is a reason to read the
-// stream, which may not have what is on its way any more.
+// TestCheckOfABusyChannel verifies that checking a busy channel does not trigger a repair.
+// The check finds a last message that the node has already passed or is about to receive. A
+// repair could fail, because the stream may have removed messages that are still in
+// transit.
 func TestCheckOfABusyChannel(t *testing.T) {
 	s := newStory(t)
 	f := openFabric(t, storedConfig(t), s)
@@ -110,8 +112,9 @@ func TestCheckOfABusyChannel(t *testing.T) {
 	})
 }
 
-// A channel of which nothing is left is told lost where its stream goes on, or
-// else where it was, and never at the stream's start.
+// TestEmptyChannelIsToldLostWhereItGoesOn verifies the position of a loss on a channel with
+// no remaining messages. The position is the point at which the stream continues or, if
+// that is unknown, the channel's previous position. It is never the start of the stream.
 func TestEmptyChannelIsToldLostWhereItGoesOn(t *testing.T) {
 	s := newStory(t)
 	f := openFabric(t, emptyable(t), s)
@@ -141,9 +144,10 @@ func TestEmptyChannelIsToldLostWhereItGoesOn(t *testing.T) {
 	natstest.Eventually(t, "it goes on", func() bool { return slices.Equal(s.snapshot("h.room").texts, []string{"4"}) })
 }
 
-// A client that has seen more than this node is recovered, though the stream
-// cannot prove its position any more: what followed is on its way here. Beyond
-// the stream's end it is not.
+// TestPositionAheadOfTheNodeIsRecovered verifies that a client that is ahead of this node
+// is recovered, even if the stream can no longer prove that there is no gap. The later
+// publications are still in transit to the node. A position past the end of the stream is
+// not recovered.
 func TestPositionAheadOfTheNodeIsRecovered(t *testing.T) {
 	s := newStory(t)
 	cfg := storedConfig(t)
@@ -166,13 +170,14 @@ func TestPositionAheadOfTheNodeIsRecovered(t *testing.T) {
 	onChannel(t, f, "h.room", func(_ *tracker, c *channel) { c.chain = past })
 }
 
-// A node has missed more than the stream keeps. Its loss ends before the position of a
-// client that has read further elsewhere, so that client has no gap. Without such a
-// client the channel goes on at the present.
+// TestLossEndsBeforeAClientThatIsAhead covers a node that has missed more publications than
+// the stream retains. If a client has read further on another node, the reported loss ends
+// before the client's position, so the client sees no gap. Without such a client, delivery
+// resumes at the end of the stream.
 func TestLossEndsBeforeAClientThatIsAhead(t *testing.T) {
 	for name, c := range map[string]struct {
-		client   uint64 // its position
-		reads    int    // how many publications the stream has when it comes
+		client   uint64 // the client's position
+		reads    int    // number of publications in the stream when the client resumes
 		lostUpTo uint64
 		then     []string
 	}{
@@ -193,7 +198,7 @@ func TestLossEndsBeforeAClientThatIsAhead(t *testing.T) {
 			say(t, f, "h.room", "1")
 			s.wait("h.room", "1")
 			compareNever(t, f)
-			drops.left.Store(4) // 2 to 5
+			drops.left.Store(4) // messages 2 to 5
 			say(t, f, "h.room", numbers(2, c.reads)...)
 			got := catchUp(t, f, "h.room", &clientv1.Position{Incarnation: p.Incarnation, Seq: c.client})
 			if want := c.client <= uint64(c.reads); got.err != nil || got.recovered != want {

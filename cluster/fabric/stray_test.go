@@ -22,14 +22,14 @@ import (
 	"hawser/proto/names"
 )
 
-// mixedClasses have every relation of patterns: a.x, c.> and the rest are without
-// history, and patterns of the other sort lie around them.
+// mixedClasses returns classes whose patterns overlap in every possible way. The patterns
+// a.x, c.> and > have no history, and each of them overlaps a pattern with history.
 func mixedClasses() history.Classes {
 	return history.Classes{{Pattern: "a.x"}, historyClass("a.*"), historyClass("h.>"), {Pattern: "c.>"}, historyClass("c.old"), {Pattern: ">"}}
 }
 
-// heardInOrder publishes numbers to a subject and wants them from the channel's
-// subscribers, in order and once.
+// heardInOrder publishes numbers to subject and verifies that the channel's subscribers
+// receive them once and in order.
 func heardInOrder(t *testing.T, h *senderRecorder, nc *nats.Conn, subject string) {
 	t.Helper()
 	const count = 300
@@ -51,8 +51,9 @@ func heardInOrder(t *testing.T, h *senderRecorder, nc *nats.Conn, subject string
 	}
 }
 
-// TestStrays: a publisher need not know the class of a channel. What comes on the
-// other subject is heard, in order and once, whatever lies around its pattern.
+// TestStrays verifies that a publisher does not need to know whether a channel has history.
+// Publications sent to the wrong subject are delivered once and in order, no matter how the
+// patterns overlap.
 func TestStrays(t *testing.T) {
 	cfg := storedConfig(t)
 	cfg.Classes = mixedClasses()
@@ -70,7 +71,7 @@ func TestStrays(t *testing.T) {
 		}
 	}
 	natstest.Eventually(t, "each on the wrong subject is counted", func() bool { return f.Stats().StrayMessages == 6*301 })
-	// What comes by the other subject is kept, with its sender.
+	// A forwarded publication is stored together with its sender.
 	page := turn(t, f, &clientv1.GetHistory{Channel: "h.room.1", Limit: 1000})
 	if n := len(page.h.GetPublications()); n != 100 {
 		t.Errorf("history has %d publications, want as many as it keeps", n)
@@ -84,8 +85,8 @@ func TestStrays(t *testing.T) {
 	}
 }
 
-// TestStrayAcks: a JetStream publisher has its answer on either subject, and no
-// publication is sent twice.
+// TestStrayAcks verifies that a JetStream publisher receives an acknowledgement on either
+// subject, and that no publication is delivered twice.
 func TestStrayAcks(t *testing.T) {
 	cfg := storedConfig(t)
 	cfg.Classes = mixedClasses()
@@ -101,7 +102,7 @@ func TestStrayAcks(t *testing.T) {
 		{"hw.pub.acme.h.room", "h.room", "HW_hw_h_all"},
 		{"hw.fire.acme.a.b", "a.b", "HW_hw_a_any"},
 		{"hw.pub.acme.room", "room", "none"},
-		{"hw.pub.acme.a.x", "a.x", "HW_hw_a_any"}, // whose stream takes it as well
+		{"hw.pub.acme.a.x", "a.x", "HW_hw_a_any"}, // the stream of the overlapping class stores it too
 	} {
 		if trySubscribe(t, f, "acme", c.channel) != nil {
 			t.Fatal(c.channel)
@@ -127,7 +128,7 @@ func TestStrayAcks(t *testing.T) {
 	}
 }
 
-// TestStraysOfTwoNodes: one node passes strays on, and another takes over.
+// TestStraysOfTwoNodes verifies that a second node can take over the forwarding of strays.
 func TestStraysOfTwoNodes(t *testing.T) {
 	url := natstest.RunServer(t, -1, func(o *server.Options) { o.JetStream, o.StoreDir = true, t.TempDir() }).ClientURL()
 	h := newHearer()
@@ -159,7 +160,7 @@ func TestStraysOfTwoNodes(t *testing.T) {
 	turns[1].Store(true)
 	turns[0].Store(false)
 	natstest.Eventually(t, "the other takes over", func() bool {
-		const burst = 50 // some are on their way to the first when it stops
+		const burst = 50 // some are in transit to the first node when it stops forwarding
 		before := nodes[0].Stats().StrayMessages
 		for range burst {
 			if err := nc.Publish("hw.fire.acme.h.room", []byte("x")); err != nil {
@@ -175,9 +176,9 @@ func TestStraysOfTwoNodes(t *testing.T) {
 	})
 }
 
-// TestStraysWithoutMappings: a NATS cluster of its own changes no subjects. Strays
-// of mixed patterns are not seen there, so that others cost nothing, and a
-// publisher that asks is told.
+// TestStraysWithoutMappings covers an external NATS cluster, which has no subject mappings.
+// To avoid a cost for regular traffic, strays on overlapping patterns are not forwarded
+// there. A publisher that expects a response gets an error.
 func TestStraysWithoutMappings(t *testing.T) {
 	cfg := testConfig()
 	cfg.URL = natstest.RunServer(t, -1, func(o *server.Options) { o.JetStream, o.StoreDir = true, t.TempDir() }).ClientURL()
@@ -198,8 +199,8 @@ func TestStraysWithoutMappings(t *testing.T) {
 	}
 }
 
-// TestStraysDoNotLoop: two nodes that take a channel for different classes send a
-// publication to and fro once.
+// TestStraysDoNotLoop verifies that a publication is forwarded only once if two nodes
+// disagree on whether its channel has history.
 func TestStraysDoNotLoop(t *testing.T) {
 	url := natstest.RunServer(t, -1, func(o *server.Options) { o.JetStream, o.StoreDir = true, t.TempDir() }).ClientURL()
 	var nodes [2]*Fabric
@@ -217,7 +218,8 @@ func TestStraysDoNotLoop(t *testing.T) {
 		}
 	}
 	natstest.Eventually(t, "they are passed on", func() bool { return nodes[0].Stats().StrayMessages == 10 })
-	// Behind them, one on the right subject, which is the wrong one for the second.
+	// Next, publish on the subject that is correct for the first node but wrong for the
+	// second.
 	say(t, nodes[0], "h.other", "end")
 	natstest.Eventually(t, "the second passes on the last", func() bool { return nodes[1].Stats().StrayMessages == 1 })
 	say(t, nodes[0], "h.other", "end")
@@ -227,8 +229,8 @@ func TestStraysDoNotLoop(t *testing.T) {
 	}
 }
 
-// TestMappingsFollowClasses compares the mappings with what the first class that
-// matches says, for many channels.
+// TestMappingsFollowClasses verifies for many channels that the subject mappings agree with
+// the first matching class.
 func TestMappingsFollowClasses(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)

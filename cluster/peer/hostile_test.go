@@ -20,7 +20,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// dialRaw opens a connection that says nothing yet.
+// dialRaw opens a TCP connection to p without sending anything.
 func dialRaw(t *testing.T, p *peer.Port) net.Conn {
 	t.Helper()
 	c, err := net.Dial("tcp", p.Addr())
@@ -32,7 +32,7 @@ func dialRaw(t *testing.T, p *peer.Port) net.Conn {
 	return c
 }
 
-// stillWorks wants an honest node to be served.
+// stillWorks verifies that a legitimate node can still probe the port.
 func stillWorks(t *testing.T, from, to *peer.Port) {
 	t.Helper()
 	if _, _, err := from.Probe(t.Context(), "n2", to.Addr()); err != nil {
@@ -40,7 +40,8 @@ func stillWorks(t *testing.T, from, to *peer.Port) {
 	}
 }
 
-// garbage is what scanners, strays and a node of the other mode send first.
+// garbage holds the first bytes sent by scanners, misdirected clients and nodes with a
+// different TLS setting.
 var garbage = map[string]string{
 	"http":       "GET / HTTP/1.1\r\nHost: x\r\n\r\n",
 	"ssh":        "SSH-2.0-scan\r\n",
@@ -75,7 +76,8 @@ func refusals(p *peer.Port) (n uint64) {
 	return n
 }
 
-// TestSlowloris: who says nothing is cut after the timeout.
+// TestSlowloris verifies that a connection is closed if it does not complete the handshake
+// in time.
 func TestSlowloris(t *testing.T) {
 	modes(t, func(t *testing.T, files func(string) *peer.Files) {
 		b := open(t, "n2", files("n2"), func(c *peer.Config) { c.HandshakeTimeout = 20 * time.Millisecond })
@@ -86,7 +88,8 @@ func TestSlowloris(t *testing.T) {
 	})
 }
 
-// TestCrowd: silent connections in any number do not keep a node out.
+// TestCrowd verifies that idle connections cannot lock out a node, no matter how many there
+// are.
 func TestCrowd(t *testing.T) {
 	modes(t, func(t *testing.T, files func(string) *peer.Files) {
 		a := open(t, "n1", files("n1"))
@@ -140,7 +143,7 @@ func readWelcome(t *testing.T, r io.Reader) *clusterv1.PeerWelcome {
 	return w
 }
 
-// TestCertificates has each certificate that must not come in.
+// TestCertificates verifies that each kind of unacceptable certificate is rejected.
 func TestCertificates(t *testing.T) {
 	ours, theirs := peertest.NewCA(t), peertest.NewCA(t)
 	b := open(t, "n2", ours.Files(t, "n2"))
@@ -174,7 +177,8 @@ func TestCertificates(t *testing.T) {
 	stillWorks(t, open(t, "n1", ours.Files(t, "n1")), b)
 }
 
-// clientTLS shows a certificate, and takes any from the server.
+// clientTLS returns a configuration that presents the given certificate and accepts any
+// server certificate.
 func clientTLS(t *testing.T, files *peer.Files, alpn string) *tls.Config {
 	t.Helper()
 	c := &tls.Config{InsecureSkipVerify: true}
@@ -186,13 +190,15 @@ func clientTLS(t *testing.T, files *peer.Files, alpn string) *tls.Config {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// Whatever CAs the server names: a stranger shows what it has.
+		// Like an attacker, present the certificate regardless of which CAs the server
+		// accepts.
 		c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 	}
 	return c
 }
 
-// TestDialerChecksTheServer: a node talks to nobody but the node it means.
+// TestDialerChecksTheServer verifies that a node connects only to the node that it intended
+// to reach.
 func TestDialerChecksTheServer(t *testing.T) {
 	ours, theirs := peertest.NewCA(t), peertest.NewCA(t)
 	a := open(t, "n1", ours.Files(t, "n1"))
@@ -212,22 +218,24 @@ func TestDialerChecksTheServer(t *testing.T) {
 	}
 }
 
-// TestReload replaces a certificate, and then the CA, while the node runs.
+// TestReload verifies that the certificate and then the CA can be replaced while the node
+// is running.
 func TestReload(t *testing.T) {
 	first, second := peertest.NewCA(t), peertest.NewCA(t)
 	clock := newClock()
 	files := first.Files(t, "n2")
-	files.CA += ".n2" // its own, as on a machine
+	files.CA += ".n2" // a separate copy, as on a real machine
 	replace(t, files.CA, read(t, first.File))
 	b := peertest.Open(t, peertest.Config("n2", files), peer.Deps{Now: clock.now})
 	before := b.CertificateExpiry()
 	old := open(t, "n1", first.Files(t, "n1"))
 	stillWorks(t, old, b)
 
-	// Both CAs, and a certificate of the second: nodes of both come in.
+	// Trust both CAs and use a certificate from the second. Nodes of both CAs can then
+	// connect.
 	next := second.Issue(t, peer.Identity{Cluster: peertest.Cluster, Node: "n2"}, "n2", 30*time.Minute)
 	replace(t, files.CA, bytes.Join([][]byte{read(t, first.File), read(t, second.File)}, nil))
-	replace(t, files.Cert, read(t, next.Cert)) // and not yet its key: half a replacement
+	replace(t, files.Cert, read(t, next.Cert)) // the key is not replaced yet, so the files do not match
 	clock.advance(2 * time.Second)
 	if got := b.CertificateExpiry(); !got.Equal(before) {
 		t.Errorf("half a replacement is in use: good until %v", got)
@@ -237,7 +245,8 @@ func TestReload(t *testing.T) {
 	if got := b.CertificateExpiry(); got.Equal(before) {
 		t.Error("the new certificate is not in use")
 	}
-	// A line that is up stays; n3 knows the second CA, and n2 knows n3's.
+	// The existing connection stays open. n3 and n2 both trust the second CA, so n3 can
+	// connect.
 	stillWorks(t, old, b)
 	stillWorks(t, open(t, "n3", second.Files(t, "n3")), b)
 	if _, _, err := open(t, "n4", first.Files(t, "n4")).Probe(t.Context(), "n2", b.Addr()); err == nil {
@@ -254,8 +263,8 @@ func read(t *testing.T, name string) []byte {
 	return b
 }
 
-// replace writes a file with a time that differs from before, however coarse
-// the file system's clock is.
+// replace writes a file and ensures that its modification time changes, even on a file
+// system with coarse timestamps.
 func replace(t *testing.T, name string, b []byte) {
 	t.Helper()
 	if err := os.WriteFile(name, b, 0o600); err != nil {

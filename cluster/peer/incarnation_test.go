@@ -4,7 +4,7 @@ import (
 	"testing"
 )
 
-// TestSetIncarnation: lines that are up tell the new one too.
+// TestSetIncarnation verifies that existing probe connections report the new incarnation.
 func TestSetIncarnation(t *testing.T) {
 	a, b := open(t, "n1", nil), open(t, "n2", nil)
 	for _, set := range []struct{ to, want uint64 }{{7, 7}, {3, 7}, {8, 8}} {

@@ -9,11 +9,10 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestMain fails the package when goroutines are left after its tests.
+// TestMain runs the tests and fails if they leak goroutines.
 func TestMain(m *testing.M) { os.Exit(testkit.Run(m)) }
 
-// eventuallyRefused waits until a port has turned n connections away for a
-// reason.
+// eventuallyRefused waits until p has rejected n connections for the given reason.
 func eventuallyRefused(t *testing.T, p *peer.Port, r peer.Reason, n uint64) {
 	t.Helper()
 	if !testkit.Poll(func() bool { return p.Stats().Refused[r] >= n }) {
@@ -21,7 +20,8 @@ func eventuallyRefused(t *testing.T, p *peer.Port, r peer.Reason, n uint64) {
 	}
 }
 
-// modes runs a test with TLS and in plaintext; files yields what a node needs.
+// modes runs a test once with TLS and once in plaintext. The files function returns a
+// node's certificate files, or nil in plaintext mode.
 func modes(t *testing.T, test func(t *testing.T, files func(node string) *peer.Files)) {
 	t.Run("tls", func(t *testing.T) {
 		ca := peertest.NewCA(t)
@@ -32,7 +32,7 @@ func modes(t *testing.T, test func(t *testing.T, files func(node string) *peer.F
 	})
 }
 
-// open opens the port of a node, after changes to its configuration.
+// open applies the given changes to a node's configuration and opens its port.
 func open(t *testing.T, node string, files *peer.Files, changes ...func(*peer.Config)) *peer.Port {
 	t.Helper()
 	c := peertest.Config(node, files)

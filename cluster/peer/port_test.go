@@ -14,7 +14,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// serve echoes on a layer until it is closed.
+// serve runs an echo server on a layer until the layer is closed.
 func serve(t *testing.T, l *peer.Layer) {
 	t.Helper()
 	done := make(chan struct{})
@@ -32,7 +32,7 @@ func serve(t *testing.T, l *peer.Layer) {
 	t.Cleanup(func() { l.Close(); <-done })
 }
 
-// echo sends text and wants it back, to the end of the stream.
+// echo sends text and verifies that the same text comes back, followed by EOF.
 func echo(t *testing.T, c net.Conn, text string) {
 	t.Helper()
 	c.SetDeadline(time.Now().Add(testkit.Patience))
@@ -121,7 +121,7 @@ func TestDialRefused(t *testing.T) {
 func TestDialEndsWithContext(t *testing.T) {
 	modes(t, func(t *testing.T, files func(string) *peer.Files) {
 		a := open(t, "n1", files("n1"))
-		mute, err := net.Listen("tcp", "127.0.0.1:0") // accepts in the kernel and never answers
+		mute, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts connections, but nothing responds
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -170,7 +170,8 @@ func TestFullLayerIsBusy(t *testing.T) {
 	})
 }
 
-// TestCloseLeavesNothing closes a port in the middle of everything.
+// TestCloseLeavesNothing verifies that Close releases everything while connections are in
+// every stage.
 func TestCloseLeavesNothing(t *testing.T) {
 	modes(t, func(t *testing.T, files func(string) *peer.Files) {
 		a, b := open(t, "n1", files("n1")), open(t, "n2", files("n2"))

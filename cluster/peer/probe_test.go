@@ -13,7 +13,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// clock is a wall clock that a test can put forward.
+// clock is a wall clock that a test can advance.
 type clock struct {
 	mu    sync.Mutex
 	ahead time.Duration
@@ -49,8 +49,8 @@ func TestProbe(t *testing.T) {
 	})
 }
 
-// TestProbeRestart: a line that ended while idle is no failed probe, and a new
-// incarnation is seen.
+// TestProbeRestart verifies that a probe succeeds and reports the new incarnation after a
+// restart has broken the idle connection.
 func TestProbeRestart(t *testing.T) {
 	modes(t, func(t *testing.T, files func(string) *peer.Files) {
 		a := open(t, "n1", files("n1"))
@@ -71,7 +71,8 @@ func TestProbeRestart(t *testing.T) {
 	})
 }
 
-// TestProbeOfTheSilent: a process that is stopped accepts in its kernel only.
+// TestProbeOfTheSilent verifies that a probe fails against a suspended process, whose
+// kernel still accepts connections.
 func TestProbeOfTheSilent(t *testing.T) {
 	modes(t, func(t *testing.T, files func(string) *peer.Files) {
 		a := open(t, "n1", files("n1"))

@@ -12,7 +12,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// bubble runs a story of a cluster of three in virtual time.
+// bubble runs a scenario on a three-node cluster in virtual time.
 func bubble(t *testing.T, change func(*world), story func(w *world)) {
 	t.Helper()
 	testkit.Bubble(t, func(t *testing.T) {
@@ -26,8 +26,8 @@ func bubble(t *testing.T, change func(*world), story func(w *world)) {
 
 var room = key{tenant: "t", channel: "room"}
 
-// TestLimit: the newest sessions of a user stay, whichever nodes they are on,
-// also when the owner changes and when what it says is lost.
+// TestLimit verifies that a user's newest sessions are kept, regardless of which nodes they
+// are on. This must also hold when the owner changes or its messages are lost.
 func TestLimit(t *testing.T) {
 	bubble(t, func(w *world) { w.limit = 2 }, func(w *world) {
 		var evicted []string
@@ -57,7 +57,7 @@ func TestLimit(t *testing.T) {
 			pass(10 * time.Second)
 			collect()
 		}
-		w.lose(0) // who is over the limit is found late while half of what is said is lost, in any order, and found
+		w.lose(0) // evictions may be late or out of order under message loss, but must all happen
 		for range 3 {
 			pass(10 * time.Second)
 			collect()
@@ -69,7 +69,8 @@ func TestLimit(t *testing.T) {
 	})
 }
 
-// TestLimitOfMovingSession: a session that two nodes have for a moment is one.
+// TestLimitOfMovingSession verifies that a session counts only once while it is briefly
+// connected to two nodes.
 func TestLimitOfMovingSession(t *testing.T) {
 	bubble(t, func(w *world) { w.limit = 1 }, func(w *world) {
 		w.nodes["n1"].service.Enter("t", "", "s1", "ann", nil, 1)
@@ -86,9 +87,9 @@ func TestLimitOfMovingSession(t *testing.T) {
 	})
 }
 
-// TestLimitOfReturningSession: a session that comes back is the newest of its
-// user, also while its old connection is still there, and when the owner did not
-// hear of it at once.
+// TestLimitOfReturningSession verifies that a reconnected session becomes its user's
+// newest. This must also hold while its old connection is still open, and when the first
+// message to the owner is lost.
 func TestLimitOfReturningSession(t *testing.T) {
 	for _, loss := range []float64{0, 1} {
 		bubble(t, func(w *world) { w.limit = 2 }, func(w *world) {
@@ -116,8 +117,9 @@ func TestLimitOfReturningSession(t *testing.T) {
 	}
 }
 
-// TestGrace: who is lost leaves after the grace, who said goodbye at once, and
-// who is back in time never.
+// TestGrace verifies when leaves are reported. A lost session leaves after the grace
+// period, and an unsubscribed session leaves immediately. A session that reconnects in time
+// does not leave.
 func TestGrace(t *testing.T) {
 	bubble(t, nil, func(w *world) {
 		for _, s := range []string{"lost", "left", "back"} {
@@ -137,8 +139,8 @@ func TestGrace(t *testing.T) {
 	})
 }
 
-// TestGoodbyeElsewhere: a session that unsubscribes where it is now does not
-// wait for where it was.
+// TestGoodbyeElsewhere verifies that a session leaves immediately when it unsubscribes,
+// even if its previous node's claim is still in the grace period.
 func TestGoodbyeElsewhere(t *testing.T) {
 	bubble(t, nil, func(w *world) {
 		w.watch("n3", room)
@@ -153,8 +155,8 @@ func TestGoodbyeElsewhere(t *testing.T) {
 	})
 }
 
-// TestReusedNodeID checks that the owner of a channel accepts the members of a node that
-// has the id of a removed node and a lower incarnation.
+// TestReusedNodeID verifies that a channel's owner accepts members from a node that reuses
+// the ID of a removed node and has a lower incarnation.
 func TestReusedNodeID(t *testing.T) {
 	bubble(t, nil, func(w *world) {
 		replace := func(incarnation uint64) {
@@ -181,7 +183,7 @@ func TestReusedNodeID(t *testing.T) {
 	})
 }
 
-// has compares what the clients of a node know of a channel.
+// has verifies the member list that a node has reported to its clients for a channel.
 func (w *world) has(id string, k key, want string) {
 	w.t.Helper()
 	n := w.nodes[id]
@@ -197,7 +199,7 @@ func (w *world) has(id string, k key, want string) {
 	}
 }
 
-// ownedBy is a channel of a node.
+// ownedBy returns the key of a channel that the given node owns.
 func (w *world) ownedBy(id string) key {
 	for i := 0; ; i++ {
 		k := key{tenant: "t", channel: fmt.Sprint("c", i)}
@@ -207,8 +209,8 @@ func (w *world) ownedBy(id string) key {
 	}
 }
 
-// TestCutOff: a node without NATS keeps what it knew, and is one with the
-// others again when NATS is back.
+// TestCutOff verifies that a node keeps its member lists during a NATS outage and
+// resynchronizes with the other nodes afterward.
 func TestCutOff(t *testing.T) {
 	bubble(t, nil, func(w *world) {
 		room := w.ownedBy("n3")
@@ -217,7 +219,7 @@ func TestCutOff(t *testing.T) {
 			w.watch(fmt.Sprintf("n%d", i+1), room)
 		}
 		pass(time.Second)
-		w.strict = false // the others take the node for lost after a while
+		w.strict = false // the other nodes eventually consider this node lost
 		w.mu.Lock()
 		w.cut["n2"] = true
 		w.mu.Unlock()
@@ -232,8 +234,7 @@ func TestCutOff(t *testing.T) {
 	})
 }
 
-// TestManyMembers takes more messages than one, for the claims and for the
-// roll.
+// TestManyMembers covers claims and member lists that are too large for a single message.
 func TestManyMembers(t *testing.T) {
 	bubble(t, nil, func(w *world) {
 		const members = 12_000
@@ -259,8 +260,8 @@ func TestManyMembers(t *testing.T) {
 	})
 }
 
-// TestClaims: every node knows the public claims of a member, also when they
-// change, and that sends no second join.
+// TestClaims verifies that every node receives a member's public claims and any later
+// changes to them. A change must not produce a second join.
 func TestClaims(t *testing.T) {
 	bubble(t, nil, func(w *world) {
 		w.enter("n2", entry{room, "s2"})
@@ -292,8 +293,8 @@ func TestClaims(t *testing.T) {
 	})
 }
 
-// TestLongClaims: an answer has fewer members rather than more than a message
-// takes.
+// TestLongClaims verifies that a member list is truncated so that the response stays within
+// the message size limit.
 func TestLongClaims(t *testing.T) {
 	bubble(t, nil, func(w *world) {
 		claims := []byte(`{"picture":"` + strings.Repeat("x", 1000) + `"}`)
@@ -318,8 +319,8 @@ func TestLongClaims(t *testing.T) {
 	})
 }
 
-// TestQuestions: nobody answers for a dead owner, too many are refused, and
-// Close ends those that wait.
+// TestQuestions verifies that Members requests fail if the owner is dead, that excess
+// requests are rejected, and that Close fails the pending requests.
 func TestQuestions(t *testing.T) {
 	bubble(t, nil, func(w *world) {
 		foreign := w.ownedBy("n2")
@@ -347,8 +348,8 @@ func TestQuestions(t *testing.T) {
 	})
 }
 
-// TestForeignMessages: what is of another cluster, damaged or of a dead node
-// changes nothing.
+// TestForeignMessages verifies that a message is ignored if it is corrupt or comes from
+// another cluster or a dead node.
 func TestForeignMessages(t *testing.T) {
 	bubble(t, nil, func(w *world) {
 		w.enter("n1", entry{room, "s"})
@@ -364,7 +365,7 @@ func TestForeignMessages(t *testing.T) {
 	})
 }
 
-// TestConfig breaks each field.
+// TestConfig verifies that Validate rejects an invalid value in each field.
 func TestConfig(t *testing.T) {
 	for _, c := range []struct {
 		want   string

@@ -11,9 +11,9 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestRandom has sessions come, go, move and get lost, nodes die and return,
-// and the ring change; every client hears each join and leave once, and knows
-// in the end who is there.
+// TestRandom runs a random schedule in which sessions join, leave, move and disconnect,
+// nodes fail and restart, and the ring changes. It verifies that every client receives each
+// join and leave once and ends up with the correct member list.
 func TestRandom(t *testing.T) {
 	testkit.SkipIfShort(t)
 	for _, loss := range []float64{0, 0.2} {
@@ -44,18 +44,18 @@ func runRandom(t *testing.T, loss float64) {
 		s.step()
 		pass(time.Duration(w.rand.IntN(400)) * time.Millisecond)
 	}
-	w.lose(0) // it heals when the bus does
+	w.lose(0) // presence converges once messages are no longer lost
 	pass(60 * time.Second)
 	w.check(channels)
 }
 
-// schedule is what happens at random.
+// schedule generates the random events of TestRandom.
 type schedule struct {
 	*world
 	channels []key
-	sessions map[string]string // node by session
+	sessions map[string]string // maps each session to its node
 	count    int
-	dead     map[string]uint64 // incarnation by node
+	dead     map[string]uint64 // maps each dead node to its incarnation
 }
 
 func (s *schedule) step() {
@@ -92,7 +92,7 @@ func (s *schedule) step() {
 	}
 }
 
-// any is a session and its node.
+// any returns a random session and its node.
 func (s *schedule) any() (session, at string) {
 	all := slices.Sorted(maps.Keys(s.sessions))
 	if len(all) == 0 {
@@ -102,7 +102,7 @@ func (s *schedule) any() (session, at string) {
 	return session, s.sessions[session]
 }
 
-// each calls f for the channels of a session at a node.
+// each calls f for each channel that a session has joined on the given node.
 func (s *schedule) each(session, at string, f func(entry)) {
 	for _, k := range s.channels {
 		e := entry{k, session}
@@ -115,7 +115,8 @@ func (s *schedule) each(session, at string, f func(entry)) {
 	}
 }
 
-// move changes a session's node, the new connection first or the old one.
+// move moves a session to another node. It randomly chooses whether the new connection
+// opens before or after the old one closes.
 func (s *schedule) move(session, from, to string) {
 	if from == to {
 		return
@@ -133,7 +134,7 @@ func (s *schedule) move(session, from, to string) {
 	s.sessions[session] = to
 }
 
-// die kills a node; some of its sessions come back elsewhere.
+// die kills a node. Some of its sessions reconnect to other nodes.
 func (s *schedule) die(id string) {
 	n := s.kill(id)
 	s.dead[id] = n.incarnation
@@ -158,7 +159,7 @@ func (s *schedule) die(id string) {
 	s.down(id)
 }
 
-// revive starts a dead node again.
+// revive restarts a dead node.
 func (s *schedule) revive() {
 	dead := slices.Sorted(maps.Keys(s.dead))
 	if len(dead) == 0 {

@@ -17,29 +17,30 @@ import (
 	"hawser/tests/testkit"
 )
 
-// world is a cluster of services in virtual time, with a bus that may lose
-// messages, and the model: who is where.
+// world is a cluster of services in virtual time, connected by a message bus that may lose
+// messages. It also holds a model of the expected members of each channel.
 type world struct {
 	t      *testing.T
 	rand   *rand.Rand
-	loss   float64 // part of the messages that the bus loses
+	loss   float64 // fraction of messages that the bus loses
 	grace  time.Duration
 	limit  int
-	strict bool // nobody may be told of as gone who is not
+	strict bool // a leave must never be reported for a session that is still a member
 
 	mu    sync.Mutex
-	luck  *rand.Rand // of the bus
+	luck  *rand.Rand // random source for the bus
 	view  *ring.View
 	nodes map[string]*testNode
-	cut   map[string]bool // has no bus
+	cut   map[string]bool // nodes that are disconnected from the bus
 	index uint64
-	// The model.
-	held   map[entry]map[string]uint64 // generation by node
-	steady map[entry]bool              // has been held, with pauses below the grace
-	next   uint64                      // generation
+	// The expected state.
+	held   map[entry]map[string]uint64 // generation of the connection on each node
+	steady map[entry]bool              // held continuously, except for gaps shorter than the grace period
+	next   uint64                      // counter for generations
 }
 
-// testNode is one start of a node, and what its clients were told.
+// testNode is one incarnation of a node. It records the events reported to the node's
+// clients.
 type testNode struct {
 	world       *world
 	id          string
@@ -48,13 +49,14 @@ type testNode struct {
 	listeners   map[string]func(string, []byte, func([]byte)) // guarded by world.mu
 
 	mu      sync.Mutex
-	told    map[key]map[string]bool // by the answer, joins and leaves
+	told    map[key]map[string]bool // built from the Members response and later joins and leaves
 	evicted []string
 }
 
 func newWorld(t *testing.T, nodes ...string) *world { return newWorldOf(t, nil, nodes...) }
 
-// newWorldOf lets change set what all nodes begin with.
+// newWorldOf creates a world with the given nodes. The change function, if not nil, adjusts
+// the settings before the nodes start.
 func newWorldOf(t *testing.T, change func(*world), nodes ...string) *world {
 	w := &world{t: t, rand: testkit.Random(t), grace: DefaultGrace, nodes: map[string]*testNode{}, cut: map[string]bool{}, held: map[entry]map[string]uint64{}, steady: map[entry]bool{}}
 	if change != nil {
@@ -72,7 +74,7 @@ func newWorldOf(t *testing.T, change func(*world), nodes ...string) *world {
 	return w
 }
 
-// change makes a new ring.
+// change publishes a new ring, after applying f to each node.
 func (w *world) change(f func(node *clusterv1.Node)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -101,7 +103,8 @@ func (w *world) start(id string, incarnation uint64) {
 	n.service = service
 }
 
-// kill ends a node without a word; the ring hears of it with down.
+// kill stops a node without notifying the others. The ring is unchanged until the down
+// method is called.
 func (w *world) kill(id string) *testNode {
 	w.mu.Lock()
 	n := w.nodes[id]
@@ -137,7 +140,7 @@ func (w *world) live() []string {
 	return slices.Sorted(maps.Keys(w.nodes))
 }
 
-// Tell implements Gossip. A dead or cut node is not heard, nor does it hear.
+// Tell implements Gossip. A dead or disconnected node can neither send nor receive.
 func (n *testNode) Tell(subject string, data []byte) error {
 	w := n.world
 	w.mu.Lock()
@@ -170,15 +173,15 @@ func (n *testNode) Connected() bool {
 	return !n.world.cut[n.id]
 }
 
-// PresenceChanged implements Sink. Nobody joins twice, or leaves who is not
-// there; and with a bus that loses nothing, nobody leaves who has not left.
+// PresenceChanged implements Sink. It verifies that no session joins twice and that only
+// members leave. If the bus loses no messages, it also verifies that each leave is real.
 func (n *testNode) PresenceChanged(tenant, channel string, joined, left []*clientv1.Member) {
 	k := key{tenant: tenant, channel: channel}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	told := n.told[k]
 	if told == nil {
-		return // nobody has asked who is there yet
+		return // the member list has not been requested yet
 	}
 	for _, m := range left {
 		if !told[m.Session] {
@@ -197,7 +200,7 @@ func (n *testNode) PresenceChanged(tenant, channel string, joined, left []*clien
 	}
 }
 
-var epoch = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC) // when bubbles begin
+var epoch = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC) // the start of virtual time
 
 func stamp() time.Duration { return time.Since(epoch) }
 
@@ -214,7 +217,7 @@ func (w *world) isSteady(e entry) bool {
 	return w.strict && w.steady[e]
 }
 
-// watch has a node watch a channel and ask who is there.
+// watch makes a node watch a channel and request its members.
 func (w *world) watch(id string, k key) {
 	n := w.nodes[id]
 	n.service.Watch(k.tenant, k.channel)
@@ -222,7 +225,7 @@ func (w *world) watch(id string, k key) {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		if err != nil {
-			return // tried again by who needs it
+			return // the caller retries if necessary
 		}
 		n.told[k] = map[string]bool{}
 		for _, m := range members {
@@ -250,7 +253,8 @@ func (w *world) enter(id string, e entry) {
 	}
 }
 
-// leave takes a claim back. keep: it comes back within the grace.
+// leave withdraws a claim. If keep is true, the session will return within the grace
+// period.
 func (w *world) leave(id string, e entry, forGood, keep bool) {
 	w.mu.Lock()
 	generation, held := w.held[e][id]
@@ -269,7 +273,7 @@ func (w *world) leave(id string, e entry, forGood, keep bool) {
 	}
 }
 
-// members are who is in a channel by the model.
+// members returns the expected members of a channel.
 func (w *world) members(k key) map[string]bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -282,8 +286,8 @@ func (w *world) members(k key) map[string]bool {
 	return all
 }
 
-// check compares what every node's clients were told, and what every node
-// answers, with the model.
+// check compares the model with the events reported to each node's clients and with each
+// node's Members response.
 func (w *world) check(channels []key) {
 	w.t.Helper()
 	for _, id := range w.live() {
@@ -328,10 +332,10 @@ func difference(got, want map[string]bool) string {
 	return fmt.Sprintf("too many %v, missing %v", more, less)
 }
 
-// pass lets virtual time pass.
+// pass advances virtual time by d.
 func pass(d time.Duration) { <-time.After(d) }
 
-// lose has the bus lose a part of the messages.
+// lose makes the bus lose the given fraction of messages.
 func (w *world) lose(part float64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -18,7 +18,8 @@ import (
 // checkInterval is how often the leader checks whether a key change is due.
 const checkInterval = 5 * time.Second
 
-// ErrRotationInProgress is returned if a rotation is requested while another rotation is in progress.
+// ErrRotationInProgress is returned if a rotation is requested before the previous rotation
+// has finished.
 var ErrRotationInProgress = errors.New("a key rotation is already in progress; the new key will be in use within about a minute")
 
 // Deps holds the dependencies of a Keeper. All fields are required. Only Propose may block.

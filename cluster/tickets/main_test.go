@@ -7,5 +7,5 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestMain fails the package when goroutines are left after its tests.
+// TestMain runs the tests and fails if they leak goroutines.
 func TestMain(m *testing.M) { os.Exit(testkit.Run(m)) }

@@ -19,7 +19,8 @@ import (
 
 const secret = "a secret that all nodes of this test know"
 
-// cluster is three nodes with TLS, whose log is in memory. The first leads.
+// cluster is a group of TLS servers that share an in-memory log. The first node is the
+// leader.
 type cluster struct {
 	t     *testing.T
 	state *clusterv1.State
@@ -29,7 +30,7 @@ type cluster struct {
 	log   bytes.Buffer
 }
 
-// server is one node. It knows the state that it was given last.
+// server is one node. Its view is the state that was last passed to it.
 type server struct {
 	id     string
 	view   *ring.View
@@ -79,14 +80,14 @@ func (c *cluster) fleet() (all []health.Status) {
 	return all
 }
 
-// lead has the leader propose what is due, after some time.
+// lead advances the clock and makes the leader propose any key change that is due.
 func (c *cluster) lead(after time.Duration) {
 	c.now = c.now.Add(after)
 	c.tell(c.nodes[0])
 	c.nodes[0].keeper.proposeDue(c.t.Context(), c.now)
 }
 
-// tell has nodes know the state as it is.
+// tell passes the current state to the given nodes.
 func (c *cluster) tell(nodes ...*server) {
 	for _, s := range nodes {
 		s.view = ring.NewView(c.state)
@@ -94,30 +95,30 @@ func (c *cluster) tell(nodes ...*server) {
 	}
 }
 
-// browser is a client that resumes where it can.
+// browser is a TLS client that resumes its session whenever possible.
 type browser struct{ *tls.Config }
 
 func newBrowser() browser {
 	return browser{&tls.Config{InsecureSkipVerify: true, ServerName: "x", ClientSessionCache: tls.NewLRUClientSessionCache(1)}}
 }
 
-// resumes connects, and reports whether the session was resumed.
+// resumes connects to s and reports whether the session was resumed.
 func (b browser) resumes(t *testing.T, s *server) bool {
 	t.Helper()
 	ours, theirs := net.Pipe()
 	defer ours.Close()
-	go func() { // ends with the pipe
+	go func() { // exits when the pipe is closed
 		defer theirs.Close()
 		tls.Server(theirs, s.config).Write([]byte("x"))
 	}()
 	client := tls.Client(ours, b.Config)
-	if _, err := client.Read(make([]byte, 1)); err != nil { // the ticket comes before it
+	if _, err := client.Read(make([]byte, 1)); err != nil { // the ticket arrives before this byte
 		t.Fatal(err)
 	}
 	return client.ConnectionState().DidResume
 }
 
-// want has clients of each node resume at each node, or not.
+// want verifies whether a ticket from each node can be used to resume on each other node.
 func (c *cluster) want(when string, resumed bool) {
 	c.t.Helper()
 	for _, from := range c.nodes {
@@ -131,14 +132,15 @@ func (c *cluster) want(when string, resumed bool) {
 	}
 }
 
-// TestRotation: a client resumes at every node at every moment of a rotation, also while a
-// node is behind, and at none with a ticket from before a revocation.
+// TestRotation verifies that a client can resume on every node at every stage of a
+// rotation, even while one node is behind. After a revocation, no node accepts an older
+// ticket.
 func TestRotation(t *testing.T) {
 	c := newCluster(t, secret, secret, secret)
 	c.tell(c.nodes...)
 	c.want("each with keys of its own", false)
-	c.lead(0) // the command set
-	c.lead(0) // the first key
+	c.lead(0) // raises the command set
+	c.lead(0) // creates the first key
 	c.tell(c.nodes...)
 	c.want("with a key", true)
 	old := newBrowser()
@@ -179,20 +181,20 @@ func TestRotation(t *testing.T) {
 	c.want("after the revocation", true)
 }
 
-// TestKeysEnd: a key that seals no more is forgotten in time, and one that a node never
-// learns of holds nothing up.
+// TestKeysEnd verifies that a retired key is eventually discarded, and that a node that
+// never receives the new key does not block the rotation.
 func TestKeysEnd(t *testing.T) {
 	c := newCluster(t, secret, secret)
 	c.lead(0)
 	c.lead(0)
 	first := c.state.GetTicketKeys().GetKeys()[0].GetId()
 	c.lead(RotateEvery)
-	c.lead(FollowWait) // n2 knows nothing
+	c.lead(FollowWait) // n2 has received no updates
 	if got := c.state.GetTicketKeys().GetKeys()[0].GetId(); got == first {
 		t.Fatal("the next key waits for a node that does not follow")
 	}
-	c.lead(Keep)       // it is time for another one
-	c.lead(FollowWait) // that seals, and the first goes
+	c.lead(Keep)       // the next key is due
+	c.lead(FollowWait) // the new key becomes active and the first key is discarded
 	for _, k := range c.state.GetTicketKeys().GetKeys() {
 		if k.GetId() == first {
 			t.Errorf("the first key is still there: %v", c.state.GetTicketKeys())
@@ -211,8 +213,8 @@ func TestKeysEnd(t *testing.T) {
 	}
 }
 
-// TestOtherSecret: a node with another secret goes on with the keys that it has, and the
-// log says what to do. No key can be read without the secret.
+// TestOtherSecret verifies that a node with a different secret keeps its current keys and
+// logs how to fix the problem. No key can be read without the secret.
 func TestOtherSecret(t *testing.T) {
 	c := newCluster(t, secret, "another secret, as of a node that was set up by hand")
 	c.lead(0)
@@ -225,7 +227,7 @@ func TestOtherSecret(t *testing.T) {
 	if c.nodes[1].keeper.Generation() != 0 {
 		t.Error("it says that it goes by the keys")
 	}
-	// A leader with that secret makes keys that it can use.
+	// If that node becomes the leader, it creates keys that it can use.
 	c.nodes[0], c.nodes[1] = c.nodes[1], c.nodes[0]
 	c.lead(0)
 	c.lead(FollowWait)
@@ -235,7 +237,8 @@ func TestOtherSecret(t *testing.T) {
 	}
 }
 
-// TestOlderNode: while a node would halt on it, nothing is proposed.
+// TestOlderNode verifies that no keys are proposed while an older node is running, because
+// the unknown command would halt that node.
 func TestOlderNode(t *testing.T) {
 	c := newCluster(t, secret)
 	c.do(&clusterv1.Command{Body: &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{

@@ -12,7 +12,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// viewOf returns active nodes n1, n2, … with one zone for each letter; "-" is no zone.
+// viewOf returns a view with the active nodes n1, n2 and so on. Each character of zones
+// gives the zone of one node, and "-" means no zone.
 func viewOf(zones string) *ring.View {
 	state := &clusterv1.State{}
 	for i, zone := range strings.Split(zones, "") {
@@ -21,7 +22,7 @@ func viewOf(zones string) *ring.View {
 	return ring.NewView(state)
 }
 
-// nodesOf returns n1 and n3 for "13".
+// nodesOf converts digits to node IDs. For example, "13" becomes n1 and n3.
 func nodesOf(digits string) (ids []string) {
 	for _, d := range digits {
 		ids = append(ids, "n"+string(d))
@@ -29,7 +30,8 @@ func nodesOf(digits string) (ids []string) {
 	return ids
 }
 
-// natsOf returns a server inside each node, and streams S1, S2, … whose first replica leads.
+// natsOf returns a NATS status with one embedded server per node. The streams are named S1,
+// S2 and so on, and the first replica of each is its leader.
 func natsOf(view *ring.View, down []string, streams ...[]string) *api.NATS {
 	nats := &api.NATS{Leader: "n1"}
 	for _, id := range ring.NodeIDs(view) {
@@ -51,7 +53,7 @@ func TestAssess(t *testing.T) {
 	for name, c := range map[string]struct {
 		zones, voters, replicas, down string
 		external                      bool
-		want                          []string // the zones whose loss is not known to be survived
+		want                          []string // the zones whose loss the cluster might not survive
 	}{
 		"spread":           {zones: "aabbc", voters: "135", replicas: "245"},
 		"no zones":         {zones: "---", voters: "123", replicas: "123"},

@@ -15,7 +15,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// world is a cluster in virtual time, in which a move takes a fixed time.
+// world is a simulated cluster in which every replica move takes a fixed amount of virtual
+// time.
 type world struct {
 	*Spreader
 	t        *testing.T
@@ -23,7 +24,7 @@ type world struct {
 	view     *ring.View
 	down     []string
 	streams  [][]string
-	rejects  string // a node to which NATS moves nothing
+	rejects  string // NATS rejects all moves to this node
 	moveTime time.Duration
 	moving   *activeMove
 	requests []move
@@ -39,7 +40,7 @@ func newWorld(t *testing.T, zones string, streams ...string) *world {
 	return w
 }
 
-// elect replaces the spreader with that of a new leader.
+// elect simulates a change of leader by creating a new Spreader.
 func (w *world) elect() {
 	w.Spreader = &Spreader{Replicas: w, Leads: func() bool { return true }, View: func() *ring.View { return w.view },
 		NATS: func() *api.NATS { return natsOf(w.view, w.down, w.streams...) }, OnChange: func() {}, Log: slog.New(slog.DiscardHandler)}
@@ -87,7 +88,8 @@ func (w *world) wantRequests(want ...move) {
 	}
 }
 
-// In any cluster, the moves end with replicas that are as evenly spread as the nodes allow.
+// TestSpreadConverges verifies on random clusters that the replicas end up spread as evenly
+// as the nodes allow.
 func TestSpreadConverges(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 200 {

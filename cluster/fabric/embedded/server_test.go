@@ -11,8 +11,8 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// The system account is for this process alone, and clients that needed a
-// password before still do.
+// TestEmbeddedClusterSignsIn verifies that only this process can use the system account,
+// and that clients still need the configured credentials.
 func TestEmbeddedClusterSignsIn(t *testing.T) {
 	for name, c := range map[string]struct {
 		change    func(*Options)
@@ -66,7 +66,8 @@ func TestSyncOfEachWrite(t *testing.T) {
 	}
 }
 
-// What a majority acknowledged is on each half of the copies.
+// TestSurvives verifies when a stream keeps its data after a server is removed. Any half of
+// the replicas includes every message that a majority acknowledged.
 func TestSurvives(t *testing.T) {
 	group := &Group{}
 	for node, up := range map[string]bool{"a": true, "b": true, "x": false, "y": false} {
@@ -74,17 +75,17 @@ func TestSurvives(t *testing.T) {
 	}
 	for _, c := range []struct {
 		leader, copies string
-		want           bool // without x
+		want           bool // whether the data survives the removal of x
 	}{
 		{"a", "bx", true},
-		{"a", "xy", true}, // a leader has everything
-		{"", "xa", true},  // of two, both had it
+		{"a", "xy", true}, // the leader has every message
+		{"", "xa", true},  // with two replicas, both have every message
 		{"", "xya", false},
 		{"", "xab", true},
-		{"x", "ay", false}, // it led until it died
+		{"x", "ay", false}, // x was the leader until it failed
 		{"", "x", false},
 		{"", "y", true},
-		{"", "", false}, // its address is not known
+		{"", "", false}, // the location of the replicas is unknown
 	} {
 		var s listedStream
 		s.Cluster.Leader = c.leader

@@ -11,8 +11,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestServerLog: what each start in a cluster says is no warning, and what an
-// operator has to know is one.
+// TestServerLog verifies that routine cluster startup messages are not logged as warnings,
+// but messages that need an operator's attention are.
 func TestServerLog(t *testing.T) {
 	var text bytes.Buffer
 	l := &serverLog{log: conditions.NewLog(slog.New(slog.NewTextHandler(&text, nil)))}
@@ -53,8 +53,8 @@ func TestServerLog(t *testing.T) {
 	}
 }
 
-// TestRouteToNobody: a server that is gone is tried four times a second for as
-// long as its route is configured.
+// TestRouteToNobody verifies that an unreachable peer does not flood the log. NATS dials
+// the peer four times per second for as long as its route is configured.
 func TestRouteToNobody(t *testing.T) {
 	var text bytes.Buffer
 	testkit.Bubble(t, func(t *testing.T) {
@@ -65,7 +65,7 @@ func TestRouteToNobody(t *testing.T) {
 				<-time.After(time.Second / 4)
 			}
 		}
-		away("10.0.0.2:6222", 20*time.Second) // a restart
+		away("10.0.0.2:6222", 20*time.Second) // simulates a restart
 		away("10.0.0.3:6222", 59*time.Minute)
 		away("10.0.0.2:6222", time.Minute)
 		<-time.After(time.Minute)

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// fakeStream makes a store look as if it held a stream.
+// fakeStream makes a store appear to contain a stream.
 func fakeStream(t *testing.T, dataDir, sub string) {
 	t.Helper()
 	dir := filepath.Join(dataDir, sub, "jetstream", "$G", "streams", "S")
@@ -42,7 +42,8 @@ func mustOpen(t *testing.T, e Config) {
 	s.release()
 }
 
-// mustRefuse wants an error with all parts in it.
+// mustRefuse verifies that opening the store fails with an error that contains all of the
+// given strings.
 func mustRefuse(t *testing.T, e Config, parts ...string) {
 	t.Helper()
 	s, err := openStore(e)
@@ -72,7 +73,7 @@ func TestStoreRefusesAnotherMode(t *testing.T) {
 	dir := t.TempDir()
 	mustOpen(t, clustered(dir, "one"))
 	mustRefuse(t, clustered(dir, "two"), `"cluster:one"`, `"cluster:two"`, "delete its streams", "nats stream backup")
-	// A standalone store moved by hand to where a cluster looks.
+	// Simulate a standalone store that was manually moved to the cluster directory.
 	dir = t.TempDir()
 	writeStampFile(t, dir, dirCluster, "mode=standalone\n")
 	mustRefuse(t, clustered(dir, "one"), `"standalone"`, "delete its streams")
@@ -84,7 +85,7 @@ func TestStoreRefusesStreamsWithoutStamp(t *testing.T) {
 	dir := t.TempDir()
 	fakeStream(t, dir, dirStandalone)
 	mustRefuse(t, standalone(dir), stampFile, "mode=standalone")
-	writeStampFile(t, dir, dirStandalone, "mode=standalone\n") // what the error says
+	writeStampFile(t, dir, dirStandalone, "mode=standalone\n") // follow the advice in the error
 	mustOpen(t, standalone(dir))
 }
 
@@ -104,10 +105,10 @@ func TestStoreRefusesToHideTheOtherModesStreams(t *testing.T) {
 	accepting := clustered(dir, "c")
 	accepting.AcceptFreshStore = true
 	mustOpen(t, accepting)
-	mustOpen(t, clustered(dir, "c")) // remembered
+	mustOpen(t, clustered(dir, "c")) // the choice was recorded
 	mustOpen(t, standalone(dir))     // the old mode still has its streams
 	fakeStream(t, dir, dirCluster)
-	mustRefuse(t, standalone(dir), dirCluster) // and now would hide the cluster's
+	mustRefuse(t, standalone(dir), dirCluster) // standalone mode would now hide the cluster's streams
 }
 
 func TestStoreIsForOneProcess(t *testing.T) {

@@ -5,8 +5,9 @@ import (
 	"testing"
 )
 
-// TestNarrowFindsTheBeginning searches spans of many shapes: it reads from a
-// place that holds the page, and not much more while the probes last.
+// TestNarrowFindsTheBeginning runs the search on many message distributions. It verifies
+// that the result always covers the page, and includes little extra unless the search runs
+// out of probes.
 func TestNarrowFindsTheBeginning(t *testing.T) {
 	seed := rand.Uint64()
 	r := rand.New(rand.NewPCG(seed, 0))
@@ -17,7 +18,7 @@ func TestNarrowFindsTheBeginning(t *testing.T) {
 			seq += 1 + uint64(r.ExpFloat64()*[]float64{0, 3, 5000, 1e6}[r.IntN(4)])
 			seqs = append(seqs, seq)
 		}
-		from := func(seq uint64) int { // index of the first message from there on
+		from := func(seq uint64) int { // index of the first message at or after seq
 			i := 0
 			for i < len(seqs) && seqs[i] < seq {
 				i++

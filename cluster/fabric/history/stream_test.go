@@ -17,7 +17,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// lookedAt is JetStream for a streamLoop: look answers it.
+// lookedAt is a fake JetStream for streamLoop. Its look function responds to stream info
+// requests.
 type lookedAt struct {
 	jetstream.JetStream
 	look func(context.Context) (*jetstream.StreamInfo, error)
@@ -35,7 +36,8 @@ type looked struct {
 
 func (s looked) CachedInfo() *jetstream.StreamInfo { return s.info }
 
-// newLookedAt is a stream that is looked at by look, which is given a good answer.
+// newLookedAt returns a Stream whose checks call the look function. That function receives
+// the info of a healthy stream, which it may return.
 func newLookedAt(look func(context.Context, *jetstream.StreamInfo) (*jetstream.StreamInfo, error)) *Stream {
 	s := newStream(Class{Pattern: "h.>", History: true, MaxMessages: 100, MaxBytes: 1 << 20}, "hw", conditions.NewLog(slog.New(slog.DiscardHandler)))
 	s.keeper.IsLeader, s.keeper.Replicas.Number = func() bool { return false }, func() int { return 3 }
@@ -50,8 +52,9 @@ func newLookedAt(look func(context.Context, *jetstream.StreamInfo) (*jetstream.S
 	return s
 }
 
-// Who asks while a failing stream is looked at, and found well, has another
-// look at once: TestModel saw resumes that waited for the next one, 30 s.
+// TestStreamLooksAgainForLateAsk covers a waiter that is added while a failing stream is
+// being checked. If that check succeeds, another must start immediately, so that the waiter
+// is not delayed for 30s until the next periodic check.
 func TestStreamLooksAgainForLateAsk(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		began, looks, answered := time.Now(), 0, make(chan time.Duration, 1)
@@ -77,16 +80,16 @@ func TestStreamLooksAgainForLateAsk(t *testing.T) {
 	})
 }
 
-// outage is a stream that does not work for a while, and a question meanwhile.
+// outage describes a temporary stream failure and a request that is made during it.
 type outage struct {
-	away time.Duration // NATS, from the begin
-	down time.Duration // the stream, from the begin
-	at   time.Duration // of the question
+	away time.Duration // how long NATS is down, from the start
+	down time.Duration // how long the stream is down, from the start
+	at   time.Duration // when the request is made
 	want *status.Error
 }
 
-// TestAskOutlivesElection: while a stream's leader changes, clients wait instead of
-// being refused. While it does not work for long, each is refused in time.
+// TestAskOutlivesElection verifies that clients wait during a leader election instead of
+// being rejected. During a longer outage, each client is rejected before it times out.
 func TestAskOutlivesElection(t *testing.T) {
 	for name, o := range map[string]outage{
 		"election":                 {0, 2 * time.Second, time.Second, nil},
@@ -103,7 +106,8 @@ func TestAskOutlivesElection(t *testing.T) {
 	}
 }
 
-// ask asks once. silent has nobody answer looks while there is no leader.
+// ask makes one request. If silent is true, stream checks get no response while there is no
+// leader.
 func (o outage) ask(t *testing.T, silent bool) {
 	began := time.Now()
 	s := newLookedAt(func(ctx context.Context, good *jetstream.StreamInfo) (*jetstream.StreamInfo, error) {
@@ -133,8 +137,8 @@ func (o outage) ask(t *testing.T, silent bool) {
 	<-done
 }
 
-// TestLateQuestion: one that waited behind another is refused about as soon as if it had
-// been asked at once.
+// TestLateQuestion verifies that the time a request spends queued behind another request
+// counts toward its timeout.
 func TestLateQuestion(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		s := newLookedAt(func(ctx context.Context, _ *jetstream.StreamInfo) (*jetstream.StreamInfo, error) {
@@ -160,8 +164,8 @@ func TestLateQuestion(t *testing.T) {
 	})
 }
 
-// TestSuspect: a stream that does not answer is looked at before its turn, once a second
-// at most.
+// TestSuspect verifies that an unresponsive stream is checked early, but at most once per
+// second.
 func TestSuspect(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		looks, down := 0, false
@@ -198,12 +202,12 @@ func TestSuspect(t *testing.T) {
 	})
 }
 
-// A replica tells what it has of a stream while there is no leader, and lags
-// maybe: to believe it would make a loss of what it has yet to get.
+// TestStreamWithoutLeaderIsNotBelieved verifies that stream info from a follower is
+// rejected. The follower may lag, so messages that it has not received yet would look lost.
 func TestStreamWithoutLeaderIsNotBelieved(t *testing.T) {
 	for name, c := range map[string]struct {
 		leader string
-		want   string // of the error
+		want   string // expected error text
 	}{
 		"leader":                  {"a", ""},
 		"no leader":               {"", "no leader"},
@@ -222,8 +226,8 @@ func TestStreamWithoutLeaderIsNotBelieved(t *testing.T) {
 	}
 }
 
-// The next message is there, as the stream's leader said: who does not have it
-// lags, which is no proof of a loss.
+// TestProofByAgeNeedsTheMessage covers a replica that lacks a message that the stream's
+// leader has reported. This means that the replica lags, so it must not count as a loss.
 func TestProofByAgeNeedsTheMessage(t *testing.T) {
 	now := time.Now()
 	stored := func(age time.Duration) streams.Response {

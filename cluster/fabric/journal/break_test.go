@@ -7,8 +7,8 @@ import (
 	"hawser/proto/cause"
 )
 
-// TestExplain: what broke a connection is found in its autopsy, and in no other's. The
-// accounts add up with it.
+// TestExplain verifies that a TCP failure appears only in the history of the affected
+// session, and that the journal stays consistent.
 func TestExplain(t *testing.T) {
 	s := journalServer(t)
 	_, j := accountNode(t, s.ClientURL(), "n1", nil)
@@ -17,7 +17,7 @@ func TestExplain(t *testing.T) {
 	for _, session := range []string{"broken", "behind", "whole"} {
 		tickets[session] = connect(t, j, session)
 	}
-	j.RecordBreak(tickets["behind"], cause.BreakUnread) // as where many records wait before the close
+	j.RecordBreak(tickets["behind"], cause.BreakUnread) // happens when many records are queued ahead of the close
 	for session, ticket := range tickets {
 		j.RecordClose(ticket, closeRecord(session, cause.Kicked))
 	}

@@ -28,17 +28,18 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestMain fails the package when goroutines are left after its tests.
+// TestMain runs the tests and fails if they leak goroutines.
 func TestMain(m *testing.M) { os.Exit(natstest.RunTests(m)) }
 
-// journalServer is one NATS server with streams, for several nodes.
+// journalServer starts a NATS server with JetStream that several nodes can share.
 func journalServer(t *testing.T) *server.Server {
 	t.Helper()
 	dir := t.TempDir()
 	return natstest.RunServer(t, -1, func(o *server.Options) { o.JetStream, o.StoreDir = true, dir })
 }
 
-// openNode connects a node to the NATS server at url. end gives the connection up.
+// openNode connects a node to the NATS server at url. The returned function closes the
+// connection.
 func openNode(t *testing.T, url, id string, log *slog.Logger) (node Node, end func()) {
 	t.Helper()
 	lines := conditions.NewLog(log)
@@ -58,7 +59,8 @@ func openNode(t *testing.T, url, id string, log *slog.Logger) (node Node, end fu
 		IsUp:     func(string) (up, known bool) { return false, false }}, end
 }
 
-// accountNode opens the journal of one node at url. end closes it.
+// accountNode opens a node's journal on the NATS server at url. The returned function
+// closes the journal.
 func accountNode(t *testing.T, url, id string, change func(*Config)) (end func(), j *Journal) {
 	t.Helper()
 	node, disconnect := openNode(t, url, id, slog.New(slog.DiscardHandler))
@@ -80,10 +82,10 @@ func closeJournal(t *testing.T, j *Journal) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), natstest.Patience)
 	defer cancel()
-	_ = j.Close(ctx) // what it could not write is the test's to judge
+	_ = j.Close(ctx) // the test itself checks for unwritten records
 }
 
-// die ends a journal as kill -9 does: nothing more is written.
+// die stops a journal without writing anything more, like kill -9.
 func die(j *Journal) {
 	j.abandon(errors.New("killed"))
 	_ = j.Close(context.Background())
@@ -97,7 +99,7 @@ func closeRecord(session string, code cause.Code) *clusterv1.JournalRecord {
 	return &clusterv1.JournalRecord{Tenant: "acme", Session: session, Generation: 1, TimeMs: time.Now().UnixMilli(), Cause: uint32(code)}
 }
 
-// connect opens an account and waits until it is answered and written.
+// connect records a new connection and waits until the open record has been written.
 func connect(t *testing.T, j *Journal, session string) *Ticket {
 	t.Helper()
 	done := make(chan error, 2)
@@ -106,7 +108,7 @@ func connect(t *testing.T, j *Journal, session string) *Ticket {
 		t.Fatalf("open %s: %v", session, err)
 	}
 	natstest.Eventually(t, session+" is written", func() bool { return j.Stats().Pending == 0 })
-	// A new stream takes messages a moment before it answers direct gets.
+	// A new stream accepts messages slightly before it responds to direct gets.
 	natstest.Eventually(t, "the journal can be read", func() bool {
 		_, err := j.Unsealed(t.Context())
 		return err == nil
@@ -123,8 +125,9 @@ func audit(t *testing.T, j *Journal) []*SegmentReport {
 	return accounts
 }
 
-// wantAccount waits until one chapter has these sums, of which nothing may ever be wrong.
-// The account of a connection that did not have to wait for the stream is written later.
+// wantAccount waits until a segment has the given totals, and fails if the audit ever finds
+// an inconsistency. Waiting is necessary because a connection can proceed before its record
+// is written.
 func wantAccount(t *testing.T, j *Journal, c Segment, state string, opened, closed int, causes map[string]uint64) {
 	t.Helper()
 	var got *SegmentReport
@@ -181,15 +184,15 @@ func TestJournalAddsUp(t *testing.T) {
 	wantAccount(t, reader, Segment{"n1", 1}, "sealed", 600, 600, map[string]uint64{"client_closed": 400, "shutdown": 200})
 }
 
-// TestSealOfTheDead: survivors close what a killed node left open, once,
-// however many of them try.
+// TestSealOfTheDead verifies that the open connections of a killed node are closed exactly
+// once, no matter how many surviving nodes try to seal its segment.
 func TestSealOfTheDead(t *testing.T) {
 	url := journalServer(t).ClientURL()
 	_, dead := accountNode(t, url, "n1", nil)
 	_, a := accountNode(t, url, "n2", nil)
 	_, b := accountNode(t, url, "n3", nil)
 	dead.Begin(7)
-	for i := range 2500 { // more than one batch of closings
+	for i := range 2500 { // requires more than one batch of close records
 		ticket := dead.RecordOpen(openRecord(fmt.Sprint(i)), func(error) {})
 		if i%5 == 0 {
 			dead.RecordClose(ticket, closeRecord(fmt.Sprint(i), cause.PeerLost))
@@ -222,10 +225,11 @@ func TestSealOfTheDead(t *testing.T) {
 	}
 }
 
-// TestZombie: a node that others hold for dead is refused, learns it, and goes
-// on under its next incarnation with what it could not write.
+// TestZombie covers a running node that other nodes consider dead. It verifies that the
+// node's writes are rejected, that the node is notified, and that it writes the pending
+// records under its next incarnation.
 func TestZombie(t *testing.T) {
-	for _, sealer := range []string{"n2", "n1"} { // the zombie itself, where it leads
+	for _, sealer := range []string{"n2", "n1"} { // n1 seals its own segment, which happens if it is the leader
 		t.Run(sealer, func(t *testing.T) { testZombie(t, sealer) })
 	}
 }
@@ -250,7 +254,7 @@ func testZombie(t *testing.T, sealer string) {
 	if got := natstest.Take(t, "fence", fenced); got != 1 {
 		t.Errorf("fenced incarnation %d, want 1", got)
 	}
-	zombie.RecordClose(old, closeRecord("old", cause.Shutdown)) // too late for its chapter: it becomes a correction
+	zombie.RecordClose(old, closeRecord("old", cause.Shutdown)) // its segment is sealed, so this becomes a correction
 	zombie.Begin(2)
 	if err := natstest.Take(t, "answer", done); err != nil {
 		t.Fatalf("open after the fence: %v", err)
@@ -264,8 +268,8 @@ func testZombie(t *testing.T, sealer string) {
 	}
 }
 
-// TestSealBesideAWriter: the fence is in before a node that writes all the time
-// can get in its way.
+// TestSealBesideAWriter verifies that a segment can be fenced while its node is writing
+// continuously.
 func TestSealBesideAWriter(t *testing.T) {
 	url := journalServer(t).ClientURL()
 	_, busy := accountNode(t, url, "n1", nil)
@@ -287,7 +291,7 @@ func TestSealBesideAWriter(t *testing.T) {
 		t.Errorf("seal: %v", err)
 	}
 	stop()
-	busy.Begin(2) // answers the one that waits
+	busy.Begin(2) // releases the waiting connection
 	writing.Wait()
 	for _, a := range audit(t, survivor) {
 		if a.Incarnation == 1 && (a.State != "sealed" || a.Opened != a.Closed || len(a.Faults) > 0) {
@@ -296,8 +300,9 @@ func TestSealBesideAWriter(t *testing.T) {
 	}
 }
 
-// TestJournalWithoutNATS: clients wait for as long as Wait, and then connect or
-// not as Require says; what they owe is written later.
+// TestJournalWithoutNATS verifies that clients wait for Config.Wait while NATS is down, and
+// are then accepted or rejected according to Config.Require. The pending records are
+// written later.
 func TestJournalWithoutNATS(t *testing.T) {
 	testkit.SkipIfShort(t)
 	for _, require := range []bool{false, true} {
@@ -311,7 +316,7 @@ func TestJournalWithoutNATS(t *testing.T) {
 			natstest.Eventually(t, "there is a stream", func() bool { return j.Stats().Err == nil })
 			j.Begin(1)
 			first := connect(t, j, "first")
-			before := j.Stats().Late // a new stream may not take it at once
+			before := j.Stats().Late // a new stream may not accept the record immediately
 			natstest.StopServer(s)
 			natstest.Eventually(t, "the link is down", func() bool { return !j.link.IsConnected() })
 			answers := make(chan error, 8)
@@ -335,7 +340,7 @@ func TestJournalWithoutNATS(t *testing.T) {
 				t.Fatal(err)
 			}
 			natstest.RunServer(t, again, func(o *server.Options) { o.JetStream, o.StoreDir = true, dir })
-			t.Cleanup(end) // before that server stops
+			t.Cleanup(end) // close before the server stops
 			natstest.Eventually(t, "all is written", func() bool { return j.Stats().Pending == 0 })
 			wantAccount(t, j, Segment{"n1", 1}, "open", 3, 2, nil)
 			if s := j.Stats(); s.Unrecorded != 1 || s.Late != before+2 {
@@ -345,13 +350,13 @@ func TestJournalWithoutNATS(t *testing.T) {
 	}
 }
 
-// TestJournalWithoutLeader: clients do not wait for a stream that takes nothing, unless
-// they would be refused then.
+// TestJournalWithoutLeader verifies that clients do not wait for a stream that has no
+// leader, unless Config.Require is set.
 func TestJournalWithoutLeader(t *testing.T) {
 	for _, require := range []bool{false, true} {
 		t.Run(fmt.Sprintf("require=%v", require), func(t *testing.T) {
 			node, _ := openNode(t, journalServer(t).ClientURL(), "n1", slog.New(slog.DiscardHandler))
-			var away atomic.Bool // the node that makes the stream
+			var away atomic.Bool // whether the node that creates the stream is down
 			node.IsLeader = func() bool { return !away.Load() }
 			c := DefaultConfig()
 			c.Require, c.Wait = require, time.Minute
@@ -362,7 +367,7 @@ func TestJournalWithoutLeader(t *testing.T) {
 			t.Cleanup(func() { closeJournal(t, j) })
 			j.Begin(1)
 			connect(t, j, "first")
-			before := j.Stats().Late // a new stream may not take it at once
+			before := j.Stats().Late // a new stream may not accept the record immediately
 			away.Store(true)
 			if err := j.api.DeleteStream(t.Context(), j.stream); err != nil {
 				t.Fatal(err)
@@ -395,7 +400,7 @@ func TestJournalWithoutLeader(t *testing.T) {
 	}
 }
 
-// TestLostAnswer: a batch whose answer was lost is written once.
+// TestLostAnswer verifies that a batch is written only once if its acknowledgement is lost.
 func TestLostAnswer(t *testing.T) {
 	_, j := accountNode(t, journalServer(t).ClientURL(), "n1", nil)
 	c := &segmentState{incarnation: 1, subject: j.subjectOf("n1", 1)}
@@ -410,14 +415,15 @@ func TestLostAnswer(t *testing.T) {
 	if err := j.appendOwn(t.Context(), c, m); err != nil || *c != written {
 		t.Errorf("again: got %+v, %v, want %+v", c, err, written)
 	}
-	m.Number, c.seq = 2, 0 // a new batch, from a wrong end: as if the id were forgotten
+	m.Number, c.seq = 2, 0 // a new batch with a wrong expected sequence number, as if the message ID had expired
 	if err := j.appendOwn(t.Context(), c, m); !errors.Is(err, errConflict) || c.seq != written.seq {
 		t.Errorf("from a wrong end: got %v and seq %d, want to go on behind %d", err, c.seq, written.seq)
 	}
 }
 
-// TestLostEndOfTheJournal: accounts are missing when the stream takes the next
-// ones behind an older end, and not when a server only says that it ends there.
+// TestLostEndOfTheJournal verifies that lost records are reported only after the stream
+// accepts an append at the earlier position. A server's claim that the stream ends there is
+// not enough.
 func TestLostEndOfTheJournal(t *testing.T) {
 	log := new(natstest.Log)
 	node, _ := openNode(t, journalServer(t).ClientURL(), "n1", log.Logger())
@@ -438,7 +444,7 @@ func TestLostEndOfTheJournal(t *testing.T) {
 		}
 	}
 	end := *c
-	c.seq, c.missing = c.seq-1, 1 // as a server has said that did not know of the last one
+	c.seq, c.missing = c.seq-1, 1 // simulates a response from a server that missed the last batch
 	if err := write(4); !errors.Is(err, errConflict) || c.seq != end.seq || c.missing != 0 {
 		t.Fatalf("got %v and %+v, want to go on behind %d with nothing missing", err, c, end.seq)
 	}
@@ -507,8 +513,8 @@ func TestAutopsyAndEvents(t *testing.T) {
 	}
 }
 
-// TestLostClaims: the batches that close the accounts of a lost node have what applications
-// hear of each user, and stay below what NATS takes.
+// TestLostClaims verifies that the batches that close a failed node's connections include
+// the users' token claims and stay within the NATS size limit.
 func TestLostClaims(t *testing.T) {
 	left := make([]*clusterv1.JournalRecord, 3*sealBatch)
 	for i := range left {

@@ -11,7 +11,8 @@ import (
 	"hawser/proto/cause"
 )
 
-// TestLosses reads what was lost, on this node and with another one, once.
+// TestLosses verifies that each lost connection is returned once, whether it was lost on
+// this node or because another node failed.
 func TestLosses(t *testing.T) {
 	url := journalServer(t).ClientURL()
 	_, j := accountNode(t, url, "n1", nil)

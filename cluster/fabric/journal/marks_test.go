@@ -12,7 +12,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// TestMarks: of two nodes that go on from the same mark, one does.
+// TestMarks verifies that only one of two nodes succeeds if both update the same reader
+// position.
 func TestMarks(t *testing.T) {
 	url := journalServer(t).ClientURL()
 	_, j := accountNode(t, url, "n1", nil)
@@ -48,7 +49,7 @@ func TestMarks(t *testing.T) {
 	}
 }
 
-// TestHold: the chapter of each start has the channels that the node follows.
+// TestHold verifies that each new segment records the channels that the node subscribes to.
 func TestHold(t *testing.T) {
 	_, j := accountNode(t, journalServer(t).ClientURL(), "n1", nil)
 	j.RecordSubscription("acme", "early", true)
@@ -83,8 +84,8 @@ func TestHold(t *testing.T) {
 	}
 }
 
-// TestFollow: a reader gets the batches of all nodes in the order of the stream, and
-// from where it was.
+// TestFollow verifies that a reader receives the batches of all nodes in stream order, and
+// can resume from its last position.
 func TestFollow(t *testing.T) {
 	url := journalServer(t).ClientURL()
 	_, a := accountNode(t, url, "n1", nil)

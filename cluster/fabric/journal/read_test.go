@@ -10,15 +10,15 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// TestPageSurvivesHungReplica drops the first request, as a hung replica does, and passes later
-// requests to the stream.
+// TestPageSurvivesHungReplica verifies that a page is read even if one replica is
+// unresponsive. The test drops the first request and passes later requests to the stream.
 func TestPageSurvivesHungReplica(t *testing.T) {
 	_, j := accountNode(t, journalServer(t).ClientURL(), "n1", nil)
 	j.Begin(1)
 	connect(t, j, "s1")
 	natstest.Eventually(t, "all is written", func() bool { return j.Stats().Pending == 0 })
 	nc := j.link.Connection
-	first := true // only the subscription's goroutine uses it
+	first := true // used only by the subscription's goroutine
 	if _, err := nc.Subscribe("lossy.>", func(m *nats.Msg) {
 		if !first {
 			_ = nc.PublishRequest(j.prefix+strings.TrimPrefix(m.Subject, "lossy."), m.Reply, m.Data)

@@ -8,7 +8,8 @@ import (
 	"hawser/proto/cause"
 )
 
-// TestAmendments evicts a living node twice. Its connections survive, move away or are really lost.
+// TestAmendments evicts a running node twice. It verifies the records of connections that
+// survive, move to another node or are really lost.
 func TestAmendments(t *testing.T) {
 	url := journalServer(t).ClientURL()
 	_, evicted := accountNode(t, url, "n1", nil)

@@ -6,8 +6,9 @@ import (
 	"hawser/cluster/fabric/natstest"
 )
 
-// TestTakenChapter checks that a node that counts from 1 again recognizes the chapter of an
-// earlier process, and that its connection is recorded in a new chapter.
+// TestTakenChapter covers a node whose incarnation counter restarts at 1. It verifies that
+// the node recognizes the segment of an earlier process and records its connection in a new
+// segment.
 func TestTakenChapter(t *testing.T) {
 	url := journalServer(t).ClientURL()
 	_, earlier := accountNode(t, url, "n1", nil)

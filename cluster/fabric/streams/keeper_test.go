@@ -12,11 +12,11 @@ import (
 	"hawser/tests/testkit"
 )
 
-// silent is JetStream while a stream has no leader: requests that come before it has
-// one get no answer.
+// silent is a fake JetStream whose stream has no leader at first. Requests that are sent
+// before the election never get a response.
 type silent struct {
 	jetstream.JetStream
-	leader   time.Time // when there is one
+	leader   time.Time // when a leader is elected
 	requests atomic.Int32
 }
 
@@ -29,11 +29,11 @@ func (s *silent) Stream(ctx context.Context, _ string) (jetstream.Stream, error)
 	return nil, jetstream.ErrStreamNotFound
 }
 
-// TestFindAsksAgain: a look finds a new leader within a second, and ends in time when
-// there is none.
+// TestFindAsksAgain verifies that a check finds a new leader within a second, and times out
+// if there is no leader.
 func TestFindAsksAgain(t *testing.T) {
 	for name, c := range map[string]struct {
-		leader   time.Duration // after the look began
+		leader   time.Duration // time from the start of the check until the election
 		took     time.Duration
 		requests int32
 		want     error

@@ -18,8 +18,8 @@ func TestOldServersAreRefused(t *testing.T) {
 	}
 }
 
-// TestFewerReplicas: a number that no operator chose is lowered when servers for it
-// have been missing for a while, and raised when they come.
+// TestFewerReplicas verifies that an automatic replica count is lowered after servers have
+// been missing for a while, and raised again when they join.
 func TestFewerReplicas(t *testing.T) {
 	servers := 2
 	send := func(_ context.Context, c jetstream.StreamConfig) (jetstream.Stream, error) {
@@ -41,14 +41,14 @@ func TestFewerReplicas(t *testing.T) {
 		after                         time.Duration
 		servers, configured, have, is int
 	}{
-		{0, 2, 0, 0, 0}, // maybe it is starting
+		{0, 2, 0, 0, 0}, // the missing server may still be starting
 		{serverStartGrace - 1, 2, 0, 0, 0},
 		{serverStartGrace, 2, 0, 0, 1},
-		{time.Minute, 2, 3, 0, 0}, // as configured or not at all
+		{time.Minute, 2, 3, 0, 0}, // a configured count is never lowered
 		{time.Minute, 2, 0, 2, 0},
 		{2 * time.Minute, 2, 0, 2, 2},
 		{3 * time.Minute, 3, 0, 1, 3},
-		{4 * time.Minute, 5, 0, 5, 5}, // an operator wanted more
+		{4 * time.Minute, 5, 0, 5, 5}, // an operator has raised the count
 	} {
 		servers = step.servers
 		if got := apply(step.after, step.configured, step.have); got != step.is {
@@ -57,7 +57,7 @@ func TestFewerReplicas(t *testing.T) {
 	}
 }
 
-// madeStream is a stream as NATS has made it.
+// madeStream is a fake stream that returns fixed info.
 type madeStream struct {
 	jetstream.Stream
 	info *jetstream.StreamInfo

@@ -7,12 +7,13 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// A busy stream's copies are always a little behind, and that is no fault.
+// TestLagOfBusyStream verifies that the normal lag of a busy stream's replicas is not
+// reported as a fault.
 func TestLagOfBusyStream(t *testing.T) {
 	start := time.Unix(1e9, 0)
 	for _, c := range []struct {
 		name     string
-		came     uint64 // messages since the look before
+		came     uint64 // messages since the previous check
 		took     time.Duration
 		replica  jetstream.PeerInfo
 		whole    bool
@@ -63,7 +64,8 @@ func TestSpareCopies(t *testing.T) {
 	}
 }
 
-// TestIsWorse: a server with a copy has gone since the last look.
+// TestIsWorse verifies that IsWorse detects when a replica's server has gone down since the
+// last check.
 func TestIsWorse(t *testing.T) {
 	three := ReplicaSet{Leader: "a", Want: 3, Replicas: []Replica{{"a", true, 0, true}, {"b", true, 0, true}, {"c", true, 0, true}}}
 	without := func(gone string) ReplicaSet {

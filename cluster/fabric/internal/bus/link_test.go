@@ -17,8 +17,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestLinkErrorLevels: that a server has gone is not an error of this node, and
-// said once, by the outage.
+// TestLinkErrorLevels verifies that a broken connection is logged only at debug level,
+// because Outage already reports it.
 func TestLinkErrorLevels(t *testing.T) {
 	for want, err := range map[string]error{
 		"level=DEBUG": &net.OpError{Op: "write", Net: "tcp", Err: syscall.EPIPE},
@@ -34,8 +34,9 @@ func TestLinkErrorLevels(t *testing.T) {
 	}
 }
 
-// TestOutage: all links fail and come back together, which is one outage, and a
-// refused password is told at once, with the keys to change.
+// TestOutage verifies that the failure and recovery of all links is logged as one outage.
+// It also verifies that a rejected password is logged immediately, together with the
+// configuration keys to change.
 func TestOutage(t *testing.T) {
 	var out bytes.Buffer
 	testkit.Bubble(t, func(t *testing.T) {

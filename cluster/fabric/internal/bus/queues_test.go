@@ -46,7 +46,7 @@ func TestVerdictsAreBounded(t *testing.T) {
 	for i := range maxPendingDirects + 5 {
 		v.Record(strconv.Itoa(i), now, true, false)
 	}
-	v.Record("0", now, false, true) // known already
+	v.Record("0", now, false, true) // already in the table
 	if n := v.Dropped.Load(); n != 5 {
 		t.Errorf("got %d dropped, want 5", n)
 	}

@@ -44,7 +44,8 @@ func TestParseSubject(t *testing.T) {
 	}
 }
 
-// Whatever comes in, only good names go on, and they lead back to the subject.
+// FuzzParseSubject verifies that Parse returns only valid names, and that those names map
+// back to the original subject.
 func FuzzParseSubject(f *testing.F) {
 	for _, seed := range []string{"hw.fire.acme.room", "hw.user.acme.a%40b", "hw.session.acme.s", "_hw.canary.n1", "hw.user..", "hw.user.acme.%"} {
 		f.Add(seed)

@@ -13,7 +13,7 @@ import (
 
 var noon = time.Date(2026, 12, 20, 14, 2, 0, 0, time.UTC)
 
-// plant makes losses with four causes, and 3 % without any.
+// plant generates losses with four distinct causes, plus 3% random losses.
 func plant(n int) (all []Loss) {
 	r := rand.New(rand.NewPCG(1, 2))
 	address := func(a, b, c int) Network {
@@ -25,16 +25,16 @@ func plant(n int) (all []Loss) {
 	for i := range n {
 		l := Loss{Time: noon.Add(time.Duration(i) * time.Millisecond), Code: cause.PeerLost}
 		switch share := r.IntN(100); {
-		case share < 40: // a provider's NAT forgets connections after five minutes
+		case share < 40: // a provider's NAT drops connections after five minutes
 			l.Node, l.Network, l.End = anyNode(), address(100, 64, r.IntN(16)), cause.EndReset
 			l.Lifetime = 300*time.Second + time.Duration(r.NormFloat64()*float64(5*time.Second))
-		case share < 55: // an office lost its line
+		case share < 55: // an office loses its internet connection
 			l.Node, l.Network, l.End, l.Code = "node-2", address(203, 0, 113), cause.EndUnacked, cause.PongTimeout
 			l.Lifetime = anyTime()
-		case share < 75: // node-3 lost its network
+		case share < 75: // node-3 loses its network connection
 			l.Node, l.Network, l.End, l.Code = "node-3", anywhere(), cause.EndUnacked, cause.PongTimeout
 			l.Lifetime = anyTime()
-		case share < 97: // a balancer ends what is idle for a minute
+		case share < 97: // a load balancer closes connections that are idle for a minute
 			l.Node, l.Network, l.End = anyNode(), anywhere(), cause.EndFIN
 			l.Lifetime = 60*time.Second + time.Duration(r.IntN(2000))*time.Millisecond
 		default:
@@ -88,7 +88,8 @@ func TestGroups_Few(t *testing.T) {
 	}
 }
 
-// TestGroups_Bounded has nothing to fold: each loss is another point.
+// TestGroups_Bounded covers the worst case for clustering, in which every loss is a
+// distinct point.
 func TestGroups_Bounded(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	all := make([]Loss, 2*MaxLosses)
@@ -120,13 +121,14 @@ func TestCounts(t *testing.T) {
 	}
 }
 
-// TestTimeoutNeedsEvidence has 100 connections that lasted about equally long.
+// TestTimeoutNeedsEvidence verifies when 100 connections with similar lifetimes are
+// attributed to a timeout.
 func TestTimeoutNeedsEvidence(t *testing.T) {
 	for _, c := range []struct {
 		name          string
 		end           cause.End
 		spread, lived time.Duration
-		want          string // the end of the sentence
+		want          string // expected suffix of the description
 	}{
 		{"reset in one instant", cause.EndReset, 200 * time.Millisecond, 14 * time.Second, "all on n1, within about 1s of each other"},
 		{"black hole, found by pings", cause.EndUnacked, 10 * time.Second, 35 * time.Second, "all on n1"},
