@@ -38,7 +38,7 @@ func TestRoles(t *testing.T) {
 		if c.token != "" {
 			headers = bearer(c.token)
 		}
-		for _, node := range []string{"n1", "n2"} { // the second forwards
+		for _, node := range []string{"n1", "n2"} { // n2 forwards to the leader
 			if a := g.ask(node, c.method, c.path, nil, headers...); a.status != c.want {
 				t.Errorf("%s: %s %s as %q: got %d %s, want %d", node, c.method, c.path, c.token, a.status, a.body, c.want)
 			}
@@ -51,7 +51,8 @@ func TestRoles(t *testing.T) {
 	}
 }
 
-// A header that says who one is counts only with a node's certificate.
+// TestForgedActor verifies that the identity headers are ignored unless the request has a
+// node certificate.
 func TestForgedActor(t *testing.T) {
 	g := newRig(t, withTokens, "n1")
 	a := g.ask("n1", "POST", "/v1/freeze", nil, "Hawser-Forwarded", "1", "Hawser-Actor", "root", "Hawser-Role", "admin")
@@ -88,7 +89,7 @@ func TestTokensFile(t *testing.T) {
 	}
 }
 
-// certified asks handler with a verified client certificate.
+// certified sends a request with a verified client certificate to the handler.
 func certified(handler http.Handler, c *x509.Certificate, method, path string, body any, headers ...string) answer {
 	r := httptest.NewRequest(method, path, nil)
 	if body != nil {
@@ -124,7 +125,7 @@ func TestCertificates(t *testing.T) {
 	}
 	wantReason(t, certified(g.servers["n1"], node, "POST", "/v1/raft/join", api.Join{Node: joinNode("n3")}), api.ReasonUnauthorized)
 	stranger := certified(g.servers["n1"], node, "POST", "/v1/raft/join", own, "Hawser-Forwarded", "1")
-	wantReason(t, stranger, api.ReasonUnauthorized) // n2 passed it on, and is not who asks
+	wantReason(t, stranger, api.ReasonUnauthorized) // n2 only forwarded the request and is not the caller
 	passedOn := []string{"Hawser-Forwarded", "1", "Hawser-Actor", "node:n3", "Hawser-Role", "viewer"}
 	if a := certified(g.servers["n1"], node, "POST", "/v1/raft/join", api.Join{Node: joinNode("n3")}, passedOn...); a.status != 200 {
 		t.Errorf("a node joins at one that does not lead: got %d %s", a.status, a.body)
@@ -156,7 +157,7 @@ func TestCertificates(t *testing.T) {
 	}
 }
 
-// TestForwardedRole: the certificate of a node is no admin's.
+// TestForwardedRole verifies that a node certificate does not grant the admin role.
 func TestForwardedRole(t *testing.T) {
 	g := newRig(t, func(c *admin.Config, _ *admin.Deps) {
 		c.PeerCluster = "c1"
@@ -166,16 +167,15 @@ func TestForwardedRole(t *testing.T) {
 	node := func(id string) *x509.Certificate {
 		return &x509.Certificate{URIs: []*url.URL{{Scheme: "hawser", Host: "c1", Path: "/" + id}}}
 	}
-	wantReason(t, certified(g.servers["n1"], node("n2"), "GET", "/v1/tokens", nil, speakFor...), api.ReasonForbidden) // no role above viewer is given here
+	wantReason(t, certified(g.servers["n1"], node("n2"), "GET", "/v1/tokens", nil, speakFor...), api.ReasonForbidden) // capped at the highest configured role
 	into[api.Outcome](t, certified(g.servers["n1"], node("n2"), "POST", "/v1/freeze", nil, speakFor...))
-	wantReason(t, certified(g.servers["n1"], node("n6"), "POST", "/v1/freeze", nil, speakFor...), api.ReasonUnauthorized) // never joined
-	// n2 says that n1 asks, and wants to live where n1 does.
+	wantReason(t, certified(g.servers["n1"], node("n6"), "POST", "/v1/freeze", nil, speakFor...), api.ReasonUnauthorized) // n6 never joined the cluster
+	// n2 claims to forward a request from n1 that changes n1's addresses.
 	asN1 := []string{"Hawser-Forwarded", "1", "Hawser-Actor", "node:n1", "Hawser-Role", "viewer"}
 	wantReason(t, certified(g.servers["n1"], node("n2"), "POST", "/v1/raft/join", api.Join{Node: joinNode("n1")}, asN1...), api.ReasonConflict)
 }
 
-// TestOrigin: pages of other sites get nothing, and neither does a name that
-// somebody's DNS points at loopback.
+// TestOrigin verifies that cross-site requests and DNS rebinding are rejected.
 func TestOrigin(t *testing.T) {
 	g := newRig(t, func(c *admin.Config, _ *admin.Deps) { c.Origins = []string{"https://ops.example.org:443"} }, "n1")
 	for _, c := range []struct {
@@ -218,7 +218,7 @@ func TestBadRequests(t *testing.T) {
 	wantReason(t, g.ask("n1", "PUT", "/v1/nodes/n9/weight", `{"weight":1}`), api.ReasonNotFound)
 	large := `{"reason":"` + strings.Repeat("x", 4096) + `"}`
 	wantReason(t, g.ask("n1", "POST", "/v1/freeze", large), api.ReasonTooLarge)
-	wantReason(t, g.ask("n2", "POST", "/v1/freeze", large), api.ReasonTooLarge) // while it is forwarded
+	wantReason(t, g.ask("n2", "POST", "/v1/freeze", large), api.ReasonTooLarge) // the limit also applies to forwarded requests
 	wantReason(t, g.ask("n1", "GET", "/v1/nothing", nil), api.ReasonNotFound)
 	a := g.ask("n1", "PATCH", "/v1/nodes/n1/drain", nil)
 	wantReason(t, a, api.ReasonMethodNotAllowed)

@@ -36,9 +36,9 @@ type auditLog struct {
 }
 
 // These constants limit how many rejected requests are written to the audit log per second
-// and per hour. Such requests are cheap to send, and they must not fill the disk or rotate
-// real changes out of the retained files. The number of skipped rejections is reported in
-// the next "refused" line.
+// and per hour. Such requests are cheap to send. Without a limit, they could fill the disk
+// or push the records of real changes out of the retained files. The number of skipped
+// rejections is reported in the next "refused" line.
 const (
 	maxRefusals     = 20
 	maxHourRefusals = 1000
@@ -99,8 +99,8 @@ func openAudit(path string, limit int64, deps Deps) (*auditLog, error) {
 	return a, nil
 }
 
-// reopen opens the audit file, or opens it again if log rotation has moved it. The caller
-// must hold mu or have exclusive access to a.
+// reopen opens the audit file. If the file is already open but log rotation has moved it,
+// reopen opens a new one. The caller must hold mu or have exclusive access to the auditLog.
 func (a *auditLog) reopen() error {
 	if a.file != nil {
 		ours, err := a.file.Stat()
@@ -184,7 +184,7 @@ func (a *auditLog) warnRefused(line auditLine) {
 }
 
 // admitRefusal reports whether the rate limits allow another "refused" line. If they do, it
-// also returns the number of lines skipped since the previous one.
+// also returns the number of lines skipped since the last line was written.
 func (a *auditLog) admitRefusal() (write bool, suppressed int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -41,7 +41,7 @@ func readAudit(t *testing.T, path string) (lines []auditLine, text string) {
 	return lines, string(raw)
 }
 
-// auditTo gives each node a file in dir.
+// auditTo gives each node its own audit file in dir.
 func auditTo(dir string) func(*admin.Config, *admin.Deps) {
 	return func(c *admin.Config, d *admin.Deps) {
 		withTokens(c, d)
@@ -75,8 +75,8 @@ func TestAudit(t *testing.T) {
 	}
 }
 
-// TestAuditForwarded: the node that was asked has the end of a change that the
-// leader refused as the leader has it.
+// TestAuditForwarded verifies that the forwarding node records the same outcome as the
+// leader when the leader rejects a change.
 func TestAuditForwarded(t *testing.T) {
 	dir := t.TempDir()
 	g := newRig(t, auditTo(dir), "n1", "n2")
@@ -107,7 +107,7 @@ func TestAuditHasNoSecrets(t *testing.T) {
 	}
 }
 
-// TestAuditRefusals: refused requests cannot fill the disk.
+// TestAuditRefusals verifies that rejected requests cannot fill the disk.
 func TestAuditRefusals(t *testing.T) {
 	dir := t.TempDir()
 	var now atomic.Int64
@@ -126,8 +126,9 @@ func TestAuditRefusals(t *testing.T) {
 	}
 }
 
-// TestAuditStrangers: a join without a good token writes one short line, as any
-// other refused request does, on the leader and on the node that passes it on.
+// TestAuditStrangers verifies that a join without a valid token writes only one short audit
+// line, like any other rejected request. This applies to both the leader and the forwarding
+// node.
 func TestAuditStrangers(t *testing.T) {
 	testkit.SkipIfShort(t)
 	dir := t.TempDir()
@@ -155,7 +156,8 @@ func TestAuditStrangers(t *testing.T) {
 	wantReason(t, g.ask("n2", "POST", "/v1/raft/join", join), api.ReasonTooLarge)
 }
 
-// TestStrangersAtOnce: callers without a role take nothing from operators.
+// TestStrangersAtOnce verifies that an operator can still add a node while unauthenticated
+// callers occupy all join slots.
 func TestStrangersAtOnce(t *testing.T) {
 	g := newRig(t, withTokens, "n1")
 	defer g.servers["n1"].FillJoins(t)()
@@ -163,7 +165,8 @@ func TestStrangersAtOnce(t *testing.T) {
 	into[api.Joined](t, g.ask("n1", "POST", "/v1/raft/join", api.Join{Node: joinNode("n2")}, bearer("operator")...))
 }
 
-// TestAuditFull: the file begins anew when it is full, and a few old ones stay.
+// TestAuditFull verifies that a full audit file is rotated and that a limited number of old
+// files are kept.
 func TestAuditFull(t *testing.T) {
 	dir := t.TempDir()
 	g := newRig(t, func(c *admin.Config, d *admin.Deps) {
@@ -198,7 +201,8 @@ func TestAuditRotated(t *testing.T) {
 	}
 }
 
-// TestAuditFailed: nothing is changed that cannot be written down.
+// TestAuditFailed verifies that a change is rejected if it cannot be written to the audit
+// file.
 func TestAuditFailed(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "gone")
 	if err := os.Mkdir(dir, 0o700); err != nil {

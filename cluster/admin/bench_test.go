@@ -11,7 +11,7 @@ import (
 	"hawser/cluster/admin/admintest"
 )
 
-// endpoint serves one node of a cluster in memory.
+// endpoint serves the admin API of one node of an in-memory cluster.
 func endpoint(b *testing.B, cluster *admintest.Cluster, id string) (*admin.Server, *httptest.Server) {
 	b.Helper()
 	cfg := admin.DefaultConfig()
@@ -34,8 +34,8 @@ func endpoint(b *testing.B, cluster *admintest.Cluster, id string) (*admin.Serve
 	return s, server
 }
 
-// BenchmarkRequest is the cost of a read and of a change without the network
-// and without Raft, and of the hop to the leader over loopback.
+// BenchmarkRequest measures a read and a change without the network or Raft. It also
+// measures forwarding to the leader over loopback.
 func BenchmarkRequest(b *testing.B) {
 	cluster := admintest.New("n1", "n2", "n3")
 	leader, _ := endpoint(b, cluster, "n1")
@@ -65,7 +65,7 @@ func BenchmarkRequest(b *testing.B) {
 	}
 }
 
-// BenchmarkLongPolls is one change that wakes 1000 nodes which wait for it.
+// BenchmarkLongPolls measures one change that wakes 1000 long polls.
 func BenchmarkLongPolls(b *testing.B) {
 	cluster := admintest.New("n1")
 	s, _ := endpoint(b, cluster, "n1")

@@ -83,8 +83,8 @@ func (c *call) awaitsJoinAuth() bool {
 	return c.op.role == access.None && c.actor.Role < access.Operator
 }
 
-// maxJoinBytes limits the body of an operation that requires no role. A typical join
-// request has about 500 bytes.
+// maxJoinBytes limits the request body of an operation that requires no role. A typical
+// join request is about 500 bytes long.
 const maxJoinBytes = 64 << 10
 
 // enterJoin reserves one of the slots for concurrent joins. It reads the whole body first,
@@ -127,8 +127,8 @@ func (c *call) setDeadlines() (stop func()) {
 	return cancel
 }
 
-// writeGrace is the extra time for writing the response to a timed-out request, or for
-// finishing a long-running response.
+// writeGrace is the extra time allowed for writing the response to a request that has timed
+// out. It is also the time allowed for finishing a long-running response.
 const writeGrace = 5 * time.Second
 
 // admit authenticates and authorizes the caller, and validates the query and the media
@@ -307,8 +307,8 @@ func (c *call) decode(into any) error {
 // param returns the value of a query parameter, or "" if it is absent.
 func (c *call) param(name string) string { return c.r.URL.Query().Get(name) }
 
-// number returns an integer query parameter that checkQuery has validated, or 0 if it is
-// absent.
+// number returns the value of an integer query parameter, or 0 if the parameter is absent.
+// checkQuery has already validated the value.
 func (c *call) number(name string) uint64 {
 	n, _ := strconv.ParseUint(c.param(name), 10, 64)
 	return n

@@ -11,7 +11,7 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// fakeChannels has history of every channel.
+// fakeChannels reports that every channel has history.
 type fakeChannels struct{}
 
 func (fakeChannels) Channel(_ context.Context, tenant, channel string) (*api.Channel, error) {
@@ -33,18 +33,20 @@ func TestChannel(t *testing.T) {
 	}
 }
 
-// TestTraceQueries: what is not one thing is refused, and says so.
+// TestTraceQueries verifies that a trace query is rejected unless it selects exactly one
+// valid target.
 func TestTraceQueries(t *testing.T) {
 	g := newRig(t, nil, "n1")
 	for _, path := range []string{"/v1/trace?tenant=acme", "/v1/trace?tenant=acme&user=ann&channel=news", "/v1/trace?tenant=a%20b&user=ann", "/v1/trace?tenant=acme&session=a%20b",
 		"/v1/channels/acme/news/trace", "/v1/channels/acme/news/trace?seq=0", "/v1/channels/acme/news/trace?seq=1&message_id=x"} {
 		wantReason(t, g.ask("n1", "GET", path, nil), api.ReasonBadRequest)
 	}
-	wantReason(t, g.ask("n1", "GET", "/v1/trace?tenant=other&user=ann", nil), api.ReasonNotFound) // before the stream begins
+	wantReason(t, g.ask("n1", "GET", "/v1/trace?tenant=other&user=ann", nil), api.ReasonNotFound) // reported before the stream starts
 	wantReason(t, g.ask("n1", "POST", "/v1/channels/acme/news/messages", api.Note{}), api.ReasonInvalid)
 }
 
-// TestLive: what is published reaches the one that watches, and the stream ends with Close.
+// TestLive verifies that a publication reaches a channel watcher and that Close ends the
+// stream.
 func TestLive(t *testing.T) {
 	g := newRig(t, nil, "n1")
 	watched := g.stream(g.request("n1", "GET", "/v1/channels/acme/news/watch", nil))

@@ -118,8 +118,8 @@ func (c *call) outcome(cmd *clusterv1.Command, r *clusterv1.Result) (*api.Outcom
 }
 
 // ifMatchFailed reports whether a conflict was caused by the command's modify_index
-// condition. That is the case if the index differed when the request arrived, or if it
-// differs now.
+// condition. That is the case if the actual index differed from the expected index when the
+// request arrived, or if it differs now.
 func (c *call) ifMatchFailed(cmd *clusterv1.Command) bool {
 	if cmd.GetIfModifyIndex() == 0 {
 		return false
@@ -135,9 +135,9 @@ func (c *call) ifMatchFailed(cmd *clusterv1.Command) bool {
 }
 
 // idempotencyKey returns a SHA-256 hash of the Idempotency-Key header, the actor and the
-// request. A key that is reused for a different request, or by a different caller,
-// therefore never returns the earlier response. Without the header the result is nil, and
-// the Raft group generates a key for its own retries.
+// request. As a result, reusing a key for a different request or as a different caller
+// never returns the earlier response. If the header is absent, the result is nil, and the
+// Raft group generates a key for its own retries.
 func (c *call) idempotencyKey(actor string) ([]byte, error) {
 	key := c.r.Header.Get("Idempotency-Key")
 	if key == "" {

@@ -38,11 +38,11 @@ type Config struct {
 	// Certificates assigns roles to client certificates. The first matching entry applies.
 	// It is empty by default.
 	Certificates []access.Certificate
-	// PeerCluster is the cluster name in the URI SAN of node certificates,
-	// hawser://<cluster>/<node>. A node with such a certificate has the viewer role. If the
-	// node is in the ring, it may also forward requests for other callers, up to the
-	// highest role in Tokens and Certificates. If PeerCluster is empty, no certificate is
-	// treated as a node certificate.
+	// PeerCluster is the cluster name in the URI SAN of node certificates, which has the
+	// form hawser://<cluster>/<node>. A node with such a certificate has the viewer role.
+	// If the node is in the ring, it may also forward requests for other callers. The role
+	// of those callers is capped at the highest role in Tokens and Certificates. If
+	// PeerCluster is empty, no certificate is treated as a node certificate.
 	PeerCluster string
 	// Origins lists other web origins that may call the API, such as
 	// https://ops.example.org. By default, only the built-in console may call it from a
@@ -62,9 +62,9 @@ type Config struct {
 	MaxBodyBytes int64
 	// MaxRestoreBytes limits the size of an uploaded snapshot. The default is 256 MiB.
 	MaxRestoreBytes int64
-	// Timeout limits the duration of a request. It does not apply to event streams, the
-	// wait of a long poll, or snapshot transfers. The default of 15s allows for an election
-	// and a retry.
+	// Timeout limits the duration of a request. It does not apply to event streams,
+	// snapshot transfers or the time that a long poll spends waiting. The default of 15s
+	// allows for an election and a retry.
 	Timeout time.Duration
 	// MaxWait limits the duration of a long poll. The default is 1m. A higher value saves
 	// requests, but proxies may close the connection.

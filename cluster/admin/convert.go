@@ -21,8 +21,8 @@ func percent(share uint64) float64 {
 	return math.Round(float64(share)/(1<<64)*1e6) / 1e4
 }
 
-// ratio returns part as a percentage of whole, with two decimal places. It returns 100 if
-// whole is zero.
+// ratio returns 100*part/whole, rounded to two decimal places. It returns 100 if whole is
+// zero.
 func ratio(part, whole uint64) float64 {
 	if whole == 0 {
 		return 100
@@ -81,8 +81,9 @@ func (s *Server) node(v *ring.View, n *clusterv1.Node, leader string) api.Node {
 	}
 }
 
-// recordedHealthReason explains a reduced weight using only the node record, for use when
-// no failure detector is available. A state change overwrites the recorded reason.
+// recordedHealthReason explains why a node's weight is reduced. It uses only the node
+// record, so it works without a failure detector. A later state change overwrites the
+// reason in the record.
 func recordedHealthReason(n *clusterv1.Node) string {
 	switch {
 	case n.GetHealthPermille() >= ring.HealthyPermille:

@@ -34,7 +34,7 @@ type Group interface {
 	// Read returns the state at the given consistency level. It returns the same errors as
 	// Propose.
 	Read(ctx context.Context, c placement.Consistency) (*ring.View, placement.ReadInfo, error)
-	// Leader returns the ID of the current leader, if this member has one.
+	// Leader returns the ID of the current leader, if a leader is known to this member.
 	Leader() (id string, ok bool)
 }
 
@@ -61,8 +61,8 @@ type RaftNode interface {
 	// Autopilot returns the leader's assessment of each member's health. The result is
 	// empty on other nodes.
 	Autopilot() placement.Autopilot
-	// TransferLeadership transfers leadership to the given voter. If to is empty, a voter
-	// is chosen automatically.
+	// TransferLeadership transfers leadership to the voter with the given ID. If the ID is
+	// empty, a voter is chosen automatically.
 	TransferLeadership(ctx context.Context, to string) error
 	// HandOver makes another node the leader and returns its ID. It promotes that node to
 	// voter if necessary. A dry run only chooses the node. See placement.Group.HandOver.
@@ -128,10 +128,10 @@ type Servers interface {
 	Counts(node string) bool
 	// Free moves the stream replicas off the NATS server of a node that is about to be
 	// removed. It gives up when ctx ends. A dry run only checks whether the server can be
-	// removed. If abandon is true, data that no other server holds is discarded. Errors are
-	// of type *api.Error.
+	// removed. If abandon is true, data that exists only on this server is discarded.
+	// Errors are of type *api.Error.
 	Free(ctx context.Context, node string, abandon, dry bool) error
-	// Expel removes the NATS server of a removed node from JetStream. If ctx ends first,
+	// Expel takes the NATS server of a removed node out of JetStream. If ctx ends first,
 	// Expel returns the reason for the delay, and this node keeps trying in the background.
 	Expel(ctx context.Context, node string, abandon bool) (pending string)
 }

@@ -54,9 +54,9 @@ func (e *events) add(kind string, data any) {
 	e.added = make(chan struct{})
 }
 
-// since returns the events starting at number n, and a channel that is closed when another
-// event is added. If event n has been dropped, the list starts at the oldest retained event
-// and lost is true.
+// since returns the events from event number n onward. It also returns a channel that is
+// closed when another event is added. If event n has been dropped, the list starts at the
+// oldest retained event and the lost result is true.
 func (e *events) since(n uint64) (list []api.Event, next uint64, lost bool, added <-chan struct{}) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -67,9 +67,9 @@ func (e *events) since(n uint64) (list []api.Event, next uint64, lost bool, adde
 	return e.buffer[n-oldest : len(e.buffer) : len(e.buffer)], e.next, lost, e.added
 }
 
-// position returns the number of the event that follows the given Last-Event-ID. If this
-// process did not issue that ID, known is false and n selects up to the given number of
-// recent events.
+// position returns the number n of the event that follows the given Last-Event-ID. If this
+// process did not issue that ID, the known result is false. In that case, n points to the
+// start of the most recent events, and the recent argument limits how many are included.
 func (e *events) position(last string, recent uint64) (n uint64, known bool) {
 	boot, number, _ := strings.Cut(last, "-")
 	e.mu.Lock()

@@ -19,7 +19,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// eventStream is one open stream.
+// eventStream is an open server-sent event stream.
 type eventStream struct {
 	t        *testing.T
 	response *http.Response
@@ -27,7 +27,8 @@ type eventStream struct {
 	spec     *admin.Spec
 }
 
-// events opens a stream; last is the Last-Event-ID, or "".
+// events opens the cluster event stream. The last argument is the Last-Event-ID and may be
+// empty.
 func (g *rig) events(node, last string) *eventStream {
 	g.t.Helper()
 	r := g.request(node, "GET", "/v1/events", nil)
@@ -37,7 +38,7 @@ func (g *rig) events(node, last string) *eventStream {
 	return g.stream(r)
 }
 
-// stream sends a request for one.
+// stream sends r and returns the resulting event stream.
 func (g *rig) stream(r *http.Request) *eventStream {
 	g.t.Helper()
 	response, err := http.DefaultClient.Do(r)
@@ -123,14 +124,14 @@ func TestEvents(t *testing.T) {
 	}
 }
 
-// decoded is the feed of a node that does not lead: each ring is read anew, and
-// shares nothing with the last one.
+// decoded imitates the feed of a follower. Each ring is a fresh copy that shares no memory
+// with the previous ring.
 type decoded struct{ admin.Feed }
 
 func (d decoded) View() *ring.View { return ring.NewView(proto.CloneOf(d.Feed.View().State)) }
 
-// TestOldRebalance: a rebalance is told when it changes, and not whenever the
-// ring does.
+// TestOldRebalance verifies that a rebalance event is sent only when the rebalance changes,
+// not on every ring change.
 func TestOldRebalance(t *testing.T) {
 	g := newRig(t, func(_ *admin.Config, d *admin.Deps) { d.Feed = decoded{d.Feed} }, "n1", "n2")
 	s := g.events("n2", "")
@@ -172,7 +173,7 @@ func TestEventsResume(t *testing.T) {
 	}
 }
 
-// TestEventsRecent: who comes after the fact can begin with what has happened.
+// TestEventsRecent verifies that a new stream can start with past events.
 func TestEventsRecent(t *testing.T) {
 	g := newRig(t, nil, "n1")
 	g.serve("n2", g.cluster.Follower("n2").Deps(), nil)
@@ -206,7 +207,7 @@ func TestEventsLimit(t *testing.T) {
 	}
 }
 
-// timedAnswer keeps the time until which the answer may be written.
+// timedAnswer is a response recorder that also records the write deadline.
 type timedAnswer struct {
 	*httptest.ResponseRecorder
 	until time.Time
@@ -219,8 +220,8 @@ func (a *timedAnswer) SetWriteDeadline(until time.Time) error {
 	return nil
 }
 
-// TestQuietEventsEnd: the answer of a stream that was quiet for long can still be ended
-// when the node stops. Browsers and proxies report one that breaks off.
+// TestQuietEventsEnd verifies that a long-idle stream ends cleanly when the node stops.
+// Browsers and proxies report a truncated response as an error.
 func TestQuietEventsEnd(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		cfg := admin.DefaultConfig()

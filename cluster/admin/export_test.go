@@ -5,17 +5,18 @@ import (
 	"testing"
 )
 
-// Spec checks answers against the document, for the tests of package admin_test.
+// Spec validates responses against the OpenAPI document, for the tests in package
+// admin_test.
 type Spec struct{ d *document }
 
-// NewSpec reads the document that is served.
+// NewSpec loads the OpenAPI document that the server provides.
 func NewSpec(t *testing.T) *Spec {
 	t.Helper()
 	return &Spec{loadDocument(t)}
 }
 
-// Check wants an answer to be what the document says, and names its operation;
-// "" when no operation was asked.
+// Check validates a response against the OpenAPI document. It returns the ID of the
+// operation, or "" if the request matches no operation.
 func (s *Spec) Check(t *testing.T, server *Server, r *http.Request, status int, mediaType string, body []byte) string {
 	t.Helper()
 	_, pattern := server.mux.Handler(r)
@@ -28,7 +29,7 @@ func (s *Spec) Check(t *testing.T, server *Server, r *http.Request, status int, 
 	return ""
 }
 
-// CheckEvent wants the data of an event to be what the document says.
+// CheckEvent validates the data of an event against the OpenAPI document.
 func (s *Spec) CheckEvent(t *testing.T, name string, value any) {
 	t.Helper()
 	if err := s.d.check(schema{Ref: "#/components/schemas/" + name}, value, name); err != nil {
@@ -36,7 +37,7 @@ func (s *Spec) CheckEvent(t *testing.T, name string, value any) {
 	}
 }
 
-// OperationIDs are all operations.
+// OperationIDs returns the IDs of all operations.
 func OperationIDs() []string {
 	var ids []string
 	for _, o := range operations() {
@@ -45,10 +46,10 @@ func OperationIDs() []string {
 	return ids
 }
 
-// FillSimulations has the node do as many simulations as it may, until leave.
+// FillSimulations occupies all simulation slots until the returned function is called.
 func (s *Server) FillSimulations(t *testing.T) (leave func()) { return s.simulations.fill(t) }
 
-// FillJoins does the same for joins.
+// FillJoins occupies all join slots until the returned function is called.
 func (s *Server) FillJoins(t *testing.T) (leave func()) { return s.joins.fill(t) }
 
 func (g *gate) fill(t *testing.T) (leave func()) {

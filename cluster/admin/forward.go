@@ -26,9 +26,9 @@ const (
 	headerClient    = "Hawser-Client" // address of the original caller, for the audit log
 )
 
-// Another node has Config.Timeout/forwardTimeoutDivisor to respond to a forwarded request.
-// By default that is 5s, which is long enough to detect a failed leader and elect a new
-// one.
+// forwardTimeoutDivisor sets the time limit for a forwarded request, which is
+// Config.Timeout divided by this value. By default, the limit is 5s, which is long enough
+// to detect a failed leader and elect a new one.
 const forwardTimeoutDivisor = 3
 
 var errForwardTimeout = errors.New("forwarded request timed out")
@@ -193,9 +193,9 @@ func (c *call) forwardError(leader string, err error) error {
 }
 
 // forwardRequest builds a copy of the request for another node. The copy includes the
-// caller's bearer token, which the target verifies itself. A client certificate cannot be
-// forwarded, so in that case this node reports the caller's identity in headers and
-// authenticates with its own certificate.
+// caller's bearer token, which the target node verifies independently. A client certificate
+// cannot be forwarded. If the caller used one, this node reports the caller's identity in
+// headers and authenticates with its own certificate.
 func (c *call) forwardRequest(target string) (*http.Request, error) {
 	u, err := url.Parse(target)
 	if err != nil {
@@ -234,7 +234,7 @@ func (c *call) signForward(h http.Header) {
 var copiedHeaders = []string{"Content-Type", "Content-Disposition", "Retry-After", "ETag", "WWW-Authenticate", "Content-Length"}
 
 // copyResponse passes the leader's response on to the caller. If that response is an error,
-// copyResponse also returns it, for use in the audit log only.
+// copyResponse also returns the error so that it can be recorded in the audit log.
 func (c *call) copyResponse(response *http.Response) error {
 	for _, name := range copiedHeaders {
 		if value := response.Header.Get(name); value != "" {

@@ -22,7 +22,8 @@ func TestNoLeader(t *testing.T) {
 	}
 }
 
-// TestSecondHop: n1 thinks that n2 leads, and n2 that n1 does.
+// TestSecondHop verifies that a request is not forwarded twice, even if n1 and n2 each
+// consider the other to be the leader.
 func TestSecondHop(t *testing.T) {
 	g := newRig(t, nil, "n1", "n2")
 	g.cluster.SetLeader("n2")
@@ -37,7 +38,7 @@ func TestSecondHop(t *testing.T) {
 	}
 }
 
-// unreachable is a network where nobody answers.
+// unreachable is a transport on which every connection fails.
 type unreachable struct{}
 
 func (unreachable) RoundTrip(*http.Request) (*http.Response, error) {
@@ -53,7 +54,7 @@ func TestLeaderUnreachable(t *testing.T) {
 	}
 }
 
-// TestForwardedRequestID: both nodes' logs name the request alike.
+// TestForwardedRequestID verifies that both nodes use the same ID for a forwarded request.
 func TestForwardedRequestID(t *testing.T) {
 	g := newRig(t, nil, "n1", "n2")
 	a := g.ask("n2", "POST", "/v1/nodes/n9/drain", nil)
@@ -63,7 +64,7 @@ func TestForwardedRequestID(t *testing.T) {
 	}
 }
 
-// vanished is a leader whose machine has no power any more.
+// vanished simulates a leader whose machine has lost power.
 type vanished struct{}
 
 func (vanished) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -71,7 +72,8 @@ func (vanished) RoundTrip(r *http.Request) (*http.Response, error) {
 	return nil, r.Context().Err()
 }
 
-// TestVanishedLeader: the caller hears of it well before his own time is up.
+// TestVanishedLeader verifies that forwarding to an unresponsive leader fails well before
+// the request's own timeout.
 func TestVanishedLeader(t *testing.T) {
 	g := newRig(t, func(c *admin.Config, d *admin.Deps) { c.Timeout, d.Forward = time.Second, vanished{} }, "n1", "n2")
 	a := g.ask("n2", "POST", "/v1/freeze", nil)

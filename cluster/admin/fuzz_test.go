@@ -12,7 +12,8 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// FuzzRequest: whatever comes, the answer is one of the table, and no bug.
+// FuzzRequest verifies that no request causes an internal error or an error that is missing
+// from api.Reasons.
 func FuzzRequest(f *testing.F) {
 	for _, seed := range [][4]string{
 		{"PUT", "/v1/nodes/n2/weight?dry_run=1", `{"weight":50}`, `"3"`},
@@ -33,11 +34,11 @@ func FuzzRequest(f *testing.F) {
 	f.Fuzz(func(t *testing.T, method, target, body, match string) {
 		r, err := http.NewRequest(method, "http://127.0.0.1/", strings.NewReader(body))
 		if err != nil {
-			return // net/http would not have read it
+			return // net/http would have rejected this request
 		}
 		u, err := r.URL.Parse(target)
 		if err != nil || strings.Contains(target, "wait=") || strings.Contains(u.Path, "/events") {
-			return // those may take their time
+			return // these requests may block for a long time
 		}
 		r.URL = u
 		r.Host = "127.0.0.1"

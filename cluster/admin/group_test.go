@@ -16,14 +16,15 @@ import (
 	"hawser/tests/testkit"
 )
 
-// alone is the layer of a voter without others.
+// alone is the network layer of a voter that has no peers.
 type alone struct{ net.Listener }
 
 func (alone) Dial(node, _ string, _ time.Duration) (net.Conn, error) {
 	return nil, fmt.Errorf("there is no %s", node)
 }
 
-// realVoter is one voter on a disk, whose endpoint has no fakes.
+// realVoter starts a single real voter with on-disk storage, and an admin endpoint without
+// fakes.
 func realVoter(t *testing.T) *rig {
 	t.Helper()
 	follower, err := placement.OpenFollower(placement.FollowerConfig{NodeID: "n1"})
@@ -63,7 +64,8 @@ func realVoter(t *testing.T) *rig {
 	return g
 }
 
-// TestRealVoter: what the fakes promise is what placement does.
+// TestRealVoter verifies that package placement behaves like the fakes in package
+// admintest.
 func TestRealVoter(t *testing.T) {
 	testkit.SkipIfShort(t)
 	g := realVoter(t)

@@ -21,18 +21,18 @@ func TestJoin(t *testing.T) {
 	if n.GetPeerAddr() != "n3.invalid:7946" || n.GetWeight() != 100 || !n.GetVoterEligible() {
 		t.Errorf("got record %v", n)
 	}
-	// The answer was lost, and the token is used up: the same request again.
+	// Repeat the request as if its response had been lost. The token has no uses left.
 	again := into[api.Joined](t, g.ask("n1", "POST", "/v1/raft/join", join, "Idempotency-Key", "n3-1"))
 	if again.ModifyIndex != j.ModifyIndex || !again.Member {
 		t.Errorf("repeat: got %+v, want %+v", again, j)
 	}
-	// Another one cannot use it.
+	// Another node cannot use the token.
 	wantReason(t, g.ask("n1", "POST", "/v1/raft/join", api.Join{Node: joinNode("n4"), Token: created.Secret}, "Idempotency-Key", "n4-1"), api.ReasonUnauthorized)
 	wantReason(t, g.ask("n1", "POST", "/v1/raft/join", api.Join{Node: joinNode("n4"), Token: created.Secret}), api.ReasonUnauthorized)
 }
 
-// TestJoinOtherCluster: a node that goes by another name would be in the ring,
-// and turned away by all others.
+// TestJoinOtherCluster verifies that a node with a different cluster name cannot join. It
+// would otherwise be in the ring although all other nodes reject its connections.
 func TestJoinOtherCluster(t *testing.T) {
 	g := newRig(t, func(cfg *admin.Config, _ *admin.Deps) { cfg.PeerCluster = "ours" }, "n1")
 	wantReason(t, g.ask("n1", "POST", "/v1/raft/join", api.Join{Node: joinNode("n2"), Cluster: "theirs"}), api.ReasonRefused)
@@ -50,11 +50,12 @@ func TestJoinRefused(t *testing.T) {
 		wantReason(t, g.ask("n1", "POST", "/v1/raft/join", api.Join{Node: joinNode("n2"), Token: token}), api.ReasonUnauthorized)
 	}
 	wantReason(t, g.ask("n1", "POST", "/v1/raft/join", api.Join{Node: joinNode("n2"), Token: created.Secret, Voter: true}), api.ReasonRefused)
-	// n1 lives elsewhere, and whoever has a token cannot take its place.
+	// n1 is already a member at another address, and a join token is not enough to replace
+	// it.
 	wantReason(t, g.ask("n1", "POST", "/v1/raft/join", api.Join{Node: joinNode("n1"), Token: created.Secret}), api.ReasonConflict)
 	second := joinNode("n1")
 	second.AdminURL, second.PeerAddr = g.url("n1"), "elsewhere.invalid:1"
-	wantReason(t, g.ask("n1", "POST", "/v1/raft/join", api.Join{Node: second}, bearer("operator")...), api.ReasonConflict) // two machines
+	wantReason(t, g.ask("n1", "POST", "/v1/raft/join", api.Join{Node: second}, bearer("operator")...), api.ReasonConflict) // two machines use the same ID
 	bad := joinNode("n 2")
 	wantReason(t, g.ask("n1", "POST", "/v1/raft/join", api.Join{Node: bad, Token: created.Secret}), api.ReasonInvalid)
 	into[api.Joined](t, g.ask("n1", "POST", "/v1/raft/join", api.Join{Node: joinNode("n2"), Token: created.Secret}))
@@ -64,8 +65,8 @@ func TestJoinRefused(t *testing.T) {
 	wantReason(t, g.ask("n1", "DELETE", "/v1/tokens/"+created.Token.ID, nil, bearer("admin")...), api.ReasonNotFound)
 }
 
-// TestJoinExpired: a node tries on with a token that has expired, and logs each new
-// text that it hears: it must hear the same one.
+// TestJoinExpired verifies that an expired token always produces the same message. A
+// joining node keeps retrying and logs every message that differs from the previous one.
 func TestJoinExpired(t *testing.T) {
 	var passed atomic.Int64 // seconds
 	g := newRig(t, func(c *admin.Config, d *admin.Deps) {
@@ -84,7 +85,8 @@ func TestJoinExpired(t *testing.T) {
 	}
 }
 
-// TestTokenRepeated: a repeat must not show a secret that opens nothing.
+// TestTokenRepeated verifies that a repeated request does not return a secret that was
+// never stored.
 func TestTokenRepeated(t *testing.T) {
 	g := newRig(t, nil, "n1")
 	into[api.CreatedToken](t, g.ask("n1", "POST", "/v1/tokens", nil, "Idempotency-Key", "t1"))

@@ -25,39 +25,39 @@ import (
 	"hawser/tests/testkit"
 )
 
-// patience bounds every wait of a test. Waits end when their condition holds;
-// this only ends a test that hangs.
+// patience limits every wait in a test. It matters only if a test would otherwise hang.
 const patience = 30 * time.Second
 
-// TestMain fails the package when goroutines are left after its tests.
+// TestMain fails the package if a test leaks a goroutine.
 func TestMain(m *testing.M) { os.Exit(testkit.Run(m)) }
 
-// rig is a cluster in memory with a served endpoint on each node.
+// rig is an in-memory cluster with an admin endpoint on each node.
 type rig struct {
 	t       *testing.T
 	cluster *admintest.Cluster
 	servers map[string]*admin.Server
-	fronts  map[string]*httptest.Server // by node; see url
+	fronts  map[string]*httptest.Server // keyed by node ID; see the url method
 	spec    *admin.Spec
-	seen    map[string]bool // operations that were answered with 200
+	seen    map[string]bool // operations that have returned status 200
 
-	sessions fakeSessions // of every node
+	sessions fakeSessions // shared by all nodes
 }
 
-// withTokens gives the endpoint one token of each role.
+// withTokens configures one token for each role.
 func withTokens(cfg *admin.Config, _ *admin.Deps) {
 	for _, role := range []access.Role{access.Viewer, access.Operator, access.Admin} {
 		cfg.Tokens = append(cfg.Tokens, access.Token{Name: "the-" + role.String(), Role: role, SHA256: tokenSum(role.String())})
 	}
 }
 
-// rigOf serves nothing yet.
+// rigOf returns a rig that has no endpoints yet.
 func rigOf(t *testing.T, c *admintest.Cluster) *rig {
 	return &rig{t: t, cluster: c, servers: map[string]*admin.Server{}, fronts: map[string]*httptest.Server{},
 		spec: admin.NewSpec(t), seen: map[string]bool{}}
 }
 
-// newRig serves nodes; change may be nil.
+// newRig returns a rig with an endpoint for each given node. The change function may be
+// nil.
 func newRig(t *testing.T, change func(*admin.Config, *admin.Deps), ids ...string) *rig {
 	t.Helper()
 	g := rigOf(t, admintest.New(ids...))
@@ -70,7 +70,7 @@ func newRig(t *testing.T, change func(*admin.Config, *admin.Deps), ids ...string
 	return g
 }
 
-// listen gives a node its URL, and tells the ring.
+// listen assigns an admin URL to a node and records it in the ring.
 func (g *rig) listen(id string) {
 	front := httptest.NewUnstartedServer(nil)
 	g.t.Cleanup(front.Close)
@@ -80,11 +80,11 @@ func (g *rig) listen(id string) {
 	}
 }
 
-// url is where a node's endpoint is served, or will be.
+// url returns the admin URL of a node, even if its endpoint has not started yet.
 func (g *rig) url(id string) string { return "http://" + g.fronts[id].Listener.Addr().String() }
 
-// serve opens the endpoint of a node. The ring does not change if the node was
-// given its URL before.
+// serve starts the endpoint of a node. If the node already has a URL, the ring does not
+// change.
 func (g *rig) serve(id string, deps admin.Deps, change func(*admin.Config, *admin.Deps)) {
 	g.t.Helper()
 	if g.fronts[id] == nil {
@@ -118,15 +118,16 @@ func (g *rig) serve(id string, deps admin.Deps, change func(*admin.Config, *admi
 	})
 }
 
-// answer is what came back.
+// answer is an HTTP response.
 type answer struct {
 	status int
 	header http.Header
 	body   []byte
 }
 
-// ask sends a request to a node. body may be nil, a string of JSON or a value;
-// headers are pairs. The answer must be as documented.
+// ask sends a request to a node and validates the response against the OpenAPI document.
+// The body may be nil, a JSON string or a value to encode. The headers are name-value
+// pairs.
 func (g *rig) ask(node, method, path string, body any, headers ...string) answer {
 	g.t.Helper()
 	r := g.request(node, method, path, body, headers...)
@@ -176,7 +177,7 @@ func (g *rig) request(node, method, path string, body any, headers ...string) *h
 	return r
 }
 
-// into decodes a good answer.
+// into decodes a successful response.
 func into[T any](t *testing.T, a answer) T {
 	t.Helper()
 	var value T
@@ -189,7 +190,7 @@ func into[T any](t *testing.T, a answer) T {
 	return value
 }
 
-// wantReason wants an error of the table.
+// wantReason checks that the response is an error with the given reason.
 func wantReason(t *testing.T, a answer, want api.Reason) api.Error {
 	t.Helper()
 	var f api.Failure
@@ -210,7 +211,8 @@ func wantReason(t *testing.T, a answer, want api.Reason) api.Error {
 
 func text(n uint64) string { return strconv.FormatUint(n, 10) }
 
-// tokenSum is the SHA-256 of the test's token for a role, which is its name.
+// tokenSum returns the SHA-256 hash of a token. In these tests, the token for a role is the
+// name of the role.
 func tokenSum(token string) string {
 	sum := sha256.Sum256([]byte(token))
 	return hex.EncodeToString(sum[:])

@@ -21,19 +21,19 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// object is a JSON object; encoding/json sorts its keys, so the document is
-// the same each time.
+// object is a JSON object. Package encoding/json sorts its keys, so the output is
+// deterministic.
 type object = map[string]any
 
-// builder makes the OpenAPI document of the table of operations, with the
-// comments of the Go types as descriptions.
+// builder generates the OpenAPI document from the route table. The comments on the Go types
+// become the descriptions.
 type builder struct {
 	t       *testing.T
-	docs    map[string]string // "Type" and "Type.Field" to comment
+	docs    map[string]string // comments, keyed by "Type" or "Type.Field"
 	schemas object
 }
 
-// buildDocument is openapi.json as it should be.
+// buildDocument returns the expected contents of openapi.json.
 func buildDocument(t *testing.T) []byte {
 	t.Helper()
 	b := &builder{t: t, docs: map[string]string{}, schemas: object{}}
@@ -168,7 +168,7 @@ func (b *builder) responses(o *operation) object {
 	return responses
 }
 
-// statusesOf are the errors that o can have.
+// statusesOf returns the error statuses that the operation can return.
 func statusesOf(o *operation) []int {
 	statuses := []int{400, 403, 500}
 	if o.tag == "sessions" || o.tag == "channels" || o.tag == "webhooks" {
@@ -177,7 +177,7 @@ func statusesOf(o *operation) []int {
 	if o.role > access.None || o.id == "join" {
 		statuses = append(statuses, 401)
 	}
-	if o.place != here || o.id == "restartNode" { // it is passed on to the node
+	if o.place != here || o.id == "restartNode" { // a restart is forwarded to the target node
 		statuses = append(statuses, 404, 421, 502, 503, 504)
 	}
 	if o.method != "GET" {
@@ -206,7 +206,7 @@ func (b *builder) failure(status int) object {
 	return object{"description": strings.Join(texts, " "), "content": object{"application/json": object{"schema": b.schema(reflect.TypeFor[api.Failure]())}}}
 }
 
-// schema is the JSON Schema of a type; structs become components.
+// schema returns the JSON Schema of a type. Structs are added to the document's components.
 func (b *builder) schema(t reflect.Type) object {
 	switch {
 	case t == reflect.TypeFor[time.Time]():

@@ -18,7 +18,7 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write openapi.json")
 
-// TestOpenAPI wants the document that is served to be that of the code:
+// TestOpenAPI verifies that openapi.json matches the code. To regenerate the file, run:
 //
 //	go test ./cluster/admin -run TestOpenAPI -rewrite
 func TestOpenAPI(t *testing.T) {
@@ -34,7 +34,8 @@ func TestOpenAPI(t *testing.T) {
 	}
 }
 
-// TestOpenAPIRoutes walks the document and the mux both ways.
+// TestOpenAPIRoutes verifies that every documented route is served and every served route
+// is documented.
 func TestOpenAPIRoutes(t *testing.T) {
 	s := &Server{mux: http.NewServeMux()}
 	s.routes()
@@ -56,7 +57,7 @@ func TestOpenAPIRoutes(t *testing.T) {
 	}
 }
 
-// TestOperations wants each row of the table to be whole.
+// TestOperations verifies that each row of the route table is complete.
 func TestOperations(t *testing.T) {
 	seen := map[string]bool{}
 	for _, o := range operations() {
@@ -73,7 +74,7 @@ func TestOperations(t *testing.T) {
 	}
 }
 
-// TestReasons wants the table of errors to be one.
+// TestReasons verifies that the error reasons are unique, sorted by status and documented.
 func TestReasons(t *testing.T) {
 	seen, last := map[api.Reason]bool{}, 0
 	for _, r := range api.Reasons {
@@ -93,7 +94,7 @@ func TestReasons(t *testing.T) {
 	}
 }
 
-// document is as much of OpenAPI as ours uses.
+// document is the subset of OpenAPI that openapi.json uses.
 type document struct {
 	Paths map[string]map[string]struct {
 		OperationID string `json:"operationId"`
@@ -125,7 +126,7 @@ func loadDocument(t *testing.T) *document {
 	return &d
 }
 
-// checkAnswer wants an answer to be what the document says about it.
+// checkAnswer validates a response against the document.
 func (d *document) checkAnswer(t *testing.T, o *operation, status int, mediaType string, body []byte) {
 	t.Helper()
 	response, ok := d.Paths[o.path][strings.ToLower(o.method)].Responses[fmt.Sprint(status)]
@@ -151,14 +152,14 @@ func (d *document) checkAnswer(t *testing.T, o *operation, status int, mediaType
 	}
 }
 
-// check validates value. It is strict: what is not documented is an error.
+// check validates a value against a schema. Undocumented fields are errors.
 func (d *document) check(s schema, value any, at string) error {
 	if s.Ref != "" {
 		return d.check(d.Components.Schemas[strings.TrimPrefix(s.Ref, "#/components/schemas/")], value, at)
 	}
 	switch s.Type {
 	case "":
-		return nil // anything
+		return nil // the schema allows any value
 	case "object":
 		return d.checkObject(s, value, at)
 	case "array":

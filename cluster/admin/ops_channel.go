@@ -27,15 +27,15 @@ type Messages interface {
 	// Publish sends data to the subscribers of a channel. If the channel has history, a
 	// non-empty key prevents a retry from storing a duplicate.
 	Publish(ctx context.Context, tenant, channel, key string, data json.RawMessage) (*api.Published, error)
-	// Watch calls show for each new publication until ctx ends. The show function must not
-	// block.
+	// Watch calls the show callback for each new publication until ctx ends. The callback
+	// must not block.
 	Watch(ctx context.Context, tenant, channel string, show func(api.Message)) error
 }
 
 // Tracer traces clients and publications. Errors are handled as for Channels.
 type Tracer interface {
-	// Follow calls show for each event that concerns the given user, session or channel on
-	// any node, until ctx ends. The show function must not block.
+	// Follow calls the show callback for each event that concerns the given user, session
+	// or channel on any node. It runs until ctx ends. The callback must not block.
 	Follow(ctx context.Context, q api.TraceQuery, show func(api.TraceEvent)) error
 	// Message returns the delivery status of a publication. The publication is identified
 	// by seq, or by id if seq is 0.
@@ -57,19 +57,19 @@ var channelOperations = []operation{
 		query:   []parameter{{name: "limit", kind: "integer", text: "The maximum number of publications to return. The default is 20 and the maximum is 100."}},
 		output:  api.Messages{}, serve: (*Server).getMessages},
 	{id: "publish", method: http.MethodPost, path: "/v1/channels/{tenant}/{channel}/messages", role: access.Operator, place: here, tag: "channels", audited: true,
-		summary: "Publish a message to a channel, as a backend would.",
+		summary: "Publish a message to a channel as a backend.",
 		input:   api.PublishMessage{}, output: api.Published{}, serve: (*Server).publish},
 	{id: "watchMessages", method: http.MethodGet, path: "/v1/channels/{tenant}/{channel}/watch", role: access.Operator, place: here, tag: "channels", long: true,
-		summary: "Stream a channel's new publications as server-sent events, each containing a Message. At most 50 publications per second are sent.",
+		summary: "Stream a channel's new publications as server-sent events. Each event contains a Message. At most 50 publications per second are sent.",
 		media:   "text/event-stream", serve: (*Server).watchMessages},
 	{id: "traceMessage", method: http.MethodGet, path: "/v1/channels/{tenant}/{channel}/trace", role: access.Viewer, place: here, tag: "channels",
 		summary: "Trace a publication in a channel's history. Returns when it was stored and how many connections it was queued for on each node.",
 		query: []parameter{
 			{name: "seq", kind: "integer", text: "The sequence number of the publication in its channel."},
-			{name: "message_id", kind: "string", text: "The publication's Nats-Msg-Id or the key that it was published with. Use this instead of seq. The lookup scans the channel's entire history."}},
+			{name: "message_id", kind: "string", text: "The publication's Nats-Msg-Id or idempotency key. This parameter is an alternative to seq. The lookup scans the channel's entire history."}},
 		output: api.MessageTrace{}, serve: (*Server).traceMessage},
 	{id: "trace", method: http.MethodGet, path: "/v1/trace", role: access.Viewer, place: here, tag: "channels", long: true,
-		summary: "Stream the activity of a user, session or channel on all nodes as server-sent events, each containing a TraceEvent. Payloads are not included.",
+		summary: "Stream the activity of a user, session or channel as server-sent events. The stream covers all nodes, and each event contains a TraceEvent. Payloads are not included.",
 		query: []parameter{paramTenant,
 			{name: "user", kind: "string", text: "The user to trace. Specify exactly one of user, session and channel."},
 			{name: "session", kind: "string", text: "The ID of the session to trace."},

@@ -86,8 +86,8 @@ func (s *Server) failureTolerance(nats *api.NATS) *int {
 }
 
 // spareNodes returns the number of nodes that can fail while at least one node still
-// accepts sessions. A node outside the ring may still vote and hold replicas, but it cannot
-// take over clients.
+// accepts sessions. Nodes outside the ring are not counted. They may still vote and hold
+// replicas, but they cannot take over clients.
 func spareNodes(v *ring.View) int {
 	serving := 0
 	for _, n := range v.State.GetNodes() {

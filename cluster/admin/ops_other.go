@@ -10,7 +10,7 @@ import (
 
 var otherOperations = []operation{
 	{id: "getEvents", method: http.MethodGet, path: "/v1/events", role: access.Viewer, place: here, tag: "events", long: true,
-		summary: "Stream cluster events as server-sent events: ring versions, node changes, freezes, rebalances, leader changes and health changes. Send Last-Event-ID to resume. A reset event means that events may have been missed.",
+		summary: "Stream cluster events as server-sent events. The events report ring versions, node changes, freezes, rebalances, leader changes and health changes. Send Last-Event-ID to resume. A reset event means that events may have been missed.",
 		query:   []parameter{{name: "recent", kind: "integer", text: "The number of past events to send first, if the node still has them. Ignored if the node recognizes Last-Event-ID. The default is 0."}},
 		media:   "text/event-stream", serve: (*Server).getEvents},
 	{id: "getOpenAPI", method: http.MethodGet, path: "/v1/openapi.json", role: access.None, place: here, tag: "document",
@@ -25,8 +25,8 @@ var openapiDocument []byte
 
 func (s *Server) getOpenAPI(*call) (any, error) { return json.RawMessage(s.document), nil }
 
-// getEvents streams events until the caller disconnects or reads too slowly, or until the
-// server is closed.
+// getEvents streams events. It stops when the caller disconnects, the caller reads too
+// slowly, or the server is closed.
 func (s *Server) getEvents(c *call) (any, error) {
 	leave, err := s.enterStream()
 	if err != nil {

@@ -11,15 +11,16 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// defaultRebalanceRate is the default number of sessions moved per second, across the
-// cluster. At about 2 ms of CPU time per resume, this uses less than half a core in total.
+// defaultRebalanceRate is the default number of sessions moved per second across the
+// cluster. Resuming a session takes about 2 ms of CPU time, so this rate uses less than
+// half a core in total.
 const defaultRebalanceRate = 200
 
 var rebalanceOperations = []operation{
 	{id: "getRebalance", method: http.MethodGet, path: "/v1/rebalance", role: access.Viewer, place: reading, tag: "rebalance",
 		summary: "Get the current or most recent rebalance.", output: api.RebalanceStatus{}, serve: (*Server).getRebalance},
 	{id: "planRebalance", method: http.MethodPost, path: "/v1/rebalance/plan", role: access.Viewer, place: reading, tag: "rebalance",
-		summary: "Compute the fewest moves that bring every node within 5 percent of its weighted share. No sessions are moved.",
+		summary: "Compute the fewest moves that bring every node within 5% of its weighted share. No sessions are moved.",
 		input:   api.StartRebalance{}, output: api.RebalancePlan{}, serve: (*Server).planRebalance},
 	{id: "startRebalance", method: http.MethodPost, path: "/v1/rebalance", role: access.Operator, place: onLeader, tag: "rebalance",
 		summary: "Start a rebalance, using the given plan or a newly computed plan. Clients that use an SDK move without interruption.",

@@ -23,8 +23,8 @@ var ringOperations = []operation{
 	{id: "getRing", method: http.MethodGet, path: "/v1/ring", role: access.Viewer, place: reading, tag: "ring",
 		summary: "Get the full ring state. Nodes also use this route when NATS is unavailable. With Accept: " + mediaProtobuf + ", the response is a hawser.cluster.v1.RingUpdate.",
 		query: []parameter{
-			{name: "from", kind: "integer", text: "The modify_index that the caller already has. The response omits state unless the ring is newer. The default is 0."},
-			{name: "wait", kind: "duration", text: "How long to wait for a state newer than from, such as 30s. By default, the request does not wait. A waiting request is served from this node's own state, as with consistency=stale."},
+			{name: "from", kind: "integer", text: "The modify_index that the caller already has. The response includes the state field only if the ring is newer. The default is 0."},
+			{name: "wait", kind: "duration", text: "How long to wait for a newer state than the from parameter specifies, such as 30s. By default, the request does not wait. A waiting request is served from this node's own state, as with consistency=stale."},
 		},
 		output: api.Ring{}, media: mediaProtobuf, serve: (*Server).getRing},
 	{id: "lookup", method: http.MethodGet, path: "/v1/ring/lookup", role: access.Viewer, place: reading, tag: "ring",
@@ -66,8 +66,8 @@ func (c *call) wait() time.Duration {
 	return min(d, c.s.cfg.MaxWait)
 }
 
-// waitFor blocks until the ring's modify index exceeds from, or until the wait time has
-// passed.
+// waitFor blocks until the ring's modify index exceeds the from argument or the wait time
+// has passed.
 func (s *Server) waitFor(c *call, from uint64, wait time.Duration) error {
 	if s.waits.Add(1) > int64(s.cfg.MaxWaits) {
 		s.waits.Add(-1)

@@ -90,8 +90,8 @@ func maxPointsAfter(s *clusterv1.State, changes []api.Change) int {
 	return total
 }
 
-// simulateOne returns the state after one change. It uses a view without a ring, because
-// only the final ring is needed.
+// simulateOne returns the state after one change. It does not compute the ring's points,
+// because they are needed only after the last change.
 func (c *call) simulateOne(s *clusterv1.State, change api.Change) (*clusterv1.State, error) {
 	v := &ring.View{State: s}
 	cmd, err := commandOf(v, change)

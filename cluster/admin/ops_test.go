@@ -17,9 +17,8 @@ import (
 
 func weight(n uint32) *uint32 { return &n }
 
-// TestEveryOperation asks for each operation of the table once, on a node that
-// does not lead, so that all of them are also forwarded, and wants each answer
-// to be as documented.
+// TestEveryOperation calls each operation once and validates the response against the
+// OpenAPI document. It sends the requests to a follower, so that forwarding is tested too.
 func TestEveryOperation(t *testing.T) {
 	g := newRig(t, nil, "n1", "n2", "n3")
 	const at = "n2"
@@ -93,7 +92,7 @@ func TestEveryOperation(t *testing.T) {
 	restored := g.ask(at, "PUT", "/v1/raft/snapshot", backup.body, "Content-Type", "application/octet-stream")
 	into[api.RaftDone](t, restored)
 	for _, id := range []string{"getEvents", "watchMessages", "trace"} {
-		g.seen[id] = true // TestEvents, TestLive
+		g.seen[id] = true // covered by TestEvents and TestLive
 	}
 	for _, id := range admin.OperationIDs() {
 		if !g.seen[id] {
@@ -159,7 +158,7 @@ func TestLongPollLimit(t *testing.T) {
 	done := make(chan answer, 1)
 	go func() {
 		a := answer{status: 429}
-		for a.status == 429 { // the short ones below may be first
+		for a.status == 429 { // the short polls below may take the slot first
 			a = g.ask("n1", "GET", path, nil)
 		}
 		done <- a
@@ -170,7 +169,7 @@ func TestLongPollLimit(t *testing.T) {
 	if err := g.servers["n1"].Close(); err != nil {
 		t.Fatal(err)
 	}
-	wantReason(t, <-done, api.ReasonUnavailable) // Close ends those that wait
+	wantReason(t, <-done, api.ReasonUnavailable) // Close ends the pending long polls
 }
 
 func TestLookup(t *testing.T) {
@@ -199,7 +198,7 @@ func TestSimulate(t *testing.T) {
 			t.Errorf("got %+v: only n4's keys may move", m)
 		}
 	}
-	for w, want := range map[uint32]float64{100: 0, 300: 25} { // n1 has 1/4 of the keys, and 3/6 with the weight of three
+	for w, want := range map[uint32]float64{100: 0, 300: 25} { // n1 owns 1/4 of the keys, or 3/6 with triple weight
 		sim = into[api.Simulation](t, g.ask("n3", "POST", "/v1/ring/simulate", api.Simulate{Changes: []api.Change{{Op: "add", Node: "n1", Weight: weight(w)}}}))
 		if got := sim.Effect.MovedPercent; got < want*0.6 || got > want*1.4 {
 			t.Errorf("n1 comes back with weight %d: got %v percent moved, want about %v", w, got, want)
@@ -215,8 +214,8 @@ func TestSimulate(t *testing.T) {
 	wantReason(t, g.ask("n1", "POST", "/v1/ring/simulate", `{"changes":[]}`), api.ReasonInvalid)
 }
 
-// TestSimulateBounded: a viewer cannot have a node build large rings, or many at
-// a time.
+// TestSimulateBounded verifies that a viewer cannot make a node build very large rings or
+// run several simulations concurrently.
 func TestSimulateBounded(t *testing.T) {
 	g := newRig(t, nil, "n1")
 	most := api.RingConfig{PointsPerWeight100: 10_000, MaxPoints: 4_000_000, BoundedLoadPercent: 125}
@@ -230,7 +229,7 @@ func TestSimulateBounded(t *testing.T) {
 	}
 	count := 100
 	if testkit.Sampled() {
-		count = 10 // each builds a ring, which takes long with the race detector
+		count = 10 // each request builds a ring, which is slow with the race detector
 	}
 	many := make([]api.Change, count)
 	for i := range many {
@@ -286,7 +285,7 @@ func TestIdempotencyKey(t *testing.T) {
 	if got := g.cluster.View().Node("n2").GetWeight(); got != 70 || again.Outcome != "ok" {
 		t.Errorf("got weight %d and %+v: a repeat must change nothing and get the first answer", got, again)
 	}
-	// The same key for another request is another request.
+	// A different request with the same key is not treated as a retry.
 	into[api.Outcome](t, g.ask("n1", "PUT", "/v1/nodes/n2/weight", api.SetWeight{Weight: weight(60)}, "Idempotency-Key", "k1"))
 	if got := g.cluster.View().Node("n2").GetWeight(); got != 60 {
 		t.Errorf("got weight %d, want 60", got)
@@ -312,7 +311,7 @@ func TestDrainProgress(t *testing.T) {
 	if p.State != "draining" || p.Pending != 1000 || p.ETASeconds != 4 || p.Percent != 0 {
 		t.Errorf("got %+v", p)
 	}
-	into[api.Outcome](t, g.ask("n1", "POST", "/v1/nodes/n2/drain", api.StartDrain{Rate: new(uint32(500))})) // faster
+	into[api.Outcome](t, g.ask("n1", "POST", "/v1/nodes/n2/drain", api.StartDrain{Rate: new(uint32(500))})) // raise the rate
 	g.cluster.Tick()
 	p = into[api.DrainProgress](t, g.ask("n1", "GET", "/v1/nodes/n2/drain", nil))
 	if p.Pending != 500 || p.Done != 500 || p.Percent != 50 || p.ETASeconds != 1 {
@@ -322,12 +321,12 @@ func TestDrainProgress(t *testing.T) {
 	if p = into[api.DrainProgress](t, g.ask("n1", "GET", "/v1/nodes/n2/drain", nil)); p.State != "left" || p.Percent != 100 {
 		t.Errorf("done: got %+v", p)
 	}
-	wantReason(t, g.ask("n1", "POST", "/v1/nodes/n1/drain", nil), api.ReasonConflict) // the last one
+	wantReason(t, g.ask("n1", "POST", "/v1/nodes/n1/drain", nil), api.ReasonConflict) // n1 is the last active node
 	wantReason(t, g.ask("n1", "GET", "/v1/nodes/n9/drain", nil), api.ReasonNotFound)
 }
 
-// TestDrainETA: what is told at the start of a drain without a rate is what
-// nodes do.
+// TestDrainETA verifies that the time estimate for a drain at the default rate matches the
+// actual progress.
 func TestDrainETA(t *testing.T) {
 	g := newRig(t, nil, "n1", "n2")
 	g.cluster.SetSessions("n2", 100_000)
@@ -340,7 +339,7 @@ func TestDrainETA(t *testing.T) {
 	}
 }
 
-// TestChangeDrain: a drain under way keeps what is not given.
+// TestChangeDrain verifies that updating a running drain preserves the omitted settings.
 func TestChangeDrain(t *testing.T) {
 	g := newRig(t, nil, "n1", "n2")
 	change := func(what api.StartDrain) *clusterv1.Drain {
@@ -361,7 +360,8 @@ func TestChangeDrain(t *testing.T) {
 	}
 }
 
-// racing is a group in which somebody else changes a drain just before.
+// racing is a Raft group in which another caller changes the drain just before each
+// proposal.
 type racing struct {
 	admin.Group
 	before func()
@@ -372,8 +372,8 @@ func (r racing) Propose(ctx context.Context, cmd *clusterv1.Command) (*clusterv1
 	return r.Group.Propose(ctx, cmd)
 }
 
-// TestChangeDrainRace: of two changes at a time the later does not set back
-// what the first has changed.
+// TestChangeDrainRace verifies that the later of two concurrent drain updates does not undo
+// the earlier one.
 func TestChangeDrainRace(t *testing.T) {
 	var before func()
 	g := newRig(t, func(_ *admin.Config, d *admin.Deps) {
@@ -463,8 +463,8 @@ func TestCommandSet(t *testing.T) {
 	wantReason(t, g.ask("n1", "PUT", "/v1/cluster/command-set", api.CommandSet{}), api.ReasonConflict)
 }
 
-// TestWrongCluster: a command for another cluster is refused, whichever node is
-// asked.
+// TestWrongCluster verifies that every node rejects a command that is intended for another
+// cluster.
 func TestWrongCluster(t *testing.T) {
 	g := newRig(t, nil, "n1", "n2")
 	for _, node := range []string{"n1", "n2"} {

@@ -130,9 +130,9 @@ func (s *Server) deleteToken(c *call) (any, error) {
 	return c.command(&clusterv1.Command{Body: &clusterv1.Command_DeleteJoinToken{DeleteJoinToken: &clusterv1.DeleteJoinToken{Id: c.r.PathValue("id")}}})
 }
 
-// join registers a node. If the node asks to be a voter, join also adds it to the Raft
-// group as a non-voter, and the autopilot promotes it once it has caught up. Both steps are
-// idempotent.
+// join registers a node. If the node requests to be a voter, join also adds it to the Raft
+// group as a non-voter. The autopilot promotes the node once it has caught up. Both the
+// registration and the addition to the group are idempotent.
 func (s *Server) join(c *call) (any, error) {
 	var input api.Join
 	if err := c.decode(&input); err != nil {
@@ -194,8 +194,8 @@ func (c *call) admitJoin(input *api.Join) (*clusterv1.JoinToken, error) {
 	return token, checkTakeover(c.view.Node(input.Node.ID), input.Node)
 }
 
-// beginJoin calls beginAudit and converts its *api.Error to an error without creating a
-// non-nil interface from a nil pointer.
+// beginJoin calls beginAudit and returns the result as an error. It avoids converting a nil
+// *api.Error to a non-nil interface value.
 func (c *call) beginJoin() error {
 	if err := c.beginAudit(); err != nil {
 		return err
@@ -217,9 +217,9 @@ func checkTakeover(old *clusterv1.Node, asked api.JoinNode) error {
 	return api.Errorf(api.ReasonConflict, "node %s is already a member at %s; to change its address, present its own certificate to the leader, join as an operator, or remove the node first", old.GetId(), old.GetPeerAddr())
 }
 
-// joinToken returns the unexpired token with the given secret, or nil. A token that has
-// been used up is still accepted for a retry of the request that used it, in case the first
-// response was lost.
+// joinToken returns the unexpired token with the given secret, or nil if there is none. A
+// token with no uses left is still accepted when the request that used it is retried,
+// because the first response may have been lost.
 func (c *call) joinToken(secret string) *clusterv1.JoinToken {
 	id, sum := tokenID(secret), sha256.Sum256([]byte(secret))
 	now := c.s.deps.Now().UnixMilli()
@@ -234,8 +234,9 @@ func (c *call) joinToken(secret string) *clusterv1.JoinToken {
 	return nil
 }
 
-// isRetry reports whether an identical request has already been applied. The idempotency
-// key is derived from the join token too, so a match proves that the caller has the token.
+// isRetry reports whether an identical request has already been applied. The join token is
+// one of the inputs to the idempotency key, so a match proves that the caller has the
+// token.
 func (c *call) isRetry(actor string) bool {
 	key, err := c.idempotencyKey(actor)
 	if err != nil || key == nil {
@@ -249,8 +250,9 @@ func (c *call) isRetry(actor string) bool {
 	return false
 }
 
-// addMember adds the joining node to the Raft group as a non-voter if it asks to be a
-// voter. It reports whether the node is now a member of the group.
+// addMember adds the joining node to the Raft group if the node requests to be a voter. The
+// node starts as a non-voter. addMember reports whether the node is now a member of the
+// group.
 func (c *call) addMember(v *Voter, input *api.Join) (bool, error) {
 	members, index, err := v.Members.Servers()
 	if err != nil {

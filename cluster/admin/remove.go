@@ -24,8 +24,8 @@ import (
 // interrupted. First the stream replicas move off its NATS server. Then the node is removed
 // from the ring, and finally it loses its Raft and JetStream votes.
 
-// These timeouts limit how long a removal request waits for the stream replicas to move,
-// and for the NATS server to be removed afterward.
+// These timeouts limit the two waits of a removal request: first for the stream replicas to
+// move, and then for the NATS server to be removed.
 const (
 	evacuateTimeout    = 8 * time.Second
 	natsRemovalTimeout = 4 * time.Second
@@ -102,7 +102,8 @@ func (s *Server) removeLeader(c *call, input api.RemoveNode) (relayed bool, err 
 	return true, c.relay(leader, c.view.Node(leader).GetAdminUrl())
 }
 
-// explainNoSuccessor explains why no node can replace the leader, and how to fix that.
+// explainNoSuccessor explains why no node can replace the leader and how to fix the
+// problem.
 func explainNoSuccessor(view *ring.View, leader string) string {
 	if slices.ContainsFunc(view.State.GetNodes(), func(n *clusterv1.Node) bool { return n.GetId() != leader && n.GetVoterEligible() }) {
 		return "all other eligible voters are stopped, leaving or unreachable; start one of them and check hawser raft servers"
@@ -140,8 +141,8 @@ func (s *Server) checkRemoval(c *call, cmd *clusterv1.Command, id string) error 
 	return checkQuorumWithout(members, v.RaftNode.Autopilot(), id)
 }
 
-// checkQuorumWithout returns an error if the remaining voters would have no healthy
-// majority without the given node.
+// checkQuorumWithout returns an error if removing the given node would leave the voters
+// without a healthy majority.
 func checkQuorumWithout(members []placement.Server, pilot placement.Autopilot, id string) error {
 	healthy := map[string]bool{}
 	for _, m := range pilot.Members {
@@ -193,7 +194,7 @@ func (s *Server) evacuateNATS(c *call, id string, abandon, dry bool) error {
 	return s.deps.Servers.Free(ctx, id, abandon, dry)
 }
 
-// removeNATSServer removes the NATS server of a removed node from JetStream. If the removal
+// removeNATSServer takes the NATS server of a removed node out of JetStream. If the removal
 // is still pending, it returns the reason.
 func (s *Server) removeNATSServer(ctx context.Context, id string, abandon bool) (pending string) {
 	if s.deps.Servers == nil {

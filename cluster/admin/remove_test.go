@@ -7,11 +7,11 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// TestRemoveLeader checks that one request removes the leader, also through a follower, and
-// that leadership stays where it is if nothing is removed.
+// TestRemoveLeader verifies that a single request removes the leader, even if it is sent to
+// a follower. Leadership must not be transferred if nothing is removed.
 func TestRemoveLeader(t *testing.T) {
 	g := newRig(t, nil, "n1", "n2", "n3")
-	wantReason(t, g.ask("n1", "POST", "/v1/nodes/n1/remove", api.RemoveNode{}), api.ReasonConflict) // it has sessions
+	wantReason(t, g.ask("n1", "POST", "/v1/nodes/n1/remove", api.RemoveNode{}), api.ReasonConflict) // n1 still has sessions
 	into[api.Outcome](t, g.ask("n1", "POST", "/v1/nodes/n1/remove?dry_run=1", api.RemoveNode{Force: true}))
 	if c := into[api.Cluster](t, g.ask("n3", "GET", "/v1/cluster", nil)); c.Leader != "n1" || c.Nodes["active"] != 3 {
 		t.Fatalf("got %+v, want three nodes led by n1", c)
@@ -28,7 +28,8 @@ func TestRemoveLeader(t *testing.T) {
 	}
 }
 
-// TestSpareNeedsActiveNodes checks that healthy voters outside the ring are not a spare.
+// TestSpareNeedsActiveNodes verifies that healthy voters outside the ring do not count
+// toward the failure tolerance.
 func TestSpareNeedsActiveNodes(t *testing.T) {
 	g := newRig(t, nil, "n1", "n2", "n3")
 	for i, id := range []string{"n2", "n3"} {

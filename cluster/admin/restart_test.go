@@ -7,8 +7,8 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// TestRestartNode: whichever node is asked, the one that is named ends, once for each
-// start that is meant.
+// TestRestartNode verifies that the target node restarts regardless of which node receives
+// the request. It must restart only once for each incarnation.
 func TestRestartNode(t *testing.T) {
 	g := newRig(t, nil, "n1", "n2", "n3")
 	runs := func(want uint64) {

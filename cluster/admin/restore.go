@@ -46,8 +46,8 @@ func (s *Server) restoreSnapshot(c *call) (any, error) {
 	return done, nil
 }
 
-// readBackup parses and validates a backup. This is a separate step so that a corrupt
-// backup produces a different error than a backup that conflicts with the cluster.
+// readBackup parses and validates a backup. This is a separate step so that callers get
+// different errors for a corrupt backup and for a backup that conflicts with the cluster.
 func readBackup(body io.Reader) (*clusterv1.State, error) {
 	state, err := ring.ReadSnapshot(body)
 	var tooLarge *http.MaxBytesError

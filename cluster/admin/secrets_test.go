@@ -2,7 +2,8 @@ package admin
 
 import "testing"
 
-// TestAuditHidesSecrets: people put tokens into queries, and the file is kept.
+// TestAuditHidesSecrets verifies that tokens that callers put in the query string are
+// masked in the audit log.
 func TestAuditHidesSecrets(t *testing.T) {
 	for query, want := range map[string]string{
 		"token=abc":                         "token=xxxxx",

@@ -9,7 +9,7 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// fakeSessions has one session, of acme.
+// fakeSessions has a single session, in tenant acme.
 type fakeSessions struct {
 	asked  api.SessionQuery
 	kicked []string

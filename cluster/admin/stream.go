@@ -47,8 +47,8 @@ func (st *stream) reset() {
 	_ = st.send(api.Event{ID: st.events.id(st.next - 1), Kind: api.EventReset, Time: st.events.now().UTC(), Data: json.RawMessage("{}")})
 }
 
-// run sends events until the caller disconnects or reads too slowly, or until either
-// context ends.
+// run sends events. It stops when the caller disconnects, the caller reads too slowly, or
+// either context ends.
 func (st *stream) run(ctx, lifetime context.Context) {
 	beat := time.NewTicker(keepAliveInterval)
 	defer beat.Stop()
@@ -139,9 +139,9 @@ func (c *call) beginStream() {
 	c.w.WriteHeader(http.StatusOK)
 }
 
-// serveLive streams the events that run produces. It returns when the caller disconnects or
-// reads too slowly, or when the server is closed. If run fails before the stream has
-// started, its error becomes the response.
+// serveLive streams the events that the run callback produces. It returns when the caller
+// disconnects, the caller reads too slowly, or the server is closed. If the callback fails
+// before the stream has started, its error becomes the response.
 func serveLive[E any](c *call, run func(ctx context.Context, show func(E)) error) error {
 	leave, err := c.s.enterStream()
 	if err != nil {
@@ -206,6 +206,6 @@ func serveLive[E any](c *call, run func(ctx context.Context, show func(E)) error
 	}
 }
 
-// liveStartDelay is how long serveLive delays the response headers when there is no event
-// yet, so that an early error can still be sent with its HTTP status.
+// liveStartDelay is how long serveLive waits for a first event before it sends the response
+// headers. The delay allows an early error to be sent with its HTTP status.
 const liveStartDelay = 200 * time.Millisecond

@@ -7,12 +7,13 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// TestTicketKeys: a rotation begins with a key that only opens, and the answer has no key.
+// TestTicketKeys verifies that a newly rotated key does not encrypt tickets yet, and that
+// responses contain no key material.
 func TestTicketKeys(t *testing.T) {
 	g := newRig(t, nil, "n1", "n2")
-	wantReason(t, g.ask("n2", "POST", "/v1/tls/tickets/rotate", nil), api.ReasonUnsupported) // the command set is 1
+	wantReason(t, g.ask("n2", "POST", "/v1/tls/tickets/rotate", nil), api.ReasonUnsupported) // command set 1 does not support ticket keys
 	into[api.Outcome](t, g.ask("n2", "PUT", "/v1/cluster/command-set", api.CommandSet{CommandSet: 2}))
-	for range 2 { // the first makes the first key
+	for range 2 { // the first rotation creates the initial key
 		into[api.Outcome](t, g.ask("n2", "POST", "/v1/tls/tickets/rotate", nil))
 	}
 	keys := into[api.TicketKeys](t, g.ask("n2", "GET", "/v1/tls/tickets", nil))

@@ -8,7 +8,7 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// fakeWebhooks has one receiver, which is down.
+// fakeWebhooks has a single webhook, whose receiver is down.
 type fakeWebhooks struct{}
 
 func (fakeWebhooks) Webhooks(context.Context) (*api.Webhooks, error) {

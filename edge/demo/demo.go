@@ -23,9 +23,9 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 var assets embed.FS
 
 // Handler returns a handler that serves the demo page at / along with its assets. At
-// /subjects, it serves the publishing addresses that the page displays. Other paths return
-// 404, and methods other than GET and HEAD return 405. The subjects function must be safe
-// for concurrent use.
+// /subjects, it serves the addresses that the page shows for publishing messages. Other
+// paths return 404, and methods other than GET and HEAD return 405. The subjects function
+// must be safe for concurrent use.
 func Handler(subjects func(tenant, channel string) Subjects) http.Handler {
 	files := load()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -92,7 +92,8 @@ type Subjects struct {
 	// API is the base URL of the HTTP API. It is empty if the API is disabled or if
 	// visitors must not see it.
 	API string `json:"api,omitempty"`
-	// Key is the well-known key of hawser dev if the API accepts it, and otherwise empty.
+	// Key is the default API key of hawser dev. It is empty if the API does not accept that
+	// key.
 	Key string `json:"key,omitempty"`
 }
 

@@ -28,8 +28,8 @@ func subjects(tenant, channel string) Subjects {
 	return Subjects{Channel: "hw.pub." + tenant + "." + channel, Session: "hw.session." + tenant}
 }
 
-// TestSubjects: what the page shows is what the node says, and nothing of a
-// name that could leave its place in a command.
+// TestSubjects verifies that /subjects returns the node's subjects. Names that could inject
+// text into an example command must produce empty subjects.
 func TestSubjects(t *testing.T) {
 	for query, want := range map[string]string{
 		"?tenant=demo&channel=chat":   `{"channel":"hw.pub.demo.chat","session":"hw.session.demo"}`,
@@ -61,7 +61,7 @@ func TestStatus(t *testing.T) {
 		{"GET", "/demo.css", 200, "text/css; charset=utf-8"},
 		{"GET", "/favicon.svg", 200, "image/svg+xml"},
 		{"POST", "/", 405, ""},
-		{"GET", "/index.html", 404, ""}, // one address for one page
+		{"GET", "/index.html", 404, ""}, // the page is served only at /
 		{"GET", "/assets/demo.js", 404, ""},
 		{"GET", "/../demo.go", 404, ""},
 		{"GET", "/nothing", 404, ""},
@@ -76,8 +76,8 @@ func TestStatus(t *testing.T) {
 	}
 }
 
-// TestSDK: a node without the page has the SDK all the same, for pages of any
-// origin and for npm, and nothing else.
+// TestSDK verifies that a node without the demo page still serves the SDK, both to pages of
+// any origin and to npm. No other demo files are served.
 func TestSDK(t *testing.T) {
 	next := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) })
 	for _, target := range []string{"/hawser.tgz", "/hawser-" + js.Version() + ".tgz"} {
@@ -122,8 +122,8 @@ func TestRevalidation(t *testing.T) {
 	}
 }
 
-// TestPolicy holds the page to its own policy: the policy is strict, and no
-// file needs what it forbids.
+// TestPolicy verifies that the Content-Security-Policy is strict and that no file violates
+// it.
 func TestPolicy(t *testing.T) {
 	csp := get(t, "GET", "/", nil).Header.Get("Content-Security-Policy")
 	if !strings.HasPrefix(csp, "default-src 'none';") || strings.Contains(csp, "unsafe") || strings.Contains(csp, "*") {
@@ -135,7 +135,7 @@ func TestPolicy(t *testing.T) {
 	forbidden := regexp.MustCompile(`(?i)<script(>| [^>]*>[^<])|\son\w+=|\sstyle=|<style|javascript:|innerHTML|https?://(?:[^w]|w[^w])`)
 	for name, a := range load() {
 		if _, ours := loadSDK()[name]; ours {
-			continue // the SDK's docs may name addresses
+			continue // the SDK's documentation may contain URLs
 		}
 		if hit := forbidden.Find(a.Body); hit != nil {
 			t.Errorf("%s: holds %q, which the policy or the page's rules forbid", name, hit)
@@ -143,13 +143,13 @@ func TestPolicy(t *testing.T) {
 	}
 }
 
-// TestReferences finds a file that the page names and nobody serves.
+// TestReferences verifies that every file that the page refers to is served.
 func TestReferences(t *testing.T) {
 	files := load()
 	reference := regexp.MustCompile(`(?:src|href)="([^"#]+)"|from "\./([^"]+)"`)
 	for name, a := range files {
 		if path.Ext(name) == ".tgz" {
-			continue // its files refer to each other
+			continue // references inside the archive are relative to the archive
 		}
 		for _, m := range reference.FindAllStringSubmatch(string(a.Body), -1) {
 			if target := "/" + m[1] + m[2]; files[target].Body == nil {

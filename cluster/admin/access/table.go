@@ -112,9 +112,9 @@ func New(cfg Config) (*Table, error) {
 	return a, nil
 }
 
-// Identify returns the actor that sent r. Invalid credentials are an error. A caller
-// without credentials gets the role None, because a join request carries its token in the
-// body.
+// Identify returns the actor that sent r. Invalid credentials are an error, but missing
+// credentials are not, because a join request carries its token in the body. A caller
+// without credentials gets the role None.
 //
 // The forwarded argument is true if another node sent r on behalf of its own caller. The
 // isMember function reports whether a node is in the ring.

@@ -12,7 +12,8 @@ import (
 	"hawser/cluster/admin/access"
 )
 
-// TestTokensFileOfNotepad begins with a byte order mark, which is no part of a name.
+// TestTokensFileOfNotepad verifies that a leading byte order mark does not become part of
+// the first token's name.
 func TestTokensFileOfNotepad(t *testing.T) {
 	token, sum, err := access.NewToken(rand.Reader)
 	if err != nil {

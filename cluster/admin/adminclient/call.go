@@ -267,7 +267,8 @@ func (c *Client) remember(at string) {
 }
 
 // pause returns the delay before the next attempt. The delay grows exponentially and is
-// capped by Retry-After. Half of it is random, so that clients do not retry in lockstep.
+// capped by Retry-After. Half of the delay is randomized, so that clients do not retry in
+// lockstep.
 func (c *Client) pause(try int, last error) time.Duration {
 	pause := min(maxPause, c.cfg.Pause<<(try-1))
 	var f *responseError

@@ -29,8 +29,9 @@ func (c *Client) Cluster(ctx context.Context, opts ...Option) (*api.Cluster, err
 	return call[api.Cluster](ctx, c, get, "/v1/cluster", nil, nil, opts)
 }
 
-// Ring returns the full ring state. If wait is positive, the node waits up to that long for
-// a modify index greater than from, and responds from its own state.
+// Ring returns the full ring state. If the wait argument is positive, the node waits up to
+// that long for its modify index to exceed the from argument. The node then responds from
+// its own state.
 func (c *Client) Ring(ctx context.Context, from uint64, wait time.Duration, opts ...Option) (*api.Ring, error) {
 	return call[api.Ring](ctx, c, get, "/v1/ring", ringQuery(from, wait), nil, opts)
 }

@@ -44,8 +44,8 @@ func (c *Client) DemoteRaftServer(ctx context.Context, member api.RaftMember, op
 	return call[api.RaftDone](ctx, c, post, "/v1/raft/demote", nil, member, opts)
 }
 
-// TransferLeadership transfers leadership to the given voter. If to is empty, the most
-// up-to-date voter is chosen.
+// TransferLeadership transfers leadership to the voter with the given ID. If the ID is
+// empty, the most up-to-date voter is chosen.
 func (c *Client) TransferLeadership(ctx context.Context, to string, opts ...Option) (*api.RaftDone, error) {
 	return call[api.RaftDone](ctx, c, post, "/v1/raft/transfer-leadership", nil, api.RaftTransfer{To: to}, opts)
 }
@@ -98,9 +98,9 @@ func (c *Client) CreateToken(ctx context.Context, create api.CreateToken, opts .
 }
 
 // RingUpdate returns the responding node's own copy of the ring, in the protobuf format
-// that nodes use. If wait is positive, the node waits up to that long for a modify index
-// greater than from. RingUpdate tries each address once, so that a node without NATS can
-// find a peer that responds.
+// that nodes use. If the wait argument is positive, the node waits up to that long for its
+// modify index to exceed the from argument. RingUpdate tries each address once, so that a
+// node that has lost NATS can find a responsive peer.
 func (c *Client) RingUpdate(ctx context.Context, from uint64, wait time.Duration) (*clusterv1.RingUpdate, error) {
 	r := request{method: get, path: "/v1/ring", query: ringQuery(from, wait), accept: "application/x-protobuf", option: options{consistency: "stale"}}
 	var errs []error

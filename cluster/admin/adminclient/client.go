@@ -97,8 +97,9 @@ func IfMatch(modifyIndex uint64) Option { return func(o *options) { o.ifMatch = 
 // By default, the leader responds if there is one.
 func Consistency(c string) Option { return func(o *options) { o.consistency = c } }
 
-// IdempotencyKey sets the idempotency key of a change, so that a later call, even from
-// another process, counts as a retry. By default, each call generates a random key.
+// IdempotencyKey sets the idempotency key of a change. A later call with the same key
+// counts as a retry, even if it comes from another process. By default, each call generates
+// a random key.
 func IdempotencyKey(key string) Option { return func(o *options) { o.key = key } }
 
 // Recent makes Events start with up to n past events, if the node still has them. By

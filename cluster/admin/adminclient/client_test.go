@@ -21,10 +21,10 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestMain fails the package when goroutines are left after its tests.
+// TestMain fails the package if a test leaks a goroutine.
 func TestMain(m *testing.M) { os.Exit(testkit.Run(m)) }
 
-// serve opens the endpoint of one node; wrap may be nil.
+// serve starts the admin endpoint of one node. The wrap function may be nil.
 func serve(t *testing.T, cluster *admintest.Cluster, id string, wrap func(http.Handler) http.Handler) string {
 	t.Helper()
 	cfg := admin.DefaultConfig()
@@ -62,7 +62,7 @@ func newClient(t *testing.T, urls ...string) *adminclient.Client {
 	return c
 }
 
-// must fails the test unless a call went well.
+// must returns a function that fails the test if a call returned an error.
 func must[T any](t *testing.T) func(*T, error) *T {
 	return func(value *T, err error) *T {
 		t.Helper()
@@ -175,8 +175,8 @@ func TestErrors(t *testing.T) {
 	}
 }
 
-// TestRetries: an address that is dead, one without a leader, and an answer
-// that was lost: the change happens, and once.
+// TestRetries verifies that a change is applied exactly once despite a dead address, a node
+// without a leader and a lost response.
 func TestRetries(t *testing.T) {
 	cluster := admintest.New("n1", "n2")
 	var tries atomic.Int32
@@ -189,29 +189,30 @@ func TestRetries(t *testing.T) {
 				cluster.SetLeader("n1")
 				cluster.LoseAnswer()
 			case 4:
-				next.ServeHTTP(httptest.NewRecorder(), r) // done, and the connection breaks
+				next.ServeHTTP(httptest.NewRecorder(), r) // apply the change, then break the connection
 				panic(http.ErrAbortHandler)
 			}
 			next.ServeHTTP(w, r)
 		})
 	}
 	c := newClient(t, "http://127.0.0.1:1", serve(t, cluster, "n1", flaky))
-	must[api.Outcome](t)(c.SetWeight(t.Context(), "n2", 50)) // tries 1 to 3
+	must[api.Outcome](t)(c.SetWeight(t.Context(), "n2", 50)) // attempts 1 to 3
 	before := cluster.View()
-	o := must[api.Outcome](t)(c.SetWeight(t.Context(), "n2", 70)) // tries 4 and 5
+	o := must[api.Outcome](t)(c.SetWeight(t.Context(), "n2", 70)) // attempts 4 and 5
 	if got := cluster.View().State.GetVersion() - before.State.GetVersion(); got != 1 || o.Outcome != "ok" || tries.Load() < 5 {
 		t.Errorf("got %d versions and %+v in %d tries, want one change", got, o, tries.Load())
 	}
 }
 
-// TestFollowsLeader: 421 names where to go.
+// TestFollowsLeader verifies that the client retries at the leader address given in a 421
+// response.
 func TestFollowsLeader(t *testing.T) {
 	cluster := admintest.New("n1", "n2")
 	leader := serve(t, cluster, "n2", nil)
 	cluster.SetLeader("n2")
 	forwarded := func(next http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			r.Header.Set("Hawser-Forwarded", "1") // as if it had come from another node
+			r.Header.Set("Hawser-Forwarded", "1") // pretend that another node forwarded the request
 			next.ServeHTTP(w, r)
 		})
 	}
@@ -237,8 +238,8 @@ func TestGivesUp(t *testing.T) {
 	}
 }
 
-// TestUntrusted: a certificate does not get better by asking again, but another
-// node may have a good one.
+// TestUntrusted verifies that the client does not retry an address with an untrusted
+// certificate, but does try the other addresses.
 func TestUntrusted(t *testing.T) {
 	server := httptest.NewUnstartedServer(http.NotFoundHandler())
 	server.Config.ErrorLog = log.New(io.Discard, "", 0)
@@ -259,7 +260,7 @@ func TestUntrusted(t *testing.T) {
 	}
 }
 
-// TestProxyAnswer: what stands in front may answer in HTML.
+// TestProxyAnswer verifies that the client handles an HTML error page from a proxy.
 func TestProxyAnswer(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusTeapot)

@@ -10,16 +10,17 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// leaderPatience is how long PreferLeader keeps searching after the first response from a
-// node that has no leader.
+// leaderPatience is how long PreferLeader keeps searching after the first node reports that
+// it has no leader.
 const leaderPatience = 400 * time.Millisecond
 
-// PreferLeader makes later calls start at a node that has a leader. This avoids nodes that
-// are cut off from the majority, which serve reads from outdated state.
+// PreferLeader makes later calls start at a node that is in contact with a leader. This
+// avoids nodes that are cut off from the majority, because such nodes serve reads from
+// outdated state.
 //
-// If none of the responding nodes has a leader, later calls start at one of those nodes,
-// and PreferLeader returns its ID. Otherwise it returns "". Errors are ignored, because the
-// next call reports them.
+// If none of the responding nodes is in contact with a leader, later calls start at one of
+// them, and PreferLeader returns that node's ID. Otherwise it returns "". Errors are
+// ignored, because the next call reports them.
 func (c *Client) PreferLeader(ctx context.Context) (leaderless string) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -42,8 +42,8 @@ func (e *unresponsiveError) Error() string {
 func (e *unresponsiveError) Unwrap() error { return ErrUnresponsive }
 
 // findResponsive returns the first address that passes a liveness check. It starts with the
-// preferred address. It moves on to the other addresses if that check fails or takes longer
-// than patience. If no address responds, it returns preferred.
+// preferred address and moves on to the other addresses if that check fails or exceeds the
+// patience timeout. If no address responds, it returns the preferred address.
 func (c *Client) findResponsive(ctx context.Context, preferred string, patience time.Duration) string {
 	if len(c.urls) == 1 {
 		return preferred
@@ -51,9 +51,9 @@ func (c *Client) findResponsive(ctx context.Context, preferred string, patience 
 	return cmp.Or(c.findFirst(ctx, preferred, patience, c.isAlive), preferred)
 }
 
-// findFirst returns the first address that passes check, or "" if none does. The checks run
-// concurrently and start in the order described for findResponsive. All checks have
-// finished when findFirst returns.
+// findFirst returns the first address for which the check function succeeds, or "" if there
+// is none. The checks run concurrently and start in the order described for findResponsive.
+// All checks have finished when findFirst returns.
 func (c *Client) findFirst(ctx context.Context, preferred string, patience time.Duration, check func(context.Context, string) bool) string {
 	i := slices.Index(c.urls, preferred) // -1 if preferred is a leader address that is not in the list
 	candidates := slices.Concat([]string{preferred}, c.urls[i+1:], c.urls[:max(i, 0)])
@@ -108,10 +108,10 @@ func (c *Client) isAlive(ctx context.Context, at string) bool {
 	return response.StatusCode < http.StatusInternalServerError
 }
 
-// tryRead is like try, for requests without side effects. It monitors the node's liveness
-// until the response body is closed. It abandons the request if the node stops responding
-// and another node is alive. A slow response alone does not trigger this, because some
-// reads take a long time.
+// tryRead is the variant of the try method for requests without side effects. It monitors
+// the node's liveness until the response body is closed. It abandons the request if the
+// node stops responding while another node is alive. A slow response alone is not a reason
+// to abandon the request, because some reads take a long time.
 func (c *Client) tryRead(ctx context.Context, r *request, at string, patience time.Duration) (*http.Response, error) {
 	if len(c.urls) == 1 {
 		return c.try(ctx, r, at)

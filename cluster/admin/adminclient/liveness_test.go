@@ -19,12 +19,12 @@ import (
 	"hawser/tests/testkit"
 )
 
-// fakeNodes serves hosts in memory, so that tests measure virtual time. The name of a host
-// selects its behavior.
+// fakeNodes simulates hosts in memory, so that tests can use virtual time. The name of a
+// host selects its behavior.
 type fakeNodes struct {
 	mu       sync.Mutex
-	requests []string // "host method path", without liveness checks
-	frozen   bool     // the host "freezes" hangs once it has begun a stream
+	requests []string // "host method path", excluding liveness checks
+	frozen   bool     // the host named "freezes" hangs after it starts a stream
 }
 
 func (f *fakeNodes) RoundTrip(r *http.Request) (*http.Response, error) {

@@ -32,8 +32,8 @@ func isIdempotent(path string, input any) bool {
 	return !strings.HasPrefix(path, "/v1/webhooks/")
 }
 
-// tryChange is like try, for changes. If the change is not idempotent and may have been
-// executed, the error wraps ErrUnknownOutcome.
+// tryChange is the variant of the try method for changes. If the change is not idempotent
+// and may have been executed, the error wraps ErrUnknownOutcome.
 func (c *Client) tryChange(ctx context.Context, r *request, at string) (*http.Response, error) {
 	if !r.once {
 		return c.try(ctx, r, at)

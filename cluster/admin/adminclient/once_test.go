@@ -12,7 +12,8 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// TestLostResponse checks that only an idempotent change is sent again after its response was lost.
+// TestLostResponse verifies that a change is resent after a lost response only if it is
+// idempotent.
 func TestLostResponse(t *testing.T) {
 	for incarnation, want := range map[uint64]int32{0: 1, 7: 2} {
 		var executed atomic.Int32

@@ -11,8 +11,8 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// TestAnswerAmongSilence: with two of three nodes dead, the answer of the third is
-// what counts.
+// TestAnswerAmongSilence verifies that the client returns the response of the only live
+// node rather than the connection errors of the two dead nodes.
 func TestAnswerAmongSilence(t *testing.T) {
 	alive := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusServiceUnavailable)

@@ -73,7 +73,7 @@ func (c *clients) Audit(context.Context) (*api.Audit, error) {
 func (c *clients) Losses(_ context.Context, since time.Duration) (*api.Losses, error) {
 	now := time.Now().UTC()
 	return &api.Losses{Since: now.Add(-since), Lost: 450, Compared: 450, Groups: []api.LossGroup{
-		{Text: "412 clients in 203.0.113.0/24 were lost because sent data was not acknowledged, all through n2", Count: 412, Cause: "peer_lost", EndedBy: "unacked",
+		{Text: "412 clients in 203.0.113.0/24 lost after data went unacknowledged since 2026-01-01 14:02:07 UTC, all on n2", Count: 412, Cause: "peer_lost", EndedBy: "unacked",
 			Network: "203.0.113.0/24", Nodes: map[string]int{"n2": 412}, First: now.Add(-since / 2), Last: now}}}, nil
 }
 

@@ -166,10 +166,10 @@ type Member struct {
 	votes   bool
 }
 
-// Member returns the given node as a voter.
+// Member returns a Member for the given node that acts as a voter.
 func (c *Cluster) Member(id string) *Member { return &Member{c, id, true} }
 
-// Follower returns the given node as a node outside the Raft group.
+// Follower returns a Member for the given node that is outside the Raft group.
 func (c *Cluster) Follower(id string) *Member { return &Member{c, id, false} }
 
 // Deps returns the dependencies for the member's admin server.

@@ -9,8 +9,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Traffic implements admin.Overview. Each session receives one message per second, and 1
-// percent of the connections are replaced in each sample.
+// Traffic implements admin.Overview. Each session receives one message per second, and 1%
+// of the connections are replaced in each sample.
 func (m *Member) Traffic(_ context.Context, step time.Duration, after int64) (*api.Traffic, error) {
 	sessions := uint64(0)
 	for _, status := range m.Fleet() {
@@ -35,8 +35,8 @@ func (m *Member) Busiest(context.Context, string, int) (*api.Channels, error) {
 	return &api.Channels{Channels: []api.BusyChannel{{Tenant: "acme", Channel: "news.sport", Subscribers: 2, PerSecond: 1.5}, {Tenant: "acme", Channel: "chat", Subscribers: 1200}}}, nil
 }
 
-// Topology implements admin.Overview. Each node serves its own sessions and relays another
-// 10 percent to the next node.
+// Topology implements admin.Overview. Each node serves its own sessions. It also relays
+// clients to the next node, numbering 10% of its session count.
 func (m *Member) Topology(context.Context) (*api.Topology, error) {
 	t := &api.Topology{Parts: []api.Part{{ID: "clients", Kind: "clients", Name: "Clients", State: api.StateOK}}, Links: []api.Link{}}
 	statuses := m.Fleet()

@@ -30,8 +30,8 @@ type Channel struct {
 // Channels lists the busiest channels, ordered by publication rate and then by subscriber
 // count.
 type Channels struct {
-	// Channels starts with the busiest channel. Each node reports only its 200 busiest
-	// channels.
+	// Channels is sorted with the busiest channel first. Each node reports only its 200
+	// busiest channels.
 	Channels []BusyChannel `json:"channels"`
 	// Unanswered lists the nodes that did not respond in time. Their subscribers are not
 	// counted.

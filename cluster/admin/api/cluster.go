@@ -37,9 +37,9 @@ type Cluster struct {
 	Nodes map[string]int `json:"nodes"`
 	// Sessions is the total number of sessions, according to the nodes' heartbeats.
 	Sessions uint64 `json:"sessions"`
-	// Survives is the number of arbitrary node failures that the cluster can currently
-	// tolerate. It accounts for the Raft voters, the NATS servers, every stream and the
-	// nodes that accept sessions. It is absent unless the leader responded.
+	// Survives is the number of nodes that can currently fail without an outage, regardless
+	// of which nodes they are. It accounts for the Raft voters, the NATS servers, every
+	// stream and the nodes that accept sessions. It is absent unless the leader responded.
 	Survives *int `json:"survives,omitempty"`
 	// Zones reports whether the cluster would survive the loss of each zone, sorted by zone
 	// name. It is absent if no node has a zone, or if the responding node is not the
@@ -55,7 +55,8 @@ type Cluster struct {
 // RingConfig holds the parameters of the placement ring.
 type RingConfig struct {
 	// PointsPerWeight100 is the number of ring points for a healthy node with weight 100.
-	// The default is 160. More points spread sessions more evenly and cost 16 bytes each.
+	// The default is 160. More points spread sessions more evenly. Each point uses 16 bytes
+	// of memory.
 	PointsPerWeight100 uint32 `json:"points_per_weight_100"`
 	// MaxPoints limits the total number of ring points. The default is 1,000,000.
 	MaxPoints uint32 `json:"max_points"`
@@ -67,8 +68,8 @@ type RingConfig struct {
 // HealthPolicy controls how the leader detects failed nodes and reduces the weight of
 // unhealthy nodes.
 type HealthPolicy struct {
-	// SuspectAfter is the number of consecutive missed heartbeats after which a node
-	// becomes suspect. The default is 3.
+	// SuspectAfter is the number of consecutive missed heartbeats after which a node is
+	// suspected of having failed. The default is 3.
 	SuspectAfter uint32 `json:"suspect_after"`
 	// HeartbeatMS is the heartbeat interval in milliseconds. The default is 1000.
 	HeartbeatMS uint32 `json:"heartbeat_ms"`
@@ -78,8 +79,9 @@ type HealthPolicy struct {
 	// DeadbandPermille is how far a health score must move past a threshold before the
 	// health level changes, in thousandths. The default is 80.
 	DeadbandPermille uint32 `json:"deadband_permille"`
-	// FreezePermille is a threshold on the fraction of suspect nodes, in thousandths. Above
-	// it, the leader freezes the ring instead of evicting them. The default is 333.
+	// FreezePermille is a limit on the fraction of nodes that are suspected of having
+	// failed, in thousandths. Above the limit, the leader freezes the ring instead of
+	// evicting those nodes. The default is 333.
 	FreezePermille uint32 `json:"freeze_permille"`
 	// Jitter controls whether heartbeat jitter affects a node's health. The default is
 	// true.
@@ -120,7 +122,7 @@ type Outcome struct {
 type Effect struct {
 	// MovedPercent is the percentage of all keys that move to a different node.
 	MovedPercent float64 `json:"moved_percent"`
-	// Moves breaks down the moved keys by source and destination node.
+	// Moves lists the share of moved keys for each pair of source and destination nodes.
 	Moves []Move `json:"moves"`
 	// Shares lists each node's share of the keys before and after the change.
 	Shares []Share `json:"shares"`

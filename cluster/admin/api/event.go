@@ -22,8 +22,8 @@ const (
 	EventRebalance = "rebalance"
 	// EventLeader reports a change of leader.
 	EventLeader = "leader"
-	// EventHealth reports an observation of the failure detector, such as a node becoming
-	// suspect or recovering.
+	// EventHealth reports an observation of the failure detector, such as a suspected node
+	// failure or a recovery.
 	EventHealth = "health"
 )
 

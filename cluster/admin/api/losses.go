@@ -6,8 +6,8 @@ import "time"
 type Losses struct {
 	// Since is the start of the examined period.
 	Since time.Time `json:"since"`
-	// Lost is the number of connections that ended without being closed deliberately by the
-	// client, an operator or the cluster.
+	// Lost is the number of connections that ended unexpectedly. It excludes connections
+	// that the client, an operator or the cluster closed deliberately.
 	Lost int `json:"lost"`
 	// Compared is the number of lost connections that were analyzed. Only the most recent
 	// 20,000 are included.

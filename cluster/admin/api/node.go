@@ -58,8 +58,8 @@ type Node struct {
 type NodeStatus struct {
 	// HeartbeatAgeMS is the time since the last heartbeat, in milliseconds.
 	HeartbeatAgeMS int64 `json:"heartbeat_age_ms"`
-	// Suspect explains why the node is suspected of having failed. It is absent if the node
-	// is not suspect.
+	// Suspect explains why the node is suspected of having failed. It is absent if no
+	// failure is suspected.
 	Suspect string `json:"suspect,omitempty"`
 	// ScorePermille is the smoothed health score from which the health level is derived, in
 	// thousandths.
@@ -90,8 +90,9 @@ type NodeStatus struct {
 	Troubles []Trouble `json:"troubles,omitempty"`
 	// Unsure lists the node's inconclusive observations, which may or may not be problems.
 	Unsure []Trouble `json:"unsure,omitempty"`
-	// Release is the value of node.release, or the hawser version if that is not set. Nodes
-	// on the same release are compared as a group with the other nodes.
+	// Release is the value of node.release, or the hawser version if that key is not set.
+	// The cluster uses it to compare the nodes that run one release with the remaining
+	// nodes.
 	Release string `json:"release,omitempty"`
 	// ReleaseJitter describes the jitter that the release causes in client round-trip
 	// times. It is absent if the release performs like the others.
@@ -118,8 +119,8 @@ type Nodes struct {
 type Drain struct {
 	// ID identifies the drain.
 	ID string `json:"id"`
-	// Rate is the number of sessions to move per second. If it is 0, the node moves 2
-	// percent of its sessions per second, but at least 50.
+	// Rate is the number of sessions to move per second. If it is 0, the node moves 2% of
+	// its sessions or 50 sessions per second, whichever is greater.
 	Rate uint32 `json:"rate"`
 	// Deadline is when the remaining clients are disconnected. It is absent if the drain
 	// has no deadline.
@@ -137,15 +138,15 @@ type DrainProgress struct {
 	State string `json:"state" enum:"joining,active,draining,down,left"`
 	// Drain holds the drain's settings. It is absent if the node is not draining.
 	Drain *Drain `json:"drain,omitempty"`
-	// Known is true once the node has reported its progress. Until then, the fields from
-	// pending through eta_seconds are 0.
+	// Known is true once the node has reported its progress. Until then, the counts, the
+	// percentage, the rate and the time estimate are 0.
 	Known bool `json:"known"`
 	// Pending is the number of sessions and relayed clients that have yet to move.
 	Pending uint64 `json:"pending"`
 	// Relayed is the number of pending clients that this node relays to other nodes. Either
 	// a load balancer still routes them to this node, or they have no other address.
 	Relayed uint64 `json:"relayed"`
-	// Waiting is how many of the pending clients were asked to move and are still
+	// Waiting is the number of pending clients that were asked to move but are still
 	// connected. They are disconnected after cluster.move_within.
 	Waiting uint64 `json:"waiting,omitempty"`
 	// Done is the number of sessions that have left the node during this drain.
@@ -173,7 +174,7 @@ type SetWeight struct {
 // is already draining, omitted fields keep their current values.
 type StartDrain struct {
 	// Rate is the number of sessions to move per second. If it is 0 (the default), the node
-	// moves 2 percent of its sessions per second, but at least 50.
+	// moves 2% of its sessions or 50 sessions per second, whichever is greater.
 	Rate *uint32 `json:"rate,omitempty"`
 	// TimeoutSeconds is the time from now after which the remaining clients are
 	// disconnected. If it is 0 (the default), the drain has no deadline.

@@ -41,8 +41,8 @@ type Rebalance struct {
 	// Shortfall explains why a finished rebalance did not reach the target shares. It is
 	// set only by GET /v1/rebalance, and only until the reporting node restarts.
 	Shortfall string `json:"shortfall,omitempty"`
-	// Nodes lists each node's target share and its current session count (in before). It is
-	// set only by GET /v1/rebalance.
+	// Nodes lists each node's target share and its current session count, which is in the
+	// "before" field. It is set only by GET /v1/rebalance.
 	Nodes []PlanNode `json:"nodes,omitempty"`
 }
 
@@ -62,15 +62,15 @@ type StartRebalance struct {
 	Rate uint32 `json:"rate,omitempty"`
 	// Reason is a free-text explanation for the rebalance.
 	Reason string `json:"reason,omitempty"`
-	// Transfers lists the transfers from an earlier plan. Their moved fields are ignored.
-	// If the list is absent, a new plan is computed.
+	// Transfers lists the transfers from an earlier plan. The "moved" field of each
+	// transfer is ignored. If the list is absent, a new plan is computed.
 	Transfers []Transfer `json:"transfers,omitempty"`
 }
 
 // RebalancePlan describes the moves that a rebalance would make.
 type RebalancePlan struct {
-	// Transfers lists the fewest moves that bring every node within 5 percent of its share.
-	// It is empty if the cluster is already balanced.
+	// Transfers lists the fewest moves that bring every node within 5% of its share. It is
+	// empty if the cluster is already balanced.
 	Transfers []Transfer `json:"transfers"`
 	// Sessions is the total number of sessions to move.
 	Sessions uint64 `json:"sessions"`

@@ -6,12 +6,12 @@ type Ring struct {
 	ClusterID string `json:"cluster_id"`
 	// Term is the Raft term of the last change.
 	Term uint64 `json:"term"`
-	// ModifyIndex is the Raft index of the last change. Pass it as the from parameter to
+	// ModifyIndex is the Raft index of the last change. Pass it in the "from" parameter to
 	// wait for the next change.
 	ModifyIndex uint64 `json:"modify_index"`
-	// Changed is true if the state is newer than the from parameter.
+	// Changed is true if the state is newer than the index in the "from" parameter.
 	Changed bool `json:"changed"`
-	// State is the full state. It is absent if changed is false.
+	// State is the full state. It is absent if the "changed" field is false.
 	State *RingState `json:"state,omitempty"`
 	// Source identifies the responding node.
 	Source Source `json:"source"`

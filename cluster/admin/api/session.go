@@ -52,8 +52,8 @@ type SessionQuery struct {
 type Sessions struct {
 	// Sessions lists the sessions on the nodes that responded.
 	Sessions []Session `json:"sessions"`
-	// Next is the cursor to pass as the after parameter for the next page. It is absent on
-	// the last page.
+	// Next is the cursor for the next page. Pass it in the "after" parameter. It is absent
+	// on the last page.
 	Next string `json:"next,omitempty"`
 	// Unanswered lists the nodes that did not respond in time. Their sessions are not
 	// included.
@@ -114,7 +114,8 @@ type AutopsyEntry struct {
 	// reported.
 	Remote string `json:"remote,omitempty"`
 	Client string `json:"client,omitempty"`
-	// By is the node that recorded the close if the connection's own node had failed.
+	// By is the node that recorded the end of the connection. It is set if the node that
+	// held the connection had failed.
 	By string `json:"by,omitempty"`
 	// Text is a human-readable description of the entry.
 	Text string `json:"text"`
@@ -122,9 +123,9 @@ type AutopsyEntry struct {
 
 // Audit is the result of checking that the session journal accounts for every connection.
 type Audit struct {
-	// Exact is true if the journal is consistent. Every connection must have been opened
-	// once, and must either be open or have been closed once with one cause. No connection
-	// may be open on a failed node.
+	// Exact is true if the journal is consistent. Every connection must have exactly one
+	// opening record. It must either still be open or have exactly one closing record with
+	// one cause. No connection may be open on a failed node.
 	Exact bool `json:"exact"`
 	// Opened is the number of connections that were opened. It equals the sum of Closed,
 	// Open and Forgotten.
@@ -133,8 +134,9 @@ type Audit struct {
 	Closed uint64 `json:"closed"`
 	// Open is the number of connections that are currently open.
 	Open uint64 `json:"open"`
-	// Forgotten is the number of connections that were open when their node failed and
-	// whose open records had already expired from the journal.
+	// Forgotten is the number of connections whose end could not be recorded. They were
+	// open when their node failed, but their opening records had already expired from the
+	// journal.
 	Forgotten uint64 `json:"forgotten"`
 	// Causes counts the closed connections by cause, within the journal's retention period.
 	Causes map[string]uint64 `json:"causes"`
@@ -149,8 +151,9 @@ type Account struct {
 	// Node and Incarnation identify the account.
 	Node        string `json:"node"`
 	Incarnation uint64 `json:"incarnation"`
-	// State is "open" while the node writes to the account, "fenced" while other nodes
-	// close its connections, and "sealed" when it is complete.
+	// State is "open" while the node writes to the account. It is "fenced" while other
+	// nodes record the end of that node's connections, and "sealed" when the account is
+	// complete.
 	State string `json:"state"`
 	// Alive is true if this incarnation is still in the ring.
 	Alive bool `json:"alive"`

@@ -14,7 +14,7 @@ const (
 type TicketKeys struct {
 	// Generation is the number of times that the keys have changed.
 	Generation uint64 `json:"generation"`
-	// Keys starts with the key that encrypts new tickets.
+	// Keys lists the keys, starting with the one that encrypts new tickets.
 	Keys []TicketKey `json:"keys"`
 	// Behind lists the nodes that are not yet using these keys, according to the responding
 	// node.

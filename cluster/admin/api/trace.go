@@ -46,8 +46,8 @@ type MessageTrace struct {
 	Stored time.Time `json:"stored"`
 	Stream string    `json:"stream"`
 	// Bytes is the size of the payload. Sender is the publishing user. Sender is absent if
-	// the publisher was a backend or an anonymous client, or if the channel rule does not
-	// enable sender.
+	// the publisher was a backend or an anonymous client. It is also absent if the channel
+	// rule does not enable the sender option.
 	Bytes  int    `json:"bytes"`
 	Sender string `json:"sender,omitempty"`
 	// MessageID is the publication's Nats-Msg-Id, if it has one.
@@ -56,7 +56,7 @@ type MessageTrace struct {
 	Nodes []MessageNode `json:"nodes"`
 	// Unanswered lists the nodes that did not respond in time.
 	Unanswered []string `json:"unanswered,omitempty"`
-	// Notes explains which details can no longer be determined.
+	// Notes explains which delivery details are no longer available.
 	Notes []string `json:"notes"`
 }
 

@@ -7,7 +7,8 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// TestFindings: a sound cluster has none; what is wrong is found where it is.
+// TestFindings verifies that a healthy cluster has no findings and that each problem is
+// attributed to the right node.
 func TestFindings(t *testing.T) {
 	node := func(id string) api.Node {
 		return api.Node{ID: id, State: "active", HealthPermille: 1000, Status: &api.NodeStatus{Ready: true, Reports: true}}

@@ -8,8 +8,8 @@ import (
 )
 
 // causalOrder ranks the runbook sections so that causes come before their effects. A
-// finding can be caused only by findings in earlier rows. Unlisted sections describe local
-// causes and rank with the "" row.
+// finding can be caused only by findings in earlier rows. Sections that are not listed
+// describe local causes and have the same rank as the row that contains "".
 var causalOrder = [][]string{
 	{"disk-full"},
 	{"a-node-was-evicted"},

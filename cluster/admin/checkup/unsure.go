@@ -27,8 +27,8 @@ func (s State) Unsure() (all []api.Finding) {
 }
 
 // findMissingServers reports active nodes whose NATS server is not a member of JetStream. A
-// node may legitimately use another node's server, so this is reported only as a possible
-// cause of reduced fault tolerance.
+// node may legitimately use another node's server, so a missing server is reported only as
+// a possible cause of reduced fault tolerance.
 func (s State) findMissingServers() (all []api.Finding) {
 	nats := s.Cluster.NATS
 	if nats == nil || nats.Leader == "" || !slices.ContainsFunc(s.Findings(), func(f api.Finding) bool { return f.Runbook == "what-survives" }) {

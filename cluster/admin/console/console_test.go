@@ -40,8 +40,8 @@ func TestServes(t *testing.T) {
 	}
 }
 
-// TestPolicy holds the page to its own policy: it is strict, and no file needs
-// what it forbids.
+// TestPolicy verifies that the Content-Security-Policy is strict and that no file violates
+// it.
 func TestPolicy(t *testing.T) {
 	csp := get(t, "/", nil).Header.Get("Content-Security-Policy")
 	if !strings.HasPrefix(csp, "default-src 'none';") || strings.Contains(csp, "unsafe") || strings.Contains(csp, "*") {
@@ -55,8 +55,8 @@ func TestPolicy(t *testing.T) {
 	}
 }
 
-// TestReferences finds a file that the page names and nobody serves, and an
-// element that a script asks for and the page does not have.
+// TestReferences verifies that every file that the page refers to is served, and that every
+// element that a script looks up exists.
 func TestReferences(t *testing.T) {
 	files := page.Load(assets, "assets")
 	index := string(files["/"].Body)
@@ -76,7 +76,8 @@ func TestReferences(t *testing.T) {
 	}
 }
 
-// TestIDs: an id that two elements have shows data in the wrong one.
+// TestIDs verifies that element IDs are unique. With a duplicate ID, data would appear in
+// the wrong element.
 func TestIDs(t *testing.T) {
 	seen := map[string]bool{}
 	for _, m := range regexp.MustCompile(` id="([^"]+)"`).FindAllStringSubmatch(string(page.Load(assets, "assets")["/"].Body), -1) {

@@ -29,7 +29,7 @@ func (c Config) listenAddresses() []listenAddress {
 	return all
 }
 
-// IsLocal reports whether address, given as host:port, is a loopback address.
+// IsLocal reports whether the given host:port address is a loopback address.
 func IsLocal(address string) bool {
 	host, _, _ := net.SplitHostPort(address)
 	return isLoopback(host)
@@ -106,10 +106,10 @@ func (c Config) NATSRoute() string {
 	return net.JoinHostPort(host, port)
 }
 
-// APIAccess returns the local base URL of the backend API that listens on at. It also
-// returns DevAppKey if the API accepts that key. Both results are empty if the API is
-// disabled, or if edge.listen is public, because the demo page must not reveal them to
-// visitors.
+// APIAccess returns the local base URL of the backend API, given the address that the API
+// listens on. It also returns DevAppKey if the API accepts that key. Both results are empty
+// if the API is disabled. They are also empty if edge.listen is public, because the demo
+// page must not reveal them to visitors.
 func (c Config) APIAccess(at string) (base, key string) {
 	host, port, err := net.SplitHostPort(at)
 	if err != nil || !IsLocal(c.Edge.Listen) {
@@ -128,9 +128,9 @@ func (c Config) APIAccess(at string) (base, key string) {
 	return scheme + net.JoinHostPort(host, port), key
 }
 
-// NATSServer returns the NATS URL at without credentials, for use in a local nats command.
-// It returns "" if the URL is that command's default. It also returns "" if edge.listen is
-// public, because the demo page must not reveal the URL to visitors.
+// NATSServer removes the credentials from the given NATS URL, for use with the nats command
+// on this machine. It returns "" if the URL is that command's default. It also returns ""
+// if edge.listen is public, because the demo page must not reveal the URL to visitors.
 func (c Config) NATSServer(at string) string {
 	if !IsLocal(c.Edge.Listen) {
 		return ""

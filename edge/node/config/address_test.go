@@ -2,7 +2,7 @@ package config
 
 import "testing"
 
-// TestNATSServer is what the demo page adds to the commands that it shows.
+// TestNATSServer verifies the server URL that the demo page adds to its example commands.
 func TestNATSServer(t *testing.T) {
 	for _, tt := range []struct{ listen, at, want string }{
 		{"127.0.0.1:8080", "nats://127.0.0.1:4222", ""},
@@ -18,8 +18,8 @@ func TestNATSServer(t *testing.T) {
 	}
 }
 
-// TestNATSHost: the NATS inside tells applications an address of the machine only
-// where nats.listen names none.
+// TestNATSHost verifies that the embedded NATS server advertises the host of
+// cluster.advertise only if nats.listen binds to all interfaces.
 func TestNATSHost(t *testing.T) {
 	for _, c := range []struct{ listen, advertise, want string }{
 		{":4222", "10.0.0.1:8070", "10.0.0.1"},

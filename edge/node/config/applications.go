@@ -9,22 +9,23 @@ import (
 
 // Applications holds the keys of the applications section.
 type Applications struct {
-	// Listen is the address of the backend API, which serves both HTTP and gRPC. An example
-	// is 127.0.0.1:8060. Empty disables the API; hawser dev enables it.
+	// Listen is the address of the backend API, such as 127.0.0.1:8060. The API serves both
+	// HTTP and gRPC. An empty address disables the API. The command hawser dev enables it
+	// by default.
 	Listen string `yaml:"listen"`
 	// Keys are the API keys that backends may use. Each entry has the form
 	// NAME:TENANT:SCOPES:HASH. TENANT may be * for all tenants. SCOPES is one or more of
-	// publish, read and users, joined by +. HASH is the SHA-256 of the key in hex. Generate
-	// a key with hawser token app.
+	// publish, read and users, joined by +. HASH is the hex-encoded SHA-256 hash of the
+	// key. Generate a key with hawser token app.
 	Keys []string `yaml:"keys" reload:"live"`
 	// KeysFile is a file with additional API keys, one per line. The node rereads it on
 	// SIGHUP.
 	KeysFile string `yaml:"keys_file" reload:"live"`
 	// MaxCalls is the maximum number of API calls in progress on this node. Default 512.
-	// Further calls get status 503. One API key can use up to three quarters of the limit
-	// for a single tenant. The node keeps at most four times this number of authenticated
-	// connections open, and the same number of unauthenticated connections. Each request
-	// can use up to 2MiB of memory.
+	// Further calls get status 503. The calls of one API key for one tenant can use up to
+	// three quarters of the limit. The number of authenticated connections is limited to
+	// four times this value, and so is the number of unauthenticated connections. Each
+	// request can use up to 2MiB of memory.
 	MaxCalls int `yaml:"max_calls" range:"1..65536"`
 	// TLSCertFile is the PEM certificate chain for the API. If it is empty, the API serves
 	// HTTP and gRPC without TLS.
@@ -65,7 +66,7 @@ func (a Applications) ReadKeys() ([]appapi.Key, error) {
 func (k *checker) applications(a Applications) {
 	for _, entry := range a.Keys {
 		if _, err := appapi.ParseKey(entry); err != nil {
-			k.fail("applications.keys", clipToken(entry), "must have the form NAME:TENANT:SCOPES:HASH, where HASH is a SHA-256 in hex; generate a key with hawser token app (%v)", err)
+			k.fail("applications.keys", clipToken(entry), "must have the form NAME:TENANT:SCOPES:HASH, where HASH is a hex-encoded SHA-256 hash; generate a key with hawser token app (%v)", err)
 		}
 	}
 	k.together("applications.tls_cert_file", a.TLSCertFile, "applications.tls_key_file", a.TLSKeyFile)

@@ -11,17 +11,17 @@ import (
 
 // Auth holds the keys of the auth section.
 type Auth struct {
-	// HMACSecret is the shared secret that verifies HS256 tokens. It must be at least 32
-	// bytes long (RFC 7518 §3.2). A secret of 48 bytes also verifies HS384, and a secret of
-	// 64 bytes also verifies HS512. Generate a secret with hawser token keygen.
+	// HMACSecret is the shared secret for verifying HS256 tokens. It must be at least 32
+	// bytes long (RFC 7518 §3.2). HS384 tokens require a secret of at least 48 bytes, and
+	// HS512 tokens require at least 64 bytes. Generate a secret with hawser token keygen.
 	HMACSecret Secret `yaml:"hmac_secret" reload:"live"`
 	// HMACPrevious is the previous value of hmac_secret during a rotation. Tokens signed
-	// with it remain valid until you remove this key.
+	// with the previous secret remain valid until you remove this setting.
 	HMACPrevious Secret `yaml:"hmac_previous" reload:"live"`
-	// PublicKeys are PEM files with public keys that verify tokens. Use RSA keys for RS256
-	// to PS512, EC keys for ES256 to ES512, and Ed25519 keys for EdDSA. Each entry is FILE,
-	// or KID=FILE for tokens that have a key ID. If jwks_url is also set, every entry needs
-	// a key ID.
+	// PublicKeys are PEM files that contain the public keys for verifying tokens. Use RSA
+	// keys for the RS and PS algorithms (RS256 to PS512), EC keys for ES256 to ES512, and
+	// Ed25519 keys for EdDSA. Each entry has the form FILE, or KID=FILE if the tokens carry
+	// a key ID. If jwks_url is also set, every entry needs a key ID.
 	PublicKeys []string `yaml:"public_keys" reload:"live"`
 	// JWKSURL is the URL at which an identity provider publishes its signing keys (RFC
 	// 7517). It must use https, except on loopback. You can find it as jwks_uri in the
@@ -35,13 +35,14 @@ type Auth struct {
 	// edge.connect_timeout.
 	JWKSTimeout time.Duration `yaml:"jwks_timeout" range:"100ms..1m"`
 	// Audience is the list of accepted values for a token's aud claim. Use the name of your
-	// API or the application's ID at the identity provider. If a token has no aud claim,
-	// its client_id or azp claim is checked instead, which Cognito access tokens require.
-	// If the list is empty, aud must name the tenant as NAME or hawser:NAME. If it is set,
-	// the tenant claim may name the tenant instead.
+	// API, or the ID that the identity provider assigned to your application. If a token
+	// has no aud claim, its client_id or azp claim is checked instead. Cognito access
+	// tokens depend on this fallback. If the list is empty, aud must name the tenant, in
+	// the form NAME or hawser:NAME. If the list is not empty, the token may name its tenant
+	// in the tenant claim instead.
 	Audience []string `yaml:"audience" reload:"live"`
-	// Issuer is the list of accepted values for a token's iss claim. Empty accepts any
-	// issuer.
+	// Issuer is the list of accepted values for a token's iss claim. If the list is empty,
+	// any issuer is accepted.
 	Issuer []string `yaml:"issuer" reload:"live"`
 	// Tenant is a fixed tenant for all tokens. Use it if the identity provider has no
 	// concept of tenants. If it is empty, each token must name its tenant.
@@ -49,45 +50,48 @@ type Auth struct {
 	// TenantClaim is the claim that contains the token's tenant or list of tenants.
 	// Examples are tid for Entra, https://example.org/tenant for Auth0, and
 	// app_metadata.tenant for a nested claim. Choose a claim that users cannot set
-	// themselves. If it is empty, the tenant comes from the tenant claim or from aud.
+	// themselves. If this setting is empty, the node uses the claim named "tenant" or the
+	// aud claim.
 	TenantClaim string `yaml:"tenant_claim" reload:"live"`
 	// PermissionsClaim is the claim that grants access to channels. Default hw. The name
 	// uses the same syntax as tenant_claim. The claim's value looks like {"sub":
 	// ["room.*"], "pub": ["room.*"]}.
 	PermissionsClaim string `yaml:"permissions_claim" reload:"live"`
-	// Algorithms are the accepted signature algorithms, such as ES256. Empty accepts every
-	// algorithm that the configured keys support. Unsigned tokens are always rejected.
+	// Algorithms are the accepted signature algorithms, such as ES256. If the list is
+	// empty, the node accepts every algorithm that the configured keys support. Unsigned
+	// tokens are always rejected.
 	Algorithms []string `yaml:"algorithms" reload:"live"`
-	// MaxTokenBytes is the maximum size of a token. Default 16KiB. The token of a user in
-	// many groups can reach 11KiB. Clients send the token in their first message or in a
-	// header, so edge.max_message_bytes and edge.max_header_bytes also limit its size.
+	// MaxTokenBytes is the maximum size of a token. Default 16KiB. If a user belongs to
+	// many groups, the token can be as large as 11KiB. Clients send the token in their
+	// first message or in a header, so edge.max_message_bytes and edge.max_header_bytes
+	// also limit its size.
 	MaxTokenBytes Size `yaml:"max_token_bytes" range:"256B..1MiB" reload:"live"`
 	// Leeway is the clock skew that is tolerated when checking the exp, nbf and iat claims.
 	// Default 30s.
 	Leeway time.Duration `yaml:"leeway" range:"0s..5m" reload:"live"`
 	// PublicClaims are the token claims that other clients may see, such as name and
-	// picture. They appear in presence lists, and with the user's publications if the
-	// channel rule sets sender. The limit is 1KiB per token; claims that do not fit are
-	// omitted and counted in a metric.
+	// picture. They appear in presence lists. If the channel rule enables sender, they are
+	// also attached to the user's publications. The limit is 1KiB per token. Claims that do
+	// not fit are omitted and counted in a metric.
 	PublicClaims []string `yaml:"public_claims" reload:"live"`
 	// AppClaims are the token claims that are passed to the backend but never to other
-	// clients. For example, the claim role becomes the NATS header Hw-Claim-role, gRPC
-	// metadata, and an entry in the app_claims field of hooks, webhooks and events. The
-	// limit is 1KiB per token, as for public_claims.
+	// clients. For example, a claim named role is sent in the NATS header Hw-Claim-role, in
+	// gRPC metadata, and in the app_claims field of hooks, webhooks and events. The limit
+	// is 1KiB per token, the same as for public_claims.
 	AppClaims []string `yaml:"app_claims" reload:"live"`
 	// AllowAnonymous allows clients to connect without a token. Default false. It is
 	// enabled in hawser dev. If a client does send a token, the token must be valid.
 	AllowAnonymous bool `yaml:"allow_anonymous" reload:"live"`
-	// ResumeSecret is the secret that signs resume tokens. It must be at least 32 bytes
-	// long and identical on all nodes. If it is empty, the node generates a random secret,
-	// and sessions can resume only on the same process.
+	// ResumeSecret is the secret for signing resume tokens. It must be at least 32 bytes
+	// long and identical on all nodes. If it is empty, the node generates a random secret.
+	// Sessions can then be resumed only on the same node, and only until it restarts.
 	ResumeSecret Secret `yaml:"resume_secret"`
-	// ResumeWindow is how long a session can be resumed after a disconnect. Default 2m. 0s
-	// disables resuming.
+	// ResumeWindow is how long a session can be resumed after a disconnect. Default 2m.
+	// With 0s, sessions cannot be resumed.
 	ResumeWindow time.Duration `yaml:"resume_window" range:"0s..24h"`
 	// MaxSessionsPerUser is the maximum number of concurrent sessions per user across the
-	// cluster. Default 0, which means no limit. When a user exceeds the limit, the oldest
-	// session is closed with code 4430. Use the same value on all nodes.
+	// cluster. Default 0. A value of 0 means no limit. When a user exceeds the limit, the
+	// user's oldest session is closed with code 4430. Use the same value on all nodes.
 	MaxSessionsPerUser int `yaml:"max_sessions_per_user" range:"0..1000000"`
 }
 

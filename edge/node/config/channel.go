@@ -4,106 +4,115 @@ import "time"
 
 // ChannelRule grants access to the channels that match a pattern.
 type ChannelRule struct {
-	// Pattern is the pattern of channel names that the rule applies to. As in NATS, it
-	// consists of dot-separated tokens, where * matches exactly one token and a final >
-	// matches one or more. Required.
+	// Pattern selects the channels that the rule applies to. Like a NATS subject, it
+	// consists of dot-separated tokens. A * matches exactly one token, and a final >
+	// matches one or more tokens. Required.
 	Pattern string `yaml:"pattern" accepts:"pattern"`
-	// Subscribe controls which clients may subscribe. The value allow permits every
-	// connected client, token requires a token that grants the channel, app requires
-	// approval by the subscribe hook, and refuse permits no client. Required.
+	// Subscribe controls which clients may subscribe. With "allow", every connected client
+	// may subscribe. With "token", the client's token must grant access to the channel.
+	// With "app", the subscribe hook must approve the request. With "refuse", no client may
+	// subscribe. Required.
 	Subscribe Access `yaml:"subscribe" enum:"allow,token,app,refuse"`
-	// Publish controls which clients may publish, with the same values as subscribe.
-	// Default refuse. With app, the publish hook approves each publication, and publish_to
-	// still determines its destination. Backends can always publish.
+	// Publish controls which clients may publish. Default refuse. The values are the same
+	// as for subscribe. With "app", the publish hook must approve each publication, but
+	// publish_to still determines where the publication goes. Backends can always publish.
 	Publish Access `yaml:"publish,omitempty" enum:"allow,token,app,refuse"`
-	// PublishTo is the destination of client publications. Default app. With channel, a
-	// publication goes to all subscribers, as in a chat. With app, it goes to the NATS
-	// subject hw.in.TENANT.CHANNEL, and fails if that subject has no subscriber. With hook,
-	// which requires publish: app, only the publish hook receives it.
+	// PublishTo is the destination of client publications. Default app. With "channel", a
+	// publication goes to all subscribers, as in a chat room. With "app", it goes to the
+	// NATS subject hw.in.TENANT.CHANNEL and fails if that subject has no subscriber. With
+	// "hook", only the publish hook receives it. The value "hook" requires publish: app.
 	PublishTo Target `yaml:"publish_to,omitempty" enum:"app,channel,hook"`
 	// Slow is the policy for a slow client whose send queue reaches edge.outbox_bytes.
-	// Default disconnect. The policy disconnect closes the connection with code 4413,
-	// drop_oldest drops the oldest queued publications, and conflate keeps only the newest
-	// publication of each channel. The last two lose publications, so use them only for
-	// values that are soon replaced.
+	// Default disconnect. With "disconnect", the connection is closed with code 4413. With
+	// "drop_oldest", the oldest queued publications are dropped. With "conflate", only the
+	// newest publication of each channel is kept. The last two policies lose publications,
+	// so use them only for data that newer publications soon replace.
 	Slow SlowPolicy `yaml:"slow,omitempty" enum:"disconnect,drop_oldest,conflate"`
-	// WhenDegraded is the behavior while the node cannot deliver publications, for example
-	// because NATS is unavailable. Default serve. With serve, the node attempts each
-	// command and responds from memory if it can. With refuse, it immediately rejects
-	// subscribe, publish and history commands with error 503. Existing subscriptions are
-	// kept in both cases.
+	// WhenDegraded selects how the node handles commands while it cannot deliver
+	// publications, for example because NATS is unavailable. Default serve. With "serve",
+	// the node attempts each command and responds from memory if it can. With "refuse", it
+	// immediately rejects subscribe, publish and history commands with error 503. Existing
+	// subscriptions are kept in both cases.
 	WhenDegraded WhenDegraded `yaml:"when_degraded,omitempty" enum:"serve,refuse"`
-	// Class selects whether publications are retained. Default fire. The class fire
-	// delivers publications at most once and retains nothing. The class history stores them
-	// in a JetStream stream, so a reconnecting client either receives the publications that
-	// it missed or is notified of the gap. Backends publish to hw.fire.TENANT.CHANNEL or
-	// hw.pub.TENANT.CHANNEL, respectively. The patterns of two history rules must not
-	// overlap, unless the later pattern includes the earlier one, as > does. In that case
-	// both rules share one stream, and only the later rule may set its retention
-	// (history_messages and the five keys after it). Changing the pattern of a history rule
-	// requires a restart and starts an empty history.
+	// Class selects whether publications are retained. Default fire. With "fire",
+	// publications are delivered at most once and are not retained. With "history", they
+	// are stored in a JetStream stream, so a reconnecting client either receives the
+	// publications that it missed or is notified of the gap. Backends publish to
+	// hw.fire.TENANT.CHANNEL for the first class and to hw.pub.TENANT.CHANNEL for the
+	// second. The patterns of two history rules may overlap only if the later pattern, such
+	// as ">", includes all of the earlier one. The two rules then share one stream, and
+	// only the later rule may configure its retention (history_messages and the five keys
+	// after it). Changing the pattern of a history rule requires a restart, after which the
+	// history is empty.
 	Class Class `yaml:"class,omitempty" enum:"fire,history" reload:"restart"`
-	// Presence enables tracking of each channel's members. Default false. Clients that may
-	// subscribe can list the members and receive join and leave events. Backends can query
-	// hw.presence.TENANT.CHANNEL.
+	// Presence enables tracking of each channel's members. Default false. Clients that are
+	// allowed to subscribe can list the members and receive join and leave events. Backends
+	// can list the members with a NATS request to hw.presence.TENANT.CHANNEL.
 	Presence bool `yaml:"presence,omitempty"`
 	// Sender adds the publisher's verified user ID and the claims in auth.public_claims to
 	// each client publication. Default false. It applies to rules with publish_to: channel.
 	// A backend that publishes on behalf of a client can set the sender in the Hw-User and
 	// Hw-Claims headers.
 	Sender bool `yaml:"sender,omitempty"`
-	// Tags allows clients to attach tags to their publications, which subscribers can
-	// filter on. Default false. Backends can always set tags, in the Hw-Tags header or in
-	// an API request.
+	// Tags allows clients to attach tags to their publications. Default false. Subscribers
+	// can filter publications by tag. Backends can always set tags, either in the Hw-Tags
+	// header or in an API request.
 	Tags bool `yaml:"tags,omitempty"`
 	// Data selects how payloads are encoded for clients that use the JSON protocol, such as
-	// the JavaScript SDK. Default auto. With auto, JSON is sent as JSON, text as text, and
-	// anything else as bytes. Choose bytes for binary payloads that could be mistaken for
-	// text or a number.
+	// the JavaScript SDK. Default auto. With "auto", JSON is sent as JSON, text as text,
+	// and anything else as bytes. Choose "bytes" for binary payloads that could be mistaken
+	// for text or a number.
 	Data DataForm `yaml:"data,omitempty" enum:"auto,bytes"`
 	// HistoryMessages is the number of publications retained for each channel. Default 256.
-	// This key and the next five apply only to class history. If a later history rule
-	// includes this rule's pattern, as > does, both rules share one stream. In that case,
-	// set these six keys on the later rule, or remove that rule.
+	// This key and the next five apply only to rules with class: history. If the pattern of
+	// a later history rule, such as ">", includes this rule's pattern, the two rules share
+	// one stream. In that case, set these six keys on the later rule or remove the later
+	// rule.
 	HistoryMessages int `yaml:"history_messages,omitempty" range:"1..100000" reload:"restart"`
-	// HistoryAge is the retention period of a publication. Default 24h. Set it to at
-	// least auth.resume_window, or missed publications may expire before a client
+	// HistoryAge is the retention period of a publication. Default 24h. Set it to at least
+	// auth.resume_window. Otherwise, missed publications may expire before a client
 	// reconnects.
 	HistoryAge time.Duration `yaml:"history_age,omitempty" range:"2m..720h" reload:"restart"`
-	// HistoryBytes limits the total size of the history of all channels of this rule.
-	// Default 256MiB. At the limit, the oldest publications are removed.
+	// HistoryBytes is the maximum total size of the history of all channels that match this
+	// rule. Default 256MiB. At the limit, the oldest publications are removed.
 	HistoryBytes Size `yaml:"history_bytes,omitempty" range:"64KiB..1PiB" reload:"restart"`
-	// HistoryChannels is the maximum number of channels with history under this rule.
-	// Default 1000000. At the limit, clients can publish only to channels that already have
-	// history, but backends can still publish to any channel. The limit takes effect within
-	// about 100 ms, so a burst can exceed it. Each channel uses about 0.7 KB of memory on
-	// every NATS server that holds the stream.
+	// HistoryChannels is the maximum number of channels that can have history under this
+	// rule. Default 1000000. At the limit, clients can publish only to channels that
+	// already have history, but backends can still publish to any channel. Enforcement lags
+	// by about 100 ms, so a burst of new channels can exceed the limit. Each channel uses
+	// about 0.7 KB of memory on every NATS server that holds the stream.
 	HistoryChannels int `yaml:"history_channels,omitempty" range:"1..100000000" reload:"restart"`
-	// Replicas is the number of NATS servers that store the history stream. 0 means 3 in a
-	// NATS cluster, or fewer while the cluster has fewer than three servers.
+	// Replicas is the number of NATS servers that store the history stream. A value of 0
+	// selects 3 replicas in a NATS cluster, or fewer while the cluster has fewer than three
+	// servers.
 	Replicas int `yaml:"replicas,omitempty" range:"0..5" reload:"restart"`
 	// Storage selects where the history stream is stored. Default file. File storage
-	// survives a NATS restart. Memory storage is faster, but is lost on restart.
+	// survives a NATS restart. Memory storage is faster, but its contents are lost on
+	// restart.
 	Storage Storage `yaml:"storage,omitempty" enum:"file,memory" reload:"restart"`
 }
 
-// PathRule allows clients to connect to the URL paths below /ws/TENANT/ that match a
-// pattern.
+// PathRule allows clients to connect to URL paths below /ws/TENANT/. It applies to the
+// paths that match its pattern.
 type PathRule struct {
 	// Path is a pattern for the part of the URL after the tenant, such as kiosk/*. It
-	// consists of slash-separated segments, where * matches exactly one segment and a final
-	// > matches one or more. Required.
+	// consists of slash-separated segments. A * matches exactly one segment, and a final >
+	// matches one or more segments. Required.
 	Path string `yaml:"path" accepts:"pattern"`
-	// Channels restricts these clients to the channels that match one of the listed
-	// patterns. The channel rules still control access. Empty means no restriction.
+	// Channels restricts the clients on this path to channels that match one of the listed
+	// patterns. The channel rules still control access. An empty list means no restriction.
 	Channels []string `yaml:"channels,omitempty"`
-	// MaxChannels overrides edge.max_channels for these clients. 0 means no override.
+	// MaxChannels overrides edge.max_channels for the clients on this path. A value of 0
+	// means no override.
 	MaxChannels int `yaml:"max_channels,omitempty" range:"0..10000"`
-	// RateMessages overrides edge.rate_messages for these clients. 0 means no override.
+	// RateMessages overrides edge.rate_messages for the clients on this path. A value of 0
+	// means no override.
 	RateMessages int `yaml:"rate_messages,omitempty" range:"0..1000000"`
-	// RateBurst overrides edge.rate_burst for these clients. 0 means no override.
+	// RateBurst overrides edge.rate_burst for the clients on this path. A value of 0 means
+	// no override.
 	RateBurst int `yaml:"rate_burst,omitempty" range:"0..1000000"`
-	// RateBytes overrides edge.rate_bytes for these clients. 0 means no override.
+	// RateBytes overrides edge.rate_bytes for the clients on this path. A value of 0 means
+	// no override.
 	RateBytes Size `yaml:"rate_bytes,omitempty" range:"0B..1GiB"`
 }
 

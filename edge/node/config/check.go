@@ -192,9 +192,9 @@ func (k *checker) paths(c Config) {
 	}
 }
 
-// history validates the keys that depend on a rule's class. Retention keys require class
-// history. That class allows no slow policy that drops publications, because it guarantees
-// delivery without gaps.
+// history validates the keys that depend on a rule's class. The retention keys require the
+// history class. That class guarantees delivery without gaps, so it cannot be combined with
+// a slow-client policy that drops publications.
 func (k *checker) history(rule ChannelRule, path func(string) string) {
 	if rule.Class == History {
 		if rule.Slow != "" && rule.Slow != Disconnect {
@@ -210,7 +210,7 @@ func (k *checker) history(rule ChannelRule, path func(string) string) {
 // classNumber matches a reference to a class in the errors of history.Classes.Validate.
 var classNumber = regexp.MustCompile(`Classes\[(\d+)\]`)
 
-// streams validates that a JetStream stream can be created for each history rule.
+// streams checks that a JetStream stream can be created for each history rule.
 func (k *checker) streams(c Config) {
 	if len(k.problems) > 0 {
 		return // avoid follow-up errors for a rule that was already reported
@@ -263,7 +263,7 @@ func isNATSURL(s string) bool {
 	return err == nil && u.Hostname() != "" && slices.Contains([]string{"nats", "tls", "ws", "wss"}, u.Scheme)
 }
 
-// natsLogin validates that at most one authentication method is configured.
+// natsLogin checks that at most one authentication method is configured.
 func (k *checker) natsLogin(n NATS) {
 	var ways []string
 	for _, way := range []struct{ key, value string }{
@@ -280,7 +280,7 @@ func (k *checker) natsLogin(n NATS) {
 	}
 }
 
-// natsEmbedded rejects keys that the embedded server does not support, and requires
+// natsEmbedded rejects keys that the embedded server does not support. It also requires
 // credentials if the server is reachable from the network.
 func (k *checker) natsEmbedded(n NATS) {
 	for _, field := range []struct{ key, value string }{
@@ -328,7 +328,8 @@ func (k *checker) natsCluster(n NATS) {
 	}
 }
 
-// together reports an error if only one of two keys that require each other is set.
+// together validates two keys that require each other. It reports an error if only one of
+// them is set.
 func (k *checker) together(aKey, a, bKey, b string) {
 	switch {
 	case a != "" && b == "":

@@ -75,7 +75,7 @@ func (k *checker) admin(a Admin) {
 	for _, entry := range a.Tokens {
 		token, err := access.ParseToken(entry)
 		if err != nil {
-			k.fail("admin.tokens", clipToken(entry), "must have the form NAME:viewer|operator|admin:HASH, where HASH is a SHA-256 in hex; generate a token with hawser token admin")
+			k.fail("admin.tokens", clipToken(entry), "must have the form NAME:viewer|operator|admin:HASH, where HASH is a hex-encoded SHA-256 hash; generate a token with hawser token admin")
 		}
 		if names[token.Name] {
 			k.fail("admin.tokens", token.Name, "token names must be unique")

@@ -28,19 +28,19 @@ type Config struct {
 	Node Node `yaml:"node"`
 	// Edge configures the client listener and the limits that apply to clients.
 	Edge Edge `yaml:"edge"`
-	// Auth configures how client tokens are verified. This is the only required section: a
-	// node refuses to start if no client could connect.
+	// Auth configures how client tokens are verified. This is the only required section,
+	// because a node refuses to start if its configuration allows no client to connect.
 	Auth Auth `yaml:"auth"`
-	// Channels defines the channel rules, which control where clients may subscribe and
-	// publish. The first rule with a matching pattern applies. If no rule matches, the
-	// channel does not exist (error 404). In HAWSER_CHANNELS or --channels, write the list
-	// on one line: [{pattern: "chat.*", subscribe: allow, publish: allow, publish_to:
-	// channel}].
+	// Channels defines the channel rules, which control which channels clients may
+	// subscribe and publish to. The first rule with a matching pattern applies. If no rule
+	// matches, the channel does not exist (error 404). In HAWSER_CHANNELS or --channels,
+	// write the list on one line: [{pattern: "chat.*", subscribe: allow, publish: allow,
+	// publish_to: channel}].
 	Channels []ChannelRule `yaml:"channels" reload:"live"`
 	// Paths defines additional URL paths below /ws/TENANT, each with its own restrictions
-	// for clients. The first matching entry applies, and a path without a match gets status
-	// 404. The path is passed to the backend. In HAWSER_PATHS or --paths, write the list on
-	// one line.
+	// for clients. The first matching entry applies. A request for a path that matches no
+	// entry gets status 404. The client's path is passed to the backend. In HAWSER_PATHS or
+	// --paths, write the list on one line.
 	Paths []PathRule `yaml:"paths"`
 	// NATS configures the message broker, which is either embedded in the node or an
 	// external NATS cluster.
@@ -49,7 +49,7 @@ type Config struct {
 	// defaults, the node forms a single-node cluster that other nodes can join.
 	Cluster Cluster `yaml:"cluster"`
 	// Journal configures the session journal, which records when each connection opened and
-	// how it ended, even if its node crashed.
+	// how it ended. The journal also covers connections on nodes that crash.
 	Journal Journal `yaml:"journal"`
 	// Admin configures the HTTP endpoint for health checks, metrics, profiles and cluster
 	// management.
@@ -57,17 +57,18 @@ type Config struct {
 	// Applications configures the HTTP and gRPC API for backends that do not connect to
 	// NATS.
 	Applications Applications `yaml:"applications"`
-	// Webhooks lists the HTTP receivers of session and channel events; see
-	// deploy/manual/apps/webhooks.md. They require the journal. In HAWSER_WEBHOOKS or
-	// --webhooks, write the list on one line.
+	// Webhooks lists the HTTP endpoints that receive session and channel events. Webhooks
+	// require the session journal. In HAWSER_WEBHOOKS or --webhooks, write the list on one
+	// line. See deploy/manual/apps/webhooks.md.
 	Webhooks []Webhook `yaml:"webhooks" reload:"live"`
-	// Hooks configures synchronous requests to the backend, which can approve connections,
-	// and commands in channels whose rule is set to app. See deploy/manual/apps/hooks.md.
+	// Hooks configures synchronous requests to the backend. With hooks, the backend can
+	// approve connections. It can also approve subscriptions and publications if the
+	// channel rule sets subscribe or publish to "app". See deploy/manual/apps/hooks.md.
 	Hooks Hooks `yaml:"hooks"`
-	// Routes forwards client RPCs to gRPC services; see
-	// deploy/manual/apps/grpc-services.md. The first matching route applies. Other methods
-	// go to the NATS subject hw.rpc.TENANT.METHOD. In HAWSER_ROUTES or --routes, write the
-	// list on one line.
+	// Routes forwards client RPCs to gRPC services. The first matching route applies.
+	// Methods that match no route go to the NATS subject hw.rpc.TENANT.METHOD. In
+	// HAWSER_ROUTES or --routes, write the list on one line. See
+	// deploy/manual/apps/grpc-services.md.
 	Routes []Route `yaml:"routes" reload:"live"`
 
 	// Telemetry holds the settings from the OTEL_ environment variables. It has no
@@ -80,38 +81,41 @@ type Node struct {
 	// ID is the node's name in NATS subjects, logs and metrics. It must be unique in the
 	// cluster and may contain letters, digits, underscores and hyphens. If it is empty, the
 	// node reuses the name stored in data_dir, so do not copy that directory to another
-	// machine. On the first start, it uses the host name with unsupported characters
-	// replaced by hyphens.
+	// machine. If no name is stored yet, the node uses the host name and replaces
+	// unsupported characters with hyphens.
 	ID string `yaml:"id"`
 	// DataDir is the directory for the node's cluster state and the embedded NATS server's
 	// streams. Default ./hawser-data. A relative path is resolved from the working
 	// directory. Only one node can use a directory at a time.
 	DataDir string `yaml:"data_dir"`
-	// Release is a label for the software release that this node runs. Empty means the
-	// hawser version. The cluster compares releases with each other; if clients respond
-	// slowly on one release, the cluster reports it and sends it fewer clients. Set the
-	// label if a release includes more than hawser, as in v0.2.0-kernel-6.18.
+	// Release is a label for the software release that this node runs. If it is empty, the
+	// hawser version is used. The cluster compares client response times across releases.
+	// If one release is slower than the others, the cluster reports it and sends fewer
+	// clients to its nodes. Set a label such as v0.2.0-kernel-6.18 if your releases also
+	// change software other than hawser.
 	Release string `yaml:"release"`
-	// LogLevel is the minimum level of log messages. Default info. At info, the node logs
-	// only events that need action or that help to reconstruct an incident. At debug, it
-	// also logs every connection and every rejected handshake or command.
+	// LogLevel is the minimum level of log messages. Default info. At the info level, the
+	// node logs only events that require action or help to reconstruct an incident. At the
+	// debug level, it also logs every connection and every rejected handshake or command.
 	LogLevel string `yaml:"log_level" enum:"debug,info,warn,error" reload:"live"`
-	// LogFormat is the format of log messages. Default json. Use text for reading in a
-	// terminal.
+	// LogFormat is the format of log messages. Default json. The text format is easier to
+	// read in a terminal.
 	LogFormat string `yaml:"log_format" enum:"json,text"`
 	// DrainTimeout is the time limit for a graceful shutdown. Default 30s. Within this
-	// time, the node asks its clients to reconnect to other nodes and closes their
-	// connections. A longer timeout spreads out the reconnects. Keep it below the
-	// supervisor's kill timeout.
+	// time, the node asks its clients to reconnect to other nodes, and then it closes their
+	// connections. A longer timeout spreads out the reconnects. Keep the value below the
+	// time after which your supervisor kills the process.
 	DrainTimeout time.Duration `yaml:"drain_timeout" range:"0s..1h" reload:"live"`
 	// DrainRate is the number of connections per second that a node moves or closes during
-	// shutdown. With 0, it moves 2% of its sessions per second, but at least 50. If it cannot
-	// move them to another node, it closes 200 connections per second. The node raises the
-	// rate if necessary to finish within drain_timeout.
+	// shutdown. If the value is 0, the node moves 2% of its sessions or 50 sessions per
+	// second, whichever is greater. If the value is 0 and the sessions cannot move to
+	// another node, the node closes 200 connections per second. The node raises the rate if
+	// necessary to finish within drain_timeout.
 	DrainRate int `yaml:"drain_rate" range:"0..1000000" reload:"live"`
 	// Supervised declares that a supervisor restarts the process whenever it exits. Default
-	// false. Set it if you use a container restart policy, because hawser cluster restart
-	// depends on it. The node detects systemd automatically.
+	// false. The command hawser cluster restart works only on supervised nodes. Enable this
+	// setting if you use a container restart policy. You do not need it under systemd,
+	// which the node detects automatically.
 	Supervised bool `yaml:"supervised"`
 }
 
@@ -121,30 +125,31 @@ type Cluster struct {
 	// hawser. Nodes with a different cluster name are rejected.
 	Name string `yaml:"name"`
 	// Listen is the address for traffic from other nodes: consensus, health probes and
-	// relayed clients. Default 127.0.0.1:8070. Port 0 selects a free port. An address other
-	// than loopback requires tls_cert_file.
+	// relayed clients. Default 127.0.0.1:8070. Port 0 selects a free port. A non-loopback
+	// address requires tls_cert_file.
 	Listen string `yaml:"listen"`
 	// Advertise is the host:port at which other nodes can reach cluster.listen. If it is
 	// empty, cluster.listen is used and must include a host.
 	Advertise string `yaml:"advertise"`
 	// PublicURL is the URL at which clients can reach this node directly, such as
-	// wss://node-1.example.org. If it is empty, the URL is derived from edge.listen. In
-	// that case, a client that is moved reuses its original URL if it connected through a
-	// proxy or if edge.listen has no host.
+	// wss://node-1.example.org. If it is empty, the URL is derived from edge.listen. The
+	// derived URL is not used for clients that connected through a proxy, or if edge.listen
+	// has no host. In those cases, a client that is moved reconnects to its original URL.
 	PublicURL string `yaml:"public_url"`
 	// AdminURL is the URL at which other nodes and the hawser command can reach
 	// admin.listen, such as https://10.0.0.1:8090. If it is empty, the URL is derived from
 	// admin.listen.
 	AdminURL string `yaml:"admin_url"`
 	// BootstrapExpect is the number of new nodes that bootstrap the cluster together.
-	// Default 1. Set the same number on each of these nodes, and list all of them in join.
-	// If join is set, 1 is treated as 0, which means that the node only joins an existing
-	// cluster. The key is ignored once the node belongs to a cluster.
+	// Default 1. Set the same number on each of these nodes, and list all of them in
+	// cluster.join. With 0, the node only joins an existing cluster. A value of 1 is
+	// treated as 0 if cluster.join is set. This key is ignored once the node belongs to a
+	// cluster.
 	BootstrapExpect int `yaml:"bootstrap_expect" range:"0..5"`
-	// Voters is the number of nodes that vote in Raft, which replicates the placement ring.
-	// Default 3. Three voters tolerate one failure. Five tolerate two, but commit changes
-	// more slowly. A smaller cluster uses the largest odd number of voters that it can. Use
-	// the same value on all nodes.
+	// Voters is the number of voting nodes in the Raft group, which replicates the
+	// placement ring. Default 3. Three voters tolerate one failure. Five tolerate two
+	// failures but commit changes more slowly. If the cluster has fewer nodes than this, it
+	// uses the largest possible odd number of voters. Use the same value on all nodes.
 	Voters int `yaml:"voters" range:"1..5"`
 	// LeaderTimeout is how long voters wait without contact from the leader before they
 	// start an election. Default 500ms. The default suits nodes in one region and replaces
@@ -162,18 +167,19 @@ type Cluster struct {
 	// machines.
 	Voter bool `yaml:"voter"`
 	// Zone is the node's failure domain, such as its availability zone. Any text is
-	// accepted. Voters are spread across zones, and so are stream replicas if NATS is
-	// embedded.
+	// accepted. Voters are spread across zones. If NATS is embedded, stream replicas are
+	// also spread across zones.
 	Zone string `yaml:"zone"`
-	// Weight is the node's initial relative share of sessions, where 100 is a normal share.
-	// Default 100. It applies only when the node first joins. Change it later with hawser
-	// node weight.
+	// Weight is the node's initial relative share of sessions. Default 100. A weight of 100
+	// is a normal share. The value applies only when the node first joins. Change it later
+	// with hawser node weight.
 	Weight int `yaml:"weight" range:"0..10000"`
-	// Placement selects how a node handles a new client when it is draining, has weight 0
-	// or has more than its share of sessions. Default relay. With relay, the node forwards
-	// the client's traffic to a node with spare capacity. With redirect, it sends the
-	// client to that node (status 307 or close code 4307), which requires that clients can
-	// reach every node. With accept, it serves the client anyway.
+	// Placement selects how the node handles new clients while it is draining, has weight
+	// 0, or holds more than its share of sessions. Default relay. With "relay", the node
+	// forwards the client's traffic to a node with spare capacity. With "redirect", it
+	// sends the client to such a node with status 307 or close code 4307. Redirects work
+	// only if clients can reach every node. With "accept", the node serves the client
+	// anyway.
 	Placement string `yaml:"placement" enum:"relay,redirect,accept"`
 	// MoveWithin is how long a client has to move to another node during a drain or
 	// rebalance. Default 10s. After that, its connection is closed with code 4307.
@@ -191,30 +197,31 @@ type Cluster struct {
 // Journal holds the keys of the journal section.
 type Journal struct {
 	// Mode selects how the node handles a new connection that cannot be recorded in the
-	// journal. Default prefer. With require, the connection is rejected with status 503.
-	// With prefer, it is accepted after journal.wait, or immediately while NATS is
-	// unavailable, and the record is written later. The value off disables the journal, as
-	// does disabling nats.jetstream.
+	// journal. Default prefer. With "require", the connection is rejected with status 503.
+	// With "prefer", the connection is accepted after journal.wait and its record is
+	// written later. While NATS is unavailable, "prefer" accepts connections without
+	// waiting. The value "off" disables the journal. The journal is also disabled if
+	// nats.jetstream is false.
 	Mode string `yaml:"mode" enum:"require,prefer,off"`
 	// Wait is the maximum time that a new connection waits for its journal record to be
-	// written. Default 1s. A write normally takes a few milliseconds. A longer wait loses
-	// fewer records if the node crashes while NATS is slow.
+	// written. Default 1s. A write normally takes a few milliseconds. With a longer wait,
+	// fewer records are lost if the node crashes while NATS is slow.
 	Wait time.Duration `yaml:"wait" range:"10ms..30s"`
 	// Age is the retention period of journal records. Default 168h. Set it to at least the
 	// lifetime of your longest connections. If a node crashes, the cluster cannot record
 	// the end of a connection whose opening record has expired.
 	Age time.Duration `yaml:"age" range:"2m..8760h"`
-	// Bytes is the maximum size of the journal. Default 256MiB. The default holds about two
-	// million connections. At the limit, the oldest records are removed. After a node
-	// crashes, all of its records are read, which can take more than 10s with a larger
-	// journal.
+	// Bytes is the maximum size of the journal. Default 256MiB. The default size holds
+	// about two million connections. At the limit, the oldest records are removed. After a
+	// node crashes, the cluster reads all of that node's records. This can take more than
+	// 10s if the journal is larger than the default.
 	Bytes Size `yaml:"bytes" range:"1MiB..1TiB"`
-	// Replicas is the number of NATS servers that store the journal. 0 means 3 in a NATS
-	// cluster of three or more servers, and 1 otherwise.
+	// Replicas is the number of NATS servers that store the journal. A value of 0 selects 3
+	// replicas if the NATS cluster has at least three servers, and 1 replica otherwise.
 	Replicas int `yaml:"replicas" range:"0..5"`
-	// Queue is the maximum number of new connections that wait for a journal write. Default
-	// 65536. Further connections get status 503, or are accepted without a record if mode
-	// is prefer.
+	// Queue is the maximum number of new connections that can wait for a journal write.
+	// Default 65536. If journal.mode is "prefer", further connections are accepted without
+	// a record. Otherwise, they get status 503.
 	Queue int `yaml:"queue" range:"1..16777216"`
 	// Events enables session events for backends. Default true. They are published on the
 	// NATS subjects hw.event.TENANT.session.opened, .moved and .closed.
@@ -235,34 +242,36 @@ const (
 // Admin holds the keys of the admin section.
 type Admin struct {
 	// Listen is the address for health checks, metrics, the console and the admin API.
-	// Default 127.0.0.1:8090. On an address other than loopback, the node serves only
-	// health checks and metrics unless tokens or certificates are configured.
+	// Default 127.0.0.1:8090. On a non-loopback address, the console and the admin API are
+	// available only if admin.tokens or admin.certificates is set.
 	Listen string `yaml:"listen"`
 	// Tokens are the bearer tokens that operators use for the admin API. Each entry has the
-	// form NAME:ROLE:HASH, where ROLE is viewer, operator or admin, and HASH is the SHA-256
-	// of the token in hex. Generate a token with hawser token admin. If there are no tokens
-	// and no certificates, any program that can reach a loopback listener has the admin
-	// role. On any other address, adding the first token requires a restart.
+	// form NAME:ROLE:HASH. ROLE is viewer, operator or admin. HASH is the hex-encoded
+	// SHA-256 hash of the token. Generate a token with hawser token admin. If admin.listen
+	// is a loopback address and no tokens or certificates are configured, every local
+	// program has the admin role. If it is any other address, adding the first token
+	// requires a restart.
 	Tokens []string `yaml:"tokens" reload:"live"`
-	// Certificates maps client certificates to roles, so that operators need no token. Each
-	// entry has the form KIND:VALUE:ROLE, where KIND is CN, OU, DNS, EMAIL or URI, as in
-	// CN:ann:operator. The first entry that matches the certificate applies. Create a
+	// Certificates maps client certificates to roles, so that operators do not need a
+	// token. Each entry has the form KIND:VALUE:ROLE, such as CN:ann:operator. KIND is CN,
+	// OU, DNS, EMAIL or URI. The first entry that matches the certificate applies. Create a
 	// certificate with hawser cert client.
 	Certificates []string `yaml:"certificates" reload:"live"`
-	// AuditFile is the audit log, which gets one line of JSON for each change. Empty means
-	// audit.jsonl in node.data_dir.
+	// AuditFile is the path of the audit log, which records every change made through the
+	// admin API as JSON lines. If it is empty, the node uses audit.jsonl in node.data_dir.
 	AuditFile string `yaml:"audit_file"`
 	// AuditBytes is the size at which the audit log is rotated. Default 64MiB. The default
-	// holds about 100,000 changes. Four old files are kept.
+	// size holds about 100,000 changes. Four old files are kept.
 	AuditBytes Size `yaml:"audit_bytes" range:"64KiB..1TiB"`
-	// TLSCertFile is the PEM certificate chain for serving HTTPS on admin.listen. Empty
-	// means plain HTTP.
+	// TLSCertFile is the PEM certificate chain for serving HTTPS on admin.listen. If it is
+	// empty, the node serves plain HTTP.
 	TLSCertFile string `yaml:"tls_cert_file"`
 	// TLSKeyFile is the PEM private key for tls_cert_file.
 	TLSKeyFile string `yaml:"tls_key_file"`
 	// TLSClientCAFile is a PEM file with the CAs that sign operators' client certificates.
-	// The node reloads the file when it is replaced. If it is empty, clients are not asked
-	// for a certificate. Other nodes are verified with cluster.tls_ca_file instead.
+	// The node reloads the file when the file is replaced. If this setting is empty,
+	// clients are not asked for a certificate. The certificates of other nodes are verified
+	// with cluster.tls_ca_file instead.
 	TLSClientCAFile string `yaml:"tls_client_ca_file"`
 	// Pprof enables Go profiles at /debug/pprof. Default false. Profiles can expose memory
 	// contents to any program that can reach admin.listen.
@@ -340,8 +349,9 @@ func Default() Config {
 // history, except those whose name starts with "fire.". The configuration is safe only on
 // loopback; see CheckDev.
 //
-// Pages served from this machine may connect, on any port. A page opened from a file may
-// not, because its origin is null, which any site can obtain with a sandboxed frame.
+// Pages served from this machine may connect, regardless of their port. A page opened from
+// a file may not connect, because its origin is null. Any site can obtain the null origin
+// by using a sandboxed frame.
 func Dev() Config {
 	c := Default()
 	c.Node.LogFormat = "text"

@@ -20,7 +20,7 @@ const (
 	otherSecret = "fedcba9876543210fedcba9876543210"
 )
 
-// good is the least Config that validates.
+// good returns a minimal valid Config.
 func good() Config {
 	c := Default()
 	c.Auth.HMACSecret = goodSecret
@@ -56,8 +56,8 @@ func TestDefaultsAreGoodButForAKey(t *testing.T) {
 	}
 }
 
-// TestPrecedence sets one key in each source that has it, and reads which
-// one won, with a secret's two spellings among them.
+// TestPrecedence sets the same keys in several sources and verifies which source wins. It
+// also covers a secret and its _file key.
 func TestPrecedence(t *testing.T) {
 	file := writeFile(t, "hawser.yml", `
 edge: {listen: "127.0.0.1:1", ping_interval: 11s, max_message_bytes: 1KiB}
@@ -97,8 +97,8 @@ auth: {hmac_secret: `+goodSecret+`}
 	}
 }
 
-// TestEveryKeyInEverySource writes each key's default through file,
-// environment and flag, and must read back what it was.
+// TestEveryKeyInEverySource verifies that the default of every key survives a round trip
+// through the file, the environment and the flags.
 func TestEveryKeyInEverySource(t *testing.T) {
 	var defaults bytes.Buffer
 	if err := WriteDefaults(&defaults); err != nil {
@@ -159,8 +159,8 @@ func TestChannelRules(t *testing.T) {
 	}
 }
 
-// TestRefusedFiles are the mistakes that people make in the file; each answer
-// says where and what instead.
+// TestRefusedFiles verifies that the error for each common mistake in the file gives the
+// location and the fix.
 func TestRefusedFiles(t *testing.T) {
 	secretFile := writeFile(t, "secret", goodSecret)
 	emptyFile := writeFile(t, "empty", "\n")
@@ -211,7 +211,8 @@ func TestRefusedFiles(t *testing.T) {
 	}
 }
 
-// TestRefusedOutsideFiles is the same for environment and flags.
+// TestRefusedOutsideFiles verifies the errors for mistakes in environment variables and
+// flags.
 func TestRefusedOutsideFiles(t *testing.T) {
 	for name, test := range map[string]struct {
 		sources Sources
@@ -237,7 +238,8 @@ func TestRefusedOutsideFiles(t *testing.T) {
 	}
 }
 
-// TestAllProblemsAtOnce: an operator repairs a file in one go.
+// TestAllProblemsAtOnce verifies that Load reports all problems in a file, not just the
+// first.
 func TestAllProblemsAtOnce(t *testing.T) {
 	file := writeFile(t, "hawser.yml", "edge:\n  listn: a\n  shards: b\nnatz: {}\n")
 	_, err := Load(Sources{Base: good(), File: file})
@@ -255,7 +257,8 @@ func TestEmptyFilesAndSections(t *testing.T) {
 	}
 }
 
-// TestEveryRange breaks each key that has a range or words, on both sides.
+// TestEveryRange verifies that keys reject values above and below their range, and values
+// outside their enumeration.
 func TestEveryRange(t *testing.T) {
 	tagged := 0
 	for _, k := range Keys(Default()) {
@@ -277,8 +280,8 @@ func TestEveryRange(t *testing.T) {
 	}
 }
 
-// wantBad breaks one key and expects its own complaint, which must name key,
-// value and range.
+// wantBad makes one key invalid and expects an error that names the key, the value and the
+// accepted range.
 func wantBad(t *testing.T, k Key, breakIt func(reflect.Value)) {
 	t.Helper()
 	c := good()
@@ -294,7 +297,7 @@ func wantBad(t *testing.T, k Key, breakIt func(reflect.Value)) {
 	}
 }
 
-// TestCheck breaks each rule that no tag expresses.
+// TestCheck violates each validation rule that is not expressed by a struct tag.
 func TestCheck(t *testing.T) {
 	rule := func(r ChannelRule) func(*Config) {
 		return func(c *Config) { c.Channels = []ChannelRule{r} }
@@ -433,7 +436,8 @@ func TestCheckDev(t *testing.T) {
 
 var defaultWord = regexp.MustCompile(` Default (\S+?)[.;,](\s|$)`)
 
-// TestEveryKeyIsDocumented also keeps the "Default …" of comments honest.
+// TestEveryKeyIsDocumented verifies that every key has a comment, and that any default
+// stated in the comment is correct.
 func TestEveryKeyIsDocumented(t *testing.T) {
 	for _, k := range Keys(Default()) {
 		if len(k.Doc) < 20 {
@@ -492,7 +496,8 @@ func TestReload(t *testing.T) {
 	}
 }
 
-// Which streams there are is all that a reload of rules cannot change.
+// TestReloadOfClasses verifies that a reload can change anything in the channel rules
+// except the JetStream streams.
 func TestReloadOfClasses(t *testing.T) {
 	with := func(rules ...ChannelRule) Config { return Config{Channels: rules} }
 	kept := ChannelRule{Pattern: "kept.>", Class: History}

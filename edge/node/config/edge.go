@@ -12,43 +12,48 @@ type Edge struct {
 	// listen on all interfaces. Port 0 selects a free port.
 	Listen string `yaml:"listen"`
 	// Engine selects how the node reads client sockets. Default auto. The poll engine uses
-	// one epoll loop per CPU and needs far less memory, but supports only plain TCP on
-	// Linux. The goroutine engine uses one goroutine per connection and also supports TLS
-	// and other operating systems. With auto, the node uses poll whenever it can.
+	// one epoll loop per CPU and needs far less memory, but it supports only plain TCP on
+	// Linux. The goroutine engine uses one goroutine per connection. It supports TLS and
+	// runs on any operating system. With "auto", the node uses the poll engine whenever
+	// possible.
 	Engine string `yaml:"engine" enum:"auto,poll,goroutine"`
 	// Origins are the origins of the web pages that may connect, such as
 	// https://app.example.org. The pattern https://*.example.org allows subdomains. If the
-	// list is empty, only pages from the same host may connect. The entry loopback allows
-	// pages served from the visitor's own machine on any port, and file:// allows Electron
-	// and Cordova apps. The entry "*" allows every site. So does null, because any site can
-	// embed a sandboxed frame. Both are unsafe if a cookie identifies the user. Clients
-	// that send no Origin header, such as non-browser programs, are always allowed.
+	// list is empty, only pages from the same host may connect. The entry "loopback" allows
+	// pages that are served from any port on the visitor's own machine. The entry "file://"
+	// allows Electron and Cordova apps. The entry "*" allows every site. The entry "null"
+	// has the same effect, because any site can embed a sandboxed frame. These two entries
+	// are unsafe if a cookie identifies the user. Clients that send no Origin header, such
+	// as non-browser programs, are always allowed.
 	Origins []string `yaml:"origins" reload:"live"`
 	// StreamSecret selects whether commands for an event stream (SSE) must carry the
 	// stream's secret. Default optional. The SDKs fall back to event streams when WebSocket
-	// is unavailable. The value optional also accepts SDKs from release 0.1, which identify
-	// a stream only by its URL, so anyone who can read a proxy's access log can act as
-	// their user. Switch to required once hawser_edge_stream_commands_total{kind="name"}
-	// stops increasing.
+	// is unavailable. With "optional", the node also accepts the SDKs of release 1f2dc874,
+	// which identify a stream only by its URL. Anyone who can read a proxy's access log can
+	// impersonate the users of those SDKs. Switch to "required" once the metric
+	// hawser_edge_stream_commands_total{kind="name"} stops increasing.
 	StreamSecret string `yaml:"stream_secret" enum:"optional,required"`
-	// HeaderTimeout is the time limit for a client to send its HTTP request. Default 5s. It
-	// protects against slowloris attacks; a slower client gets status 408.
+	// HeaderTimeout is the time limit for a client to send its HTTP request. Default 5s. A
+	// client that takes longer gets status 408. The limit protects against slowloris
+	// attacks.
 	HeaderTimeout time.Duration `yaml:"header_timeout" range:"100ms..1m"`
 	// MaxHeaderBytes is the maximum size of an HTTP request line and its headers. Default
 	// 24KiB. A larger request gets status 431. Tokens in headers and the site's cookies
 	// count toward the limit.
 	MaxHeaderBytes Size `yaml:"max_header_bytes" range:"1KiB..1MiB"`
 	// ConnectTimeout is the time limit for a client to complete the connect command after
-	// the upgrade. Default 10s. A slower client is closed with code 4440.
+	// the WebSocket upgrade. Default 10s. If the client takes longer, its connection is
+	// closed with code 4440.
 	ConnectTimeout time.Duration `yaml:"connect_timeout" range:"1s..5m"`
 	// PingInterval is how long a connection can be idle before the server sends a ping.
-	// Default 25s. A shorter interval drains phone batteries. A longer interval risks the
-	// idle timeouts of load balancers and NAT gateways, which are often 60s.
+	// Default 25s. A shorter interval drains phone batteries. With a longer interval, load
+	// balancers and NAT gateways may close idle connections, because their idle timeout is
+	// often 60s.
 	PingInterval time.Duration `yaml:"ping_interval" range:"100ms..10m"`
 	// PongTimeout is how long the server waits for a response to a ping. Default 10s. After
-	// that, it closes the connection with code 4408. A shorter timeout detects dead
-	// connections sooner, and a longer one tolerates brief losses of mobile signal. It must
-	// be less than ping_interval.
+	// that, the server closes the connection with code 4408. A shorter timeout detects dead
+	// connections sooner, and a longer one tolerates brief losses of mobile signal. The
+	// value must be less than ping_interval.
 	PongTimeout time.Duration `yaml:"pong_timeout" range:"50ms..5m"`
 	// CloseTimeout is how long the server waits for the close handshake before it closes
 	// the TCP connection. Default 5s. This includes the time to send any remaining data.
@@ -57,92 +62,97 @@ type Edge struct {
 	// fragments. Default 64KiB. A larger message closes the connection with code 1009.
 	MaxMessageBytes Size `yaml:"max_message_bytes" range:"128B..64MiB"`
 	// MaxFrameBytes is the maximum size of a single WebSocket frame from a client. It
-	// cannot exceed max_message_bytes. 0 means max_message_bytes.
+	// cannot exceed max_message_bytes. A value of 0 sets it to max_message_bytes.
 	MaxFrameBytes Size `yaml:"max_frame_bytes" range:"0B..64MiB"`
 	// Compression enables permessage-deflate (RFC 7692) for clients that support it.
 	// Default off. It greatly reduces the size of long JSON messages. Each publication is
 	// compressed once for all subscribers that use the same protocol.
 	Compression string `yaml:"compression" enum:"off,on"`
-	// CompressionMinBytes is the minimum size of a message that is compressed. Default
-	// 512B. Compressing shorter messages saves little.
+	// CompressionMinBytes is the minimum size at which a message is compressed. Default
+	// 512B. Compressing shorter messages saves few bytes.
 	CompressionMinBytes Size `yaml:"compression_min_bytes" range:"0B..64MiB"`
 	// MaxConnections is the maximum number of client connections on this node. Default
-	// 100000. Further clients get status 503. The open file limit (ulimit -n) always caps
-	// this number, and 0 means that it is the only limit. Each connection uses one file
-	// descriptor. The node reserves a quarter of the descriptors, up to 1000, for NATS, the
-	// admin API and files.
+	// 100000. Further clients get status 503. Each connection uses one file descriptor, so
+	// the open file limit (ulimit -n) also caps the number of connections. With 0, only the
+	// open file limit applies. The node reserves a quarter of its file descriptors, but no
+	// more than 1000, for NATS, the admin API and files.
 	MaxConnections int `yaml:"max_connections" range:"0..10000000" reload:"live"`
 	// MaxConnectionsPerIP is the maximum number of connections from one IP address. Further
-	// connections get status 429. 0 means no limit. Offices and mobile carriers can put
-	// thousands of users behind one address. Behind a load balancer, all clients share its
-	// address unless you list it in proxy_protocol_from or forwarded_from.
+	// connections get status 429. A value of 0 means no limit. Offices and mobile carriers
+	// can put thousands of users behind one address. If you use a load balancer, list it in
+	// proxy_protocol_from or forwarded_from. Otherwise, all clients appear to come from the
+	// load balancer's address.
 	MaxConnectionsPerIP int `yaml:"max_connections_per_ip" range:"0..10000000" reload:"live"`
 	// AcceptRate is the maximum number of new connections per second on this node. Default
-	// 2000. Excess connections get status 503 with a Retry-After header. 0 means no limit.
-	// The limit keeps a reconnect storm from starving established connections.
+	// 2000. Excess connections get status 503 with a Retry-After header. A value of 0 means
+	// no limit. The limit keeps a reconnect storm from starving established connections.
 	AcceptRate int `yaml:"accept_rate" range:"0..1000000" reload:"live"`
 	// AcceptBurst is the number of new connections allowed in a burst before accept_rate
 	// applies. Default 2000.
 	AcceptBurst int `yaml:"accept_burst" range:"1..1000000" reload:"live"`
-	// ProxyProtocolFrom are the addresses or networks of load balancers that send a PROXY
-	// protocol header, such as 10.0.0.0/8. Versions 1 and 2 are supported. Connections from
-	// these addresses must start with the header, and per-address limits apply to the
-	// client address in it.
+	// ProxyProtocolFrom are the addresses or networks, such as 10.0.0.0/8, of load
+	// balancers that send a PROXY protocol header. Versions 1 and 2 of the protocol are
+	// supported. Connections from these addresses must start with the header. Per-address
+	// limits apply to the client address that the header contains.
 	ProxyProtocolFrom []string `yaml:"proxy_protocol_from"`
 	// ForwardedFrom are the addresses or networks of trusted HTTP proxies. For example, use
-	// 127.0.0.1 for nginx, Caddy or Apache on the same machine. The node uses their
-	// X-Forwarded-For header as the client address in limits, logs and hooks. It ignores
-	// the header from any other address, because clients can forge it.
+	// 127.0.0.1 for nginx, Caddy or Apache on the same machine. For requests from these
+	// proxies, the node takes the client address from the X-Forwarded-For header and uses
+	// it in limits, logs and hooks. The header is ignored in all other requests, because
+	// clients can forge it.
 	ForwardedFrom []string `yaml:"forwarded_from"`
 	// BalancerTimeout is the idle timeout of the load balancer in front of the node.
-	// Default 0s, which means none. It must be greater than ping_interval plus
-	// pong_timeout, or the load balancer closes idle connections before the node can check
-	// them.
+	// Default 0s. A value of 0s means no timeout. Any other value must be greater than
+	// ping_interval plus pong_timeout. Otherwise, the load balancer would close idle
+	// connections before the node could check them.
 	BalancerTimeout time.Duration `yaml:"balancer_timeout" range:"0s..24h"`
-	// BalancerListen is the address at which load balancers query the node's health and
-	// weight, such as :8091. Empty disables it. It serves HAProxy agent checks, HTTP and
-	// gRPC health checks, and xDS for Envoy and gRPC clients. It requires no token and
-	// exposes no secrets. Allow the load balancers to reach it through your firewall, and
-	// generate their configuration with hawser front.
+	// BalancerListen is the address, such as :8091, at which load balancers query the
+	// node's health and weight. An empty address disables this listener. The listener
+	// serves HAProxy agent checks, HTTP and gRPC health checks, and xDS for Envoy and gRPC
+	// clients. It requires no token and exposes no secrets. Open the port to your load
+	// balancers in the firewall, and generate their configuration with hawser front.
 	BalancerListen string `yaml:"balancer_listen"`
 	// RateMessages is the maximum number of commands per second on one connection. Default
-	// 100. 0 means no limit. Excess commands get error 429, and a client that keeps
-	// exceeding the limit is closed with code 4429.
+	// 100. A value of 0 means no limit. Excess commands get error 429. If a client keeps
+	// exceeding the limit, its connection is closed with code 4429.
 	RateMessages int `yaml:"rate_messages" range:"0..1000000"`
 	// RateBurst is the number of commands allowed in a burst before rate_messages applies.
-	// Default 200. Allow for reconnecting clients, which subscribe to all of their channels
-	// at once.
+	// Default 200. Leave room for reconnecting clients, which subscribe to all of their
+	// channels in one burst.
 	RateBurst int `yaml:"rate_burst" range:"1..1000000"`
 	// RateBytes is the maximum number of bytes per second that one connection may send.
-	// Default 1MiB. 0 means no limit. A burst may use two seconds of the allowance. Excess
-	// commands get error 429, as with rate_messages.
+	// Default 1MiB. A value of 0 means no limit. A client may send up to twice this number
+	// of bytes in one burst. Excess commands get error 429, as with rate_messages.
 	RateBytes Size `yaml:"rate_bytes" range:"0B..1GiB"`
 	// OutboxBytes is the maximum size of the send queue of one connection. Default 256KiB.
-	// At the limit, the channel rule's slow policy applies, which by default closes the
-	// connection with code 4413. A larger queue tolerates slower clients and uses memory
-	// only while they lag. It must be at least max_message_bytes.
+	// At the limit, the node applies the channel rule's policy for slow clients (the key
+	// slow). By default, it closes the connection with code 4413. A larger queue tolerates
+	// slower clients and uses memory only while they lag. The value must be at least
+	// max_message_bytes.
 	OutboxBytes Size `yaml:"outbox_bytes" range:"4KiB..1GiB"`
 	// OutboxTotalBytes is the maximum total size of all send queues on this node. Default
-	// 256MiB. At the limit, the slow policy is applied to the clients with the longest
-	// queues, which either drops publications or closes the connection with code 4413. A
-	// message counts once for each queue that holds it, so actual memory use is lower.
+	// 256MiB. At the limit, the node applies the policy for slow clients to the clients
+	// with the longest queues. The policy either drops publications or closes the
+	// connection with code 4413. A message counts once for each queue that holds it but is
+	// stored only once, so actual memory use is lower.
 	OutboxTotalBytes Size `yaml:"outbox_total_bytes" range:"4KiB..1TiB"`
 	// RecoveryBytes is the extra send queue space for a client that is recovering missed
-	// publications. Default 1MiB. It is in addition to outbox_bytes. If a subscription
-	// needs more, the subscribe reply has recovered set to false.
+	// publications. Default 1MiB. This space is added to outbox_bytes. If the missed
+	// publications do not fit, the reply to the subscribe command has its recovered field
+	// set to false.
 	RecoveryBytes Size `yaml:"recovery_bytes" range:"0B..1GiB"`
-	// RecoveryMessages is the maximum number of missed publications that are read from
-	// JetStream to recover one channel for a client. Default 1000. If more would have to be
-	// read, the subscribe reply has recovered set to false. The limit does not apply to
-	// recovery from the node's in-memory history cache.
+	// RecoveryMessages is the maximum number of missed publications that the node reads
+	// from JetStream to recover one subscription. Default 1000. If the recovery would need
+	// more, the reply to the subscribe command has its recovered field set to false. The
+	// limit does not apply to recovery from the node's in-memory history cache.
 	RecoveryMessages int `yaml:"recovery_messages" range:"1..1000000"`
 	// HotBytes is the size of the in-memory history cache of one channel. Default 1MiB. The
-	// cache holds up to the last minute of publications for reconnecting clients. Anything
-	// else is read from NATS.
+	// cache holds up to one minute of recent publications for reconnecting clients.
+	// Publications that are not in the cache are read from NATS.
 	HotBytes Size `yaml:"hot_bytes" range:"0B..1GiB"`
 	// HotTotalBytes is the total size of the history caches of all channels. Default 64MiB.
-	// At the limit, the channel that has been idle longest is evicted. It must be at least
-	// hot_bytes.
+	// At the limit, the node discards the cache of the channel that has been idle the
+	// longest. The value must be at least hot_bytes.
 	HotTotalBytes Size `yaml:"hot_total_bytes" range:"0B..1TiB"`
 	// MaxChannels is the maximum number of subscriptions on one connection. Default 128.
 	// Further subscribe commands get error 429.
@@ -151,16 +161,18 @@ type Edge struct {
 	// one connection. Default 16. Further requests get error 429.
 	MaxRPCInFlight int `yaml:"max_rpc_in_flight" range:"1..10000"`
 	// Shards is the number of groups that connections are divided into for parallel
-	// fan-out. 0 means one per CPU (GOMAXPROCS).
+	// fan-out. A value of 0 means one group per CPU (GOMAXPROCS).
 	Shards int `yaml:"shards" range:"0..1024"`
 	// PresenceGrace is how long a client remains in presence lists after its connection is
 	// lost. Default 5s. If the client reconnects within this time, no leave event is sent.
 	PresenceGrace time.Duration `yaml:"presence_grace" range:"0s..1h"`
-	// Demo enables the demo page at /. Default false. It is enabled in hawser dev. The
-	// JavaScript SDK is always served at /hawser.js, and as an npm package at /hawser.tgz.
+	// Demo enables the demo page at /. Default false. It is enabled in hawser dev.
+	// Regardless of this setting, the node serves the JavaScript SDK at /hawser.js and its
+	// npm package at /hawser.tgz.
 	Demo bool `yaml:"demo"`
-	// TLSCertFile is the PEM certificate chain for serving wss:// directly. Empty means
-	// plain ws://, for use behind a load balancer that terminates TLS.
+	// TLSCertFile is the PEM certificate chain for serving wss:// directly. If it is empty,
+	// the node serves plain ws://, which is suitable behind a load balancer that terminates
+	// TLS.
 	TLSCertFile string `yaml:"tls_cert_file"`
 	// TLSKeyFile is the PEM private key for tls_cert_file.
 	TLSKeyFile string `yaml:"tls_key_file"`
@@ -172,17 +184,17 @@ type Edge struct {
 	// It requires tls_cert_file. The node then also listens on UDP, on the same port number
 	// as edge.listen.
 	HTTP3 string `yaml:"http3" enum:"off,on"`
-	// TLSTickets selects where clients can resume a TLS session, which avoids the cost of a
-	// full handshake. Default node. With node, a ticket is valid only on the node that
-	// issued it. With cluster, it is valid on every node, and the leader rotates the keys.
-	// Set cluster on all nodes, with the same auth.resume_secret. It takes effect once
-	// every node runs a release that supports it. After that, nodes cannot be downgraded to
-	// an older release.
+	// TLSTickets selects the nodes on which a client can resume a TLS session to avoid a
+	// full handshake. Default node. With "node", a session ticket is valid only on the node
+	// that issued it. With "cluster", the ticket is valid on every node, and the leader
+	// rotates the ticket keys. To use "cluster", set it on all nodes and give them the same
+	// auth.resume_secret. Shared tickets take effect once every node runs a release that
+	// supports them. After that, nodes cannot be downgraded to an older release.
 	TLSTickets TLSTickets `yaml:"tls_tickets" enum:"node,cluster"`
 	// EBPF selects whether the node uses eBPF to find out why client TCP connections
-	// failed. Default auto. The results appear in hawser session autopsy, and include
-	// failures after the node has closed the socket. With auto, eBPF is used on Linux 5.14
-	// or later if the process has CAP_BPF and CAP_PERFMON.
+	// failed. Default auto. The results appear in hawser session autopsy. They include
+	// failures that occur after the node has closed the socket. With "auto", eBPF is used
+	// on Linux 5.14 or later if the process has CAP_BPF and CAP_PERFMON.
 	EBPF string `yaml:"ebpf" enum:"auto,off"`
 }
 

@@ -54,7 +54,8 @@ func (p *envParser) skip(chars string) {
 	}
 }
 
-// readUntil consumes and returns the input up to the first byte that is in ends.
+// readUntil consumes and returns the input up to the first occurrence of any byte in the
+// ends argument.
 func (p *envParser) readUntil(ends string) string {
 	whole := p.rest
 	for p.rest != "" && strings.IndexByte(ends, p.rest[0]) < 0 {

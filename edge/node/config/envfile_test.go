@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestParseEnvFile has the rules of systemd.exec(5), EnvironmentFile=, and what
-// src/basic/env-file.c of systemd makes of the rest.
+// TestParseEnvFile verifies the rules for EnvironmentFile= in systemd.exec(5). Undocumented
+// cases follow src/basic/env-file.c in systemd.
 func TestParseEnvFile(t *testing.T) {
 	for text, want := range map[string][]assignment{
 		"":                               nil,

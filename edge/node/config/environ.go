@@ -63,9 +63,9 @@ func isForeign(entry string, byEnv map[string]Key) bool {
 
 // detectTypo reports whether an unknown variable was probably meant as a setting. It also
 // returns the name of that setting, or "" if the name is unclear. A variable counts as a
-// typo if it is close to a known name, starts with a section name, or lacks only the
-// section name. Other variables, such as HAWSER_VERSION or HAWSER_URL, are assumed to
-// belong to an image, a platform or an application.
+// typo if it is close to a known name, starts with a section name, or is a known name with
+// the section left out. Other variables, such as HAWSER_VERSION or HAWSER_URL, are assumed
+// to belong to a container image, a platform or an application.
 func detectTypo(entry string, byEnv map[string]Key) (meant string, typo bool) {
 	if !isForeign(entry, byEnv) {
 		return "", false
@@ -106,9 +106,10 @@ func EnvironWarnings(environ []string) []string {
 }
 
 // EnvFile returns the path of node.env, the environment file in the same directory as the
-// configuration file. It holds the settings that differ between nodes, in the format of
-// systemd's EnvironmentFile=. The unit hawser.service also passes it to the process.
-// Reading it here makes it apply to shell commands and to reloads too.
+// configuration file. That file holds the settings that differ between nodes, in the format
+// of systemd's EnvironmentFile=. The systemd unit hawser.service passes its variables to
+// the process. hawser also reads the file itself, so that the settings apply to reloads and
+// to commands that are run from a shell.
 func EnvFile(config string) string {
 	if config == "" {
 		return ""

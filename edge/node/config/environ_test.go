@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// TestKubernetesServiceLinks: a Service named hawser puts its address into
-// every container, ours included.
+// TestKubernetesServiceLinks verifies that Load ignores the variables that Kubernetes adds
+// to every container for a Service named hawser.
 func TestKubernetesServiceLinks(t *testing.T) {
 	links := []string{
 		"HAWSER_SERVICE_HOST=10.0.0.1", "HAWSER_SERVICE_PORT=80", "HAWSER_SERVICE_PORT_HTTP=80",
@@ -26,8 +26,8 @@ func TestKubernetesServiceLinks(t *testing.T) {
 	}
 }
 
-// TestForeignVariables: what images, platforms and applications call by our
-// name changes nothing, and one warning names it.
+// TestForeignVariables verifies that HAWSER_ variables from images, platforms and
+// applications have no effect and are listed in a single warning.
 func TestForeignVariables(t *testing.T) {
 	foreign := []string{"HAWSER_API_KEY=k", "HAWSER_BASE_URL=/", "HAWSER_DEBUG=1", "HAWSER_ENV=production", "HAWSER_HOME=/opt", "HAWSER_HOST=h",
 		"HAWSER_IMAGE=hawser:1", "HAWSER_IMAGE_TAG=1", "HAWSER_NAME=/web/hawser", "HAWSER_NAMESPACE=prod", "HAWSER_PASSWORD=p", "HAWSER_PORT=9000", "HAWSER_RELEASE=r",
@@ -60,8 +60,8 @@ func TestForeignVariables(t *testing.T) {
 	}
 }
 
-// TestMisspeltVariables: what must have been meant as a setting is an error,
-// with the setting where it can be told.
+// TestMisspeltVariables verifies that a misspelled setting is an error. The error suggests
+// the correct name if possible.
 func TestMisspeltVariables(t *testing.T) {
 	for entry, meant := range map[string]string{
 		"HAWSER_EGDE_LISTEN=x":   "HAWSER_EDGE_LISTEN",
@@ -69,7 +69,7 @@ func TestMisspeltVariables(t *testing.T) {
 		"HAWSER_NODEID=x":        "HAWSER_NODE_ID",
 		"HAWSER_CHANNEL=x":       "HAWSER_CHANNELS",
 		"HAWSER_CONFG=x":         "HAWSER_CONFIG",
-		"HAWSER_DATA_DIR=/data":  "HAWSER_NODE_DATA_DIR", // would be written to the wrong place
+		"HAWSER_DATA_DIR=/data":  "HAWSER_NODE_DATA_DIR", // ignoring this would put the data in the wrong directory
 		"HAWSER_LOG_LEVEL=debug": "HAWSER_NODE_LOG_LEVEL",
 		"HAWSER_HMAC_SECRET=x":   "HAWSER_AUTH_HMAC_SECRET",
 		"HAWSER_EDGE_PORT=9000":  "",
@@ -86,7 +86,7 @@ func TestMisspeltVariables(t *testing.T) {
 	}
 }
 
-// installation writes a configuration and its node.env.
+// installation writes a configuration file and its node.env.
 func installation(t *testing.T, config, variables string) (file string) {
 	t.Helper()
 	file = writeFile(t, "hawser.yml", config)
@@ -96,7 +96,8 @@ func installation(t *testing.T, config, variables string) (file string) {
 	return file
 }
 
-// TestEnvFile: the file wins over the configuration, and the environment over it.
+// TestEnvFile verifies that node.env overrides the configuration file, and that the
+// environment overrides node.env.
 func TestEnvFile(t *testing.T) {
 	file := installation(t, "edge: {listen: 127.0.0.1:1}\ncluster: {zone: a}\nnode: {id: a}", "HAWSER_EDGE_LISTEN=127.0.0.1:2\nHAWSER_CLUSTER_ZONE=b\nOTHER=1\nHAWSER_NODE_ID=\n")
 	c, err := Load(Sources{Base: good(), File: file, EnvFile: EnvFile(file), Environ: []string{"HAWSER_CLUSTER_ZONE=c"}})
@@ -115,7 +116,8 @@ func TestEnvFile(t *testing.T) {
 	}
 }
 
-// TestWithoutEnvFile: what a supervisor took from the file is the file's.
+// TestWithoutEnvFile verifies that only the variables that a supervisor loaded from
+// node.env are removed.
 func TestWithoutEnvFile(t *testing.T) {
 	file := installation(t, "", "HAWSER_EDGE_ORIGINS=https://a.example\nHAWSER_NODE_ID=a\nPATH=/bin\n")
 	environ := []string{"PATH=/bin", "HAWSER_EDGE_ORIGINS=https://a.example", "HAWSER_NODE_ID=b"}

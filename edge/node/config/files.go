@@ -15,7 +15,8 @@ import (
 )
 
 // readsFile reports whether the key's value is the path of a file that the node reads. It
-// is false for the _file key of a secret, whose file the loader has already read.
+// returns false for the _file key of a secret, because the loader has already read that
+// file.
 func (k Key) readsFile() bool {
 	return strings.HasSuffix(k.Path, fileSuffix) && !k.file && k.Path != "admin.audit_file"
 }
@@ -102,8 +103,8 @@ func (l *loader) readSecret(key, path string) (string, error) {
 }
 
 // isWorldReadable reports whether all users can read the file. It ignores Docker secrets,
-// which are in /run/secrets, and Kubernetes secrets, which are symbolic links. Both are
-// world-readable only inside a single-user container.
+// which are in /run/secrets, and Kubernetes secrets, which are symbolic links. These files
+// are world-readable, but they are visible only inside a single-user container.
 func isWorldReadable(path string) bool {
 	info, err := os.Lstat(path)
 	return err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o004 != 0 &&

@@ -19,8 +19,8 @@ func utf16le(text string) string {
 	return string(raw)
 }
 
-// TestFilesAsPeopleSaveThem: a mark in front, UTF-16 and line ends of Windows
-// change nothing, in secrets, keys and the configuration.
+// TestFilesAsPeopleSaveThem verifies that secrets, keys and configuration files may have a
+// byte order mark, UTF-16 encoding or Windows line endings.
 func TestFilesAsPeopleSaveThem(t *testing.T) {
 	pair, err := auth.GenerateKey(auth.ES256)
 	if err != nil {
@@ -62,8 +62,9 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 	}
 }
 
-// TestRelativeFiles: a name is looked for in the working directory, then beside
-// the configuration, and one that is in neither is told with both places.
+// TestRelativeFiles verifies that a relative path is looked up in the working directory and
+// then in the configuration directory. If the file is missing, the error names both
+// directories.
 func TestRelativeFiles(t *testing.T) {
 	etc, here := t.TempDir(), t.TempDir()
 	t.Chdir(here)
@@ -95,7 +96,8 @@ func TestRelativeFiles(t *testing.T) {
 	}
 }
 
-// TestOpenSecret: keygen > secret leaves a file that everyone may read.
+// TestOpenSecret verifies the warning about a world-readable secret file, which "keygen >
+// secret" typically creates.
 func TestOpenSecret(t *testing.T) {
 	file := writeFile(t, "secret", goodSecret)
 	for mode, want := range map[os.FileMode]int{0o600: 0, 0o640: 0, 0o644: 1} {

@@ -15,11 +15,11 @@ import (
 
 // Hooks holds the keys of the hooks section.
 type Hooks struct {
-	// URL is the backend's hook endpoint, such as https://app.example.org/hawser. Empty
-	// disables hooks. The node posts JSON to URL/connect, URL/subscribe and so on. If the
-	// path contains {hook}, the hook's name is inserted there instead. Use grpc:// or
-	// grpcs:// for gRPC. Use a URL such as nats://shop.hooks to send NATS requests to
-	// shop.hooks.connect and so on.
+	// URL is the backend's hook endpoint, such as https://app.example.org/hawser. An empty
+	// URL disables hooks. The node posts JSON to URL/connect, URL/subscribe and so on. If
+	// the path contains {hook}, the hook's name replaces that placeholder instead of being
+	// appended. Use grpc:// or grpcs:// for gRPC. With a URL such as nats://shop.hooks, the
+	// node sends NATS requests to shop.hooks.connect and so on.
 	URL string `yaml:"url"`
 	// Token is a bearer token that the node sends in the Authorization header, so that the
 	// backend can authenticate the node.
@@ -28,22 +28,22 @@ type Hooks struct {
 	// token. Default false. The backend can use a cookie to identify a client that has no
 	// token; see hooks.headers.
 	Connect bool `yaml:"connect"`
-	// Headers are the names of the handshake headers that are forwarded to the connect
-	// hook, such as Cookie.
+	// Headers are the names of the handshake headers, such as Cookie, that are forwarded to
+	// the connect hook.
 	Headers []string `yaml:"headers"`
-	// RPC is a list of patterns for the RPC methods that are sent to the rpc hook, such as
-	// shop.*. All other methods go to services on NATS.
+	// RPC is a list of patterns, such as shop.*, that select the RPC methods to send to the
+	// rpc hook. All other methods go to services on NATS.
 	RPC []string `yaml:"rpc"`
 	// Timeout is the time limit for the backend's response. Default 3s. It must be less
 	// than edge.connect_timeout.
 	Timeout time.Duration `yaml:"timeout" range:"10ms..1m"`
 	// MaxInFlight is the maximum number of concurrent hook requests from this node. Default
-	// 1000. Each session, user and tenant can use only part of the limit. Further requests
-	// wait in a queue.
+	// 1000. Further requests wait in a queue. A single session, user or tenant can use only
+	// part of the limit.
 	MaxInFlight int `yaml:"max_in_flight" range:"1..100000"`
 	// Outage is the policy that applies while the hook endpoint is unavailable. Default
-	// refuse. With refuse, clients get an error and should retry. With allow, clients with
-	// a valid token can connect, and connected clients can subscribe and publish. An
+	// refuse. With "refuse", clients get an error and should retry. With "allow", clients
+	// with a valid token can connect, and connected clients can subscribe and publish. An
 	// invalid response does not count as an outage.
 	Outage string `yaml:"outage" enum:"refuse,allow"`
 }
@@ -54,8 +54,8 @@ const (
 	AllowOutage  = "allow"
 )
 
-// maxHookHeaders limits the number of handshake headers that a connection retains until it
-// is established.
+// maxHookHeaders limits the number of handshake headers that are kept for the connect hook
+// while a connection is being established.
 const maxHookHeaders = 16
 
 // hooks validates the hooks section and the channel rules that depend on it.

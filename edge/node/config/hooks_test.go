@@ -9,7 +9,7 @@ import (
 func TestHooks(t *testing.T) {
 	for name, test := range map[string]struct {
 		change func(*Config)
-		want   string // "": good
+		want   string // "" if the configuration is valid
 	}{
 		"cookie login without a key":           {func(c *Config) { c.Auth.HMACSecret = "" }, ""},
 		"gRPC":                                 {func(c *Config) { c.Hooks.URL = "grpc://127.0.0.1:9000" }, ""},

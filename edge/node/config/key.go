@@ -70,8 +70,8 @@ const (
 	fileSuffix = "_file"
 )
 
-// Keys returns all keys in file order, with defaults taken from base. Each secret is
-// followed by its _file key.
+// Keys returns all keys in file order, with defaults taken from the base configuration.
+// Each secret is followed by its _file key.
 func Keys(base Config) []Key {
 	defaults := reflect.ValueOf(base)
 	docs := fieldDocs()
@@ -126,7 +126,7 @@ func fileKey(secret Key) Key {
 	k.Path += fileSuffix
 	k.Env = envName(k.Path)
 	k.Type = typePath
-	k.Doc = "A file to read " + secret.name() + " from. Leading and trailing white space is ignored."
+	k.Doc = "The path of a file that contains " + secret.name() + ". Leading and trailing white space is ignored."
 	k.file = true
 	return k
 }

@@ -5,12 +5,12 @@ import (
 	"testing"
 )
 
-// TestLimitWarnings: limits that no client can keep to together are named, and
-// the defaults have none.
+// TestLimitWarnings verifies that conflicting limits cause a warning and that the defaults
+// do not.
 func TestLimitWarnings(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*Config)
-		want   string // empty: no warning
+		want   string // "" if no warning is expected
 	}{
 		"defaults":            {func(*Config) {}, ""},
 		"many channels":       {func(c *Config) { c.Edge.MaxChannels = 1000 }, ""},

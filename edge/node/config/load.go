@@ -44,8 +44,8 @@ type Sources struct {
 }
 
 // Load merges the sources and validates the result. The error has one line for each unknown
-// key or invalid value, with the file and line, variable or flag that it came from. An
-// empty environment variable is treated as unset.
+// key or invalid value. Each line names the source of the setting: a file and line number,
+// a variable or a flag. An empty environment variable is treated as unset.
 func Load(s Sources) (Config, error) {
 	l := newLoader(s.Base)
 	l.foreign = s.Foreign
@@ -110,7 +110,8 @@ type setting struct {
 	origin
 }
 
-// at returns the setting's origin, with its line replaced by line if that is known.
+// at returns the setting's origin. If the line argument is not 0, it replaces the origin's
+// line number.
 func (s setting) at(line int) origin {
 	if s.layer == layerFile && line > 0 {
 		s.line = line
@@ -168,8 +169,8 @@ func (l *loader) err() error {
 	return errors.Join(all...)
 }
 
-// invisibleHint describes an invisible character on the line of a problem, if there is any.
-// Such a character is the likely cause, and the user cannot see it.
+// invisibleHint describes any invisible character on the line that has a problem. Such a
+// character is the likely cause, but the user cannot see it.
 func (l *loader) invisibleHint(at origin) string {
 	if at.layer != layerFile || at.line < 1 || at.line > len(l.lines) {
 		return ""

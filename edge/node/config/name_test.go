@@ -7,8 +7,8 @@ import (
 	"hawser/cluster/membership"
 )
 
-// TestNameOutlivesHostName: without node.id a node is what its directory says,
-// whatever the host is called by now.
+// TestNameOutlivesHostName verifies that a node without node.id keeps the name stored in
+// its data directory, even if the host name changes.
 func TestNameOutlivesHostName(t *testing.T) {
 	cfg := Default()
 	cfg.Node.DataDir = t.TempDir()

@@ -10,23 +10,24 @@ type NATS struct {
 	// and routes.
 	URL string `yaml:"url"`
 	// Listen is the address at which the embedded server accepts NATS connections from
-	// backends. Default 127.0.0.1:4222. Any connected program can publish to every tenant,
-	// so an address other than loopback requires user and password, or token. These
-	// credentials are sent unencrypted, so keep the port on a private network behind a
-	// firewall.
+	// backends. Default 127.0.0.1:4222. Any connected program can publish to every tenant.
+	// A non-loopback address therefore requires credentials: either nats.user and
+	// nats.password, or nats.token. The credentials are sent unencrypted, so keep the port
+	// on a private network behind a firewall.
 	Listen string `yaml:"listen"`
 	// CredentialsFile is the .creds file (JWT and seed) for the external NATS cluster.
 	CredentialsFile string `yaml:"credentials_file"`
-	// User is the user name for the external NATS cluster, or the user name that the
-	// embedded server requires from its clients.
+	// User is the user name for NATS authentication. With an external cluster, the node
+	// logs in under this name. With the embedded server, NATS clients must log in under
+	// this name.
 	User string `yaml:"user"`
 	// Password is the password for nats.user.
 	Password Secret `yaml:"password"`
-	// Token is an authentication token for the external cluster or the embedded server,
-	// used instead of a user name.
+	// Token is an authentication token for the external cluster or the embedded server. Use
+	// it instead of a user name and password.
 	Token Secret `yaml:"token"`
 	// TLSCAFile is a PEM file with the CAs that sign the external cluster's certificates.
-	// Empty means the system's CAs.
+	// If it is empty, the system's CAs are used.
 	TLSCAFile string `yaml:"tls_ca_file"`
 	// TLSCertFile is this node's PEM client certificate, if the external cluster requires
 	// one.
@@ -34,8 +35,8 @@ type NATS struct {
 	// TLSKeyFile is the PEM private key for tls_cert_file.
 	TLSKeyFile string `yaml:"tls_key_file"`
 	// JetStreamDomain is the JetStream domain to use on the external cluster. Set it if
-	// JetStream runs in a different domain than the servers in url, as is common with leaf
-	// nodes. The NATS user then needs permission for $JS.DOMAIN.API.>.
+	// JetStream runs in a different domain from the servers in nats.url, which is common
+	// with leaf nodes. The NATS user then needs permission for $JS.DOMAIN.API.>.
 	JetStreamDomain string `yaml:"jetstream_domain"`
 	// Prefix is the first token of every NATS subject that hawser uses. Default hw. Two
 	// hawser clusters that share a NATS cluster need different prefixes.
@@ -43,10 +44,10 @@ type NATS struct {
 	// RPCTimeout is how long a client's RPC waits for a response from a NATS service.
 	// Default 5s. After that, the client gets error 504.
 	RPCTimeout time.Duration `yaml:"rpc_timeout" range:"100ms..5m"`
-	// InterestLinger is how long a node stays subscribed to a channel in NATS after its
-	// last subscriber leaves. Default 10s. This avoids resubscribing on every page reload,
-	// and keeps recent history cached for reconnecting clients. With 0s, the node
-	// unsubscribes immediately.
+	// InterestLinger is how long a node keeps its NATS subscription to a channel after the
+	// channel's last subscriber leaves. Default 10s. The delay avoids resubscribing on
+	// every page reload and keeps recent history cached for reconnecting clients. With 0s,
+	// the node unsubscribes immediately.
 	InterestLinger time.Duration `yaml:"interest_linger" range:"0s..10m"`
 	// DataConnections is the number of NATS connections that receive publications. Default
 	// 2. Each channel always uses the same connection. More connections can use more CPU
@@ -66,8 +67,8 @@ type NATS struct {
 	// Further subscriptions get error 503.
 	MaxSubscriptions int `yaml:"max_subscriptions" range:"1..268435456"`
 	// HistoryRate is the maximum number of history reads that this node starts per second.
-	// Default 2000. It protects NATS when many clients reconnect at once. Excess reads are
-	// queued in order.
+	// Default 2000. The limit protects NATS when many clients reconnect at the same time.
+	// Excess reads are queued in order.
 	HistoryRate int `yaml:"history_rate" range:"1..1048576"`
 	// HistoryQueue is the maximum number of queued history reads. Default 16384. Further
 	// reads get error 503.
@@ -75,11 +76,11 @@ type NATS struct {
 	// JetStream enables JetStream in the embedded server. Default true. History and the
 	// session journal require it.
 	JetStream bool `yaml:"jetstream"`
-	// MaxMemory is the memory limit for the embedded server's streams. Default 256MiB. 0
-	// selects the NATS default, which is three quarters of the machine's memory.
+	// MaxMemory is the memory limit for the embedded server's streams. Default 256MiB. A
+	// value of 0 selects the NATS default, which is three quarters of the machine's memory.
 	MaxMemory Size `yaml:"max_memory" range:"0B..1TiB"`
-	// MaxStore is the disk limit for the embedded server's streams. Default 10GiB. 0
-	// selects the NATS default, which is three quarters of the free disk space.
+	// MaxStore is the disk limit for the embedded server's streams. Default 10GiB. A value
+	// of 0 selects the NATS default, which is three quarters of the free disk space.
 	MaxStore Size `yaml:"max_store" range:"0B..1PiB"`
 	// SyncInterval is the interval at which the embedded server flushes streams to disk.
 	// Default 2m. An acknowledged publication can be lost if all of its replicas lose power
@@ -87,17 +88,18 @@ type NATS struct {
 	// which reduces throughput.
 	SyncInterval time.Duration `yaml:"sync_interval" range:"0s..10m"`
 	// ClusterName is the name of the NATS cluster that the embedded server joins. Use the
-	// same name on all nodes. Empty means a standalone server.
+	// same name on all nodes. If it is empty, the server runs standalone.
 	ClusterName string `yaml:"cluster_name"`
-	// ClusterListen is the address at which the embedded server accepts routes from other
-	// NATS servers, such as 10.0.0.1:6222.
+	// ClusterListen is the address, such as 10.0.0.1:6222, at which the embedded server
+	// accepts connections from other NATS servers.
 	ClusterListen string `yaml:"cluster_listen"`
 	// Routes are the cluster_listen addresses of other nodes, such as nats://10.0.0.2:6222.
 	// A node that has joined the cluster also connects to all current members, so the
 	// machines listed here can be replaced later.
 	Routes []string `yaml:"routes"`
-	// AcceptFreshStore allows a node to start with an empty JetStream store after switching
-	// between standalone and clustered NATS. Default false. The old store is kept on disk.
-	// By default the node refuses to start, because its streams would appear to be lost.
+	// AcceptFreshStore allows a node to start with an empty JetStream store after you
+	// switch between standalone and clustered NATS. Default false. The old store is kept on
+	// disk. Without this setting, the node refuses to start after such a switch, because
+	// its streams would appear to be lost.
 	AcceptFreshStore bool `yaml:"accept_fresh_store"`
 }

@@ -90,7 +90,8 @@ var itemDefaults = map[string]any{
 }
 
 // itemKeys returns the keys of one item in a list of mappings, such as channels[].pattern.
-// Each key is live if the list is live, unless it is tagged reload:"restart".
+// If the list can be reloaded, so can each of its keys, except those tagged
+// reload:"restart".
 func itemKeys(list Key) (keys []Key) {
 	item := reflect.ValueOf(itemDefaults[list.Path])
 	docs := fieldDocs()[item.Type().Name()]

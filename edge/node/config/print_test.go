@@ -30,7 +30,8 @@ func TestMarkdownItemRows(t *testing.T) {
 	}
 }
 
-// TestItemDefaults compares the default that a comment states with the one that is applied.
+// TestItemDefaults verifies that the defaults stated in the comments of list items match
+// the actual defaults.
 func TestItemDefaults(t *testing.T) {
 	for _, list := range Keys(Default()) {
 		if list.Type != typeRules {
@@ -44,9 +45,10 @@ func TestItemDefaults(t *testing.T) {
 	}
 }
 
-// TestChannelReloadMarks checks that a key of a rule is marked as live if and only if
-// changing it leaves the streams as they are. The pattern is live except in a history rule,
-// which the text of class says.
+// TestChannelReloadMarks verifies that a key of a channel rule is marked as reloadable if
+// and only if changing it does not affect the JetStream streams. The pattern key is an
+// exception: it is reloadable except in a history rule, as the documentation of the class
+// key explains.
 func TestChannelReloadMarks(t *testing.T) {
 	base := ChannelRule{Pattern: ">", Subscribe: Allow, Class: History}.resolve()
 	for _, k := range itemKeys(Key{Path: "channels", Live: true})[1:] {
@@ -68,8 +70,8 @@ func TestChannelReloadMarks(t *testing.T) {
 	}
 }
 
-// TestInvisibleCharacters checks that an error names the invisible character in its line,
-// also if the file is valid YAML.
+// TestInvisibleCharacters verifies that an error mentions an invisible character on the
+// affected line, even if the file is valid YAML.
 func TestInvisibleCharacters(t *testing.T) {
 	for name, test := range map[string]struct{ text, want string }{
 		"after the only key": {"auth:\n  hmac_secret_file:\u00a0secret", "line 2 has a no-break space (U+00A0)"},

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestErrorsHidePasswords: a URL that a key refuses is shown, and not what is
-// secret in it.
+// TestErrorsHidePasswords verifies that the error for an invalid URL does not reveal the
+// URL's credentials.
 func TestErrorsHidePasswords(t *testing.T) {
 	for _, key := range urlKeys {
 		for _, url := range []string{"gopher://app:hunter2@127.0.0.1", "app:hunter2@127.0.0.1:bad", "gopher://hunter2@127.0.0.1/x"} {

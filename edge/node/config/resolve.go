@@ -62,8 +62,8 @@ func (c Config) Subject(tenant, channel string) string {
 	return strings.Join([]string{c.NATS.Prefix, kind, tenant, channel}, ".")
 }
 
-// RuleOf returns the first rule that matches a channel, with defaults applied, and its
-// 1-based number. The number is 0 if no rule matches.
+// RuleOf returns the first rule that matches the given channel, with defaults applied. It
+// also returns the rule's 1-based position, or 0 if no rule matches.
 func (c Config) RuleOf(channel string) (rule ChannelRule, number int) {
 	for i, rule := range c.Rules() {
 		if names.Match(rule.Pattern, channel) {

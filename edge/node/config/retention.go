@@ -34,7 +34,8 @@ func (k *checker) sharedStreams(c Config) {
 	}
 }
 
-// findRetentionDifference returns the first retention key in which two rules differ, and its values.
+// findRetentionDifference returns the first retention key in which two rules differ, along
+// with its value in each rule.
 func findRetentionDifference(a, b ChannelRule) (key string, ofA, ofB any) {
 	switch {
 	case a.HistoryMessages != b.HistoryMessages:

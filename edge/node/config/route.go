@@ -21,19 +21,19 @@ type Route struct {
 	// Required.
 	RPC string `yaml:"rpc"`
 	// GRPC is the URL of the service, such as grpc://127.0.0.1:9000/shop.v1.Shop. Use
-	// grpcs:// for TLS. The last part of the client's method selects the gRPC method, and
-	// may be written GetOrder, getOrder or get_order. If the URL ends in a method name such
-	// as /GetOrder, all calls go to that method. The host name may resolve to several
-	// addresses.
+	// grpcs:// for TLS. The last part of the method name that the client calls selects the
+	// gRPC method. Clients may write that part as GetOrder, getOrder or get_order. If the
+	// URL ends in a method name such as /GetOrder, all calls go to that method. The host
+	// name may resolve to several addresses.
 	GRPC string `yaml:"grpc,omitempty"`
-	// NATS is a NATS subject to use instead of a gRPC service, such as billing.quote. A
-	// final * is replaced by the last part of the client's method. The node needs
-	// permission to publish to the subject. The keys descriptor_file, token and timeout do
-	// not apply.
+	// NATS is a NATS subject, such as billing.quote, that receives the calls instead of a
+	// gRPC service. A final * is replaced by the last part of the method name that the
+	// client calls. The node needs permission to publish to the subject. The keys
+	// descriptor_file, token and timeout do not apply to such a route.
 	NATS string `yaml:"nats,omitempty"`
-	// DescriptorFile is a file with the service's schema, as written by protoc
-	// --include_imports --descriptor_set_out. The node rereads it on SIGHUP. If the key is
-	// empty, the node loads the schema through gRPC reflection.
+	// DescriptorFile is a file that contains the service's schema. Generate it with protoc
+	// --include_imports --descriptor_set_out. The node rereads the file on SIGHUP. If this
+	// key is empty, the node loads the schema through gRPC reflection.
 	DescriptorFile string `yaml:"descriptor_file,omitempty"`
 	// Token is a bearer token that the node sends in the authorization metadata, so that
 	// the service can authenticate the node.
@@ -42,15 +42,16 @@ type Route struct {
 	// timeout.
 	Timeout time.Duration `yaml:"timeout,omitempty" range:"10ms..5m"`
 	// MaxInFlight is the maximum number of concurrent calls from this node, including
-	// streaming RPCs. Default 1000. One user can use half of the limit, and one tenant 90%.
-	// Further calls get error 503. If a route to NATS does not set this key, only
-	// nats.max_requests applies.
+	// streaming RPCs. Default 1000. Further calls get error 503. One user can use up to 50%
+	// of the limit, and one tenant can use up to 90%. For a route to NATS, this key has no
+	// default, and only nats.max_requests applies unless you set it.
 	MaxInFlight int `yaml:"max_in_flight,omitempty" range:"1..1000000"`
-	// Authenticates requires every client without a user ID to call this route before any
-	// other command, within edge.connect_timeout. Default false. If the call fails, the
-	// connection is closed with code 4001, or with 1013 if a retry may succeed. A gRPC
-	// service can set the user ID in the response metadata hw-user. Clients without a token
-	// also need auth.allow_anonymous.
+	// Authenticates makes this route the login call for clients that have no user ID.
+	// Default false. These clients must call the route within edge.connect_timeout and
+	// before any other command. If the call fails, the connection is closed with code 4001,
+	// or with code 1013 if a retry may succeed. A gRPC service can set the user ID in the
+	// hw-user metadata of its response. To let clients connect without a token, also enable
+	// auth.allow_anonymous.
 	Authenticates bool `yaml:"authenticates,omitempty"`
 }
 
@@ -105,8 +106,8 @@ func (k *checker) routeSubject(r Route, path func(string) string, prefix string)
 	}
 }
 
-// routeWarnings returns warnings about routes that shadow a hook, lack TLS, or authenticate
-// clients that cannot connect.
+// routeWarnings returns warnings about routes that shadow a hook or lack TLS. It also warns
+// about authenticating routes if clients without a token cannot connect.
 func (c Config) routeWarnings() (all []string) {
 	for _, pattern := range c.Hooks.RPC {
 		if i := slices.IndexFunc(c.Routes, func(r Route) bool { return names.Covers(r.RPC, pattern) }); i >= 0 {

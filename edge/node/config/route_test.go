@@ -39,7 +39,8 @@ func TestRoutes(t *testing.T) {
 	}
 }
 
-// TestRouteFile: the descriptors of a route are looked for beside the file, and read.
+// TestRouteFile verifies that a route's descriptor file is found in the configuration
+// directory and is read.
 func TestRouteFile(t *testing.T) {
 	file := writeFile(t, "hawser.yml", "routes:\n  - {rpc: shop.*, grpc: 'grpc://127.0.0.1:9000/shop.v1.Shop', descriptor_file: shop.binpb}")
 	if _, err := Load(Sources{Base: good(), File: file}); err == nil || !strings.Contains(err.Error(), "shop.binpb: no such file") {

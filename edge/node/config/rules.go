@@ -31,10 +31,10 @@ func (r ChannelRule) retention() ChannelRule {
 		Replicas: r.Replicas, Storage: r.Storage}
 }
 
-// findStreamOwner returns the index of the later history rule whose pattern includes that
-// of rule i. NATS stores each subject in only one stream, so the two rules must share a
-// stream. It returns 0 if there is no such rule, or if a rule between the two matches some
-// of the same channels.
+// findStreamOwner returns the index of a later history rule whose pattern includes the
+// pattern of rule i. NATS stores each subject in only one stream, so the two rules must
+// share a stream. The result is 0 if there is no such rule, or if a rule between the two
+// matches some of the same channels.
 func findStreamOwner(rules []ChannelRule, i int) int {
 	if rules[i].Class != History {
 		return 0
@@ -60,9 +60,9 @@ type reservation struct {
 }
 
 // reservations returns the reservations that exceed the embedded server's limits. NATS
-// creates a stream only if the size limits of all streams fit within its own limit (see
-// checkBytesLimits in its jetstream.go). A limit of 0 depends on the machine and is not
-// checked.
+// creates a stream only if the size limits of all streams add up to no more than the
+// server's limit (see checkBytesLimits in the NATS server's jetstream.go). If a limit is 0,
+// its actual value depends on the machine, so it is not checked.
 func (c Config) reservations() (over []reservation) {
 	memory, store := reservation{key: "nats.max_memory", limit: c.NATS.MaxMemory}, reservation{key: "nats.max_store", limit: c.NATS.MaxStore}
 	if c.NATS.URL != "" || !c.NATS.JetStream {
@@ -93,8 +93,9 @@ func (c Config) reservations() (over []reservation) {
 	return over
 }
 
-// Classes returns the channel rules in the form that package history uses. A rule that
-// shares a later rule's stream gets no class, so its channels match the later rule's class.
+// Classes returns the channel rules in the form that package history uses. If a rule shares
+// the stream of a later rule, it is omitted, so that its channels match the class of the
+// later rule.
 func (c Config) Classes() history.Classes {
 	classes, _ := c.classesOfRules()
 	return classes

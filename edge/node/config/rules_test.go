@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// TestSharedHistory: private channels beside open ones, all with history, have
-// one stream, as a subject can only be in one.
+// TestSharedHistory verifies that overlapping history rules for private and public channels
+// share one stream, because NATS stores each subject in only one stream.
 func TestSharedHistory(t *testing.T) {
 	all := ChannelRule{Pattern: ">", Subscribe: Allow, Class: History, HistoryAge: time.Hour}
 	private := ChannelRule{Pattern: "private.>", Subscribe: ByToken, Class: History}
@@ -15,7 +15,7 @@ func TestSharedHistory(t *testing.T) {
 	same.HistoryAge, other.HistoryAge = time.Hour, time.Minute*5
 	for name, test := range map[string]struct {
 		rules   []ChannelRule
-		streams int // 0: refused
+		streams int // 0 if the rules are rejected
 	}{
 		"nothing said":     {[]ChannelRule{private, all}, 1},
 		"the same said":    {[]ChannelRule{same, all}, 1},

@@ -10,7 +10,8 @@ import (
 )
 
 // Starter is a commented configuration for a small production setup. It expects the file
-// StarterSecret in its directory. It contains no API key; use StarterWithKey to add a key.
+// named by StarterSecret in the same directory. It contains no API key; use StarterWithKey
+// to add one.
 //
 //go:embed starter.yml
 var Starter string

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestStarterIsSafe checks the settings of the starter that a node's defaults leave open.
+// TestStarterIsSafe verifies that the starter configuration tightens the settings that are
+// permissive by default.
 func TestStarterIsSafe(t *testing.T) {
 	text := strings.Replace(StarterWithKey("hwk_example"), "hmac_secret_file: secret", "hmac_secret: "+goodSecret, 1)
 	c, err := Load(Sources{Base: Default(), File: writeFile(t, "hawser.yml", text)})

@@ -140,17 +140,17 @@ func (c Config) isSecurePage() bool {
 }
 
 const (
-	// commandBytes estimates how much a reconnecting client sends per channel: a subscribe
-	// command with a position, and a presence request. The actual size is 120 to 300 bytes,
-	// depending on the length of the names.
+	// commandBytes estimates how many bytes a reconnecting client sends per channel. The
+	// client sends a subscribe command with a position and a presence request. The actual
+	// size is 120 to 300 bytes, depending on the length of the names.
 	commandBytes = 200
 	// natsPayload is the maximum message size of the embedded NATS server, which uses the
 	// NATS default.
 	natsPayload = 1 * MiB
 )
 
-// limitWarnings returns warnings about limits that well-behaved clients could hit, and
-// about rules that restrict how backends publish.
+// limitWarnings returns warnings about limits that well-behaved clients could hit. It also
+// warns about rules that restrict how backends publish.
 func (c Config) limitWarnings() (all []string) {
 	e := c.Edge
 	back := (Size(e.MaxChannels*commandBytes)/KiB + 1) * KiB
@@ -167,9 +167,9 @@ func (c Config) limitWarnings() (all []string) {
 	return append(all, c.subjectWarning()...)
 }
 
-// subjectWarning warns about rules whose channels receive publications on only one of the
-// pub and fire subjects. This applies only to external NATS. With the embedded server, the
-// node detects publications on the wrong subject.
+// subjectWarning warns about rules for which backends must choose correctly between the pub
+// subject and the fire subject. The warning applies only to external NATS. With the
+// embedded server, the node detects publications on the wrong subject.
 func (c Config) subjectWarning() []string {
 	if c.NATS.URL == "" {
 		return nil

@@ -49,7 +49,7 @@ func TestWarnings(t *testing.T) {
 		}
 	}
 	c := good()
-	c.NATS.Listen, c.NATS.URL = ":4222", "tls://nats.example.org:4222" // then there is no embedded server
+	c.NATS.Listen, c.NATS.URL = ":4222", "tls://nats.example.org:4222" // nats.url disables the embedded server
 	c.Cluster.PublicURL, c.Edge.Origins = "wss://chat.example.org", []string{"https://example.org"}
 	if got := c.Warnings(); len(got) != 0 {
 		t.Errorf("got %q, want none", got)
@@ -80,7 +80,8 @@ func TestBalancerWarnings(t *testing.T) {
 	}
 }
 
-// TestReservations: NATS makes the streams that fit, whichever it comes to first.
+// TestReservations verifies that streams that together exceed the embedded server's limits
+// are reported. NATS would otherwise create only some of them, in no particular order.
 func TestReservations(t *testing.T) {
 	rules := []ChannelRule{
 		{Pattern: "a.>", Subscribe: Allow, Class: History, Storage: InMemory},

@@ -21,38 +21,40 @@ import (
 type Webhook struct {
 	// Name identifies the webhook in logs and in the hawser webhook command. It may contain
 	// letters, digits, underscores and hyphens. Delivery progress is stored under this
-	// name, so renaming the webhook resets it. Required.
+	// name, so renaming the webhook resets its progress. Required.
 	Name string `yaml:"name"`
 	// URL is the address that events are posted to. Use https unless the network is
 	// private. Redirects are not followed. Required.
 	URL string `yaml:"url"`
-	// Secrets are the secrets that sign each request, as specified by Standard Webhooks.
-	// Each secret is whsec_ followed by 24 to 64 bytes in base64. Generate a secret with
-	// hawser token webhook. A request carries one signature per secret, which allows
-	// rotation.
+	// Secrets are the secrets for signing each request according to the Standard Webhooks
+	// specification. Each secret consists of the prefix whsec_ and the base64 encoding of
+	// 24 to 64 bytes. Generate a secret with hawser token webhook. A request carries one
+	// signature per secret, so you can rotate secrets without downtime.
 	Secrets []Secret `yaml:"secrets,omitempty"`
 	// SecretsFile is a file with additional secrets, one per line. The node rereads it on
 	// SIGHUP.
 	SecretsFile string `yaml:"secrets_file,omitempty"`
-	// Events are the event types to send, such as session.closed. Empty means all types.
+	// Events are the event types to send, such as session.closed. An empty list selects all
+	// types.
 	Events []string `yaml:"events,omitempty"`
-	// Tenants are the tenants whose events are sent. Empty means all tenants.
+	// Tenants are the tenants whose events are sent. An empty list selects all tenants.
 	Tenants []string `yaml:"tenants,omitempty"`
-	// Channels are the patterns of the channels for which channel.occupied and
-	// channel.vacated events are sent. Empty means none. A new pattern applies only to
-	// later subscriptions.
+	// Channels are patterns that select the channels for which channel.occupied and
+	// channel.vacated events are sent. An empty list selects no channels. A new pattern
+	// applies only to subscriptions that start after you add it.
 	Channels []string `yaml:"channels,omitempty"`
 	// Batch is the maximum number of events in one request. Default 1. With 1, the request
 	// body is the event itself. With a higher value, the body is always a JSON array.
 	Batch int `yaml:"batch,omitempty" range:"1..100"`
-	// Concurrency is the maximum number of concurrent requests. Default 8. One user or
-	// tenant cannot use all of them. The events of one session are always sent in order.
+	// Concurrency is the maximum number of concurrent requests. Default 8. A single user or
+	// tenant can use only part of the limit. The events of one session are always sent in
+	// order.
 	Concurrency int `yaml:"concurrency,omitempty" range:"1..64"`
 	// Timeout is the time limit for one request. Default 15s.
 	Timeout time.Duration `yaml:"timeout,omitempty" range:"1s..1m"`
-	// GiveUp is the age at which an undeliverable event becomes a dead letter. Default 72h.
-	// You can resend a dead letter with hawser webhook replay until the journal discards it
-	// (journal.age).
+	// GiveUp is the age at which the node stops retrying an event and marks it as a dead
+	// letter. Default 72h. You can resend dead letters with hawser webhook replay for as
+	// long as they remain in the journal (see journal.age).
 	GiveUp time.Duration `yaml:"give_up,omitempty" range:"1m..8760h"`
 }
 

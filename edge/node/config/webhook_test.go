@@ -8,7 +8,7 @@ import (
 	"hawser/edge/backend/webhook"
 )
 
-// TestWebhookErrors: each mistake is named with its line and what would do.
+// TestWebhookErrors verifies that the error for each mistake gives the line and the fix.
 func TestWebhookErrors(t *testing.T) {
 	secret := webhook.NewSecret()
 	for line, want := range map[string]string{

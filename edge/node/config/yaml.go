@@ -11,8 +11,9 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// parseYAML returns the single YAML document in text, or nil if text is empty. If the error
-// is a common mistake that the YAML parser explains poorly, line is its line number.
+// parseYAML returns the single YAML document in text, or nil if text is empty. For common
+// mistakes that the YAML parser explains poorly, it also returns the line number of the
+// mistake.
 func parseYAML(text string) (root *yaml.Node, line int, err error) {
 	decoder := yaml.NewDecoder(strings.NewReader(text))
 	var document yaml.Node
@@ -50,9 +51,9 @@ func findTextMistake(text string) (line int, why string) {
 	return 0, ""
 }
 
-// findInvisible describes the first invisible or space-like character in a line that YAML
-// treats as ordinary text. It ignores comments, and returns "" if there is no such
-// character.
+// findInvisible looks in a line for invisible or space-like characters that YAML treats as
+// ordinary text, and describes the first one. It ignores comments. It returns "" if there
+// is no such character.
 func findInvisible(line string) string {
 	code, _, _ := strings.Cut(" "+line, " #")
 	for _, r := range code {

@@ -19,8 +19,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestCertificates: what cert makes serves the admin endpoint, and --ca
-// trusts it; no file is replaced.
+// TestCertificates verifies that the admin endpoint can serve a certificate from hawser
+// cert and that --ca trusts it. It also verifies that no file is overwritten.
 func TestCertificates(t *testing.T) {
 	dir := t.TempDir()
 	for _, step := range []struct {
@@ -50,8 +50,8 @@ func TestCertificates(t *testing.T) {
 	}
 }
 
-// TestClientCertificate: a node lets in who shows a certificate that its
-// configuration names, and nobody else.
+// TestClientCertificate verifies that a node accepts only the client certificates that are
+// listed in its configuration.
 func TestClientCertificate(t *testing.T) {
 	dir := t.TempDir()
 	for _, step := range []string{"ca DIR", "node DIR node-1 --host 127.0.0.1", "client DIR ann", "client DIR mallory"} {
@@ -69,7 +69,7 @@ func TestClientCertificate(t *testing.T) {
 		want string
 	}{
 		{"cluster freeze --cert ann.crt --key ann.key", command.ExitOK, "outcome"},
-		{"token join --cert ann.crt --key ann.key", command.ExitFailed, "forbidden: ann (CN:ann) has the role operator"},
+		{"token join --cert ann.crt --key ann.key", command.ExitFailed, "forbidden: ann (CN:ann) has the operator role"},
 		{"cluster freeze --cert mallory.crt --key mallory.key", command.ExitFailed, "unauthorized"},
 		{"cluster freeze", command.ExitFailed, "--cert and --key"},
 		{"cluster freeze --cert ann.crt", command.ExitUsage, "must be used together"},
@@ -92,7 +92,7 @@ func TestClientCertificate(t *testing.T) {
 	}
 }
 
-// serveTLS serves an admin endpoint with the certificate of node-1.
+// serveTLS starts an admin endpoint with the certificate of node-1.
 func serveTLS(t *testing.T, dir string) string {
 	t.Helper()
 	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, "node-1.crt"), filepath.Join(dir, "node-1.key"))
@@ -111,13 +111,13 @@ func serveTLS(t *testing.T, dir string) string {
 	}
 	server := httptest.NewUnstartedServer(s)
 	server.TLS = &tls.Config{Certificates: []tls.Certificate{pair}}
-	server.Config.ErrorLog = log.New(io.Discard, "", 0) // the client that does not trust it
+	server.Config.ErrorLog = log.New(io.Discard, "", 0) // one client deliberately fails the handshake
 	server.StartTLS()
 	t.Cleanup(func() { _ = s.Close(); server.Close() })
 	return server.URL
 }
 
-// TestNobodyThere: the error says where nobody answered, and what to do.
+// TestNobodyThere verifies that a connection error names the address and suggests a fix.
 func TestNobodyThere(t *testing.T) {
 	testkit.SkipIfShort(t)
 	server := httptest.NewServer(http.NotFoundHandler())
@@ -129,7 +129,8 @@ func TestNobodyThere(t *testing.T) {
 	}
 }
 
-// TestAdminEnvIsNoSetting: a node starts in the environment of an operator.
+// TestAdminEnvIsNoSetting verifies that the variables for admin commands do not make a
+// node's configuration invalid.
 func TestAdminEnvIsNoSetting(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "hawser.yml")
 	if err := os.WriteFile(path, []byte("auth: {allow_anonymous: true}\n"), 0o600); err != nil {

@@ -22,9 +22,9 @@ func newConfigCheck(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check [file]",
 		Short: "Validate a configuration file",
-		Long: "Load the configuration exactly as hawser serve would, and report every error with its location.\n" +
-			"The check includes the node.env file in the same directory, the HAWSER_ environment variables,\n" +
-			"and all files that the configuration refers to.\n\n" +
+		Long: "Load the configuration in the same way as hawser serve, and report every error with its\n" +
+			"location. The check includes the node.env file in the same directory, the HAWSER_ environment\n" +
+			"variables, and all files that the configuration refers to.\n\n" +
 			"The exit code is 0 if the configuration is valid, and 2 otherwise.",
 		Example: "  hawser config check /etc/hawser/hawser.yml",
 		Args:    cobra.MaximumNArgs(1),

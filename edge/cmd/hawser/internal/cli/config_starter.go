@@ -23,13 +23,13 @@ func newConfigStarter() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "starter",
 		Short: "Create a short configuration file for a small production setup",
-		Long: "Print a configuration that enables token authentication, the HTTP API and history. The channels\n" +
-			"chat and public.> are open to every client, and all other channels require a grant in the token.\n" +
-			"The command also generates an API key and prints it once, to standard error. The configuration\n" +
-			"contains only the key's hash.\n\n" +
-			"With --out FILE, the configuration is written to FILE. The token secret and the API key are\n" +
-			"written to the files secret and api-key in the same directory, readable only by you. Existing\n" +
-			"files are never overwritten.",
+		Long: "Print a configuration that enables token authentication, the HTTP API and history. The channel\n" +
+			"\"chat\" and the channels that match \"public.>\" are open to every client. For all other channels,\n" +
+			"the client's token must grant access. The command also generates an API key and prints it once\n" +
+			"to standard error. The configuration contains only the key's hash.\n\n" +
+			"With --out FILE, the configuration is written to FILE. The secret for signing tokens and the API\n" +
+			"key are written to files named \"secret\" and \"api-key\" in the same directory. Only you can read\n" +
+			"these two files. Existing files are never overwritten.",
 		Example: "  hawser config starter --out hawser.yml && hawser serve --config hawser.yml",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -47,7 +47,7 @@ func newConfigStarter() *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&out, "out", "", "write the configuration to this `file`, with the token secret and API key next to it")
+	cmd.Flags().StringVar(&out, "out", "", "write the configuration to this `file`, and save the token secret and the API key in the same directory")
 	return cmd
 }
 

@@ -11,7 +11,8 @@ import (
 	"hawser/edge/node/config"
 )
 
-// TestStarter follows the comments of the file, and the flag that does it all.
+// TestStarter follows the instructions in the starter file's comments. It also tests --out,
+// which performs all of those steps.
 func TestStarter(t *testing.T) {
 	t.Chdir(t.TempDir())
 	printed := run("config", "starter")

@@ -48,7 +48,7 @@ type balancerFile struct {
 	out, run   string
 	follow     bool
 	configured config.Config
-	runPending bool // whether --run still has to succeed for the current contents of --out
+	runPending bool // whether the --run command has yet to succeed for the current --out file
 
 	// Used only for nginx with --follow.
 	monitor front.Monitor
@@ -63,10 +63,10 @@ func newFront(p command.Process) *cobra.Command {
 		Long: "Print a complete configuration for HAProxy, nginx or Envoy. The nodes and their weights come\n" +
 			"from the running cluster. Ports and timeouts come from the nodes' configuration file. With\n" +
 			"--check FILE, the command reports problems in an existing load balancer configuration instead.\n\n" +
-			"HAProxy and envoy-xds track weights and drains automatically. For nginx and envoy, use --follow\n" +
-			"to rewrite the file whenever the cluster changes, and --run to reload the load balancer. For\n" +
-			"nginx, --follow also checks each node's client port and marks full or unreachable nodes as\n" +
-			"backup servers.\n\n" +
+			"The haproxy and envoy-xds configurations track weights and drains automatically. For nginx and\n" +
+			"envoy, use --follow to rewrite the file whenever the cluster changes, and --run to reload the\n" +
+			"load balancer. For nginx, --follow also checks each node's client port and marks full or\n" +
+			"unreachable nodes as backup servers.\n\n" +
 			"See deploy/manual/operate/balancers.md.",
 		Example: "  hawser front haproxy --config hawser.yml\n" +
 			"  hawser front nginx --config hawser.yml --node node-1=10.0.0.1 --node node-2=10.0.0.2\n" +
@@ -76,11 +76,11 @@ func newFront(p command.Process) *cobra.Command {
 	}
 	f := cmd.Flags()
 	b.sources.AddFileFlag(cmd)
-	f.StringArrayVar(&b.nodeFlags, "node", nil, "use this node, given as `ID=ADDRESS`, instead of querying a cluster (repeatable)")
+	f.StringArrayVar(&b.nodeFlags, "node", nil, "node to include, in the form `ID=ADDRESS`; the cluster is then not queried (repeatable)")
 	f.StringVar(&b.check, "check", "", "report problems in this existing configuration `file`")
 	f.StringVar(&b.out, "out", "", "write to this `file` instead of standard output")
-	f.BoolVar(&b.follow, "follow", false, "keep running and rewrite --out whenever the placement ring changes")
-	f.StringVar(&b.run, "run", "", "shell `command` to run after each write of --out, such as \"nginx -s reload\"")
+	f.BoolVar(&b.follow, "follow", false, "keep running and rewrite the --out file whenever the placement ring changes")
+	f.StringVar(&b.run, "run", "", "shell `command` to run each time the --out file is written, such as \"nginx -s reload\"")
 	b.remote = remote.New(p, cmd)
 	_ = f.MarkHidden("output") // the load balancer determines the output format
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
@@ -177,8 +177,9 @@ func (b *balancerFile) writeGiven(ctx context.Context) error {
 	return b.write(ctx, state, hosts)
 }
 
-// writeRing waits up to wait for a placement ring whose modify index is greater than from,
-// and writes the configuration for it. It returns the latest modify index.
+// writeRing waits for a placement ring with a modify index greater than the from argument,
+// and writes the configuration for that ring. The wait argument is the time limit. It
+// returns the latest modify index.
 func (b *balancerFile) writeRing(ctx context.Context, from uint64, wait time.Duration) (uint64, error) {
 	var update *clusterv1.RingUpdate
 	err := b.remote.Call(ctx, func(ctx context.Context, c *adminclient.Client) (err error) {
@@ -202,10 +203,10 @@ func (b *balancerFile) writeRing(ctx context.Context, from uint64, wait time.Dur
 	return state.GetModifyIndex(), b.write(ctx, state, hosts)
 }
 
-// catchUpWithLeader waits until the node that sent update has caught up with the leader,
-// and returns its ring. The node's copy might otherwise lack a node that has just become
-// ready. If that takes too long, as it does without a quorum, catchUpWithLeader returns
-// update.
+// catchUpWithLeader waits until the node that sent the update has caught up with the
+// leader, and returns that node's ring. Without the wait, the ring might lack a node that
+// has just become ready. If the wait takes too long, for example because there is no
+// quorum, the original update is returned.
 func catchUpWithLeader(ctx context.Context, c *adminclient.Client, update *clusterv1.RingUpdate) *clusterv1.RingUpdate {
 	const patience = time.Second
 	ctx, cancel := context.WithTimeout(ctx, patience)
@@ -237,7 +238,7 @@ func (b *balancerFile) write(ctx context.Context, state *clusterv1.State, hosts 
 	return b.render(ctx, plan)
 }
 
-// checkNodes runs health checks on the nodes of the last plan, and rewrites the file if a
+// checkNodes runs health checks on the nodes of the last plan. It rewrites the file if any
 // result has changed.
 func (b *balancerFile) checkNodes(ctx context.Context) error {
 	if len(b.last.Nodes) == 0 {
@@ -262,8 +263,8 @@ func (b *balancerFile) render(ctx context.Context, plan front.Plan) error {
 	return b.replace(ctx, text.Bytes())
 }
 
-// replace writes --out atomically, so that the load balancer never reads a partial file. It
-// runs the --run command if the contents have changed.
+// replace writes the --out file atomically, so that the load balancer never reads a partial
+// file. It runs the --run command if the contents have changed.
 func (b *balancerFile) replace(ctx context.Context, text []byte) error {
 	if old, err := os.ReadFile(b.out); err != nil || !bytes.Equal(old, text) {
 		if _, err := os.Stat(filepath.Dir(b.out)); err != nil {

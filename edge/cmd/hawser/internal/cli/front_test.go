@@ -24,8 +24,9 @@ func writeFile(t *testing.T, name, text string) (path string) {
 	return path
 }
 
-// TestFront writes the file of a cluster, with the configuration of its nodes, whose
-// secrets are not on the balancer.
+// TestFront generates a load balancer configuration for a running cluster. It uses the
+// nodes' configuration file without the secret files, which a load balancer machine does
+// not have.
 func TestFront(t *testing.T) {
 	f := hawser.Cluster(t, nil)
 	config := writeFile(t, "hawser.yml", frontConfig)
@@ -74,8 +75,8 @@ func TestFrontCheck(t *testing.T) {
 	}
 }
 
-// TestFrontFollow writes the file again when the ring changes, and runs the command each
-// time until it has succeeded.
+// TestFrontFollow verifies that --follow rewrites the file when the ring changes, and
+// retries the --run command until it succeeds.
 func TestFrontFollow(t *testing.T) {
 	testkit.SkipIfShort(t)
 	f := hawser.Cluster(t, nil)
@@ -85,7 +86,7 @@ func TestFrontFollow(t *testing.T) {
 	notified := make(chan chan<- os.Signal, 1)
 	var printed, errs bytes.Buffer
 	done := make(chan int, 1)
-	go func() { // joined below
+	go func() { // the test waits for this goroutine below
 		done <- Main(command.Process{Environ: []string{"HAWSER_ADMIN=" + strings.Join(f.URLs, ",")}, Stdin: strings.NewReader(""), Stdout: &printed, Stderr: &errs,
 			Notify: func(c chan<- os.Signal, _ ...os.Signal) { notified <- c },
 			Args: []string{"front", "envoy", "--config", config, "--follow", "--out", out,

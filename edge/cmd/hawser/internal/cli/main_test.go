@@ -8,7 +8,7 @@ import (
 	"hawser/edge/cmd/hawser/internal/commandtest"
 )
 
-// TestMain fails the package when a test leaves a goroutine behind.
+// TestMain fails the package if a test leaks a goroutine.
 func TestMain(m *testing.M) { os.Exit(natstest.RunTests(m)) }
 
 var (

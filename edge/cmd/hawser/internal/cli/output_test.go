@@ -16,7 +16,7 @@ import (
 	"hawser/proto/cause"
 )
 
-// TestCausesInEveryFormat reads JSON and YAML back and compares them.
+// TestCausesInEveryFormat verifies that the JSON and YAML outputs contain the same data.
 func TestCausesInEveryFormat(t *testing.T) {
 	var fromJSON, fromYAML []map[string]any
 	if err := json.Unmarshal([]byte(run("causes", "-o", "json").Stdout), &fromJSON); err != nil {
@@ -49,8 +49,8 @@ func TestVersion(t *testing.T) {
 	}
 }
 
-// TestConfigPrints: the commands add nothing to what package config prints,
-// and the printed file passes the check once it has a key.
+// TestConfigPrints verifies that the commands print exactly the output of package config.
+// It also verifies that the default file is valid once a secret is added.
 func TestConfigPrints(t *testing.T) {
 	var defaults, doc bytes.Buffer
 	if err := config.WriteDefaults(&defaults); err != nil {

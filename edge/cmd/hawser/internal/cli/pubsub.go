@@ -46,9 +46,9 @@ func (v *cliClient) printStatus(format string, args ...any) {
 	fmt.Fprintln(v.stderr, "hawser:", command.Printable(fmt.Sprintf(format, args...)))
 }
 
-// connect returns a connected client, which the caller must close. It calls end if retrying
-// is pointless, either because the node rejected the client permanently or because the
-// first dial failed.
+// connect returns a connected client, which the caller must close. It calls the end
+// function if retrying is pointless, either because the node rejected the client
+// permanently or because the first dial failed.
 func (v *cliClient) connect(ctx context.Context, tenant string, end context.CancelCauseFunc) (*client.Client, error) {
 	if err := names.CheckTenant(tenant); err != nil {
 		return nil, command.Usage(err)
@@ -82,7 +82,7 @@ func (v *cliClient) connect(ctx context.Context, tenant string, end context.Canc
 }
 
 // handleStateChange reports disconnects and reconnects. It prints nothing before the first
-// successful connection, because connect returns those errors.
+// successful connection, because the connect method returns any error until then.
 func (v *cliClient) handleStateChange(change client.StateChange, end context.CancelCauseFunc) {
 	var dial *net.OpError
 	switch {
@@ -115,9 +115,10 @@ func newPub(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "pub TENANT CHANNEL DATA",
 		Short: "Publish a message to a channel as a client",
-		Long: "Publish DATA over a WebSocket connection. The channel rule and the token must allow clients to\n" +
-			"publish, as they do in hawser dev. Backends normally publish through NATS or the HTTP API\n" +
-			"instead; hawser explain channel shows a channel's NATS subject.",
+		Long: "Publish DATA over a WebSocket connection. The channel rule and the token must allow the client\n" +
+			"to publish, which is always the case with the defaults of hawser dev. Backends normally publish\n" +
+			"through NATS or the HTTP API instead. To find a channel's NATS subject, run hawser explain\n" +
+			"channel.",
 		Example: `  hawser pub demo chat '{"text":"hello"}'`,
 		Args:    cobra.ExactArgs(3),
 	}
@@ -141,7 +142,7 @@ func newSub(p command.Process) *cobra.Command {
 		Use:   "sub TENANT CHANNEL",
 		Short: "Subscribe to a channel as a client and print its publications",
 		Long: "Print the publications of a channel, one per line, until you press Ctrl-C. The command receives\n" +
-			"the same publications and errors as any client with the same token, and reconnects\n" +
+			"the same publications and errors as any other client with the same token. It reconnects\n" +
 			"automatically. Control characters are printed as JSON escapes such as \\u001b.",
 		Example: "  hawser sub demo chat\n  hawser sub demo chat --history 20",
 		Args:    cobra.ExactArgs(2),

@@ -12,7 +12,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestPubAndSub: what one terminal publishes, another one prints.
+// TestPubAndSub verifies that hawser sub prints the message that hawser pub publishes.
 func TestPubAndSub(t *testing.T) {
 	testkit.SkipIfShort(t)
 	node := hawser.Start(t, nil, freePorts(t))
@@ -23,7 +23,7 @@ func TestPubAndSub(t *testing.T) {
 	out, stdout := commandtest.Pipe(t)
 	log, stderr := commandtest.Pipe(t)
 	exit := make(chan int, 1)
-	go func() { // joined below
+	go func() { // the test waits for this goroutine below
 		code := Main(command.Process{Args: []string{"sub", "demo", "chat", "--count=2", url}, Stdin: strings.NewReader(""), Stdout: stdout, Stderr: stderr})
 		stdout.Close()
 		stderr.Close()
@@ -60,7 +60,8 @@ func TestPubAndSub(t *testing.T) {
 	}
 }
 
-// What cannot work ends at once, with one line that says why.
+// TestVisitInVain verifies that pub and sub exit immediately with a one-line explanation if
+// they cannot succeed.
 func TestVisitInVain(t *testing.T) {
 	refusing := testkit.RefusingAddress(t)
 	for _, c := range []struct {

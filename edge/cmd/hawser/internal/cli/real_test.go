@@ -16,13 +16,15 @@ import (
 	"hawser/tests/testkit"
 )
 
-// freePorts makes dev listen where nothing else does, with a store of its own.
+// freePorts returns the arguments that run dev on free ports with a temporary data
+// directory.
 func freePorts(t *testing.T) []string {
 	t.Helper()
 	return []string{"dev", "--nodes=1", "--edge.listen=127.0.0.1:0", "--admin.listen=127.0.0.1:0", "--nats.listen=127.0.0.1:0", "--cluster.listen=127.0.0.1:0", "--node.data_dir=" + t.TempDir()}
 }
 
-// banner reads what dev prints and returns the URL behind each word.
+// banner reads the banner of hawser dev and returns the URL that follows each of the given
+// labels.
 func banner(t *testing.T, r *commandtest.Running, words ...string) []string {
 	t.Helper()
 	var text strings.Builder
@@ -43,8 +45,8 @@ func banner(t *testing.T, r *commandtest.Running, words ...string) []string {
 	return found
 }
 
-// TestDevServes is the README's first command: the page is there, the node is
-// ready, TERM ends it with 0.
+// TestDevServes runs the first command in the README. It verifies that the demo page is
+// served, the node becomes ready, and SIGTERM results in exit code 0.
 func TestDevServes(t *testing.T) {
 	r := hawser.Start(t, nil, freePorts(t))
 	urls := banner(t, r, "demo page", "admin", "NATS")
@@ -57,7 +59,8 @@ func TestDevServes(t *testing.T) {
 	}
 }
 
-// get asks until the status is want: readiness comes with the first canary.
+// get polls url until it returns the expected status. A node is not ready until its first
+// NATS probe message has arrived.
 func get(t *testing.T, url string, want int) {
 	t.Helper()
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
@@ -99,7 +102,7 @@ func natsSpeaks(t *testing.T, address string) {
 	}
 }
 
-// TestTakenPort: the error names the key and the address.
+// TestTakenPort verifies that the error for a port in use names the key and the address.
 func TestTakenPort(t *testing.T) {
 	for _, key := range []string{"edge.listen", "admin.listen", "nats.listen", "cluster.listen"} {
 		taken, err := net.Listen("tcp", "127.0.0.1:0")
@@ -119,13 +122,13 @@ func TestTakenPort(t *testing.T) {
 	}
 }
 
-// TestOfflineRaft looks at the log of a node that ran, and gives it a new
-// start alone.
+// TestOfflineRaft inspects the Raft log of a stopped node and then recovers the node as the
+// only voter.
 func TestOfflineRaft(t *testing.T) {
 	testkit.SkipIfShort(t)
 	args := freePorts(t)
 	_, dir, _ := strings.Cut(args[len(args)-1], "=")
-	for range 2 { // the second starts from what was recovered
+	for range 2 { // the second run starts from the recovered state
 		r := hawser.Start(t, nil, args)
 		admin := strings.TrimSuffix(banner(t, r, "admin")[0], "/readyz")
 		get(t, admin+"/readyz", http.StatusOK)
@@ -150,7 +153,7 @@ func TestOfflineRaft(t *testing.T) {
 	}
 }
 
-// awaitNodes waits until the node is in the ring, as node ls says.
+// awaitNodes waits until hawser node ls shows the node in the ring.
 func awaitNodes(t *testing.T, admin string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)

@@ -58,7 +58,8 @@ func TestRunbookCommands(t *testing.T) {
 	}
 }
 
-// TestRunbookCheck: what the test above would find.
+// TestRunbookCheck verifies that the parser used by TestRunbookCommands detects invalid
+// command lines.
 func TestRunbookCheck(t *testing.T) {
 	for line, want := range map[string]string{
 		"hawser node drian node-1":                         "unknown command",
@@ -76,8 +77,8 @@ func TestRunbookCheck(t *testing.T) {
 	}
 }
 
-// hawserWords are the arguments of hawser in a command line, as a shell would
-// split it; nil when it is another program's.
+// hawserWords splits a command line like a shell and returns the arguments to hawser. It
+// returns nil if the line runs another program.
 func hawserWords(line string) []string {
 	word := regexp.MustCompile(`"[^"]*"|\S+`)
 	words := word.FindAllString(strings.TrimPrefix(strings.TrimSpace(line), "sudo -u hawser "), -1)
@@ -94,8 +95,8 @@ func hawserWords(line string) []string {
 	return args
 }
 
-// parses does all that cobra does before it runs a command. A group alone is
-// no command line, but prose may name it.
+// parses performs all checks that cobra performs before it runs a command. A command group
+// without a subcommand is an error, except in prose.
 func parses(args []string, prose bool) error {
 	cmd, rest, err := command.Root(command.Process{}, commands(command.Process{})...).Find(args)
 	if err != nil {

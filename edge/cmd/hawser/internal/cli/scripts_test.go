@@ -20,14 +20,16 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "regenerate the scripts in testdata and the command reference")
 
-// TestScripts runs testdata/*.txt: each line "$ hawser …" is a command, what
-// follows is what it must print, "! " in front of standard error, and a last
-// "[exit N]" when it is not 0. Rewrite with -rewrite and read the diff.
+// TestScripts runs the scripts in testdata/*.txt. Each line of the form "$ hawser …" is a
+// command, and the following lines are its expected output. Lines of standard error start
+// with "! ". A nonzero exit code appears as a final "[exit N]" line. Use -rewrite to update
+// the scripts, and review the diff.
 func TestScripts(t *testing.T) {
 	eachScript(t, "testdata/*.txt", func(*testing.T, string) replayer { return replayer{run: run} })
 }
 
-// eachScript replays the scripts of a pattern, each by a replayer of its own.
+// eachScript replays every script that matches the pattern, using a separate replayer for
+// each.
 func eachScript(t *testing.T, pattern string, player func(t *testing.T, name string) replayer) {
 	scripts, err := filepath.Glob(pattern)
 	if err != nil || len(scripts) == 0 {
@@ -48,7 +50,7 @@ func eachScript(t *testing.T, pattern string, player func(t *testing.T, name str
 			if err != nil {
 				t.Fatal(err)
 			}
-			t.Chdir(filepath.Join(files, "files")) // scripts name their files without a directory
+			t.Chdir(filepath.Join(files, "files")) // scripts use relative file names
 			got := player(t, name).replay(string(want))
 			if *rewrite {
 				if err := os.WriteFile(path, []byte(got), 0o644); err != nil {
@@ -63,18 +65,18 @@ func eachScript(t *testing.T, pattern string, player func(t *testing.T, name str
 	}
 }
 
-// replayer carries out a script.
+// replayer executes a script.
 type replayer struct {
 	run  func(words ...string) commandtest.Result
-	do   func(line string)        // carries out the lines that begin with "% "
-	mask func(text string) string // hides what differs from run to run; nil: nothing does
+	do   func(line string)        // executes the lines that start with "% "
+	mask func(text string) string // hides output that varies between runs; may be nil
 }
 
-// replay keeps the commands and comments of a script and fills in what the
-// commands print now.
+// replay returns the script with its commands and comments unchanged and its expected
+// output replaced by the actual output.
 func (r replayer) replay(script string) string {
 	var b strings.Builder
-	attached := false // the line above belongs to the next command
+	attached := false // the previous line belongs to the next command
 	for line := range strings.Lines(script) {
 		line = strings.TrimSuffix(line, "\n")
 		switch {
@@ -116,7 +118,7 @@ func transcript(r commandtest.Result) string {
 	return b.String()
 }
 
-// drop removes the first word that is name.
+// drop removes the first word that equals the given name.
 func drop(words []string, name string) []string {
 	for i, w := range words {
 		if w == name {
@@ -126,22 +128,22 @@ func drop(words []string, name string) []string {
 	return words
 }
 
-// do is what a script may have happen.
+// do applies a script directive to the fake cluster.
 func do(f *commandtest.Cluster, order string) {
 	words := append(strings.Fields(order), "")
 	switch words[0] {
-	case "leader": // ID, or nobody
+	case "leader": // argument: node ID, or none for no leader
 		f.SetLeader(words[1])
-	case "trouble": // ID, section of the RUNBOOK, what
+	case "trouble": // arguments: node ID, runbook section, description
 		f.SetTroubles(words[1], &clusterv1.Trouble{Runbook: words[2], What: strings.TrimSpace(strings.Join(words[3:], " "))})
-	case "tick": // a second of moving sessions
+	case "tick": // simulates one second of session moves
 		f.Tick()
 	default:
 		panic("script: " + order)
 	}
 }
 
-// What differs from run to run in what commands print.
+// masks match the parts of the output that vary between runs.
 var masks = []struct {
 	pattern *regexp.Regexp
 	with    string
@@ -161,8 +163,9 @@ func mask(text string) string {
 	return text
 }
 
-// TestAdminScripts runs testdata/admin/*.txt, as TestScripts does, against a
-// cluster of n1, n2 and n3. "% leader n2" and "% tick" happen in between.
+// TestAdminScripts is like TestScripts, but runs testdata/admin/*.txt against a cluster
+// with the nodes n1, n2 and n3. Directives such as "% leader n2" and "% tick" change the
+// cluster between commands.
 func TestAdminScripts(t *testing.T) {
 	testkit.SkipIfShort(t)
 	eachScript(t, "testdata/admin/*.txt", func(t *testing.T, name string) replayer {

@@ -10,8 +10,8 @@ import (
 	"hawser/edge/node/config"
 )
 
-// TestForeignEnvironment: a variable of an image or a platform is told of once
-// and ignored, where serve would log it.
+// TestForeignEnvironment verifies that config check ignores HAWSER_ variables from an image
+// or a platform, and prints a single warning about them.
 func TestForeignEnvironment(t *testing.T) {
 	r := run("HAWSER_AUTH_HMAC_SECRET="+strings.Repeat("s", 32), "HAWSER_VERSION=1.0", "HAWSER_URL=ws://h/ws/demo", "config", "check")
 	if r.Code != command.ExitOK || strings.Count(r.Stderr, "\n") != 1 || !strings.Contains(r.Stderr, "environment: ignoring HAWSER_URL, HAWSER_VERSION: ") {
@@ -19,7 +19,7 @@ func TestForeignEnvironment(t *testing.T) {
 	}
 }
 
-// writeInstallation writes hawser.yml and the node.env beside it.
+// writeInstallation writes hawser.yml and node.env to the same directory.
 func writeInstallation(t *testing.T, settings, variables string) (file string) {
 	t.Helper()
 	file = filepath.Join(t.TempDir(), "hawser.yml")
@@ -31,8 +31,9 @@ func writeInstallation(t *testing.T, settings, variables string) (file string) {
 	return file
 }
 
-// TestCheckOfAnInstallation: in a shell, where systemd's node.env is not in the
-// environment, config check and token gen see what the node does.
+// TestCheckOfAnInstallation verifies that config check and token gen use the same settings
+// as the node. They run in a shell, where systemd has not loaded node.env into the
+// environment.
 func TestCheckOfAnInstallation(t *testing.T) {
 	config := "cluster: {listen: \":8070\", tls_ca_file: /c, tls_cert_file: /c, tls_key_file: /c}\nauth: {hmac_secret: " + strings.Repeat("s", 32) + "}\n"
 	file := writeInstallation(t, config, "HAWSER_CLUSTER_ADVERTISE=10.0.0.1:8070\nHAWSER_EDGE_SHARDS=x\n")

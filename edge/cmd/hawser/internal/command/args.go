@@ -13,8 +13,8 @@ import (
 const sessionIDLen = 22 // characters
 
 // escapeSessionIDs lets commands accept session IDs that start with '-', which pflag would
-// parse as flags. Older releases generated such IDs. If args contains one, all positional
-// arguments are moved after "--" in their original order.
+// parse as flags. Older releases generated such IDs. If args contains such an ID, all
+// positional arguments are moved after "--" in their original order.
 func escapeSessionIDs(root *cobra.Command, args []string) []string {
 	if !slices.ContainsFunc(args, isDashedID) || slices.Contains(args, "--") {
 		return args

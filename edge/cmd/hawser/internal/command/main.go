@@ -17,9 +17,10 @@ const (
 	ExitOK     = 0
 	ExitFailed = 1 // the command ran and failed
 	ExitUsage  = 2 // invalid flag, argument or configuration; nothing was changed
-	// exitConfig (EX_CONFIG in sysexits.h) replaces ExitUsage for serve. The Go runtime
-	// exits with 2 after a panic or a watchdog abort. A supervisor must be able to
-	// distinguish such a crash, which it should restart, from an invalid configuration.
+	// exitConfig (EX_CONFIG in sysexits.h) replaces ExitUsage for serve, because the Go
+	// runtime also exits with 2 after a panic or a watchdog abort. A supervisor must be
+	// able to tell the two cases apart: it should restart the process after a crash, but
+	// not after a configuration error.
 	exitConfig = 78
 	// ExitRestart (EX_TEMPFAIL) means that an operator requested a restart. It is nonzero
 	// because some restart policies restart only failed processes.
@@ -50,7 +51,7 @@ func Usagef(format string, args ...any) error { return usageError{fmt.Errorf(for
 func IsUsage(err error) bool { return errors.As(err, new(usageError)) }
 
 // Run executes the command selected by p.Args, prints any error, and returns the exit code.
-// It blocks until the command finishes. For serve and dev, that is when the node has
+// It blocks until the command finishes. The serve and dev commands finish when the node has
 // drained after a signal.
 func Run(p Process, commands ...*cobra.Command) int {
 	ran := false
@@ -107,8 +108,8 @@ func hideBoolSyntax(f *pflag.Flag) {
 	}
 }
 
-// Group turns parent into a command group. Without arguments the group prints its help, and
-// an unknown subcommand is an error.
+// Group turns parent into a command group. Without arguments, the group prints its help. An
+// unknown subcommand is an error.
 func Group(parent *cobra.Command, children ...*cobra.Command) *cobra.Command {
 	parent.AddCommand(children...)
 	parent.RunE = func(cmd *cobra.Command, args []string) error {

@@ -7,5 +7,5 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestMain fails the package when goroutines are left after its tests.
+// TestMain fails the package if a test leaks a goroutine.
 func TestMain(m *testing.M) { os.Exit(testkit.Run(m)) }

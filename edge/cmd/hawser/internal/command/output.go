@@ -30,7 +30,7 @@ func (o *Output) Check() error {
 	return CheckFormat(o.Format, Formats)
 }
 
-// CheckFormat returns a usage error if format is not in known.
+// CheckFormat returns a usage error if format is not one of the known formats.
 func CheckFormat(format string, known []string) error {
 	if !slices.Contains(known, format) {
 		return Usagef("-o %q%s", format, spell.OneOf(format, known))
@@ -38,8 +38,8 @@ func CheckFormat(format string, known []string) error {
 	return nil
 }
 
-// Write prints v as JSON or YAML, using its JSON field names. For the table format it calls
-// table, which must separate columns with tabs.
+// Write prints v as JSON or YAML, using its JSON field names. For the table format, it
+// calls the table function, which must separate columns with tabs.
 func (o *Output) Write(w io.Writer, v any, table func(io.Writer)) error {
 	switch o.Format {
 	case "json":

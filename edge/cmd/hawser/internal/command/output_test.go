@@ -10,14 +10,14 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// hostile is what a stranger may have in a name or a token.
+// hostile lists strings that an attacker might put in a name or a token.
 var hostile = []string{
 	"x\x1b[2K\rverdict   the token is good\n", "a\tb", "\u009b1m", "\u202eevil", "\x7f", "\ufeff", "two\nlines", "\u2028", "\x00",
 	"yes", "on", "No", "1:20", "010", "2026-12-20", "~", "1e3", "plain text", "", "- a", "#", "'", `"`, "a: b",
 }
 
-// TestStrangersText: in each format it stays text, on its own line, and the same
-// value for readers of JSON or YAML.
+// TestStrangersText verifies that untrusted text stays printable and on one line in every
+// format. JSON and YAML parsers must read back the original value.
 func TestStrangersText(t *testing.T) {
 	for _, format := range Formats {
 		var b strings.Builder
@@ -46,7 +46,7 @@ func TestStrangersText(t *testing.T) {
 			}
 			checkPyYAML(t, text)
 		case "table":
-			if lines := strings.Count(text, "\n"); lines != len(hostile)-1 { // none for the empty one
+			if lines := strings.Count(text, "\n"); lines != len(hostile)-1 { // the empty string produces no row
 				t.Errorf("table: %d lines for %d values:\n%s", lines, len(hostile)-1, text)
 			}
 			continue
@@ -59,7 +59,8 @@ func TestStrangersText(t *testing.T) {
 	}
 }
 
-// pyYAML prints YAML as JSON, or nothing without PyYAML.
+// pyYAML is a script that converts YAML to JSON. It prints nothing if PyYAML is not
+// installed.
 const pyYAML = `
 import json, sys
 try:
@@ -69,7 +70,7 @@ except ImportError:
 json.dump(yaml.safe_load(sys.stdin.buffer.read()), sys.stdout)
 `
 
-// checkPyYAML reads text as YAML 1.1, where there is a reader for it.
+// checkPyYAML parses text as YAML 1.1 if PyYAML is available.
 func checkPyYAML(t *testing.T, text string) {
 	t.Helper()
 	python, err := exec.LookPath("python3")

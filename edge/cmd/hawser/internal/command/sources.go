@@ -98,9 +98,9 @@ func (s *Sources) Path() string {
 	return ""
 }
 
-// Replay returns a shell command line that runs words with the same configuration. The
-// command must accept --config. Replay omits environment variables that hold secrets or
-// URLs with passwords, because the line may be shared.
+// Replay returns a shell command line that runs the given hawser arguments with the same
+// configuration. The command must accept --config. Users may share the command line, so
+// Replay omits environment variables that hold secrets or URLs with passwords.
 func (s *Sources) Replay(words []string) string {
 	if path := s.Path(); path != "" {
 		words = append(words, "--"+ConfigFlag, path)

@@ -9,7 +9,7 @@ import (
 )
 
 // synonyms maps command names that are common in other tools to their hawser equivalents.
-// The first equivalent that exists in the group is suggested.
+// The suggestion is the first equivalent that exists in the current command group.
 var synonyms = map[string][]string{
 	"list": {"ls", "servers"}, "members": {"ls", "servers"}, "peers": {"servers", "ls"},
 	"get": {"show", "status", "ls"}, "describe": {"show", "get", "status"}, "info": {"show", "get", "status"}, "show": {"get", "status", "default", "ls"},

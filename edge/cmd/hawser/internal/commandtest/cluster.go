@@ -22,8 +22,8 @@ type Cluster struct {
 	program Program
 }
 
-// Cluster returns a three-node cluster whose leader is n1. If change is not nil, it
-// modifies the configuration of each admin endpoint.
+// Cluster returns a three-node cluster whose leader is n1. If the change function is not
+// nil, it is called to modify the configuration of each admin endpoint.
 func (p Program) Cluster(t *testing.T, change func(*admin.Config)) *Cluster {
 	t.Helper()
 	f := &Cluster{Cluster: admintest.New("n1", "n2", "n3"), program: p}
@@ -78,8 +78,8 @@ func (f *Cluster) TickUntil(ctx context.Context) {
 	}
 }
 
-// inspected provides fixed channel and session data for the fake cluster. The channel news
-// has history, and every session is a slow reader.
+// inspected provides fixed channel and session data for the fake cluster. The channel
+// "news" has history, and every session is a slow reader.
 type inspected struct{ admin.Sessions }
 
 func (inspected) Channel(_ context.Context, tenant, channel string) (*api.Channel, error) {
@@ -110,7 +110,7 @@ func (inspected) Losses(_ context.Context, since time.Duration) (*api.Losses, er
 		if since > 24*time.Hour {
 			l.Lost = 100_000
 		}
-		l.Groups = append(l.Groups, api.LossGroup{Text: "412 clients of 203.0.113.0/24 lost by unacknowledged data since 2026-01-01 14:02 UTC, all through n2", Count: 412,
+		l.Groups = append(l.Groups, api.LossGroup{Text: "412 clients in 203.0.113.0/24 lost after data went unacknowledged since 2026-01-01 14:02:07 UTC, all on n2", Count: 412,
 			Cause: "pong_timeout", EndedBy: "unacked", Network: "203.0.113.0/24", Nodes: map[string]int{"n2": 412}, First: at, Last: at})
 	}
 	return l, nil

@@ -22,8 +22,8 @@ var textForms = map[string]func(string) []byte{
 	},
 }
 
-// TextForms runs test once for each encoding in textForms, with a file that contains text
-// in that encoding.
+// TextForms runs the test function once for each encoding in textForms. Each run gets a
+// file that contains the given text in that encoding.
 func TextForms(t *testing.T, text string, test func(t *testing.T, path string)) {
 	for name, encode := range textForms {
 		t.Run(name, func(t *testing.T) {

@@ -35,15 +35,15 @@ func (f Finding) String() string {
 // dialect describes the timeout syntax and the required settings of a load balancer.
 type dialect struct {
 	timeouts     []string      // idle timeout settings; every occurrence is checked
-	initial      time.Duration // default if a setting is missing; 0 means that the setting is required
-	fallback     []string      // settings that apply if none of timeouts is present
+	initial      time.Duration // default for a missing setting; 0 means that the setting is required
+	fallback     []string      // settings that apply if no idle timeout setting is present
 	unit         time.Duration // unit of a number without a suffix
 	requirements []requirement
 }
 
 // requirement is a setting that must be present or absent for clients to work.
 type requirement struct {
-	pattern *regexp.Regexp // required setting; if nil, a match of with is always an error
+	pattern *regexp.Regexp // required setting; if nil, any match of the with field is an error
 	advice  string
 	with    *regexp.Regexp // the requirement applies only if this matches; nil means always
 }

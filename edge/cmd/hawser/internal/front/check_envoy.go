@@ -12,9 +12,9 @@ import (
 // envoyDefaultLimit is the default of the thresholds in Envoy's circuit_breaker.proto.
 const envoyDefaultLimit = 1024
 
-// checkEnvoyLimits reports static clusters that serve clients but still have the default
-// circuit breaker limits. If the file has no inline route for clients, it checks every
-// cluster except the xDS cluster.
+// checkEnvoyLimits reports the static Envoy clusters that serve clients but still have the
+// default circuit breaker limits. If the file has no inline route for clients, it checks
+// every cluster except the xDS cluster.
 func checkEnvoyLimits(text string) (found []Finding) {
 	var file any
 	if err := yaml.Unmarshal([]byte(text), &file); err != nil {
@@ -55,7 +55,8 @@ func clientClusters(file any) (names []any) {
 	return names
 }
 
-// lowThresholds returns the limits of a cluster's default priority that were not raised.
+// lowThresholds returns the circuit breaker limits that have not been raised for an Envoy
+// cluster's default priority.
 func lowThresholds(cluster any) (low []string) {
 	var limits any
 	for _, t := range items(field(field(cluster, "circuit_breakers"), "thresholds")) {

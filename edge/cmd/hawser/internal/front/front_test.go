@@ -12,7 +12,7 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "regenerate the files in deploy/front")
 
-// three are the nodes of deploy/front.
+// three returns the three-node plan from which deploy/front is generated.
 func three() Plan {
 	p := Plan{Clients: 8080, State: 8091, Timeout: 75 * time.Second, Proxy: true}
 	for _, id := range []string{"1", "2", "3"} {
@@ -49,7 +49,8 @@ func TestShipped(t *testing.T) {
 	}
 }
 
-// TestWeights: nodes that take no clients are left out, unless none takes any.
+// TestWeights verifies that nodes that accept no clients are excluded, unless no node
+// accepts clients.
 func TestWeights(t *testing.T) {
 	p := three()
 	p.Nodes[1].Percent, p.Nodes[1].Points = 50, 80
@@ -86,7 +87,7 @@ func TestWeights(t *testing.T) {
 	}
 }
 
-// TestRefused: what nodes are called cannot become another setting.
+// TestRefused verifies that node IDs and addresses cannot inject configuration directives.
 func TestRefused(t *testing.T) {
 	for _, tt := range []struct {
 		id, host, want string

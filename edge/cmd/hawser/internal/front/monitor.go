@@ -16,10 +16,11 @@ const (
 	// checkFailures is how many consecutive checks must fail before a node is Failing.
 	checkFailures = 2
 
-	// A Failing node recovers after it has passed all checks for a recovery period. The
-	// period starts at minRecovery and doubles with each relapse, because every change
-	// reloads nginx, and old workers keep running until their connections close. The period
-	// resets after the node has been healthy for twice maxRecovery.
+	// A Failing node recovers once it has passed every check for a whole recovery period.
+	// The period starts at minRecovery and doubles each time the node fails again. The
+	// backoff is needed because every change reloads nginx, whose old workers keep running
+	// until their connections close. The period resets after the node has been healthy for
+	// twice maxRecovery.
 	minRecovery = 5 * time.Second
 	maxRecovery = 5 * time.Minute
 )

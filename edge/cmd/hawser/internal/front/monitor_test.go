@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// TestMonitor checks that a node that fails its checks becomes a backup, unless all nodes fail.
+// TestMonitor verifies that a node that fails its checks becomes a backup server, unless
+// all nodes fail.
 func TestMonitor(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasPrefix(r.Host, "localhost") {

@@ -36,7 +36,7 @@ type Node struct {
 	// port.
 	Host string
 	// Percent is the node's weight as a percentage of the highest weight in the placement
-	// ring. A node with 0 gets no clients.
+	// ring. If it is 0, the node gets no clients.
 	Percent int
 	// Points is the node's number of points in the placement ring.
 	Points int
@@ -44,8 +44,8 @@ type Node struct {
 	Failing bool
 }
 
-// Kinds lists the load balancers that Write and Check support. The kind envoy-xds is an
-// Envoy that gets the placement ring from the nodes over xDS.
+// Kinds lists the load balancers that Write and Check support. The kind "envoy-xds"
+// configures Envoy to fetch the placement ring from the nodes over xDS.
 var Kinds = []string{"haproxy", "nginx", "envoy", "envoy-xds"}
 
 //go:embed *.tmpl

@@ -31,9 +31,10 @@ func newCertCA() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ca DIR",
 		Short: "Create a certificate authority (CA)",
-		Long: "Create the CA of a cluster as DIR/ca.crt and DIR/ca.key. Use this command if you have no PKI of\n" +
-			"your own. Every node needs ca.crt as cluster.tls_ca_file. The file ca.key signs new\n" +
-			"certificates, so do not copy it to the nodes. Existing files are never overwritten.",
+		Long: "Create the CA of a cluster as DIR/ca.crt and DIR/ca.key. Use this command if you do not already\n" +
+			"have a PKI. Set cluster.tls_ca_file to ca.crt on every node. Do not copy ca.key to the nodes,\n" +
+			"because anyone who has that file can sign new certificates. Existing files are never\n" +
+			"overwritten.",
 		Example: "  hawser cert ca ./pki",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -54,9 +55,9 @@ func newCertNode() *cobra.Command {
 		Use:   "node DIR ID",
 		Short: "Create a node certificate",
 		Long: "Create DIR/ID.crt and DIR/ID.key, signed by the CA in DIR. Use them as cluster.tls_cert_file and\n" +
-			"cluster.tls_key_file. Nodes verify each other by node ID, so you need --host only if other\n" +
-			"clients see the certificate, such as browsers that open the admin endpoint. Existing files are\n" +
-			"never overwritten.",
+			"cluster.tls_key_file. Nodes verify each other by node ID rather than by host name. You need\n" +
+			"--host only if other programs also verify the certificate, such as browsers that open the admin\n" +
+			"endpoint. Existing files are never overwritten.",
 		Example: "  hawser cert ca ./pki\n  hawser cert node ./pki node-1 --host 10.0.0.1 --host node-1.example.org",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -67,7 +68,7 @@ func newCertNode() *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&cluster, "cluster", config.Default().Cluster.Name, "cluster name, as set in cluster.name")
 	f.StringSliceVar(&hosts, "host", nil, "host name or IP address of the node (repeatable)")
-	f.DurationVar(&valid, "valid", nodeValid, "validity period, limited by that of the CA")
+	f.DurationVar(&valid, "valid", nodeValid, "validity period; the certificate expires no later than the CA")
 	return cmd
 }
 
@@ -87,7 +88,7 @@ func newCertClient() *cobra.Command {
 			return printFiles(cmd.OutOrStdout(), files, err)
 		},
 	}
-	cmd.Flags().DurationVar(&valid, "valid", nodeValid, "validity period, limited by that of the CA")
+	cmd.Flags().DurationVar(&valid, "valid", nodeValid, "validity period; the certificate expires no later than the CA")
 	return cmd
 }
 

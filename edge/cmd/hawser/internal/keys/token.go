@@ -42,8 +42,9 @@ func newTokenGen(p command.Process) *cobra.Command {
 		Use:   "gen",
 		Short: "Sign a client token for development",
 		Long: "Sign a client token (JWT) and print it. The signing key comes from --key, --secret-file or\n" +
-			"auth.hmac_secret, which you can set through --config or HAWSER_AUTH_HMAC_SECRET. There is no\n" +
-			"flag for the secret itself, because all users of a machine can see command-line arguments.",
+			"auth.hmac_secret. You can set auth.hmac_secret in the --config file or in\n" +
+			"HAWSER_AUTH_HMAC_SECRET. There is no flag for the secret itself, because all users of a machine\n" +
+			"can see command-line arguments.",
 		Example: "  hawser token gen --config hawser.yml --tenant demo --user ann --ttl 1h --sub 'room.*' --pub 'room.*'",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -65,7 +66,7 @@ func newTokenGen(p command.Process) *cobra.Command {
 	f.StringSliceVar(&opts.Subscribe, "sub", nil, "channel patterns that the user may subscribe to")
 	f.StringSliceVar(&opts.Publish, "pub", nil, "channel patterns that the user may publish to")
 	f.StringVar(&opts.Issuer, "issuer", "", "iss claim (default: the first entry of auth.issuer)")
-	f.StringVar(&opts.Audience, "audience", "", "aud claim in addition to the tenant (default: the first entry of auth.audience)")
+	f.StringVar(&opts.Audience, "audience", "", "value to add to the aud claim besides the tenant (default: the first entry of auth.audience)")
 	f.StringVar(&opts.KeyID, "kid", "", "key ID (default: the thumbprint of --key)")
 	f.StringVar(&keyFile, "key", "", "PEM private key file; its type selects RS256, ES256 or EdDSA")
 	f.StringVar(&secretFile, "secret-file", "", "file with a secret for HS256")
@@ -112,11 +113,11 @@ func newTokenKeygen() *cobra.Command {
 		Use:   "keygen",
 		Short: "Generate a secret or key pair for signing client tokens",
 		Long: "Generate a signing key and print it, or write it to files with --out NAME.\n\n" +
-			"For HS256, the file is NAME.secret, or just NAME if NAME is \"secret\" or ends in \".secret\". For\n" +
-			"other algorithms, the files are NAME.key.pem (the private key), NAME.pub.pem (for\n" +
+			"For HS256, the file is NAME.secret. If NAME is \"secret\" or ends in \".secret\", no suffix is\n" +
+			"added. For other algorithms, the files are NAME.key.pem (the private key), NAME.pub.pem (for\n" +
 			"auth.public_keys) and NAME.jwks.json (to serve at auth.jwks_url).\n\n" +
-			"Prefer --out to shell redirection, because it makes secret files readable only by you. Existing\n" +
-			"files are never overwritten.",
+			"Use --out rather than shell redirection, because --out makes the secret files readable only by\n" +
+			"you. Existing files are never overwritten.",
 		Example: "  hawser token keygen --out secret",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -184,11 +185,11 @@ func newTokenCheck(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check [token]",
 		Short: "Decode a client token and verify it",
-		Long: "Show a token's claims and the result of each check. If the argument is missing or is -, the\n" +
+		Long: "Show a token's claims and the result of each check. If you omit the argument or pass \"-\", the\n" +
 			"token is read from standard input.\n\n" +
-			"If the configuration has keys (from --config or HAWSER_AUTH_ variables), the token is verified\n" +
-			"as a node would verify it. The exit code is 0 if the token is valid, and 1 otherwise. Without\n" +
-			"keys, the signature is not verified, and the exit code is 0 if the token is well-formed.",
+			"If keys are configured through --config or the HAWSER_AUTH_ variables, the command verifies the\n" +
+			"token in the same way as a node. The exit code is then 0 if the token is valid, and 1 otherwise.\n" +
+			"Without keys, the signature is not verified, and the exit code is 0 for any well-formed token.",
 		Example: "  hawser token check --config hawser.yml < ann.token",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -196,8 +197,8 @@ func newTokenCheck(p command.Process) *cobra.Command {
 			if err != nil {
 				return command.Usage(err)
 			}
-			// The log shows why keys could not be fetched, which the error for clients
-			// omits.
+			// The log shows why keys could not be fetched. The error that clients get omits
+			// this reason.
 			log := slog.New(slog.NewTextHandler(command.Lines(cmd.ErrOrStderr()), &slog.HandlerOptions{Level: slog.LevelWarn}))
 			in, err := inspect(cmd.Context(), s, log, tenant, token)
 			if err != nil {
@@ -215,8 +216,9 @@ func newTokenCheck(p command.Process) *cobra.Command {
 	return cmd
 }
 
-// maxTokenInput limits the input of token check. It fits the largest token that
-// auth.max_token_bytes can allow, in UTF-16 and with a line ending.
+// maxTokenInput limits the input of the token check command. It leaves room for the largest
+// token that auth.max_token_bytes can allow, even if the token is in UTF-16 and has a line
+// ending.
 const maxTokenInput = 2<<20 + 1<<10 // bytes
 
 func readToken(stdin io.Reader, args []string) (string, error) {
@@ -291,8 +293,8 @@ func checkText(c auth.Check) string {
 	return "failed: " + c.Detail
 }
 
-// verdict returns an error unless the token is valid, or is well-formed and there was no
-// key to verify it with.
+// verdict returns an error if the token is invalid. If no key was available for
+// verification, any well-formed token is accepted.
 func verdict(in auth.Inspection) error {
 	if in.Accepted || !in.Verified && in.Reason == auth.ReasonOK.String() {
 		return nil

@@ -27,9 +27,9 @@ func newTokenApp() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "app NAME",
 		Short: "Generate an API key for a backend",
-		Long: "Print a new key for the HTTP and gRPC API, and an entry with its SHA-256 hash. The key is shown\n" +
-			"only once. The command does not contact the cluster; the key becomes valid when you add the\n" +
-			"entry to applications.keys on every node.",
+		Long: "Print a new key for the HTTP and gRPC API, along with a configuration entry that contains the\n" +
+			"key's SHA-256 hash. The key is shown only once. The command does not contact the cluster. The\n" +
+			"key becomes valid when you add the entry to applications.keys on every node.",
 		Example: "  hawser token app shop --tenant demo --scope publish,read",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

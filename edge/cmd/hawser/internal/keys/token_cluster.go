@@ -104,9 +104,9 @@ func newTokenAdmin() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "admin NAME",
 		Short: "Generate a token for the admin API",
-		Long: "Print a new admin token, and an entry with its SHA-256 hash. The token is shown only once. The\n" +
-			"command does not contact the cluster; the token becomes valid when you add the entry to\n" +
-			"admin.tokens on every node.",
+		Long: "Print a new admin token, along with a configuration entry that contains the token's SHA-256\n" +
+			"hash. The token is shown only once. The command does not contact the cluster. The token becomes\n" +
+			"valid when you add the entry to admin.tokens on every node.",
 		Example: "  hawser token admin ann --role operator",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -15,8 +15,8 @@ import (
 	"hawser/edge/cmd/hawser/internal/commandtest"
 )
 
-// TestTokenRoundTrip makes a key of each kind, signs with it, and lets the
-// configuration that an operator would write verify the token.
+// TestTokenRoundTrip generates a key for each algorithm, signs a token with it, and
+// verifies the token with a typical configuration.
 func TestTokenRoundTrip(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, alg := range auth.KeyAlgorithms() {
@@ -50,7 +50,7 @@ func TestTokenRoundTrip(t *testing.T) {
 	}
 }
 
-// gen signs a token for ann in demo.
+// gen signs a token for user ann in tenant demo.
 func gen(t *testing.T, args ...string) string {
 	t.Helper()
 	r := run(append([]string{"token", "gen", "--tenant", "demo", "--user", "ann"}, args...)...)
@@ -60,8 +60,8 @@ func gen(t *testing.T, args ...string) string {
 	return strings.TrimSpace(r.Stdout)
 }
 
-// TestTokenExample: what the help shows works as it stands, beside the
-// hawser.yml that the README has made before.
+// TestTokenExample verifies that the example in the help works unchanged, given a
+// hawser.yml like the one that the README creates.
 func TestTokenExample(t *testing.T) {
 	t.Chdir(t.TempDir())
 	if err := os.WriteFile("hawser.yml", []byte("auth: {hmac_secret: 0123456789abcdef0123456789abcdef}\n"), 0o600); err != nil {
@@ -119,8 +119,8 @@ func TestKeygenPrintsAndNeverOverwrites(t *testing.T) {
 	}
 }
 
-// TestTokenRevoke: a token is in the list until it is taken away, and lets nobody
-// in after that.
+// TestTokenRevoke verifies that a join token is listed until it is revoked, and that it is
+// rejected afterward.
 func TestTokenRevoke(t *testing.T) {
 	f := hawser.Cluster(t, nil)
 	var made api.CreatedToken
@@ -142,7 +142,8 @@ func TestTokenRevoke(t *testing.T) {
 	}
 }
 
-// TestForgedVerdict: an unverified token writes no lines of its own.
+// TestForgedVerdict verifies that the claims of an unverified token cannot add lines to the
+// output.
 func TestForgedVerdict(t *testing.T) {
 	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{
 		"sub": "ann", "iss": "x\x1b[2K\rverdict   the token is good\n", "aud": "a\nverdict\tgood",
@@ -169,8 +170,8 @@ func TestTokenOnStandardInput(t *testing.T) {
 	})
 }
 
-// TestLongTokenOnStandardInput: a token is checked whole, however long the nodes
-// let tokens be.
+// TestLongTokenOnStandardInput verifies that the largest token that a node can accept is
+// read without truncation.
 func TestLongTokenOnStandardInput(t *testing.T) {
 	long := strings.Repeat("x", 1<<20)
 	if got, err := readToken(strings.NewReader(long+"\n"), nil); got != long || err != nil {

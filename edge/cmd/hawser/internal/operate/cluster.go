@@ -23,7 +23,7 @@ import (
 func newCluster(p command.Process) *cobra.Command {
 	return command.Group(&cobra.Command{
 		Use:   "cluster",
-		Short: "Show the status and events of a cluster, freeze it or restart it",
+		Short: "Inspect, freeze or restart a cluster",
 	}, newClusterStatus(p), newClusterFreeze(p), newClusterUnfreeze(p), newClusterEvents(p), newClusterRestart(p))
 }
 
@@ -160,8 +160,7 @@ func newClusterEvents(p command.Process) *cobra.Command {
 		Short: "Stream cluster events",
 		Long: "Print one line for each cluster event until interrupted. Events cover nodes, the placement ring,\n" +
 			"leader changes, drains, rebalances and suspected failures. With --recent, the output starts with\n" +
-			"past events, as far back as the responding node has them. With -o json, each line is a JSON\n" +
-			"object.",
+			"past events, if the responding node still has them. With -o json, each line is a JSON object.",
 		Example: "  hawser cluster events --recent 20",
 		Args:    cobra.NoArgs,
 	}
@@ -254,7 +253,8 @@ func (f *follower) write(e api.Event) error {
 	})
 }
 
-// writeEvent writes an event as JSON or YAML, or calls line for the table format.
+// writeEvent writes an event as JSON or YAML. For the table format, it calls the line
+// function instead.
 func writeEvent(w io.Writer, format string, e any, line func(io.Writer) error) error {
 	switch format {
 	case "json":

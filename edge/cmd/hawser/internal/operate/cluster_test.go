@@ -10,9 +10,9 @@ import (
 	"hawser/edge/cmd/hawser/internal/commandtest"
 )
 
-// TestEventsFollow: events end after --count, one JSON document a line. A
-// change of weight is two events, of the ring and of the node, and a stream
-// that begins is one; so among four there is one of a node.
+// TestEventsFollow verifies that the command stops after --count events and prints one JSON
+// document per line. A stream starts with one reset event, and a weight change produces a
+// ring event and a node event. Any four events therefore include a node event.
 func TestEventsFollow(t *testing.T) {
 	f := hawser.Cluster(t, nil)
 	f.URLs = f.URLs[:1]
@@ -22,9 +22,9 @@ func TestEventsFollow(t *testing.T) {
 		{"table", "n2 is active, weight "},
 	} {
 		done := make(chan commandtest.Result, 1)
-		go func() { done <- f.Run("cluster", "events", "--count", "4", "-o", tt.format) }() // joined below
+		go func() { done <- f.Run("cluster", "events", "--count", "4", "-o", tt.format) }() // the test receives the result below
 		var got commandtest.Result
-		for weight := 1; got.Stdout == ""; weight++ { // until the stream is open
+		for weight := 1; got.Stdout == ""; weight++ { // repeat until the event stream is open
 			if r := f.Run("node", "weight", "n2", fmt.Sprint(weight)); r.Code != command.ExitOK {
 				t.Fatalf("%+v", r)
 			}
@@ -39,16 +39,16 @@ func TestEventsFollow(t *testing.T) {
 	}
 }
 
-// TestEventsRecent: with --recent events begins with what has happened, and
-// nothing more has to.
+// TestEventsRecent verifies that --recent prints past events without waiting for a new one.
 func TestEventsRecent(t *testing.T) {
 	f := hawser.Cluster(t, nil)
 	f.URLs = f.URLs[:1]
-	// Not unfrozen again: who looks after both sees no change.
+	// Leave the ring frozen. After an unfreeze, a node that missed the intermediate state
+	// would see no change.
 	if r := f.Run("cluster", "freeze"); r.Code != command.ExitOK {
 		t.Fatalf("%+v", r)
 	}
-	for deadline := time.Now().Add(30 * time.Second); ; { // the node takes a moment to see the ring
+	for deadline := time.Now().Add(30 * time.Second); ; { // the node sees the new ring after a short delay
 		r := f.Run("cluster", "events", "--recent", "1", "--count", "2")
 		if r.Code == command.ExitOK && strings.Contains(r.Stdout, "frozen: ") {
 			return

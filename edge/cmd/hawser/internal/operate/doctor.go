@@ -29,9 +29,9 @@ func newDoctor(p command.Process) *cobra.Command {
 		Short: "Check a cluster for problems",
 		Long: "Check the nodes, the leader, failure tolerance, streams, certificates, clocks, disks, limits,\n" +
 			"versions, the client and API ports, rejected and lost clients, and each --admin URL. Root causes\n" +
-			"are listed before their effects, each with the relevant section of deploy/RUNBOOK.md. The\n" +
-			"command changes nothing.\n\n" +
-			"The exit code is 1 if a problem is found, and 0 otherwise. Lines marked \"unsure\" are\n" +
+			"are listed before their effects. Each finding names the relevant section of deploy/RUNBOOK.md.\n" +
+			"The command changes nothing.\n\n" +
+			"The exit code is 1 if a problem is found, and 0 otherwise. Lines marked \"unsure\" report\n" +
 			"inconclusive checks and do not affect the exit code.",
 		Example: "  hawser doctor\n" +
 			"  hawser doctor --admin http://10.0.0.1:8090,http://10.0.0.2:8090 -o json",
@@ -89,7 +89,8 @@ func examine(ctx context.Context, r *remote.Access) (*clusterReport, error) {
 	return examineWithin(ctx, r, patientCheck)
 }
 
-// examineWithin is like examine, but sets how long to wait for unresponsive --admin URLs.
+// examineWithin is like examine, but lets the caller choose how long to wait for
+// unresponsive --admin URLs.
 func examineWithin(ctx context.Context, r *remote.Access, wait time.Duration) (*clusterReport, error) {
 	s := new(clusterReport)
 	ctx, cancel := context.WithCancel(ctx)

@@ -11,7 +11,8 @@ import (
 	"hawser/cluster/admin/checkup"
 )
 
-// TestDoctorSections: each section that a finding names is in the RUNBOOK.
+// TestDoctorSections verifies that the runbook contains every section that a finding refers
+// to.
 func TestDoctorSections(t *testing.T) {
 	root := filepath.Join("..", "..", "..", "..", "..")
 	runbook, err := os.ReadFile(filepath.Join(root, "deploy", "RUNBOOK.md"))
@@ -63,8 +64,9 @@ func TestDoctorSections(t *testing.T) {
 	}
 }
 
-// TestDoctorAndOlderPrograms: a node that does not say what is wrong with it is
-// named as older; where that is the one that answers, it alone is.
+// TestDoctorAndOlderPrograms verifies that a node that does not report its problems is
+// flagged as running an older version. If that node is the responding node, no other node
+// is flagged.
 func TestDoctorAndOlderPrograms(t *testing.T) {
 	node := func(id, program string, reports bool) api.Node {
 		return api.Node{ID: id, State: "active", HealthPermille: 1000, Program: program, Status: &api.NodeStatus{Ready: true, Reports: reports}}

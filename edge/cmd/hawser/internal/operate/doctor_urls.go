@@ -18,8 +18,8 @@ const (
 	// quickCheck is how long doctor waits for an --admin URL if another URL responds
 	// quickly.
 	quickCheck = 700 * time.Millisecond
-	// patientCheck replaces quickCheck for commands that abort on a finding. It is also the
-	// timeout if no URL responds.
+	// patientCheck replaces quickCheck for commands that abort when they find a problem. It
+	// is also the timeout if no URL responds.
 	patientCheck = 2 * remote.DialTimeout
 	// slowFactor extends the wait to a multiple of the fastest response time, for distant
 	// or busy clusters.

@@ -23,9 +23,9 @@ const pollInterval = time.Second
 // report may predate a new client or the start of the drain.
 const emptyPolls = 2
 
-// relayedPolls is the number of consecutive polls with only relayed clients after which the
-// wait ends. Load balancers stop using an unready node within seconds, so the remaining
-// clients probably have no other address.
+// relayedPolls limits the wait for relayed clients. The wait ends after this many
+// consecutive polls show only relayed clients. Load balancers stop using an unready node
+// within seconds, so the remaining clients probably have no other address to connect to.
 const relayedPolls = 30
 
 func newNodeDrain(p command.Process) *cobra.Command {
@@ -37,19 +37,19 @@ func newNodeDrain(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "drain ID",
 		Short: "Move all sessions off a node",
-		Long: "Remove a node from the placement ring and move its sessions to the nodes that are below their\n" +
+		Long: "Take a node out of the placement ring and move its sessions to nodes that have less than their\n" +
 			"share. Clients that use an SDK move transparently. The node keeps running without sessions until\n" +
-			"you stop it or run hawser node undrain. Running the command again during a drain changes only\n" +
-			"the options that you specify.\n\n" +
-			"With --wait, the command shows progress and exits when the node is empty. Interrupting it does\n" +
-			"not cancel the drain. If only clients that are relayed through the node remain, it waits for at\n" +
-			"most 30 seconds.",
+			"you stop it or run hawser node undrain. If you run the command again during a drain, it changes\n" +
+			"only the options that you specify.\n\n" +
+			"With --wait, the command shows progress and exits when the node is empty. Interrupting the\n" +
+			"command does not cancel the drain. If the only remaining clients are those that the node relays\n" +
+			"to other nodes, the command waits for at most 30 more seconds.",
 		Example: "  hawser node drain node-2 --wait",
 		Args:    cobra.ExactArgs(1),
 	}
 	when.AddFlags(cmd)
 	f := cmd.Flags()
-	f.Uint32Var(&rate, "rate", 0, "sessions to move per second (0 means 2% of the sessions, but at least 50)")
+	f.Uint32Var(&rate, "rate", 0, "sessions to move per second (0 means 2% of the node's sessions or 50 sessions, whichever is greater)")
 	f.DurationVar(&deadline, "deadline", 0, "disconnect the remaining clients after this time (0 means never)")
 	f.BoolVar(&leave, "leave", false, "make the node leave the cluster once it is empty")
 	f.StringVar(&start.Reason, "reason", "", "reason to record in the audit log and show in the status")
@@ -86,8 +86,8 @@ func valueIfSet[T any](flags *pflag.FlagSet, name string, value T) *T {
 	return &value
 }
 
-// drainWatcher implements drain --wait. It prints progress lines in the table format, or a
-// single final document in the other formats.
+// drainWatcher implements drain --wait. In the table format, it prints progress lines. In
+// the other formats, it prints a single document at the end.
 type drainWatcher struct {
 	// Immutable.
 	remote *remote.Access

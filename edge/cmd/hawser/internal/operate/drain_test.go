@@ -11,14 +11,14 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestDrainWait shows the progress of a drain, and ends when the node is
-// empty.
+// TestDrainWait verifies that --wait shows the progress of a drain and exits when the node
+// is empty.
 func TestDrainWait(t *testing.T) {
 	testkit.SkipIfShort(t)
 	f := hawser.Cluster(t, nil)
 	ctx, stop := context.WithCancel(t.Context())
 	ticked := make(chan struct{})
-	go func() { // joined below
+	go func() { // the test waits for this goroutine below
 		defer close(ticked)
 		f.TickUntil(ctx)
 	}()
@@ -34,8 +34,8 @@ func TestDrainWait(t *testing.T) {
 	}
 }
 
-// TestDrainWaitRelayed: --wait ends although clients that a node passes on never leave.
-// It does not end while there are sessions.
+// TestDrainWaitRelayed verifies that --wait eventually exits if only relayed clients
+// remain, but not while the node has sessions.
 func TestDrainWaitRelayed(t *testing.T) {
 	var d drainWatcher
 	left := api.DrainProgress{Node: "n3", State: "draining", Known: true, Done: 7, Pending: 2, Relayed: 2}
@@ -61,7 +61,7 @@ func TestDrainWaitRelayed(t *testing.T) {
 	}
 }
 
-// TestDrainWaitCancelled: a drain that will not end does not keep anybody.
+// TestDrainWaitCancelled verifies that --wait exits if the drain can no longer finish.
 func TestDrainWaitCancelled(t *testing.T) {
 	testkit.SkipIfShort(t)
 	f := hawser.Cluster(t, nil)
@@ -70,7 +70,7 @@ func TestDrainWaitCancelled(t *testing.T) {
 		{"down", "n3 went down before it was empty"},
 	} {
 		done := make(chan commandtest.Result, 1)
-		go func() { done <- f.Run("node", "drain", "n3", "--wait") }() // joined below
+		go func() { done <- f.Run("node", "drain", "n3", "--wait") }() // the test receives the result below
 		for f.View().Node("n3").GetDrain() == nil {
 			awaitChange(t, f)
 		}
@@ -83,7 +83,7 @@ func TestDrainWaitCancelled(t *testing.T) {
 	}
 }
 
-// awaitChange waits for the next state, or finds that it has come already.
+// awaitChange waits for the next state change, unless n3 is already draining.
 func awaitChange(t *testing.T, f *commandtest.Cluster) {
 	t.Helper()
 	changed := f.Member("n1").Changed()

@@ -20,7 +20,7 @@ func newExplain(p command.Process) *cobra.Command {
 func newExplainSession(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "session TENANT ID",
-		Short: "Explain why a session is on its node, and list the other candidates",
+		Short: "Explain why a session is on its current node, and list the other candidate nodes",
 		Args:  cobra.ExactArgs(2),
 	}
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (*ring.Explanation, error) {

@@ -9,7 +9,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestMain fails the package when a test leaves a goroutine behind.
+// TestMain fails the package if a test leaks a goroutine.
 func TestMain(m *testing.M) { os.Exit(testkit.Run(m)) }
 
 var (

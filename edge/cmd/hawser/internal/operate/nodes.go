@@ -124,7 +124,7 @@ func statusTable(w io.Writer, s *api.NodeStatus) {
 
 func rate(perSecond uint32) string {
 	if perSecond == 0 {
-		return "2 % per second (at least 50)"
+		return "2% of the sessions per second (at least 50 per second)"
 	}
 	return fmt.Sprintf("%d per second", perSecond)
 }
@@ -183,9 +183,10 @@ func newNodeRemove(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove ID",
 		Short: "Remove a node from the cluster permanently",
-		Long: "Remove a node and its pins from the placement ring, remove it from the Raft group, and remove\n" +
-			"its NATS server from JetStream. Its stream replicas are rebuilt on other nodes. Drain the node\n" +
-			"first. To join again, it needs a new join token.\n\n" +
+		Long: "Remove a node and its pinned sessions from the placement ring. The command also removes the node\n" +
+			"from the Raft group and its NATS server from JetStream. The stream replicas that the node held\n" +
+			"are rebuilt on other nodes. Drain the node before you remove it. A removed node needs a new join\n" +
+			"token to rejoin.\n\n" +
 			"If the node is the leader, leadership is transferred first. You cannot remove the only node of a\n" +
 			"cluster.",
 		Example: "  hawser node drain node-3 --wait\n" +
@@ -193,7 +194,7 @@ func newNodeRemove(p command.Process) *cobra.Command {
 		Args: cobra.ExactArgs(1),
 	}
 	cmd.Flags().BoolVar(&how.Force, "force", false, "remove the node even if it is active")
-	cmd.Flags().BoolVar(&how.Abandon, "abandon", false, "remove the node even if its NATS server holds the only replica of some data, which is then lost")
+	cmd.Flags().BoolVar(&how.Abandon, "abandon", false, "remove the node even if its NATS server holds the only replica of some data; that data is lost")
 	return remote.Change(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string, opts []adminclient.Option) (*api.Outcome, error) {
 		return c.ForgetNode(ctx, args[0], how, opts...)
 	})

@@ -106,7 +106,7 @@ func newRaftMember(p command.Process, verb, short string,
 	var member api.RaftMember
 	cmd := &cobra.Command{Use: verb + " ID", Short: short, Args: cobra.ExactArgs(1)}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "validate the request without making changes")
-	cmd.Flags().Uint64Var(&member.Index, "index", 0, "apply only if the configuration index in hawser raft servers equals this `index`")
+	cmd.Flags().Uint64Var(&member.Index, "index", 0, "apply the change only if the configuration index shown by hawser raft servers equals this `index`")
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (*api.RaftDone, error) {
 		member.ID = args[0]
 		return request(c, ctx, member, remote.DryRun(dryRun)...)
@@ -134,8 +134,9 @@ func newSnapshotSave(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "save FILE",
 		Short: "Save a backup of the cluster state to a file",
-		Long: "Save a backup for hawser raft restore. It contains the nodes, weights, pins and the hashes of\n" +
-			"join tokens, so protect it like a secret. An existing file is never overwritten.",
+		Long: "Save a backup that you can restore with hawser raft restore. The backup contains the nodes,\n" +
+			"weights, pins and the hashes of join tokens, so protect it like a secret. An existing file is\n" +
+			"never overwritten.",
 		Example: "  hawser raft snapshot save cluster.snapshot",
 		Args:    cobra.ExactArgs(1),
 	}

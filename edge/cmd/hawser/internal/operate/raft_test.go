@@ -10,7 +10,8 @@ import (
 	"hawser/edge/cmd/hawser/internal/commandtest"
 )
 
-// TestSnapshotFiles: a backup is a new file, and it can be restored.
+// TestSnapshotFiles verifies that a backup never overwrites a file and that it can be
+// restored.
 func TestSnapshotFiles(t *testing.T) {
 	f, file := hawser.Cluster(t, nil), filepath.Join(t.TempDir(), "backup")
 	steps := []struct {

@@ -35,14 +35,14 @@ func newClusterRestart(p command.Process) *cobra.Command {
 		Use:   "restart [ID...]",
 		Short: "Perform a rolling restart or upgrade",
 		Long: "Restart the nodes one at a time, with the leader last. If you specify IDs, only those nodes are\n" +
-			"restarted. The command drains each node, stops it, and waits until its supervisor has restarted\n" +
-			"it, it is ready, and all stream replicas are current. Finally, it rebalances the sessions.\n" +
-			"Clients that use an SDK move transparently. To upgrade, first install the new binary on all\n" +
-			"nodes.\n\n" +
-			"The nodes must run under systemd or set node.supervised. The restart begins only if the cluster\n" +
-			"can survive the loss of any one node. It stops at the first problem, such as a new release that\n" +
-			"increases the jitter of client round trips. You can also stop it with Ctrl-C. In both cases, it\n" +
-			"prints how to continue.\n\n" +
+			"restarted. The command drains and stops each node, and the node's supervisor starts it again.\n" +
+			"The command continues once the node is ready and all stream replicas are up to date. After the\n" +
+			"last node, it rebalances the sessions. Clients that use an SDK move transparently. To upgrade,\n" +
+			"first install the new binary on all nodes.\n\n" +
+			"The nodes must run under systemd or have node.supervised enabled. The restart begins only if the\n" +
+			"cluster can survive the loss of any one node. It stops at the first problem, for example if the\n" +
+			"new release makes client round-trip times erratic. You can also stop it with Ctrl-C. In both\n" +
+			"cases, the command prints instructions for continuing.\n\n" +
 			"See deploy/manual/operate/upgrade.md.",
 		Example: "  hawser cluster restart --dry-run\n  hawser cluster restart node-2 node-3",
 	}
@@ -115,8 +115,8 @@ func (x *restart) run(ctx context.Context, ids []string) error {
 	return nil
 }
 
-// withResumeAdvice adds instructions for continuing the restart to err. The slice left
-// holds the remaining nodes, starting with the current node.
+// withResumeAdvice adds instructions for continuing the restart to err. The left argument
+// lists the remaining nodes, starting with the current node.
 func (x *restart) withResumeAdvice(err error, left []string) error {
 	err = fmt.Errorf("stopped at %s: %w", left[0], err)
 	if errors.Is(err, errJitters) {
@@ -199,8 +199,9 @@ var harmless = []string{"certificates", "a-clock-is-wrong", "rolling-upgrade", "
 // latency.
 var errJitters = errors.New("the new release degrades client latency")
 
-// check returns an error if it is unsafe to restart the node next. That is the case if the
-// cluster cannot tolerate a failure or another node has a problem.
+// check returns an error if it is unsafe to restart the node whose ID is given in next. A
+// restart is unsafe if the cluster cannot tolerate a failure or if another node has a
+// problem.
 func (x *restart) check(state *clusterReport, next string) error {
 	if x.force {
 		return nil

@@ -17,8 +17,8 @@ const (
 	restartRebalances = 3
 	// countsAge is the time until heartbeats reflect the latest moves.
 	countsAge = 2 * time.Second
-	// rebalanceSeconds is the target duration of a large rebalance. It matches a drain at
-	// the default rate.
+	// rebalanceSeconds is the target duration of a large rebalance. It equals the duration
+	// of a drain at the default rate.
 	rebalanceSeconds = 50
 )
 

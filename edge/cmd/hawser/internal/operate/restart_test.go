@@ -10,14 +10,14 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestClusterRestart: the leader is last, and each node is back before the next one
-// goes.
+// TestClusterRestart verifies that the leader restarts last and that each node is running
+// again before the next one stops.
 func TestClusterRestart(t *testing.T) {
 	testkit.SkipIfShort(t)
 	f := hawser.Cluster(t, nil)
 	ctx, stop := context.WithCancel(t.Context())
 	ticked := make(chan struct{})
-	go func() { // joined below
+	go func() { // the test waits for this goroutine below
 		defer close(ticked)
 		f.TickUntil(ctx)
 	}()
@@ -42,8 +42,8 @@ func TestClusterRestart(t *testing.T) {
 	}
 }
 
-// TestClusterRestartStops before anything is done while something is wrong, and
-// where a node cannot restart itself.
+// TestClusterRestartStops verifies that the restart does not begin if the cluster has a
+// problem or a node cannot restart itself.
 func TestClusterRestartStops(t *testing.T) {
 	testkit.SkipIfShort(t)
 	f := hawser.Cluster(t, nil)
@@ -71,8 +71,8 @@ func TestClusterRestartStops(t *testing.T) {
 	}
 }
 
-// TestRestartStopsForItsRelease: a new release that makes clients jitter spreads no further,
-// and its nodes can be restarted with the former one.
+// TestRestartStopsForItsRelease verifies that the rollout stops if the new release causes
+// client jitter. The upgraded nodes can still be restarted to roll them back.
 func TestRestartStopsForItsRelease(t *testing.T) {
 	f := hawser.Cluster(t, nil)
 	const what = "release newer makes round trips of clients jitter on n1, n3"
@@ -98,7 +98,8 @@ func TestRestartStopsForItsRelease(t *testing.T) {
 	}
 }
 
-// TestRestartGoesOn: a node that runs again is not restarted twice.
+// TestRestartGoesOn verifies that the advice for continuing omits a node that has already
+// restarted.
 func TestRestartGoesOn(t *testing.T) {
 	for _, test := range []struct {
 		again bool

@@ -81,9 +81,9 @@ func newRingPin(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "pin TENANT SESSION NODE",
 		Short: "Pin a session to a node, overriding the placement ring",
-		Long: "Pin a session to a node. The pin applies while that node is active. If the session is on another\n" +
-			"node, the next hawser rebalance moves it. Use pins only for exceptions, and weights for general\n" +
-			"load distribution. To list the pins, run hawser ring show.",
+		Long: "Pin a session to a node. The pin applies while that node is active. If the session is currently\n" +
+			"on another node, it moves during the next rebalance. Use pins only for exceptions, and use\n" +
+			"weights to distribute the general load. To list the pins, run hawser ring show.",
 		Args: cobra.ExactArgs(3),
 	}
 	return remote.Change(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string, opts []adminclient.Option) (*api.Outcome, error) {

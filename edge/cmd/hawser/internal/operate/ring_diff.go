@@ -34,9 +34,10 @@ func newRingDiff(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "diff BEFORE [AFTER]",
 		Short: "Compare two versions of the placement ring",
-		Long: "Show the share of keys that moved between two files written by hawser ring show -o json. Without\n" +
-			"AFTER, compare BEFORE with the cluster's current ring. The result describes key ownership only;\n" +
-			"existing sessions stay on their nodes until a drain or rebalance.",
+		Long: "Compare two files written by hawser ring show -o json, and show the share of keys that moved to\n" +
+			"another node. If you omit AFTER, the command compares BEFORE with the cluster's current ring.\n" +
+			"The result describes only which node owns each key. Existing sessions stay on their nodes until\n" +
+			"a drain or rebalance moves them.",
 		Example: "  hawser ring show -o json > before.json\n  hawser ring diff before.json",
 		Args:    cobra.RangeArgs(1, 2),
 	}

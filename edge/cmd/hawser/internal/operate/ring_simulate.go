@@ -31,7 +31,7 @@ func newRingSimulate(p command.Process) *cobra.Command {
 		{"remove", "remove", "ID", "remove a node"},
 		{"drain", "drain", "ID", "drain a node"},
 		{"weight", "weight", "ID=N", "set a node's weight to N"},
-		{"health", "health", "ID=PERMILLE", "set a node's health to 0, 250, 500, 750 or 1000"},
+		{"health", "health", "ID=PERMILLE", "set a node's health level, in thousandths: 0, 250, 500, 750 or 1000"},
 	} {
 		cmd.Flags().Var(&changeFlag{&changes, flag.op, flag.form}, flag.name, flag.help)
 	}

@@ -8,7 +8,8 @@ import (
 	"hawser/edge/cmd/hawser/internal/commandtest"
 )
 
-// TestRingDiffReads what ring show printed, as a shell has saved it.
+// TestRingDiffReads verifies that ring diff reads the output of ring show in every encoding
+// that a shell may save it in.
 func TestRingDiffReads(t *testing.T) {
 	printed, err := os.ReadFile("../cli/testdata/files/ring.json")
 	if err != nil {

@@ -43,8 +43,8 @@ func newTraceUser(p command.Process) *cobra.Command {
 	})
 }
 
-// tenantOf returns the tenant in which user is connected. It fails unless there is exactly
-// one.
+// tenantOf returns the tenant in which the given user is connected. It fails unless there
+// is exactly one such tenant.
 func tenantOf(ctx context.Context, c *adminclient.Client, user string) (string, error) {
 	list, err := c.Sessions(ctx, api.SessionQuery{User: user, Limit: 1000})
 	if err != nil {
@@ -83,8 +83,8 @@ func newTraceChannel(p command.Process) *cobra.Command {
 func followLive(p command.Process, cmd *cobra.Command, query func(context.Context, *adminclient.Client, []string) (api.TraceQuery, error)) *cobra.Command {
 	var most int
 	cmd.Long = cmd.Short + ".\n\nThe command prints one line for each event until it is interrupted. Payloads are never shown.\n" +
-		"Tracing has no overhead while no trace is running. If more than 500 events occur at once, the node\n" +
-		"drops some and reports how many. With -o json, each line is a JSON object."
+		"Tracing has no overhead while no trace is running. Each node buffers up to 500 events. If its buffer\n" +
+		"is full, the node drops events and reports how many. With -o json, each line is a JSON object."
 	cmd.Flags().IntVar(&most, "count", 0, "exit after this many events (0 means no limit)")
 	r := remote.New(p, cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -168,9 +168,9 @@ func newTraceMessage(p command.Process) *cobra.Command {
 		Use:   "message TENANT CHANNEL SEQ",
 		Short: "Show when a publication was stored and how many connections received it",
 		Long: "Show when a publication was stored in a channel's history and which nodes have read it. For each\n" +
-			"node, show how many connections had it queued, missed it, or filtered it out. SEQ is the\n" +
-			"publication's sequence number in the channel. With --id, it is the Nats-Msg-Id or the\n" +
-			"idempotency key of the publication.\n\n" +
+			"node, the output shows how many connections the publication was queued for, how many missed it,\n" +
+			"and how many filtered it out. SEQ is the publication's sequence number in the channel. With\n" +
+			"--id, SEQ is the publication's Nats-Msg-Id or idempotency key.\n\n" +
 			"Nodes keep delivery counts only for the recent publications that fit in edge.hot_bytes. To see\n" +
 			"deliveries as they happen, use hawser trace channel.",
 		Example: "  hawser trace message demo chat 42",

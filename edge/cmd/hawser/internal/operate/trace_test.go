@@ -7,7 +7,7 @@ import (
 	"hawser/edge/cmd/hawser/internal/command"
 )
 
-// TestTrace: what happens is printed as it comes, and afterwards what became of a message.
+// TestTrace verifies the output of live traces and of trace message.
 func TestTrace(t *testing.T) {
 	f := hawser.Cluster(t, nil)
 	for _, tt := range []struct {

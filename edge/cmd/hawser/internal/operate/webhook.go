@@ -17,7 +17,7 @@ import (
 func newWebhook(p command.Process) *cobra.Command {
 	return command.Group(&cobra.Command{
 		Use:   "webhook",
-		Short: "List webhooks and replay dead letters",
+		Short: "List webhooks and resend undelivered events (dead letters)",
 	}, newWebhookList(p), newWebhookReplay(p))
 }
 

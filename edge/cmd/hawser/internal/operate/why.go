@@ -34,15 +34,15 @@ func newWhy(p command.Process) *cobra.Command {
 	}, lossTable)
 }
 
-// writeReplaced prints the number of connections that clients replaced before the node
-// detected a failure.
+// writeReplaced prints how many connections were replaced by a reconnecting client before
+// the node had detected their failure.
 func writeReplaced(w io.Writer, byNode map[string]int, since string) {
 	var parts []string
 	for _, node := range slices.Sorted(maps.Keys(byNode)) {
 		parts = append(parts, fmt.Sprintf("%d on %s", byNode[node], node))
 	}
 	if len(parts) > 0 {
-		fmt.Fprintf(w, "connections that clients replaced before the node detected a failure, since %s: %s\n", since, strings.Join(parts, ", "))
+		fmt.Fprintf(w, "connections replaced by a reconnecting client before the node detected their failure, since %s: %s\n", since, strings.Join(parts, ", "))
 	}
 }
 

@@ -52,8 +52,8 @@ func advise(refused *api.Error) error {
 	return said
 }
 
-// isUnknownRoute reports whether the error means that the operation is unsupported, as
-// opposed to an object being missing.
+// isUnknownRoute reports whether the error means that the node does not support the
+// operation, rather than that the requested object does not exist.
 func isUnknownRoute(refused *api.Error) bool {
 	return refused.Reason == api.ReasonMethodNotAllowed || refused.Reason == api.ReasonNotFound && strings.HasPrefix(refused.Message, "no such path ")
 }

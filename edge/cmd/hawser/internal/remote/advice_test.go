@@ -10,7 +10,8 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// TestAdviceNamesCommands uses the messages of released nodes.
+// TestAdviceNamesCommands verifies that HTTP advice is translated to command-line advice.
+// It uses the messages of released nodes.
 func TestAdviceNamesCommands(t *testing.T) {
 	for _, c := range []struct {
 		reason        api.Reason

@@ -29,9 +29,9 @@ const (
 	// DefaultAdmin is the admin URL to use if neither --admin nor HAWSER_ADMIN is set.
 	DefaultAdmin   = "http://127.0.0.1:8090"
 	defaultTimeout = 15 * time.Second // for one request, including retries
-	// adminAttempts is the number of attempts for each request. With backoff they take
-	// about 3 s, which outlasts a leader election but still fails quickly if the host is
-	// down.
+	// adminAttempts is the number of attempts for each request. With backoff, the attempts
+	// take about 3 s in total. That is longer than a leader election, but short enough to
+	// fail quickly if the host is down.
 	adminAttempts = 5
 	// DialTimeout limits each connection attempt. An unreachable machine does not respond
 	// at all, and the next URL must still be tried within --timeout.
@@ -51,7 +51,8 @@ type Access struct {
 	Timeout                   time.Duration
 	Out                       command.Output
 
-	// Set by the first call of Client, so that later calls start at the node that responded last.
+	// Set by the first call to Client and then reused, so that later requests start at the
+	// node that responded most recently.
 	mu        sync.Mutex
 	client    *adminclient.Client
 	transport *http.Transport
@@ -179,13 +180,14 @@ func clientPair(certFile, keyFile string) (tls.Certificate, error) {
 	return pair, nil
 }
 
-// Call runs request with a deadline of --timeout. It prefers a node that has a leader.
+// Call runs the request function with a deadline of --timeout. It prefers a node that is in
+// contact with a leader.
 func (r *Access) Call(ctx context.Context, request func(context.Context, *adminclient.Client) error) error {
 	return r.call(ctx, nil, request)
 }
 
-// call implements Call. If no node has a leader and warnings is not nil, it writes a
-// warning there.
+// call implements Call. If no node is in contact with a leader, it writes a warning to the
+// warnings writer, unless that writer is nil.
 func (r *Access) call(ctx context.Context, warnings io.Writer, request func(context.Context, *adminclient.Client) error) error {
 	c, done, err := r.Client()
 	if err != nil {
@@ -202,8 +204,8 @@ func (r *Access) call(ctx context.Context, warnings io.Writer, request func(cont
 	return r.Explain(request(ctx, c))
 }
 
-// PreferLeader calls c.PreferLeader with a quarter of --timeout, which leaves the rest for
-// the request.
+// PreferLeader calls c.PreferLeader with a time limit of one quarter of --timeout. The
+// remaining time is left for the request.
 func (r *Access) PreferLeader(ctx context.Context, c *adminclient.Client) (leaderless string) {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout/4)
 	defer cancel()

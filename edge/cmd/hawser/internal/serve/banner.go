@@ -67,9 +67,9 @@ func writeBanner(w io.Writer, members []member) {
 	fmt.Fprintf(w, "\nNext steps: deploy/manual/start/quickstart.md. Press Ctrl-C to drain and stop.\n\n")
 }
 
-// describeAPI returns the URL of the backend API, the Authorization header as a shell word,
-// and a hint about the API key. If keys are configured, they replace the development key
-// and only their hashes are available.
+// describeAPI returns the URL of the backend API, the shell-quoted Authorization header,
+// and a hint about the API key. Configured keys replace the development key. They cannot be
+// printed, because only their hashes are available.
 func describeAPI(cfg config.Config, at node.Addrs) (base, header, hint string) {
 	base = "http://" + at.App
 	if cfg.Applications.TLSCertFile != "" {

@@ -16,7 +16,8 @@ import (
 	"hawser/proto/origin"
 )
 
-// Number of nodes that dev runs. With more than nine, their port ranges would overlap.
+// The default and maximum numbers of nodes that dev runs. With more than nine nodes, the
+// port ranges would overlap.
 const (
 	defaultDevNodes = 3
 	maxDevNodes     = 9
@@ -30,16 +31,16 @@ func newDev(p command.Process, open opener) *cobra.Command {
 		Short: "Run a local development cluster with a demo page",
 		Long: "Run a cluster with defaults for development. The demo page is enabled, NATS is embedded, and\n" +
 			"logs are plain text. Clients need no token and may publish to any channel in any tenant. For\n" +
-			"that reason, all listeners must be on loopback.\n\n" +
+			"that reason, all listeners must use loopback addresses.\n\n" +
 			"Web pages served from this machine may connect. Pages opened directly from a file are rejected,\n" +
-			"because their origin is null. (The entry file:// in --edge.origins matches only Electron and\n" +
-			"Cordova apps.)\n\n" +
+			"because their origin is null. Adding file:// to --edge.origins does not help, because that entry\n" +
+			"matches only Electron and Cordova apps.\n\n" +
 			"All nodes run in this process. They are named node-1, node-2 and so on, and each has its own\n" +
 			"subdirectory in node.data_dir. The first node uses the configured ports, and the others use the\n" +
 			"ports that follow: 8080, 8081, ... for clients, 8090, 8091, ... for the admin API, and 4222,\n" +
 			"4223, ... for NATS. Press Ctrl-C once to drain and stop all nodes, or twice to stop immediately.\n\n" +
-			"To run a second cluster on the same machine, give it a different --node.data_dir, --edge.listen,\n" +
-			"--admin.listen, --nats.listen and --cluster.listen.",
+			"To run a second cluster on the same machine, give it different values for --node.data_dir,\n" +
+			"--edge.listen, --admin.listen, --nats.listen and --cluster.listen.",
 		Example: "  hawser dev\n" +
 			"  hawser dev --nodes 1 --config hawser.yml",
 		Args: cobra.NoArgs,
@@ -65,7 +66,7 @@ const appListen = "127.0.0.1:8060"
 
 // adaptDev returns a function that adjusts each loaded configuration for dev.
 func adaptDev() func(*config.Config) {
-	chosen := "" // chosen on the first load, because the port is in use on a reload
+	chosen := "" // chosen only on the first load; during a reload, the node itself holds the port
 	return func(cfg *config.Config) {
 		allowLocalPages(cfg)
 		if cfg.Applications.Listen != "" {
@@ -78,8 +79,8 @@ func adaptDev() func(*config.Config) {
 	}
 }
 
-// chooseAppListen returns appListen, or an address with port 0 if appListen is in use or
-// the client listener also uses port 0.
+// chooseAppListen returns appListen if possible. It returns an address with port 0 instead
+// if appListen is in use or if the client listener uses port 0.
 func chooseAppListen(clients string) string {
 	if _, port, err := net.SplitHostPort(clients); err == nil && port == "0" {
 		return "127.0.0.1:0"
@@ -143,12 +144,14 @@ var (
 	_ readinessReporter = (*fleet)(nil)
 )
 
-// streamsWithin is how long the banner waits for history streams once clients can be
-// served. An external NATS cluster may not support JetStream at all.
+// streamsWithin is how long the banner is delayed for history streams after the nodes can
+// serve clients. The wait is limited because an external NATS cluster may not support
+// JetStream at all.
 const streamsWithin = 20 * time.Second
 
-// whenReady returns a poll function that calls greet once the server is fully working.
-// Users try the banner's examples immediately, so they must work by then.
+// whenReady returns a poll function that calls the greet callback once the server is fully
+// working. Users try the banner's examples immediately, so the examples must work as soon
+// as they are printed.
 func whenReady(greet func(server)) func(server) bool {
 	var ready time.Time
 	return func(n server) bool {

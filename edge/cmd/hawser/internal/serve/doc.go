@@ -2,17 +2,18 @@
 // service, or several nodes in one process for development. It loads their configuration,
 // handles signals, and reports their state to systemd and to health checks.
 //
-// A service is one run of a server under the signals of its process. The server is either a
-// node or, for dev, a fleet of nodes. A plan assigns each node in a fleet its own name,
-// addresses and directory.
+// A service runs a server and handles the signals that the process receives. The server is
+// either a single node or, for dev, a fleet of nodes. A plan assigns each node in a fleet
+// its own name, addresses and directory.
 //
 // # Goroutines
 //
 //   - The calling goroutine owns the service, including its signals, current configuration
 //     and log level. service.run starts one goroutine for Node.Run or fleet.Run and waits
 //     for it.
-//   - fleet.Run starts one goroutine per node and one that waits for all nodes to start. It
-//     waits for all of them to exit. Its context.AfterFunc callback only cancels a context.
+//   - fleet.Run starts one goroutine per node, plus one that waits for all nodes to start.
+//     fleet.Run waits for all of these goroutines to exit. Its context.AfterFunc callback
+//     only cancels a context.
 //
 // # Queues
 //

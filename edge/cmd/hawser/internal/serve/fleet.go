@@ -12,8 +12,8 @@ import (
 	"hawser/edge/node/config"
 )
 
-// fleet runs the nodes of dev as a single server. The nodes start together, and all of them
-// stop if one fails or the context is canceled.
+// fleet runs the nodes of hawser dev as a single server. The nodes start together. All of
+// them stop if one fails or if the context is canceled.
 type fleet struct {
 	// Immutable after openFleet.
 	plan    *plan
@@ -45,7 +45,7 @@ func openFleet(p *plan, cfg config.Config, log *slog.Logger, open opener) (*flee
 
 // Run implements server. It waits for all of its goroutines before returning.
 func (f *fleet) Run(ctx context.Context) error {
-	// Cancel with ErrAllStop, so that each node knows that the whole cluster is stopping.
+	// Cancel with ErrAllStop to notify each node that the whole cluster is stopping.
 	inner, stop := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer stop(nil)
 	defer context.AfterFunc(ctx, func() { stop(node.ErrAllStop) })()
@@ -134,8 +134,8 @@ func (f *fleet) members() []member {
 	return all
 }
 
-// namedNode is a log handler that adds a node attribute to records that lack one, because
-// all nodes share one log.
+// namedNode is a log handler that adds a node attribute to records that lack one. The
+// attribute is needed because all nodes share one log.
 type namedNode struct {
 	slog.Handler
 	node string

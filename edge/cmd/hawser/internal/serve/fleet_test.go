@@ -15,15 +15,15 @@ import (
 	"hawser/edge/node/config"
 )
 
-// startFleet runs dev with three fake nodes and waits until it takes signals.
+// startFleet runs dev with three fake nodes and waits until it has registered for signals.
 func startFleet(t *testing.T, args ...string) (*running, []*fakeNode) {
 	t.Helper()
 	nodes := []*fakeNode{newFakeNode(), newFakeNode(), newFakeNode()}
 	return startNodes(t, nil, append([]string{"dev", "--node.data_dir=" + t.TempDir()}, args...), nodes...), nodes
 }
 
-// TestFleetStopsTogether: the banner comes when all serve; a signal stops all,
-// each knowing that the others stop as well; a second one kills all.
+// TestFleetStopsTogether verifies that the banner appears once all nodes are serving. The
+// first signal stops all nodes with ErrAllStop, and a second signal kills them.
 func TestFleetStopsTogether(t *testing.T) {
 	r, nodes := startFleet(t)
 	for i, n := range nodes {
@@ -57,7 +57,7 @@ func TestFleetStopsTogether(t *testing.T) {
 	}
 }
 
-// TestFleetFailsTogether: one that cannot start ends the others.
+// TestFleetFailsTogether verifies that all nodes stop if one fails to start.
 func TestFleetFailsTogether(t *testing.T) {
 	r, nodes := startFleet(t)
 	nodes[1].drained <- errors.New("edge.listen 127.0.0.1:8081: another process has this port")
@@ -73,8 +73,8 @@ func TestFleetFailsTogether(t *testing.T) {
 	}
 }
 
-// TestFleetReloads: each node gets its own configuration, and an error names
-// its node.
+// TestFleetReloads verifies that each node gets its own configuration and that an error
+// names the affected node.
 func TestFleetReloads(t *testing.T) {
 	p, _ := mustPlan(t, config.Dev(), 3)
 	var nodes []*fakeNode
@@ -86,7 +86,7 @@ func TestFleetReloads(t *testing.T) {
 		t.Fatal(err)
 	}
 	next := config.Dev()
-	next.Node.DrainRate = 13 // unlucky
+	next.Node.DrainRate = 13 // this value makes a reload fail
 	if err := f.Reload(next); err == nil || !strings.Contains(err.Error(), "node-3: unlucky") {
 		t.Errorf("got %v", err)
 	}
@@ -97,7 +97,7 @@ func TestFleetReloads(t *testing.T) {
 	}
 }
 
-// TestNamedNode: each line of the shared log has its node, once.
+// TestNamedNode verifies that each line of the shared log has exactly one node attribute.
 func TestNamedNode(t *testing.T) {
 	var b bytes.Buffer
 	log := slog.New(namedNode{slog.NewTextHandler(&b, nil), "node-2"})

@@ -67,9 +67,10 @@ func watchdogEvery(environ []string, pid int) time.Duration {
 	return max(time.Duration(micros)*time.Microsecond/2, time.Millisecond)
 }
 
-// underSystemd reports whether this process is the main process of a systemd service. Child
-// processes inherit the environment, so it checks SYSTEMD_EXEC_PID (see systemd.exec(5)).
-// Versions before 248 lack that variable, so it falls back to NOTIFY_SOCKET.
+// underSystemd reports whether this process is the main process of a systemd service. It
+// checks SYSTEMD_EXEC_PID (see systemd.exec(5)), because child processes inherit the other
+// variables. Versions of systemd before 248 do not set that variable, so the function falls
+// back to NOTIFY_SOCKET.
 func underSystemd(environ []string, pid int) bool {
 	if main := command.Getenv(environ, "SYSTEMD_EXEC_PID"); main != "" {
 		return main == strconv.Itoa(pid)

@@ -13,7 +13,7 @@ import (
 	"hawser/edge/cmd/hawser/internal/command"
 )
 
-// systemd is the socket that systemd listens on.
+// systemd is a fake systemd notification socket.
 type systemd struct{ conn *net.UnixConn }
 
 func listenNotify(t *testing.T) (s systemd, environ string) {
@@ -24,14 +24,14 @@ func listenNotify(t *testing.T) (s systemd, environ string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	if err := conn.SetReadDeadline(time.Now().Add(30 * time.Second)); err != nil { // ends a test that hangs
+	if err := conn.SetReadDeadline(time.Now().Add(30 * time.Second)); err != nil { // keeps a failing test from hanging
 		t.Fatal(err)
 	}
 	return systemd{conn}, "NOTIFY_SOCKET=" + path
 }
 
-// want reads datagrams up to one that begins with message, and returns the
-// messages before it.
+// want reads datagrams until one starts with the given message. It returns the earlier
+// messages.
 func (s systemd) want(t *testing.T, message string) (before []string) {
 	t.Helper()
 	for {
@@ -87,14 +87,14 @@ func TestWatchdogIsFed(t *testing.T) {
 	s.want(t, "WATCHDOG=1")
 	r.Signals <- syscall.SIGTERM
 	s.want(t, "STOPPING=1")
-	s.want(t, "WATCHDOG=1") // a drain takes its time
+	s.want(t, "WATCHDOG=1") // watchdog notifications continue during a drain
 	r.node.drained <- nil
 	if code := r.Wait(); code != command.ExitOK {
 		t.Errorf("exit %d, want 0", code)
 	}
 }
 
-// hung is a server that says so.
+// hung is a server that reports that it is stuck.
 type hung struct{ *fakeNode }
 
 func (hung) Alive() error { return errors.New("stuck") }
@@ -116,7 +116,7 @@ func TestWatchdogEvery(t *testing.T) {
 		"":                                      0,
 		"WATCHDOG_USEC=30000000":                15 * time.Second,
 		"WATCHDOG_USEC=30000000 WATCHDOG_PID=7": 15 * time.Second,
-		"WATCHDOG_USEC=30000000 WATCHDOG_PID=8": 0, // of the process that started this one
+		"WATCHDOG_USEC=30000000 WATCHDOG_PID=8": 0, // the watchdog belongs to the parent process
 		"WATCHDOG_USEC=-1":                      0,
 		"WATCHDOG_USEC=x":                       0,
 		"WATCHDOG_USEC=1":                       time.Millisecond,
@@ -127,7 +127,8 @@ func TestWatchdogEvery(t *testing.T) {
 	}
 }
 
-// TestSupervisorIsGone: what cannot be said is logged once, and the node serves.
+// TestSupervisorIsGone verifies that an unreachable notification socket is logged once and
+// does not stop the node from serving.
 func TestSupervisorIsGone(t *testing.T) {
 	r := start(t, []string{"NOTIFY_SOCKET=" + filepath.Join(t.TempDir(), "nobody")}, "serve", anonymous)
 	r.LogLine(t, "cannot connect to the systemd notification socket")
@@ -150,8 +151,8 @@ func TestSupervisorIsGone(t *testing.T) {
 	}
 }
 
-// TestUnderSystemd: the environment is that of a shell as well, which is started in a
-// session of systemd.
+// TestUnderSystemd verifies that the main process of a service is distinguished from a
+// process that only inherited systemd's variables, for example through a shell.
 func TestUnderSystemd(t *testing.T) {
 	for _, test := range []struct {
 		environ string
@@ -160,7 +161,7 @@ func TestUnderSystemd(t *testing.T) {
 		{"", false},
 		{"INVOCATION_ID=1 SYSTEMD_EXEC_PID=7", true},
 		{"INVOCATION_ID=1 SYSTEMD_EXEC_PID=8 NOTIFY_SOCKET=/run/x", false},
-		{"INVOCATION_ID=1 NOTIFY_SOCKET=/run/x", true}, // before 248
+		{"INVOCATION_ID=1 NOTIFY_SOCKET=/run/x", true}, // systemd before version 248
 		{"INVOCATION_ID=1", false},
 	} {
 		if got := underSystemd(strings.Fields(test.environ), 7); got != test.want {

@@ -118,8 +118,9 @@ func checkShared(cfg config.Config) error {
 	return errors.Join(all...)
 }
 
-// checkData rejects a data directory that belongs to a larger cluster. The nodes that would
-// not start might be needed for the Raft or JetStream quorum.
+// checkData rejects a data directory that belongs to a larger cluster. Some of that
+// cluster's nodes would not be started, and the Raft or JetStream quorum might depend on
+// them.
 func (p *plan) checkData(dir string) error {
 	found, err := filepath.Glob(filepath.Join(dir, strings.TrimSuffix(p.names[0], "1")+"[1-9]"))
 	if err != nil || len(found) <= len(p.names) {
@@ -179,8 +180,9 @@ func (p *plan) scheme(c config.Config) string {
 	return "http://"
 }
 
-// allocateAddresses returns one address per node, on consecutive ports starting at first.
-// If first has port 0, it picks free ports. If first is empty, all addresses are empty.
+// allocateAddresses returns one address per node, on consecutive ports that start at the
+// given first address. If that address has port 0, the function picks free ports. If it is
+// empty, all returned addresses are empty.
 func allocateAddresses(r *freeport.Reservation, first string, nodes int) ([]string, error) {
 	if first == "" {
 		return make([]string, nodes), nil
@@ -212,8 +214,8 @@ func allocateAddresses(r *freeport.Reservation, first string, nodes int) ([]stri
 }
 
 // allocateAPIAddresses returns the backend API address of each node. The first node uses
-// the configured address. The others use free ports, which only load balancers need to
-// know.
+// the configured address. The others use arbitrary free ports, because only load balancers
+// connect to them.
 func allocateAPIAddresses(r *freeport.Reservation, first string, nodes int) ([]string, error) {
 	all, err := allocateAddresses(r, first, 1)
 	if err != nil || first == "" {
@@ -228,9 +230,9 @@ func allocateAPIAddresses(r *freeport.Reservation, first string, nodes int) ([]s
 	return all, err
 }
 
-// chooseRoutesListen returns the default for nats.cluster_listen. It uses port 0 if
-// nats.listen does, or if the preferred ports are in use. Any port works, because only the
-// nodes use it and, unlike cluster.listen, it is not stored on disk.
+// chooseRoutesListen returns the default for nats.cluster_listen. It selects port 0 if
+// nats.listen uses port 0 or if the preferred ports are in use. Any port works, because
+// only the nodes connect to it. Unlike cluster.listen, this address is not stored on disk.
 func chooseRoutesListen(r *freeport.Reservation, clients string, nodes int) string {
 	if host, number, err := net.SplitHostPort(clients); err == nil && number == "0" {
 		return net.JoinHostPort(host, "0")

@@ -12,7 +12,7 @@ import (
 	"hawser/edge/node/config"
 )
 
-// mustPlan is a plan of so many nodes, and what each of them runs.
+// mustPlan returns a plan for the given number of nodes, and each node's configuration.
 func mustPlan(t *testing.T, cfg config.Config, nodes int) (*plan, []config.Config) {
 	t.Helper()
 	p, err := newPlan(cfg, nodes)
@@ -22,8 +22,8 @@ func mustPlan(t *testing.T, cfg config.Config, nodes int) (*plan, []config.Confi
 	return p, p.configs(cfg)
 }
 
-// TestPlan: every number of nodes makes configurations that are valid beside
-// each other, with no address twice.
+// TestPlan verifies that every cluster size results in valid configurations with no
+// duplicate addresses.
 func TestPlan(t *testing.T) {
 	for nodes := 2; nodes <= maxDevNodes; nodes++ {
 		p, all := mustPlan(t, config.Dev(), nodes)
@@ -57,8 +57,8 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-// TestPlanPorts: the first node has the ports that are known, the others those
-// after them.
+// TestPlanPorts verifies that the first node uses the configured ports and the other nodes
+// use the following ports.
 func TestPlanPorts(t *testing.T) {
 	cfg := config.Dev()
 	cfg.Edge.BalancerListen, cfg.Applications.Listen = "127.0.0.1:8100", "127.0.0.1:8060"
@@ -80,10 +80,10 @@ func TestPlanPorts(t *testing.T) {
 	}
 }
 
-// TestPlanBesideAnother: a second cluster on one machine has to be told ports for
-// its users, but not for routes, of which nobody knows.
+// TestPlanBesideAnother verifies that a second cluster on the same machine picks free NATS
+// cluster ports automatically. Users have to configure only the ports that they connect to.
 func TestPlanBesideAnother(t *testing.T) {
-	if first, err := net.Listen("tcp", "127.0.0.1:6223"); err == nil { // else another cluster is here already
+	if first, err := net.Listen("tcp", "127.0.0.1:6223"); err == nil { // otherwise another cluster already holds the port
 		defer first.Close()
 	}
 	cfg := config.Dev()
@@ -99,7 +99,8 @@ func TestPlanBesideAnother(t *testing.T) {
 	}
 }
 
-// TestPlanKeeps what was said: names, secret, an external NATS.
+// TestPlanKeeps verifies that the plan preserves a configured node name, resume secret and
+// external NATS URL.
 func TestPlanKeeps(t *testing.T) {
 	cfg := config.Dev()
 	cfg.Node.ID, cfg.Auth.ResumeSecret, cfg.NATS.URL = "mine", config.Secret(strings.Repeat("s", 32)), "nats://127.0.0.1:4222"

@@ -31,11 +31,11 @@ func newReady(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ready",
 		Short: "Check whether the local node is ready",
-		Long: "Request /readyz from the local node that uses the same configuration. The exit code is 0 if the\n" +
-			"node is ready. Otherwise the command prints the reason and exits with 1. Use it as the health\n" +
-			"check in the container image, which has no shell or curl.\n\n" +
-			"While NATS is unavailable, a node is not ready but keeps its clients. If your orchestrator\n" +
-			"replaces unhealthy containers, as Docker Swarm does, use --live.",
+		Long: "Request /readyz from the node on this machine, using the address in the node's configuration.\n" +
+			"The exit code is 0 if the node is ready. Otherwise, the command prints the reason and exits with\n" +
+			"1. Use this command as the health check for the container image, which has no shell or curl.\n\n" +
+			"While NATS is unavailable, a node is not ready but keeps its clients. Use --live if your\n" +
+			"orchestrator replaces unhealthy containers. Docker Swarm is one such orchestrator.",
 		Example: "  hawser ready --config /etc/hawser/hawser.yml",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -59,7 +59,7 @@ func newReady(p command.Process) *cobra.Command {
 		},
 	}
 	s.AddFileFlag(cmd)
-	cmd.Flags().StringVar(&listen, "admin.listen", "", "admin `address` of the node, if it was passed to serve as a flag")
+	cmd.Flags().StringVar(&listen, "admin.listen", "", "admin `address` of the node; required if hawser serve was started with --admin.listen")
 	cmd.Flags().BoolVar(&live, "live", false, "check only that the process responds (/livez)")
 	return cmd
 }

@@ -13,8 +13,8 @@ import (
 	"hawser/edge/node/config"
 )
 
-// TestReady asks a node that is well but for NATS, as a container's health
-// check does, with and without TLS.
+// TestReady runs the container health check, with and without TLS, against a node whose
+// only problem is that NATS is unavailable.
 func TestReady(t *testing.T) {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, `{"status":"ok"}`) })
@@ -29,7 +29,8 @@ func TestReady(t *testing.T) {
 	closed.Close()
 	address := func(s *httptest.Server) string { return s.Listener.Addr().String() }
 	_, port, _ := strings.Cut(address(plain), ":")
-	// No key for tokens: dev needs none, and ready must not ask for one.
+	// The file has no token key. hawser dev does not need one, so hawser ready must not
+	// require one either.
 	file := filepath.Join(t.TempDir(), "hawser.yml")
 	if err := os.WriteFile(file, []byte("admin: {listen: \":"+port+"\"}\n"), 0o600); err != nil {
 		t.Fatal(err)

@@ -22,8 +22,8 @@ type server interface {
 	Run(ctx context.Context) error
 	// Kill aborts a drain immediately.
 	Kill()
-	// Reload applies the live keys of a configuration and logs the changed keys that
-	// require a restart. It waits for Started.
+	// Reload applies the keys that can be changed at run time. It logs any other changed
+	// keys, which require a restart. It blocks until the server has started.
 	Reload(config.Config) error
 	// Started returns a channel that is closed once all listeners are open.
 	Started() <-chan struct{}
@@ -48,13 +48,13 @@ func newServe(p command.Process, open opener) *cobra.Command {
 		Short: "Run a node",
 		Long: "Run a node until it receives SIGTERM or SIGINT. The node then drains: it asks its clients to\n" +
 			"reconnect to other nodes and closes their connections within node.drain_timeout. A second signal\n" +
-			"stops it immediately. SIGHUP reloads the configuration and logs any changed keys that require a\n" +
-			"restart.\n\n" +
+			"stops the node immediately. On SIGHUP, the node reloads its configuration and logs any changed\n" +
+			"keys that require a restart.\n\n" +
 			"Every configuration key is also a flag. Flags override environment variables, which override the\n" +
 			"configuration file. See deploy/manual/reference/configuration.md.\n\n" +
 			"The exit code is 78 if the configuration or a flag is invalid, in which case a restart will not\n" +
-			"help. It is 1 if the node failed, 2 after a crash, and 75 if hawser cluster restart stopped the\n" +
-			"node.",
+			"help. The exit code is 1 if the node failed, 2 after a crash, and 75 if hawser cluster restart\n" +
+			"stopped the node.",
 		Example: "  hawser serve --config /etc/hawser/hawser.yml\n" +
 			"  hawser serve --config hawser.yml --edge.listen :8080 --node.log_level debug",
 		Args: cobra.NoArgs,
@@ -119,13 +119,14 @@ var errKilled = errors.New("drain aborted by a second signal")
 
 // Intervals used by run.
 const (
-	startPollInterval = 100 * time.Millisecond // between calls to started
+	startPollInterval = 100 * time.Millisecond // interval between calls to the started callback
 	killWait          = time.Second            // time allowed for cleanup after a second signal
 )
 
-// run serves until a signal stops the server. Once the server is listening, run calls
-// started periodically until it returns true. The first SIGTERM or SIGINT starts a drain,
-// and a second one stops the server immediately. SIGHUP reloads the configuration.
+// run serves until a signal stops the server. Once the server is listening, run calls the
+// started callback periodically until the callback returns true. The first SIGTERM or
+// SIGINT starts a drain, and a second one stops the server immediately. SIGHUP reloads the
+// configuration.
 func (s *service) run(ctx context.Context, started func(server) bool) error {
 	for _, warning := range s.sources.Warnings(s.cfg) {
 		s.log.Warn("configuration", "warning", warning)

@@ -18,15 +18,15 @@ import (
 	"hawser/edge/node/config"
 )
 
-// fakeNode records what a service asks of its node.
+// fakeNode records the calls that a service makes to its node.
 type fakeNode struct {
 	cfg      config.Config
 	started  chan struct{}      // closed by the test
-	draining chan struct{}      // closed by Run when its ctx has ended
-	drained  chan error         // the test sends what Run returns
+	draining chan struct{}      // closed by Run when its context ends
+	drained  chan error         // the test sends Run's return value here
 	killed   chan struct{}      // closed by Kill
-	why      error              // what ctx of Run ended with; set before draining is closed
-	reloads  chan config.Config // what Reload got
+	why      error              // cause of Run's context; set before draining is closed
+	reloads  chan config.Config // arguments passed to Reload
 }
 
 func newFakeNode() *fakeNode {
@@ -67,19 +67,20 @@ func (f *fakeNode) Reload(c config.Config) error {
 	return nil
 }
 
-// running is a command that serves fake nodes.
+// running is a command that is running with fake nodes.
 type running struct {
 	*commandtest.Running
-	node *fakeNode // the first
+	node *fakeNode // the first node
 }
 
-// start runs a command with a fake node and waits until it takes signals.
+// start runs a command with a fake node and waits until it has registered for signals.
 func start(t *testing.T, environ []string, args ...string) *running {
 	t.Helper()
 	return startNodes(t, environ, args, newFakeNode())
 }
 
-// startNodes is start with the nodes of a fleet, in the order in which they are opened.
+// startNodes is like start, but takes the nodes of a fleet in the order in which they are
+// opened.
 func startNodes(t *testing.T, environ, args []string, nodes ...*fakeNode) *running {
 	t.Helper()
 	next := slices.Clone(nodes)
@@ -91,7 +92,7 @@ func startNodes(t *testing.T, environ, args []string, nodes ...*fakeNode) *runni
 	return &running{program.Start(t, environ, args), nodes[0]}
 }
 
-// serving is hawser with the nodes that open makes.
+// serving returns a hawser program that creates its nodes with the given opener.
 func serving(open opener) commandtest.Program {
 	return func(p command.Process) int { return command.Run(p, newServe(p, open), newDev(p, open)) }
 }
@@ -111,14 +112,14 @@ func TestTermDrainsAndExitsZero(t *testing.T) {
 	}
 }
 
-// TestInterruptTwice: under "go tool" one Ctrl-C comes twice, and must not cut
-// the drain short.
+// TestInterruptTwice verifies that the duplicate SIGINT that "go tool" sends after Ctrl-C
+// does not abort the drain.
 func TestInterruptTwice(t *testing.T) {
 	r := start(t, nil, "serve", anonymous)
 	r.Signals <- os.Interrupt
 	r.Signals <- os.Interrupt
 	<-r.node.draining
-	r.Signals <- syscall.SIGHUP // is answered in the log once both were read
+	r.Signals <- syscall.SIGHUP // its log message shows that both interrupts were handled
 	r.LogLine(t, "configuration not reloaded")
 	r.node.drained <- nil
 	if code := r.Wait(); code != command.ExitOK {
@@ -209,7 +210,7 @@ func TestHangupSetsTheLogLevel(t *testing.T) {
 	}
 	r.Signals <- syscall.SIGHUP
 	<-r.node.reloads
-	r.Signals <- syscall.SIGTERM // is logged at info, so no more
+	r.Signals <- syscall.SIGTERM // logged at info level, which is now disabled
 	r.node.drained <- nil
 	if code := r.Wait(); code != command.ExitOK || r.Lines != 0 {
 		t.Errorf("exit %d, %d lines logged after the level was error; want 0 and 0", code, r.Lines)
@@ -270,7 +271,8 @@ func TestBannerHidesPasswords(t *testing.T) {
 	}
 }
 
-// TestHelpNamesEveryKey: serve and dev have a flag for each.
+// TestHelpNamesEveryKey verifies that serve and dev have a flag for every configuration
+// key.
 func TestHelpNamesEveryKey(t *testing.T) {
 	for _, command := range []string{"serve", "dev"} {
 		help := run(command, "--help")
@@ -291,8 +293,8 @@ func TestRepeatedListFlags(t *testing.T) {
 	r.Wait()
 }
 
-// TestHangupReadsTheEnvironmentFile: a leaked token that stood in node.env at the
-// start, and so in the environment of the process, is gone after a reload.
+// TestHangupReadsTheEnvironmentFile verifies that a reload revokes a token that was removed
+// from node.env, even though the token is still in the environment of the process.
 func TestHangupReadsTheEnvironmentFile(t *testing.T) {
 	line := func(name string) string { return "HAWSER_ADMIN_TOKENS=" + name + ":admin:" + strings.Repeat("0", 64) }
 	file := filepath.Join(t.TempDir(), "hawser.yml")

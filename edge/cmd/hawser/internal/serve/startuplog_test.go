@@ -11,8 +11,8 @@ import (
 	"hawser/edge/node/config"
 )
 
-// TestHush: until people are greeted they see what is wrong and what a slow start
-// waits for; programs see all.
+// TestHush verifies that the text log shows only problems and slow-start messages until the
+// banner is printed. The JSON log is not filtered.
 func TestHush(t *testing.T) {
 	for format, want := range map[string]string{
 		"text": node.StillStarting + ", disk is full, after",

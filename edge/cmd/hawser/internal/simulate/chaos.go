@@ -31,10 +31,10 @@ func newChaos(e engine) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "chaos SCENARIO",
 		Short: "Run a scenario with real processes on this machine",
-		Long: "Run a scenario in real time, like hawser sim run --tier S3. The nodes are separate processes on\n" +
-			"loopback, with a three-server NATS cluster. Faults are injected with SIGKILL, SIGSTOP and\n" +
-			"network failures between the processes. Specify two binaries to see how deploying the second one\n" +
-			"affects clients.\n\n" +
+		Long: "Run a scenario in real time, like hawser sim run --tier S3. The nodes run as separate processes\n" +
+			"on loopback addresses and use a three-server NATS cluster. The faults are SIGKILL, SIGSTOP and\n" +
+			"network failures between the processes. Set --bin and --bin-new to see how an upgrade from one\n" +
+			"binary to the other affects clients.\n\n" +
 			"The exit codes are the same as for hawser sim run.",
 		Example: "  hawser sim chaos rolling-deploy --bin ./hawser --bin-new ./next --for 60s",
 		Args:    cobra.ExactArgs(1),

@@ -17,7 +17,7 @@ func TestSimChaos(t *testing.T) {
 	for _, test := range []struct {
 		words string
 		code  int
-		want  string // in what is printed
+		want  string // expected substring of the output
 	}{
 		{"calm.sim --for 60s --seed 3", 0, "replay: hawser sim chaos calm.sim --for 1m0s --seed 3"},
 		{"calm.sim -o json", 0, `"tier": "S3"`},

@@ -22,10 +22,10 @@ import (
 // errHung is the cause for stopping a child that has produced no result for too long.
 var errHung = errors.New("timed out waiting for a result")
 
-// spawn runs program with args and waits for it to exit. An empty program means the current
-// executable. It writes input to the child's standard input, and closes that pipe when done
-// is closed or ctx is canceled. A hung child gets SIGQUIT, so that it prints its goroutine
-// stacks.
+// spawn runs the given program with args and waits for it to exit. An empty program means
+// the current executable. spawn writes the input bytes to the child's standard input. It
+// closes that pipe when the done channel is closed or ctx is canceled. A hung child gets
+// SIGQUIT, so that it prints its goroutine stacks.
 func spawn(ctx context.Context, program string, environ, args []string, input []byte, done <-chan struct{}, stdout, stderr io.Writer) error {
 	if program == "" {
 		own, err := os.Executable()

@@ -16,7 +16,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// asChild has this test binary be the command, in a child of a test.
+// asChild is the environment variable that makes this test binary act as the hawser command
+// in a child process.
 const asChild = "HAWSER_TEST_CHILD"
 
 func init() {
@@ -40,8 +41,7 @@ func playBadly(ctx context.Context, _ *scenario.Scenario, seed uint64, _ config.
 	return ctx.Err()
 }
 
-// TestChildren wants the runs beside one that panics or hangs to come to their
-// ends, and each to have an answer.
+// TestChildren verifies that every seed gets a result, even if other seeds panic or hang.
 func TestChildren(t *testing.T) {
 	testkit.SkipIfShort(t)
 	s, err := scenario.Parse("x.sim", []byte("scenario x"))
@@ -77,8 +77,8 @@ func TestChildren(t *testing.T) {
 	}
 }
 
-// TestChildrenRefuse wants an error of the command itself not to be taken for a
-// run.
+// TestChildrenRefuse verifies that an error in the child command itself is not reported as
+// the result of a run.
 func TestChildrenRefuse(t *testing.T) {
 	s := &scenario.Scenario{Name: "x", Tiers: []scenario.Tier{scenario.S1}}
 	p := &pool{spawn: spawn, environ: []string{asChild + "=1"}, jobs: 1, patience: time.Minute, crashLog: t.Output(),

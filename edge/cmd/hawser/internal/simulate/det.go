@@ -12,9 +12,9 @@ import (
 	"hawser/sim/stack/det"
 )
 
-// exactProgram returns the path of a deterministic hawser binary, which reproduces a seed
-// event by event. It builds the binary if it is missing or outdated, and prints a notice to
-// w.
+// exactProgram returns the path of a deterministic hawser binary, which produces exactly
+// the same events each time it runs a seed. If the binary is missing or outdated,
+// exactProgram prints a notice to w and builds it.
 func exactProgram(ctx context.Context, w io.Writer) (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {

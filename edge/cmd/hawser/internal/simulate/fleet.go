@@ -45,11 +45,12 @@ func newFleet(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "fleet",
 		Short: "Model a large cluster with millions of connections over several days",
-		Long: "Estimate disconnects by cause, reconnect storms and load for a large cluster. The model runs the\n" +
-			"production logic for placement, health, admission and drains, but represents connections only as\n" +
-			"counts. The results are estimates, and are the same for the same seed.\n\n" +
-			"Pass your hawser.yml and change one parameter at a time. Modeling a week with 1.27 million\n" +
-			"connections takes about a minute. A week with 1000 nodes takes about an hour.",
+		Long: "Estimate the load, the reconnect storms and the causes of disconnects in a large cluster. The\n" +
+			"model runs the production logic for placement, health, admission and drains, but represents\n" +
+			"connections only as counts. The results are estimates. The same seed always gives the same\n" +
+			"results.\n\n" +
+			"Pass your hawser.yml with --config, and change one parameter at a time. Modeling a week with\n" +
+			"1.27 million connections takes about a minute. A week with 1000 nodes takes about an hour.",
 		Example: "  hawser sim fleet --conns 1.27M --nodes 32 --days 7\n" +
 			"  hawser sim fleet --clients lab --seeds 20\n" +
 			"  hawser sim fleet --config hawser.yml --moves off\n" +
@@ -68,7 +69,7 @@ func (f *fleetFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.SortFlags = false
 	flags.Uint64Var(&f.seed, "seed", d.Seed, "random seed")
-	flags.IntVar(&f.seeds, "seeds", 1, "number of consecutive seeds to run; reports the mean with an interval")
+	flags.IntVar(&f.seeds, "seeds", 1, "number of consecutive seeds to run; the report shows the mean and an interval for each result")
 	flags.Var(&f.conns, "conns", "connections at the peak hour, such as 50000 or 1.27M")
 	flags.IntVar(&f.nodes, "nodes", d.Nodes, "number of nodes")
 	flags.Float64Var(&f.days, "days", d.Length.Hours()/24, "days of virtual time")
@@ -84,7 +85,7 @@ func (f *fleetFlags) add(cmd *cobra.Command) {
 	flags.Var(&f.rebalance, "rebalance", "whether to rebalance after deployments and crashes")
 	flags.Var(&f.crashMTBF, "crash-mtbf", "mean time between crashes of a node, such as 12h, 30d or 32w (0 means never)")
 	flags.Float64Var(&f.machineShare, "machine-share", d.Faults.MachineShare, "fraction of crashes in which the whole machine fails, from 0 to 1")
-	flags.Float64Var(&f.storm, "storm", 0, "fraction of connections that drop at once halfway through the run, from 0 to 1")
+	flags.Float64Var(&f.storm, "storm", 0, "fraction of connections, from 0 to 1, that drop simultaneously halfway through the run")
 	flags.StringVarP(&f.format, "output", "o", "text", "output format: text, json, html")
 }
 

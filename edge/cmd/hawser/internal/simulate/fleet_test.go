@@ -14,7 +14,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// tiny is a fleet that takes no time.
+// tiny holds the arguments for a fleet that is small enough to simulate quickly.
 var tiny = []string{"sim", "fleet", "--conns", "2k", "--nodes", "4", "--days", "0.1", "--clients", "lab", "--crash-mtbf", "2h"}
 
 func TestSimFleet(t *testing.T) {
@@ -32,7 +32,8 @@ func TestSimFleet(t *testing.T) {
 	}
 }
 
-// TestSimFleet_Config: a node's own configuration decides, and a flag over it.
+// TestSimFleet_Config verifies that the model uses the node configuration and that flags
+// override it.
 func TestSimFleet_Config(t *testing.T) {
 	dir := t.TempDir()
 	file, weights := filepath.Join(dir, "hawser.yml"), filepath.Join(dir, "weights")
@@ -62,7 +63,7 @@ func TestSimFleet_Config(t *testing.T) {
 	}
 }
 
-// TestSimFleet_Usage: what is wrong is said, and nothing is run.
+// TestSimFleet_Usage verifies that invalid flags are reported before anything runs.
 func TestSimFleet_Usage(t *testing.T) {
 	for want, args := range map[string][]string{
 		"must be on or off":               {"--moves", "maybe"},
@@ -70,7 +71,7 @@ func TestSimFleet_Usage(t *testing.T) {
 		"must be between 1 and 2000":      {"--nodes", "0"},
 		"must be at most 396000":          {"--conns", "1M"},
 		"set it to at least 18":           {"--conns", "100k", "--clients", "web", "--accept-rate", "1"},
-		"want html, json, text":           {"-o", "pdf"},
+		"must be one of html, json, text": {"-o", "pdf"},
 		"50000, 50k or 1.27M":             {"--conns", "many"},
 		"12h, 30d or 32w":                 {"--crash-mtbf", "3y"},
 		"no such file":                    {"--weights", "nowhere"},

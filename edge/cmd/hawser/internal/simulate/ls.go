@@ -25,9 +25,9 @@ func newList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ls [NAME]",
 		Short: "List the built-in scenarios, or print one",
-		Long: "List the built-in scenarios with the tiers that they run on and the guarantee that each one\n" +
-			"tests. With NAME, print the scenario's source. The guarantee IDs P1 to P9 are defined in\n" +
-			"deploy/manual/reference/guarantees.md.",
+		Long: "List the built-in scenarios. For each scenario, the list shows the simulation tiers that it runs\n" +
+			"on and the guarantee that it tests. With NAME, print the source of that scenario. The guarantee\n" +
+			"IDs P1 to P9 are defined in deploy/manual/reference/guarantees.md.",
 		Example: "  hawser sim ls\n" +
 			"  hawser sim ls rolling-deploy > my.sim",
 		Args: cobra.MaximumNArgs(1),

@@ -23,8 +23,8 @@ import (
 	"hawser/sim/scenario"
 )
 
-// toy is a tier without a cluster: a fault "crash" of n2 has a goroutine
-// panic, which breaks I12. Its time is a number.
+// toy is a fake simulation tier without a cluster. A "crash" fault on n2 reports a
+// goroutine panic, which breaks invariant I12. The clock is a simple counter.
 type toy struct {
 	s   *scenario.Scenario
 	now time.Duration
@@ -59,7 +59,7 @@ func playToy(ctx context.Context, s *scenario.Scenario, seed uint64, _ config.Co
 	return fault.Drive(ctx, fault.NewSchedule(s, seed), w, w)
 }
 
-// runs counts, so that no two are equal.
+// runs counts the runs, so that each run produces a different log.
 var runs atomic.Int64
 
 func playNeverTwice(_ context.Context, _ *scenario.Scenario, _ uint64, _ config.Config, log *event.Log) error {
@@ -67,7 +67,8 @@ func playNeverTwice(_ context.Context, _ *scenario.Scenario, _ uint64, _ config.
 	return nil
 }
 
-// sims runs a command with toy tiers, with files in a directory of its own.
+// sims writes the given files to a temporary directory and runs a sim command there with
+// toy tiers.
 func sims(t *testing.T, files map[string]string, words ...string) commandtest.Result {
 	t.Helper()
 	t.Chdir(t.TempDir())
@@ -83,8 +84,8 @@ func simsHere(words ...string) commandtest.Result {
 	return simsOf(engine{tiers: map[scenario.Tier]sim.Runner{scenario.S1: playToy, scenario.S0: playNeverTwice}}, words...)
 }
 
-// simsOf runs a command of an engine that has its tiers, and its signals. Its children
-// are goroutines.
+// simsOf runs a sim command with the tiers and signals of the given engine. Goroutines take
+// the place of child processes.
 func simsOf(e engine, words ...string) commandtest.Result {
 	var out, errs bytes.Buffer
 	e.Args, e.Stdin, e.Stdout, e.Stderr = append([]string{"sim"}, words...), strings.NewReader(""), &out, &errs
@@ -108,7 +109,7 @@ func simsOf(e engine, words ...string) commandtest.Result {
 	return commandtest.Result{Code: code, Stdout: out.String(), Stderr: errs.String()}
 }
 
-// run is hawser with the commands of this engine.
+// run runs hawser with only the sim commands of this engine.
 func (e engine) run() int { return command.Run(e.Process, newGroup(e)) }
 
 const (
@@ -124,7 +125,7 @@ func TestSimRun(t *testing.T) {
 	for _, test := range []struct {
 		words string
 		code  int
-		want  []string // in what is printed
+		want  []string // expected substrings of the output
 	}{
 		{"run calm.sim", 0, []string{"ok: calm, tier S1, seed 1", "replay: hawser sim run calm.sim --seed 1"}},
 		{"run grim.sim --seed 7", 1, []string{"BROKEN I12: grim, tier S1, seed 7", "replay: hawser sim run grim.sim --seed 7"}},
@@ -158,8 +159,8 @@ func TestSimRun(t *testing.T) {
 	}
 }
 
-// TestSimSoakStops wants a broken scenario to be played no further, and the
-// others to go on.
+// TestSimSoakStops verifies that a scenario gets no more seeds after it breaks an
+// invariant, while the other scenarios continue.
 func TestSimSoakStops(t *testing.T) {
 	got := sims(t, map[string]string{"calm.sim": calm, "grim.sim": grim}, "soak", ".", "--seeds", "100")
 	for _, want := range []string{"ok: calm, tier S1, 100 seeds", "BROKEN: grim, tier S1"} {
@@ -172,11 +173,11 @@ func TestSimSoakStops(t *testing.T) {
 	}
 }
 
-// TestSimInterrupted wants nobody to take what was not run for a success.
+// TestSimInterrupted verifies that an interrupted command does not report success.
 func TestSimInterrupted(t *testing.T) {
 	for _, test := range []struct {
 		words string
-		after int64 // runs, before the user has enough
+		after int64 // number of runs before the interrupt
 		want  string
 	}{
 		{"run calm.sim", 0, "interrupted: "},
@@ -190,7 +191,7 @@ func TestSimInterrupted(t *testing.T) {
 			if err := os.WriteFile("calm.sim", []byte(calm), 0o644); err != nil {
 				t.Fatal(err)
 			}
-			signals := make(chan chan<- os.Signal, 1) // the command's
+			signals := make(chan chan<- os.Signal, 1) // receives the command's signal channel
 			var played atomic.Int64
 			play := func(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log) error {
 				if played.Add(1) > test.after {
@@ -212,7 +213,8 @@ func TestSimInterrupted(t *testing.T) {
 	}
 }
 
-// TestSimReplay wants the printed line to run the same again when it is pasted.
+// TestSimReplay verifies that the printed command line reproduces the run when it is pasted
+// into a shell.
 func TestSimReplay(t *testing.T) {
 	files := map[string]string{"it's calm.sim": calm, "my hawser.yml": "edge: {ping_interval: 20s}\n"}
 	_ = sims(t, files, "ls")
@@ -225,7 +227,8 @@ func TestSimReplay(t *testing.T) {
 	}
 }
 
-// TestSimSettings wants values to be judged beside each other.
+// TestSimSettings verifies that the settings of a scenario are validated together rather
+// than one at a time.
 func TestSimSettings(t *testing.T) {
 	const quick = "scenario quick\nset edge.ping_interval 5s\nset edge.pong_timeout 3s\n"
 	for text, want := range map[string]string{
@@ -242,7 +245,8 @@ func TestSimSettings(t *testing.T) {
 	}
 }
 
-// TestSimShrink wants the one fault that matters, and a file that fails again.
+// TestSimShrink verifies that shrinking keeps only the relevant fault and that the
+// resulting scenario still fails.
 func TestSimShrink(t *testing.T) {
 	got := sims(t, map[string]string{"grim.sim": grim}, "shrink", "grim.sim", "--seed", "7", "-o", "small.sim")
 	if got.Code != 0 {

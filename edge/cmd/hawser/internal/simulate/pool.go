@@ -31,8 +31,9 @@ type pool struct {
 	mu sync.Mutex // serializes onResult and writes to crashLog
 }
 
-// perChild is the maximum number of seeds that one child runs. Starting a child costs about
-// as much as a small run, but state left over from runs should not accumulate.
+// perChild is the maximum number of seeds that one child process runs. Batching saves time,
+// because starting a child costs about as much as a small run. The limit keeps leftover
+// state from accumulating across runs.
 const perChild = 16
 
 // play runs all seeds of b. It returns when every seed has a result or ctx is done.
@@ -68,8 +69,8 @@ func (p *pool) play(ctx context.Context, s *scenario.Scenario, b batch) error {
 	return nil
 }
 
-// playBatch starts children until every seed has a result. If a child crashes, its current
-// seed is recorded as crashed and a new child runs the rest.
+// playBatch starts children until every seed has a result. If a child crashes, the seed
+// that it was running is recorded as crashed, and a new child runs the remaining seeds.
 func (p *pool) playBatch(ctx context.Context, s *scenario.Scenario, b batch) error {
 	for len(b.Seeds) > 0 && ctx.Err() == nil {
 		left, err := p.runChild(ctx, s, b)

@@ -34,7 +34,7 @@ func (pl *player) addFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.SortFlags = false
 	f.StringVar(&pl.tier, "tier", "", "simulation tier: S0 (core logic), S1 (full nodes in virtual time) or S3 (real processes); defaults to the scenario's first tier")
-	f.IntVarP(&pl.jobs, "jobs", "j", 2, "number of parallel runs, each in a process with one CPU")
+	f.IntVarP(&pl.jobs, "jobs", "j", 2, "number of parallel runs; each run uses a separate process and one CPU")
 	f.BoolVar(&pl.det, "det", false, "make S1 runs deterministic; requires the Go toolchain to build a special binary")
 	f.DurationVar(&pl.patience, "patience", 5*time.Minute, "abort a run that produces no result within this much real time")
 	pl.config.AddFileFlag(cmd)
@@ -142,7 +142,7 @@ func newRun(e engine) *cobra.Command {
 			"  0  all checks passed\n" +
 			"  1  an invariant was broken\n" +
 			"  2  nothing ran, a run was inconclusive, or the command was interrupted\n" +
-			"  3  a budget was missed\n" +
+			"  3  a run missed a budget (a limit that the scenario sets on a metric)\n" +
 			"  4  a run that should be deterministic was not reproducible",
 		Example: "  hawser sim run rolling-deploy --seeds 100\n" +
 			"  hawser sim run my.sim --config hawser.yml --seed 7 --trace trace.txt",

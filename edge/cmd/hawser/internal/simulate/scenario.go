@@ -52,9 +52,9 @@ func baseConfig() config.Config {
 	return c
 }
 
-// checkSetting validates one set line of a scenario together with the others, because one
-// value can depend on another. Errors that concern other keys are reported later, by
-// parseScenario.
+// checkSetting validates one "set" line of a scenario. It takes the other "set" lines into
+// account, because one value can depend on another. Errors that concern other keys are
+// reported later by parseScenario.
 func checkSetting(key string, all map[string]string) error {
 	var paths []string
 	for _, k := range config.Keys(baseConfig()) {

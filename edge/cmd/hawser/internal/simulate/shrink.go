@@ -24,9 +24,9 @@ func newShrink(e engine) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "shrink SCENARIO",
 		Short: "Reduce a failing run to a minimal scenario",
-		Long: "Rerun a failing seed with fewer faults, fewer clients and a shorter duration, for as long as it\n" +
-			"still breaks the same invariant. The result is a scenario with all random choices resolved. Run\n" +
-			"it with the same seed.",
+		Long: "Rerun a failing seed with progressively fewer faults, fewer clients and a shorter duration,\n" +
+			"keeping each reduction that still breaks the same invariant. The result is a scenario with all\n" +
+			"random choices resolved. Run that scenario with the same seed.",
 		Example: "  hawser sim shrink my.sim --seed 7 -o small.sim",
 		Args:    cobra.ExactArgs(1),
 		RunE:    func(_ *cobra.Command, args []string) error { return f.run(args[0]) },

@@ -28,9 +28,10 @@ func newSoak(e engine) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "soak [DIR]",
 		Short: "Run many scenarios with many seeds for a long time",
-		Long: "Run all scenarios in DIR, or all built-in scenarios, in rotation with a few seeds at a time. If\n" +
-			"a scenario breaks an invariant, the command prints how to reproduce the failure and continues\n" +
-			"with the other scenarios. The exit codes are the same as for hawser sim run.",
+		Long: "Run all scenarios in DIR, or all built-in scenarios if you omit DIR. The scenarios take turns,\n" +
+			"running a few seeds at a time. If a scenario breaks an invariant, the command prints how to\n" +
+			"reproduce the failure and continues with the other scenarios. The exit codes are the same as for\n" +
+			"hawser sim run.",
 		Example: "  hawser sim soak --for 8h\n  hawser sim soak scenarios --seeds 10000 -o json > results.json",
 		Args:    cobra.MaximumNArgs(1),
 		RunE:    func(_ *cobra.Command, args []string) error { return f.run(args) },
@@ -133,7 +134,7 @@ func (f *soakFlags) scenarios(dirs []string) ([]*soakScenario, error) {
 	return nil, command.Usagef("none of these scenarios supports --tier %s", f.tier)
 }
 
-// lastSeed returns the last seed of the rotation that starts at offset from.
+// lastSeed returns the last seed of the rotation that starts at the given offset.
 func (f *soakFlags) lastSeed(from int) uint64 {
 	n := perTurn
 	if f.seeds > 0 {

@@ -55,8 +55,8 @@ func (s *summary) add(one *seedResult) {
 // counted.
 const maxPrintedFailures = 3
 
-// printFailure prints the result that was just added if it is a failure, up to
-// maxPrintedFailures.
+// printFailure prints the most recently added result if it is a failure. It prints at most
+// maxPrintedFailures failures of each kind.
 func (s *summary) printFailure(w io.Writer, one *seedResult) error {
 	if exit := one.Result.Exit(); exit == report.ExitOK || s.failed[exit] > maxPrintedFailures {
 		return nil
