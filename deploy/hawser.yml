@@ -17,39 +17,42 @@ node:
   # The node's name in NATS subjects, logs and metrics. It must be unique in the cluster
   # and may contain letters, digits, underscores and hyphens. If it is empty, the node
   # reuses the name stored in data_dir, so do not copy that directory to another
-  # machine. On the first start, it uses the host name with unsupported characters
-  # replaced by hyphens.
+  # machine. If no name is stored yet, the node uses the host name and replaces
+  # unsupported characters with hyphens.
   id: ""
   # The directory for the node's cluster state and the embedded NATS server's streams.
   # Default ./hawser-data. A relative path is resolved from the working directory. Only
   # one node can use a directory at a time.
   data_dir: ./hawser-data
-  # A label for the software release that this node runs. Empty means the hawser
-  # version. The cluster compares releases with each other; if clients respond slowly on
-  # one release, the cluster reports it and sends it fewer clients. Set the label if a
-  # release includes more than hawser, as in v0.2.0-kernel-6.18.
+  # A label for the software release that this node runs. If it is empty, the hawser
+  # version is used. The cluster compares client response times across releases. If one
+  # release is slower than the others, the cluster reports it and sends fewer clients to
+  # its nodes. Set a label such as v0.2.0-kernel-6.18 if your releases also change
+  # software other than hawser.
   release: ""
-  # The minimum level of log messages. Default info. At info, the node logs only events
-  # that need action or that help to reconstruct an incident. At debug, it also logs
-  # every connection and every rejected handshake or command. Accepts debug, info, warn
-  # or error. (live)
+  # The minimum level of log messages. Default info. At the info level, the node logs
+  # only events that require action or help to reconstruct an incident. At the debug
+  # level, it also logs every connection and every rejected handshake or command.
+  # Accepts debug, info, warn or error. (live)
   log_level: info
-  # The format of log messages. Default json. Use text for reading in a terminal.
-  # Accepts json or text.
+  # The format of log messages. Default json. The text format is easier to read in a
+  # terminal. Accepts json or text.
   log_format: json
   # The time limit for a graceful shutdown. Default 30s. Within this time, the node asks
-  # its clients to reconnect to other nodes and closes their connections. A longer
-  # timeout spreads out the reconnects. Keep it below the supervisor's kill timeout.
-  # Accepts 0s to 1h. (live)
+  # its clients to reconnect to other nodes, and then it closes their connections. A
+  # longer timeout spreads out the reconnects. Keep the value below the time after which
+  # your supervisor kills the process. Accepts 0s to 1h. (live)
   drain_timeout: 30s
-  # The number of connections per second that a node moves or closes during shutdown.
-  # With 0, it moves 2% of its sessions per second, but at least 50. If it cannot move
-  # them to another node, it closes 200 connections per second. The node raises the rate
-  # if necessary to finish within drain_timeout. Accepts 0 to 1000000. (live)
+  # The number of connections per second that a node moves or closes during shutdown. If
+  # the value is 0, the node moves 2% of its sessions or 50 sessions per second,
+  # whichever is greater. If the value is 0 and the sessions cannot move to another
+  # node, the node closes 200 connections per second. The node raises the rate if
+  # necessary to finish within drain_timeout. Accepts 0 to 1000000. (live)
   drain_rate: 0
   # Declares that a supervisor restarts the process whenever it exits. Default false.
-  # Set it if you use a container restart policy, because hawser cluster restart depends
-  # on it. The node detects systemd automatically.
+  # The command hawser cluster restart works only on supervised nodes. Enable this
+  # setting if you use a container restart policy. You do not need it under systemd,
+  # which the node detects automatically.
   supervised: false
 
 # Configures the client listener and the limits that apply to clients.
@@ -58,44 +61,49 @@ edge:
   # all interfaces. Port 0 selects a free port.
   listen: 127.0.0.1:8080
   # Selects how the node reads client sockets. Default auto. The poll engine uses one
-  # epoll loop per CPU and needs far less memory, but supports only plain TCP on Linux.
-  # The goroutine engine uses one goroutine per connection and also supports TLS and
-  # other operating systems. With auto, the node uses poll whenever it can. Accepts
-  # auto, poll or goroutine.
+  # epoll loop per CPU and needs far less memory, but it supports only plain TCP on
+  # Linux. The goroutine engine uses one goroutine per connection. It supports TLS and
+  # runs on any operating system. With "auto", the node uses the poll engine whenever
+  # possible. Accepts auto, poll or goroutine.
   engine: auto
   # The origins of the web pages that may connect, such as https://app.example.org. The
   # pattern https://*.example.org allows subdomains. If the list is empty, only pages
-  # from the same host may connect. The entry loopback allows pages served from the
-  # visitor's own machine on any port, and file:// allows Electron and Cordova apps. The
-  # entry "*" allows every site. So does null, because any site can embed a sandboxed
-  # frame. Both are unsafe if a cookie identifies the user. Clients that send no Origin
-  # header, such as non-browser programs, are always allowed. (live)
+  # from the same host may connect. The entry "loopback" allows pages that are served
+  # from any port on the visitor's own machine. The entry "file://" allows Electron and
+  # Cordova apps. The entry "*" allows every site. The entry "null" has the same effect,
+  # because any site can embed a sandboxed frame. These two entries are unsafe if a
+  # cookie identifies the user. Clients that send no Origin header, such as non-browser
+  # programs, are always allowed. (live)
   origins: []
   # Selects whether commands for an event stream (SSE) must carry the stream's secret.
   # Default optional. The SDKs fall back to event streams when WebSocket is unavailable.
-  # The value optional also accepts SDKs from release 0.1, which identify a stream only
-  # by its URL, so anyone who can read a proxy's access log can act as their user.
-  # Switch to required once hawser_edge_stream_commands_total{kind="name"} stops
-  # increasing. Accepts optional or required.
+  # With "optional", the node also accepts the SDKs of release 1f2dc874, which identify
+  # a stream only by its URL. Anyone who can read a proxy's access log can impersonate
+  # the users of those SDKs. Switch to "required" once the metric
+  # hawser_edge_stream_commands_total{kind="name"} stops increasing. Accepts optional or
+  # required.
   stream_secret: optional
-  # The time limit for a client to send its HTTP request. Default 5s. It protects
-  # against slowloris attacks; a slower client gets status 408. Accepts 100ms to 1m.
+  # The time limit for a client to send its HTTP request. Default 5s. A client that
+  # takes longer gets status 408. The limit protects against slowloris attacks. Accepts
+  # 100ms to 1m.
   header_timeout: 5s
   # The maximum size of an HTTP request line and its headers. Default 24KiB. A larger
   # request gets status 431. Tokens in headers and the site's cookies count toward the
   # limit. Accepts 1KiB to 1MiB.
   max_header_bytes: 24KiB
-  # The time limit for a client to complete the connect command after the upgrade.
-  # Default 10s. A slower client is closed with code 4440. Accepts 1s to 5m.
+  # The time limit for a client to complete the connect command after the WebSocket
+  # upgrade. Default 10s. If the client takes longer, its connection is closed with code
+  # 4440. Accepts 1s to 5m.
   connect_timeout: 10s
   # How long a connection can be idle before the server sends a ping. Default 25s. A
-  # shorter interval drains phone batteries. A longer interval risks the idle timeouts
-  # of load balancers and NAT gateways, which are often 60s. Accepts 100ms to 10m.
+  # shorter interval drains phone batteries. With a longer interval, load balancers and
+  # NAT gateways may close idle connections, because their idle timeout is often 60s.
+  # Accepts 100ms to 10m.
   ping_interval: 25s
-  # How long the server waits for a response to a ping. Default 10s. After that, it
-  # closes the connection with code 4408. A shorter timeout detects dead connections
-  # sooner, and a longer one tolerates brief losses of mobile signal. It must be less
-  # than ping_interval. Accepts 50ms to 5m.
+  # How long the server waits for a response to a ping. Default 10s. After that, the
+  # server closes the connection with code 4408. A shorter timeout detects dead
+  # connections sooner, and a longer one tolerates brief losses of mobile signal. The
+  # value must be less than ping_interval. Accepts 50ms to 5m.
   pong_timeout: 10s
   # How long the server waits for the close handshake before it closes the TCP
   # connection. Default 5s. This includes the time to send any remaining data. Accepts
@@ -105,92 +113,98 @@ edge:
   # A larger message closes the connection with code 1009. Accepts 128B to 64MiB.
   max_message_bytes: 64KiB
   # The maximum size of a single WebSocket frame from a client. It cannot exceed
-  # max_message_bytes. 0 means max_message_bytes. Accepts 0B to 64MiB.
+  # max_message_bytes. A value of 0 sets it to max_message_bytes. Accepts 0B to 64MiB.
   max_frame_bytes: 0B
   # Enables permessage-deflate (RFC 7692) for clients that support it. Default off. It
   # greatly reduces the size of long JSON messages. Each publication is compressed once
   # for all subscribers that use the same protocol. Accepts off or on.
   compression: "off"
-  # The minimum size of a message that is compressed. Default 512B. Compressing shorter
-  # messages saves little. Accepts 0B to 64MiB.
+  # The minimum size at which a message is compressed. Default 512B. Compressing shorter
+  # messages saves few bytes. Accepts 0B to 64MiB.
   compression_min_bytes: 512B
   # The maximum number of client connections on this node. Default 100000. Further
-  # clients get status 503. The open file limit (ulimit -n) always caps this number, and
-  # 0 means that it is the only limit. Each connection uses one file descriptor. The
-  # node reserves a quarter of the descriptors, up to 1000, for NATS, the admin API and
-  # files. Accepts 0 to 10000000. (live)
+  # clients get status 503. Each connection uses one file descriptor, so the open file
+  # limit (ulimit -n) also caps the number of connections. With 0, only the open file
+  # limit applies. The node reserves a quarter of its file descriptors, but no more than
+  # 1000, for NATS, the admin API and files. Accepts 0 to 10000000. (live)
   max_connections: 100000
   # The maximum number of connections from one IP address. Further connections get
-  # status 429. 0 means no limit. Offices and mobile carriers can put thousands of users
-  # behind one address. Behind a load balancer, all clients share its address unless you
-  # list it in proxy_protocol_from or forwarded_from. Accepts 0 to 10000000. (live)
+  # status 429. A value of 0 means no limit. Offices and mobile carriers can put
+  # thousands of users behind one address. If you use a load balancer, list it in
+  # proxy_protocol_from or forwarded_from. Otherwise, all clients appear to come from
+  # the load balancer's address. Accepts 0 to 10000000. (live)
   max_connections_per_ip: 0
   # The maximum number of new connections per second on this node. Default 2000. Excess
-  # connections get status 503 with a Retry-After header. 0 means no limit. The limit
-  # keeps a reconnect storm from starving established connections. Accepts 0 to 1000000.
-  # (live)
+  # connections get status 503 with a Retry-After header. A value of 0 means no limit.
+  # The limit keeps a reconnect storm from starving established connections. Accepts 0
+  # to 1000000. (live)
   accept_rate: 2000
   # The number of new connections allowed in a burst before accept_rate applies. Default
   # 2000. Accepts 1 to 1000000. (live)
   accept_burst: 2000
-  # The addresses or networks of load balancers that send a PROXY protocol header, such
-  # as 10.0.0.0/8. Versions 1 and 2 are supported. Connections from these addresses must
-  # start with the header, and per-address limits apply to the client address in it.
+  # The addresses or networks, such as 10.0.0.0/8, of load balancers that send a PROXY
+  # protocol header. Versions 1 and 2 of the protocol are supported. Connections from
+  # these addresses must start with the header. Per-address limits apply to the client
+  # address that the header contains.
   proxy_protocol_from: []
   # The addresses or networks of trusted HTTP proxies. For example, use 127.0.0.1 for
-  # nginx, Caddy or Apache on the same machine. The node uses their X-Forwarded-For
-  # header as the client address in limits, logs and hooks. It ignores the header from
-  # any other address, because clients can forge it.
+  # nginx, Caddy or Apache on the same machine. For requests from these proxies, the
+  # node takes the client address from the X-Forwarded-For header and uses it in limits,
+  # logs and hooks. The header is ignored in all other requests, because clients can
+  # forge it.
   forwarded_from: []
-  # The idle timeout of the load balancer in front of the node. Default 0s, which means
-  # none. It must be greater than ping_interval plus pong_timeout, or the load balancer
-  # closes idle connections before the node can check them. Accepts 0s to 24h.
+  # The idle timeout of the load balancer in front of the node. Default 0s. A value of
+  # 0s means no timeout. Any other value must be greater than ping_interval plus
+  # pong_timeout. Otherwise, the load balancer would close idle connections before the
+  # node could check them. Accepts 0s to 24h.
   balancer_timeout: 0s
-  # The address at which load balancers query the node's health and weight, such as
-  # :8091. Empty disables it. It serves HAProxy agent checks, HTTP and gRPC health
-  # checks, and xDS for Envoy and gRPC clients. It requires no token and exposes no
-  # secrets. Allow the load balancers to reach it through your firewall, and generate
-  # their configuration with hawser front.
+  # The address, such as :8091, at which load balancers query the node's health and
+  # weight. An empty address disables this listener. The listener serves HAProxy agent
+  # checks, HTTP and gRPC health checks, and xDS for Envoy and gRPC clients. It requires
+  # no token and exposes no secrets. Open the port to your load balancers in the
+  # firewall, and generate their configuration with hawser front.
   balancer_listen: ""
-  # The maximum number of commands per second on one connection. Default 100. 0 means no
-  # limit. Excess commands get error 429, and a client that keeps exceeding the limit is
-  # closed with code 4429. Accepts 0 to 1000000.
+  # The maximum number of commands per second on one connection. Default 100. A value of
+  # 0 means no limit. Excess commands get error 429. If a client keeps exceeding the
+  # limit, its connection is closed with code 4429. Accepts 0 to 1000000.
   rate_messages: 100
   # The number of commands allowed in a burst before rate_messages applies. Default 200.
-  # Allow for reconnecting clients, which subscribe to all of their channels at once.
-  # Accepts 1 to 1000000.
+  # Leave room for reconnecting clients, which subscribe to all of their channels in one
+  # burst. Accepts 1 to 1000000.
   rate_burst: 200
-  # The maximum number of bytes per second that one connection may send. Default 1MiB. 0
-  # means no limit. A burst may use two seconds of the allowance. Excess commands get
-  # error 429, as with rate_messages. Accepts 0B to 1GiB.
+  # The maximum number of bytes per second that one connection may send. Default 1MiB. A
+  # value of 0 means no limit. A client may send up to twice this number of bytes in one
+  # burst. Excess commands get error 429, as with rate_messages. Accepts 0B to 1GiB.
   rate_bytes: 1MiB
   # The maximum size of the send queue of one connection. Default 256KiB. At the limit,
-  # the channel rule's slow policy applies, which by default closes the connection with
-  # code 4413. A larger queue tolerates slower clients and uses memory only while they
-  # lag. It must be at least max_message_bytes. Accepts 4KiB to 1GiB.
+  # the node applies the channel rule's policy for slow clients (the key slow). By
+  # default, it closes the connection with code 4413. A larger queue tolerates slower
+  # clients and uses memory only while they lag. The value must be at least
+  # max_message_bytes. Accepts 4KiB to 1GiB.
   outbox_bytes: 256KiB
   # The maximum total size of all send queues on this node. Default 256MiB. At the
-  # limit, the slow policy is applied to the clients with the longest queues, which
-  # either drops publications or closes the connection with code 4413. A message counts
-  # once for each queue that holds it, so actual memory use is lower. Accepts 4KiB to
-  # 1TiB.
+  # limit, the node applies the policy for slow clients to the clients with the longest
+  # queues. The policy either drops publications or closes the connection with code
+  # 4413. A message counts once for each queue that holds it but is stored only once, so
+  # actual memory use is lower. Accepts 4KiB to 1TiB.
   outbox_total_bytes: 256MiB
   # The extra send queue space for a client that is recovering missed publications.
-  # Default 1MiB. It is in addition to outbox_bytes. If a subscription needs more, the
-  # subscribe reply has recovered set to false. Accepts 0B to 1GiB.
+  # Default 1MiB. This space is added to outbox_bytes. If the missed publications do not
+  # fit, the reply to the subscribe command has its recovered field set to false.
+  # Accepts 0B to 1GiB.
   recovery_bytes: 1MiB
-  # The maximum number of missed publications that are read from JetStream to recover
-  # one channel for a client. Default 1000. If more would have to be read, the subscribe
-  # reply has recovered set to false. The limit does not apply to recovery from the
-  # node's in-memory history cache. Accepts 1 to 1000000.
+  # The maximum number of missed publications that the node reads from JetStream to
+  # recover one subscription. Default 1000. If the recovery would need more, the reply
+  # to the subscribe command has its recovered field set to false. The limit does not
+  # apply to recovery from the node's in-memory history cache. Accepts 1 to 1000000.
   recovery_messages: 1000
   # The size of the in-memory history cache of one channel. Default 1MiB. The cache
-  # holds up to the last minute of publications for reconnecting clients. Anything else
-  # is read from NATS. Accepts 0B to 1GiB.
+  # holds up to one minute of recent publications for reconnecting clients. Publications
+  # that are not in the cache are read from NATS. Accepts 0B to 1GiB.
   hot_bytes: 1MiB
   # The total size of the history caches of all channels. Default 64MiB. At the limit,
-  # the channel that has been idle longest is evicted. It must be at least hot_bytes.
-  # Accepts 0B to 1TiB.
+  # the node discards the cache of the channel that has been idle the longest. The value
+  # must be at least hot_bytes. Accepts 0B to 1TiB.
   hot_total_bytes: 64MiB
   # The maximum number of subscriptions on one connection. Default 128. Further
   # subscribe commands get error 429. Accepts 1 to 10000.
@@ -198,18 +212,19 @@ edge:
   # The maximum combined number of pending RPCs and history requests on one connection.
   # Default 16. Further requests get error 429. Accepts 1 to 10000.
   max_rpc_in_flight: 16
-  # The number of groups that connections are divided into for parallel fan-out. 0 means
-  # one per CPU (GOMAXPROCS). Accepts 0 to 1024.
+  # The number of groups that connections are divided into for parallel fan-out. A value
+  # of 0 means one group per CPU (GOMAXPROCS). Accepts 0 to 1024.
   shards: 0
   # How long a client remains in presence lists after its connection is lost. Default
   # 5s. If the client reconnects within this time, no leave event is sent. Accepts 0s to
   # 1h.
   presence_grace: 5s
-  # Enables the demo page at /. Default false. It is enabled in hawser dev. The
-  # JavaScript SDK is always served at /hawser.js, and as an npm package at /hawser.tgz.
+  # Enables the demo page at /. Default false. It is enabled in hawser dev. Regardless
+  # of this setting, the node serves the JavaScript SDK at /hawser.js and its npm
+  # package at /hawser.tgz.
   demo: false
-  # The PEM certificate chain for serving wss:// directly. Empty means plain ws://, for
-  # use behind a load balancer that terminates TLS.
+  # The PEM certificate chain for serving wss:// directly. If it is empty, the node
+  # serves plain ws://, which is suitable behind a load balancer that terminates TLS.
   tls_cert_file: ""
   # The PEM private key for tls_cert_file.
   tls_key_file: ""
@@ -222,38 +237,40 @@ edge:
   # requires tls_cert_file. The node then also listens on UDP, on the same port number
   # as edge.listen. Accepts off or on.
   http3: "off"
-  # Selects where clients can resume a TLS session, which avoids the cost of a full
-  # handshake. Default node. With node, a ticket is valid only on the node that issued
-  # it. With cluster, it is valid on every node, and the leader rotates the keys. Set
-  # cluster on all nodes, with the same auth.resume_secret. It takes effect once every
-  # node runs a release that supports it. After that, nodes cannot be downgraded to an
-  # older release. Accepts node or cluster.
+  # Selects the nodes on which a client can resume a TLS session to avoid a full
+  # handshake. Default node. With "node", a session ticket is valid only on the node
+  # that issued it. With "cluster", the ticket is valid on every node, and the leader
+  # rotates the ticket keys. To use "cluster", set it on all nodes and give them the
+  # same auth.resume_secret. Shared tickets take effect once every node runs a release
+  # that supports them. After that, nodes cannot be downgraded to an older release.
+  # Accepts node or cluster.
   tls_tickets: node
   # Selects whether the node uses eBPF to find out why client TCP connections failed.
-  # Default auto. The results appear in hawser session autopsy, and include failures
-  # after the node has closed the socket. With auto, eBPF is used on Linux 5.14 or later
-  # if the process has CAP_BPF and CAP_PERFMON. Accepts auto or off.
+  # Default auto. The results appear in hawser session autopsy. They include failures
+  # that occur after the node has closed the socket. With "auto", eBPF is used on Linux
+  # 5.14 or later if the process has CAP_BPF and CAP_PERFMON. Accepts auto or off.
   ebpf: auto
 
-# Configures how client tokens are verified. This is the only required section: a node
-# refuses to start if no client could connect.
+# Configures how client tokens are verified. This is the only required section, because
+# a node refuses to start if its configuration allows no client to connect.
 auth:
-  # The shared secret that verifies HS256 tokens. It must be at least 32 bytes long (RFC
-  # 7518 §3.2). A secret of 48 bytes also verifies HS384, and a secret of 64 bytes also
-  # verifies HS512. Generate a secret with hawser token keygen. (live)
+  # The shared secret for verifying HS256 tokens. It must be at least 32 bytes long (RFC
+  # 7518 §3.2). HS384 tokens require a secret of at least 48 bytes, and HS512 tokens
+  # require at least 64 bytes. Generate a secret with hawser token keygen. (live)
   hmac_secret: ""
-  # A file to read hmac_secret from. Leading and trailing white space is ignored. (live)
+  # The path of a file that contains hmac_secret. Leading and trailing white space is
+  # ignored. (live)
   hmac_secret_file: ""
-  # The previous value of hmac_secret during a rotation. Tokens signed with it remain
-  # valid until you remove this key. (live)
+  # The previous value of hmac_secret during a rotation. Tokens signed with the previous
+  # secret remain valid until you remove this setting. (live)
   hmac_previous: ""
-  # A file to read hmac_previous from. Leading and trailing white space is ignored.
-  # (live)
+  # The path of a file that contains hmac_previous. Leading and trailing white space is
+  # ignored. (live)
   hmac_previous_file: ""
-  # PEM files with public keys that verify tokens. Use RSA keys for RS256 to PS512, EC
-  # keys for ES256 to ES512, and Ed25519 keys for EdDSA. Each entry is FILE, or KID=FILE
-  # for tokens that have a key ID. If jwks_url is also set, every entry needs a key ID.
-  # (live)
+  # PEM files that contain the public keys for verifying tokens. Use RSA keys for the RS
+  # and PS algorithms (RS256 to PS512), EC keys for ES256 to ES512, and Ed25519 keys for
+  # EdDSA. Each entry has the form FILE, or KID=FILE if the tokens carry a key ID. If
+  # jwks_url is also set, every entry needs a key ID. (live)
   public_keys: []
   # The URL at which an identity provider publishes its signing keys (RFC 7517). It must
   # use https, except on loopback. You can find it as jwks_uri in the provider's
@@ -266,163 +283,172 @@ auth:
   # unknown key ID waits for the fetch, but no longer than edge.connect_timeout. Accepts
   # 100ms to 1m.
   jwks_timeout: 5s
-  # The list of accepted values for a token's aud claim. Use the name of your API or the
-  # application's ID at the identity provider. If a token has no aud claim, its
-  # client_id or azp claim is checked instead, which Cognito access tokens require. If
-  # the list is empty, aud must name the tenant as NAME or hawser:NAME. If it is set,
-  # the tenant claim may name the tenant instead. (live)
+  # The list of accepted values for a token's aud claim. Use the name of your API, or
+  # the ID that the identity provider assigned to your application. If a token has no
+  # aud claim, its client_id or azp claim is checked instead. Cognito access tokens
+  # depend on this fallback. If the list is empty, aud must name the tenant, in the form
+  # NAME or hawser:NAME. If the list is not empty, the token may name its tenant in the
+  # tenant claim instead. (live)
   audience: []
-  # The list of accepted values for a token's iss claim. Empty accepts any issuer.
-  # (live)
+  # The list of accepted values for a token's iss claim. If the list is empty, any
+  # issuer is accepted. (live)
   issuer: []
   # A fixed tenant for all tokens. Use it if the identity provider has no concept of
   # tenants. If it is empty, each token must name its tenant. (live)
   tenant: ""
   # The claim that contains the token's tenant or list of tenants. Examples are tid for
   # Entra, https://example.org/tenant for Auth0, and app_metadata.tenant for a nested
-  # claim. Choose a claim that users cannot set themselves. If it is empty, the tenant
-  # comes from the tenant claim or from aud. (live)
+  # claim. Choose a claim that users cannot set themselves. If this setting is empty,
+  # the node uses the claim named "tenant" or the aud claim. (live)
   tenant_claim: ""
   # The claim that grants access to channels. Default hw. The name uses the same syntax
   # as tenant_claim. The claim's value looks like {"sub": ["room.*"], "pub":
   # ["room.*"]}. (live)
   permissions_claim: hw
-  # The accepted signature algorithms, such as ES256. Empty accepts every algorithm that
-  # the configured keys support. Unsigned tokens are always rejected. (live)
+  # The accepted signature algorithms, such as ES256. If the list is empty, the node
+  # accepts every algorithm that the configured keys support. Unsigned tokens are always
+  # rejected. (live)
   algorithms: []
-  # The maximum size of a token. Default 16KiB. The token of a user in many groups can
-  # reach 11KiB. Clients send the token in their first message or in a header, so
-  # edge.max_message_bytes and edge.max_header_bytes also limit its size. Accepts 256B
-  # to 1MiB. (live)
+  # The maximum size of a token. Default 16KiB. If a user belongs to many groups, the
+  # token can be as large as 11KiB. Clients send the token in their first message or in
+  # a header, so edge.max_message_bytes and edge.max_header_bytes also limit its size.
+  # Accepts 256B to 1MiB. (live)
   max_token_bytes: 16KiB
   # The clock skew that is tolerated when checking the exp, nbf and iat claims. Default
   # 30s. Accepts 0s to 5m. (live)
   leeway: 30s
   # The token claims that other clients may see, such as name and picture. They appear
-  # in presence lists, and with the user's publications if the channel rule sets sender.
-  # The limit is 1KiB per token; claims that do not fit are omitted and counted in a
-  # metric. (live)
+  # in presence lists. If the channel rule enables sender, they are also attached to the
+  # user's publications. The limit is 1KiB per token. Claims that do not fit are omitted
+  # and counted in a metric. (live)
   public_claims: []
   # The token claims that are passed to the backend but never to other clients. For
-  # example, the claim role becomes the NATS header Hw-Claim-role, gRPC metadata, and an
-  # entry in the app_claims field of hooks, webhooks and events. The limit is 1KiB per
-  # token, as for public_claims. (live)
+  # example, a claim named role is sent in the NATS header Hw-Claim-role, in gRPC
+  # metadata, and in the app_claims field of hooks, webhooks and events. The limit is
+  # 1KiB per token, the same as for public_claims. (live)
   app_claims: []
   # Allows clients to connect without a token. Default false. It is enabled in hawser
   # dev. If a client does send a token, the token must be valid. (live)
   allow_anonymous: false
-  # The secret that signs resume tokens. It must be at least 32 bytes long and identical
-  # on all nodes. If it is empty, the node generates a random secret, and sessions can
-  # resume only on the same process.
+  # The secret for signing resume tokens. It must be at least 32 bytes long and
+  # identical on all nodes. If it is empty, the node generates a random secret. Sessions
+  # can then be resumed only on the same node, and only until it restarts.
   resume_secret: ""
-  # A file to read resume_secret from. Leading and trailing white space is ignored.
+  # The path of a file that contains resume_secret. Leading and trailing white space is
+  # ignored.
   resume_secret_file: ""
-  # How long a session can be resumed after a disconnect. Default 2m. 0s disables
-  # resuming. Accepts 0s to 24h.
+  # How long a session can be resumed after a disconnect. Default 2m. With 0s, sessions
+  # cannot be resumed. Accepts 0s to 24h.
   resume_window: 2m
-  # The maximum number of concurrent sessions per user across the cluster. Default 0,
-  # which means no limit. When a user exceeds the limit, the oldest session is closed
-  # with code 4430. Use the same value on all nodes. Accepts 0 to 1000000.
+  # The maximum number of concurrent sessions per user across the cluster. Default 0. A
+  # value of 0 means no limit. When a user exceeds the limit, the user's oldest session
+  # is closed with code 4430. Use the same value on all nodes. Accepts 0 to 1000000.
   max_sessions_per_user: 0
 
-# Defines the channel rules, which control where clients may subscribe and publish. The
-# first rule with a matching pattern applies. If no rule matches, the channel does not
-# exist (error 404). In HAWSER_CHANNELS or --channels, write the list on one line:
-# [{pattern: "chat.*", subscribe: allow, publish: allow, publish_to: channel}].
+# Defines the channel rules, which control which channels clients may subscribe and
+# publish to. The first rule with a matching pattern applies. If no rule matches, the
+# channel does not exist (error 404). In HAWSER_CHANNELS or --channels, write the list
+# on one line: [{pattern: "chat.*", subscribe: allow, publish: allow, publish_to:
+# channel}].
 channels:
-  # pattern: The pattern of channel names that the rule applies to. As in NATS, it
-  # consists of dot-separated tokens, where * matches exactly one token and a final >
-  # matches one or more. Required. Accepts pattern. (live)
-  # subscribe: Controls which clients may subscribe. The value allow permits every
-  # connected client, token requires a token that grants the channel, app requires
-  # approval by the subscribe hook, and refuse permits no client. Required. Accepts
-  # allow, token, app or refuse. (live)
-  # publish: Controls which clients may publish, with the same values as subscribe.
-  # Default refuse. With app, the publish hook approves each publication, and publish_to
-  # still determines its destination. Backends can always publish. Accepts allow, token,
-  # app or refuse. (live)
-  # publish_to: The destination of client publications. Default app. With channel, a
-  # publication goes to all subscribers, as in a chat. With app, it goes to the NATS
-  # subject hw.in.TENANT.CHANNEL, and fails if that subject has no subscriber. With
-  # hook, which requires publish: app, only the publish hook receives it. Accepts app,
-  # channel or hook. (live)
+  # pattern: Selects the channels that the rule applies to. Like a NATS subject, it
+  # consists of dot-separated tokens. A * matches exactly one token, and a final >
+  # matches one or more tokens. Required. Accepts pattern. (live)
+  # subscribe: Controls which clients may subscribe. With "allow", every connected
+  # client may subscribe. With "token", the client's token must grant access to the
+  # channel. With "app", the subscribe hook must approve the request. With "refuse", no
+  # client may subscribe. Required. Accepts allow, token, app or refuse. (live)
+  # publish: Controls which clients may publish. Default refuse. The values are the same
+  # as for subscribe. With "app", the publish hook must approve each publication, but
+  # publish_to still determines where the publication goes. Backends can always publish.
+  # Accepts allow, token, app or refuse. (live)
+  # publish_to: The destination of client publications. Default app. With "channel", a
+  # publication goes to all subscribers, as in a chat room. With "app", it goes to the
+  # NATS subject hw.in.TENANT.CHANNEL and fails if that subject has no subscriber. With
+  # "hook", only the publish hook receives it. The value "hook" requires publish: app.
+  # Accepts app, channel or hook. (live)
   # slow: The policy for a slow client whose send queue reaches edge.outbox_bytes.
-  # Default disconnect. The policy disconnect closes the connection with code 4413,
-  # drop_oldest drops the oldest queued publications, and conflate keeps only the newest
-  # publication of each channel. The last two lose publications, so use them only for
-  # values that are soon replaced. Accepts disconnect, drop_oldest or conflate. (live)
-  # when_degraded: The behavior while the node cannot deliver publications, for example
-  # because NATS is unavailable. Default serve. With serve, the node attempts each
-  # command and responds from memory if it can. With refuse, it immediately rejects
-  # subscribe, publish and history commands with error 503. Existing subscriptions are
-  # kept in both cases. Accepts serve or refuse. (live)
-  # class: Selects whether publications are retained. Default fire. The class fire
-  # delivers publications at most once and retains nothing. The class history stores
-  # them in a JetStream stream, so a reconnecting client either receives the
+  # Default disconnect. With "disconnect", the connection is closed with code 4413. With
+  # "drop_oldest", the oldest queued publications are dropped. With "conflate", only the
+  # newest publication of each channel is kept. The last two policies lose publications,
+  # so use them only for data that newer publications soon replace. Accepts disconnect,
+  # drop_oldest or conflate. (live)
+  # when_degraded: Selects how the node handles commands while it cannot deliver
+  # publications, for example because NATS is unavailable. Default serve. With "serve",
+  # the node attempts each command and responds from memory if it can. With "refuse", it
+  # immediately rejects subscribe, publish and history commands with error 503. Existing
+  # subscriptions are kept in both cases. Accepts serve or refuse. (live)
+  # class: Selects whether publications are retained. Default fire. With "fire",
+  # publications are delivered at most once and are not retained. With "history", they
+  # are stored in a JetStream stream, so a reconnecting client either receives the
   # publications that it missed or is notified of the gap. Backends publish to
-  # hw.fire.TENANT.CHANNEL or hw.pub.TENANT.CHANNEL, respectively. The patterns of two
-  # history rules must not overlap, unless the later pattern includes the earlier one,
-  # as > does. In that case both rules share one stream, and only the later rule may set
-  # its retention (history_messages and the five keys after it). Changing the pattern of
-  # a history rule requires a restart and starts an empty history. Accepts fire or
-  # history.
+  # hw.fire.TENANT.CHANNEL for the first class and to hw.pub.TENANT.CHANNEL for the
+  # second. The patterns of two history rules may overlap only if the later pattern,
+  # such as ">", includes all of the earlier one. The two rules then share one stream,
+  # and only the later rule may configure its retention (history_messages and the five
+  # keys after it). Changing the pattern of a history rule requires a restart, after
+  # which the history is empty. Accepts fire or history.
   # presence: Enables tracking of each channel's members. Default false. Clients that
-  # may subscribe can list the members and receive join and leave events. Backends can
-  # query hw.presence.TENANT.CHANNEL. (live)
+  # are allowed to subscribe can list the members and receive join and leave events.
+  # Backends can list the members with a NATS request to hw.presence.TENANT.CHANNEL.
+  # (live)
   # sender: Adds the publisher's verified user ID and the claims in auth.public_claims
   # to each client publication. Default false. It applies to rules with publish_to:
   # channel. A backend that publishes on behalf of a client can set the sender in the
   # Hw-User and Hw-Claims headers. (live)
-  # tags: Allows clients to attach tags to their publications, which subscribers can
-  # filter on. Default false. Backends can always set tags, in the Hw-Tags header or in
-  # an API request. (live)
+  # tags: Allows clients to attach tags to their publications. Default false.
+  # Subscribers can filter publications by tag. Backends can always set tags, either in
+  # the Hw-Tags header or in an API request. (live)
   # data: Selects how payloads are encoded for clients that use the JSON protocol, such
-  # as the JavaScript SDK. Default auto. With auto, JSON is sent as JSON, text as text,
-  # and anything else as bytes. Choose bytes for binary payloads that could be mistaken
-  # for text or a number. Accepts auto or bytes. (live)
+  # as the JavaScript SDK. Default auto. With "auto", JSON is sent as JSON, text as
+  # text, and anything else as bytes. Choose "bytes" for binary payloads that could be
+  # mistaken for text or a number. Accepts auto or bytes. (live)
   # history_messages: The number of publications retained for each channel. Default 256.
-  # This key and the next five apply only to class history. If a later history rule
-  # includes this rule's pattern, as > does, both rules share one stream. In that case,
-  # set these six keys on the later rule, or remove that rule. Accepts 1 to 100000.
+  # This key and the next five apply only to rules with class: history. If the pattern
+  # of a later history rule, such as ">", includes this rule's pattern, the two rules
+  # share one stream. In that case, set these six keys on the later rule or remove the
+  # later rule. Accepts 1 to 100000.
   # history_age: The retention period of a publication. Default 24h. Set it to at least
-  # auth.resume_window, or missed publications may expire before a client reconnects.
-  # Accepts 2m to 720h.
-  # history_bytes: Limits the total size of the history of all channels of this rule.
-  # Default 256MiB. At the limit, the oldest publications are removed. Accepts 64KiB to
-  # 1PiB.
-  # history_channels: The maximum number of channels with history under this rule.
-  # Default 1000000. At the limit, clients can publish only to channels that already
-  # have history, but backends can still publish to any channel. The limit takes effect
-  # within about 100 ms, so a burst can exceed it. Each channel uses about 0.7 KB of
-  # memory on every NATS server that holds the stream. Accepts 1 to 100000000.
-  # replicas: The number of NATS servers that store the history stream. 0 means 3 in a
-  # NATS cluster, or fewer while the cluster has fewer than three servers. Accepts 0 to
-  # 5.
+  # auth.resume_window. Otherwise, missed publications may expire before a client
+  # reconnects. Accepts 2m to 720h.
+  # history_bytes: The maximum total size of the history of all channels that match this
+  # rule. Default 256MiB. At the limit, the oldest publications are removed. Accepts
+  # 64KiB to 1PiB.
+  # history_channels: The maximum number of channels that can have history under this
+  # rule. Default 1000000. At the limit, clients can publish only to channels that
+  # already have history, but backends can still publish to any channel. Enforcement
+  # lags by about 100 ms, so a burst of new channels can exceed the limit. Each channel
+  # uses about 0.7 KB of memory on every NATS server that holds the stream. Accepts 1 to
+  # 100000000.
+  # replicas: The number of NATS servers that store the history stream. A value of 0
+  # selects 3 replicas in a NATS cluster, or fewer while the cluster has fewer than
+  # three servers. Accepts 0 to 5.
   # storage: Selects where the history stream is stored. Default file. File storage
-  # survives a NATS restart. Memory storage is faster, but is lost on restart. Accepts
-  # file or memory.
+  # survives a NATS restart. Memory storage is faster, but its contents are lost on
+  # restart. Accepts file or memory.
   - pattern: '>'
     subscribe: allow
     publish: refuse
 
 # Defines additional URL paths below /ws/TENANT, each with its own restrictions for
-# clients. The first matching entry applies, and a path without a match gets status 404.
-# The path is passed to the backend. In HAWSER_PATHS or --paths, write the list on one
-# line.
+# clients. The first matching entry applies. A request for a path that matches no entry
+# gets status 404. The client's path is passed to the backend. In HAWSER_PATHS or
+# --paths, write the list on one line.
 paths:
   # path: A pattern for the part of the URL after the tenant, such as kiosk/*. It
-  # consists of slash-separated segments, where * matches exactly one segment and a
-  # final > matches one or more. Required. Accepts pattern.
-  # channels: Restricts these clients to the channels that match one of the listed
-  # patterns. The channel rules still control access. Empty means no restriction.
-  # max_channels: Overrides edge.max_channels for these clients. 0 means no override.
-  # Accepts 0 to 10000.
-  # rate_messages: Overrides edge.rate_messages for these clients. 0 means no override.
-  # Accepts 0 to 1000000.
-  # rate_burst: Overrides edge.rate_burst for these clients. 0 means no override.
-  # Accepts 0 to 1000000.
-  # rate_bytes: Overrides edge.rate_bytes for these clients. 0 means no override.
-  # Accepts 0B to 1GiB.
+  # consists of slash-separated segments. A * matches exactly one segment, and a final >
+  # matches one or more segments. Required. Accepts pattern.
+  # channels: Restricts the clients on this path to channels that match one of the
+  # listed patterns. The channel rules still control access. An empty list means no
+  # restriction.
+  # max_channels: Overrides edge.max_channels for the clients on this path. A value of 0
+  # means no override. Accepts 0 to 10000.
+  # rate_messages: Overrides edge.rate_messages for the clients on this path. A value of
+  # 0 means no override. Accepts 0 to 1000000.
+  # rate_burst: Overrides edge.rate_burst for the clients on this path. A value of 0
+  # means no override. Accepts 0 to 1000000.
+  # rate_bytes: Overrides edge.rate_bytes for the clients on this path. A value of 0
+  # means no override. Accepts 0B to 1GiB.
   []
 
 # Configures the message broker, which is either embedded in the node or an external
@@ -434,34 +460,36 @@ nats:
   # routes.
   url: ""
   # The address at which the embedded server accepts NATS connections from backends.
-  # Default 127.0.0.1:4222. Any connected program can publish to every tenant, so an
-  # address other than loopback requires user and password, or token. These credentials
-  # are sent unencrypted, so keep the port on a private network behind a firewall.
+  # Default 127.0.0.1:4222. Any connected program can publish to every tenant. A
+  # non-loopback address therefore requires credentials: either nats.user and
+  # nats.password, or nats.token. The credentials are sent unencrypted, so keep the port
+  # on a private network behind a firewall.
   listen: 127.0.0.1:4222
   # The .creds file (JWT and seed) for the external NATS cluster.
   credentials_file: ""
-  # The user name for the external NATS cluster, or the user name that the embedded
-  # server requires from its clients.
+  # The user name for NATS authentication. With an external cluster, the node logs in
+  # under this name. With the embedded server, NATS clients must log in under this name.
   user: ""
   # The password for nats.user.
   password: ""
-  # A file to read password from. Leading and trailing white space is ignored.
+  # The path of a file that contains password. Leading and trailing white space is
+  # ignored.
   password_file: ""
-  # An authentication token for the external cluster or the embedded server, used
-  # instead of a user name.
+  # An authentication token for the external cluster or the embedded server. Use it
+  # instead of a user name and password.
   token: ""
-  # A file to read token from. Leading and trailing white space is ignored.
+  # The path of a file that contains token. Leading and trailing white space is ignored.
   token_file: ""
-  # A PEM file with the CAs that sign the external cluster's certificates. Empty means
-  # the system's CAs.
+  # A PEM file with the CAs that sign the external cluster's certificates. If it is
+  # empty, the system's CAs are used.
   tls_ca_file: ""
   # This node's PEM client certificate, if the external cluster requires one.
   tls_cert_file: ""
   # The PEM private key for tls_cert_file.
   tls_key_file: ""
   # The JetStream domain to use on the external cluster. Set it if JetStream runs in a
-  # different domain than the servers in url, as is common with leaf nodes. The NATS
-  # user then needs permission for $JS.DOMAIN.API.>.
+  # different domain from the servers in nats.url, which is common with leaf nodes. The
+  # NATS user then needs permission for $JS.DOMAIN.API.>.
   jetstream_domain: ""
   # The first token of every NATS subject that hawser uses. Default hw. Two hawser
   # clusters that share a NATS cluster need different prefixes.
@@ -469,10 +497,10 @@ nats:
   # How long a client's RPC waits for a response from a NATS service. Default 5s. After
   # that, the client gets error 504. Accepts 100ms to 5m.
   rpc_timeout: 5s
-  # How long a node stays subscribed to a channel in NATS after its last subscriber
-  # leaves. Default 10s. This avoids resubscribing on every page reload, and keeps
-  # recent history cached for reconnecting clients. With 0s, the node unsubscribes
-  # immediately. Accepts 0s to 10m.
+  # How long a node keeps its NATS subscription to a channel after the channel's last
+  # subscriber leaves. Default 10s. The delay avoids resubscribing on every page reload
+  # and keeps recent history cached for reconnecting clients. With 0s, the node
+  # unsubscribes immediately. Accepts 0s to 10m.
   interest_linger: 10s
   # The number of NATS connections that receive publications. Default 2. Each channel
   # always uses the same connection. More connections can use more CPU cores. Accepts 1
@@ -492,8 +520,8 @@ nats:
   # get error 503. Accepts 1 to 268435456.
   max_subscriptions: 1048576
   # The maximum number of history reads that this node starts per second. Default 2000.
-  # It protects NATS when many clients reconnect at once. Excess reads are queued in
-  # order. Accepts 1 to 1048576.
+  # The limit protects NATS when many clients reconnect at the same time. Excess reads
+  # are queued in order. Accepts 1 to 1048576.
   history_rate: 2000
   # The maximum number of queued history reads. Default 16384. Further reads get error
   # 503. Accepts 1 to 16777216.
@@ -501,11 +529,13 @@ nats:
   # Enables JetStream in the embedded server. Default true. History and the session
   # journal require it.
   jetstream: true
-  # The memory limit for the embedded server's streams. Default 256MiB. 0 selects the
-  # NATS default, which is three quarters of the machine's memory. Accepts 0B to 1TiB.
+  # The memory limit for the embedded server's streams. Default 256MiB. A value of 0
+  # selects the NATS default, which is three quarters of the machine's memory. Accepts
+  # 0B to 1TiB.
   max_memory: 256MiB
-  # The disk limit for the embedded server's streams. Default 10GiB. 0 selects the NATS
-  # default, which is three quarters of the free disk space. Accepts 0B to 1PiB.
+  # The disk limit for the embedded server's streams. Default 10GiB. A value of 0
+  # selects the NATS default, which is three quarters of the free disk space. Accepts 0B
+  # to 1PiB.
   max_store: 10GiB
   # The interval at which the embedded server flushes streams to disk. Default 2m. An
   # acknowledged publication can be lost if all of its replicas lose power within this
@@ -513,18 +543,19 @@ nats:
   # throughput. Accepts 0s to 10m.
   sync_interval: 2m
   # The name of the NATS cluster that the embedded server joins. Use the same name on
-  # all nodes. Empty means a standalone server.
+  # all nodes. If it is empty, the server runs standalone.
   cluster_name: ""
-  # The address at which the embedded server accepts routes from other NATS servers,
-  # such as 10.0.0.1:6222.
+  # The address, such as 10.0.0.1:6222, at which the embedded server accepts connections
+  # from other NATS servers.
   cluster_listen: ""
   # The cluster_listen addresses of other nodes, such as nats://10.0.0.2:6222. A node
   # that has joined the cluster also connects to all current members, so the machines
   # listed here can be replaced later.
   routes: []
-  # Allows a node to start with an empty JetStream store after switching between
-  # standalone and clustered NATS. Default false. The old store is kept on disk. By
-  # default the node refuses to start, because its streams would appear to be lost.
+  # Allows a node to start with an empty JetStream store after you switch between
+  # standalone and clustered NATS. Default false. The old store is kept on disk. Without
+  # this setting, the node refuses to start after such a switch, because its streams
+  # would appear to be lost.
   accept_fresh_store: false
 
 # Configures how this node joins and communicates with other nodes. With the defaults,
@@ -534,29 +565,30 @@ cluster:
   # hawser. Nodes with a different cluster name are rejected.
   name: hawser
   # The address for traffic from other nodes: consensus, health probes and relayed
-  # clients. Default 127.0.0.1:8070. Port 0 selects a free port. An address other than
-  # loopback requires tls_cert_file.
+  # clients. Default 127.0.0.1:8070. Port 0 selects a free port. A non-loopback address
+  # requires tls_cert_file.
   listen: 127.0.0.1:8070
   # The host:port at which other nodes can reach cluster.listen. If it is empty,
   # cluster.listen is used and must include a host.
   advertise: ""
   # The URL at which clients can reach this node directly, such as
-  # wss://node-1.example.org. If it is empty, the URL is derived from edge.listen. In
-  # that case, a client that is moved reuses its original URL if it connected through a
-  # proxy or if edge.listen has no host.
+  # wss://node-1.example.org. If it is empty, the URL is derived from edge.listen. The
+  # derived URL is not used for clients that connected through a proxy, or if
+  # edge.listen has no host. In those cases, a client that is moved reconnects to its
+  # original URL.
   public_url: ""
   # The URL at which other nodes and the hawser command can reach admin.listen, such as
   # https://10.0.0.1:8090. If it is empty, the URL is derived from admin.listen.
   admin_url: ""
   # The number of new nodes that bootstrap the cluster together. Default 1. Set the same
-  # number on each of these nodes, and list all of them in join. If join is set, 1 is
-  # treated as 0, which means that the node only joins an existing cluster. The key is
-  # ignored once the node belongs to a cluster. Accepts 0 to 5.
+  # number on each of these nodes, and list all of them in cluster.join. With 0, the
+  # node only joins an existing cluster. A value of 1 is treated as 0 if cluster.join is
+  # set. This key is ignored once the node belongs to a cluster. Accepts 0 to 5.
   bootstrap_expect: 1
-  # The number of nodes that vote in Raft, which replicates the placement ring. Default
-  # 3. Three voters tolerate one failure. Five tolerate two, but commit changes more
-  # slowly. A smaller cluster uses the largest odd number of voters that it can. Use the
-  # same value on all nodes. Accepts 1 to 5.
+  # The number of voting nodes in the Raft group, which replicates the placement ring.
+  # Default 3. Three voters tolerate one failure. Five tolerate two failures but commit
+  # changes more slowly. If the cluster has fewer nodes than this, it uses the largest
+  # possible odd number of voters. Use the same value on all nodes. Accepts 1 to 5.
   voters: 3
   # How long voters wait without contact from the leader before they start an election.
   # Default 500ms. The default suits nodes in one region and replaces a failed leader
@@ -570,24 +602,26 @@ cluster:
   # token join. Nodes that bootstrap a cluster through bootstrap_expect do not need a
   # token.
   join_token: ""
-  # A file to read join_token from. Leading and trailing white space is ignored.
+  # The path of a file that contains join_token. Leading and trailing white space is
+  # ignored.
   join_token_file: ""
   # Allows this node to become a voter. Default true. Disable it on short-lived
   # machines.
   voter: true
   # The node's failure domain, such as its availability zone. Any text is accepted.
-  # Voters are spread across zones, and so are stream replicas if NATS is embedded.
+  # Voters are spread across zones. If NATS is embedded, stream replicas are also spread
+  # across zones.
   zone: ""
-  # The node's initial relative share of sessions, where 100 is a normal share. Default
-  # 100. It applies only when the node first joins. Change it later with hawser node
-  # weight. Accepts 0 to 10000.
+  # The node's initial relative share of sessions. Default 100. A weight of 100 is a
+  # normal share. The value applies only when the node first joins. Change it later with
+  # hawser node weight. Accepts 0 to 10000.
   weight: 100
-  # Selects how a node handles a new client when it is draining, has weight 0 or has
-  # more than its share of sessions. Default relay. With relay, the node forwards the
-  # client's traffic to a node with spare capacity. With redirect, it sends the client
-  # to that node (status 307 or close code 4307), which requires that clients can reach
-  # every node. With accept, it serves the client anyway. Accepts relay, redirect or
-  # accept.
+  # Selects how the node handles new clients while it is draining, has weight 0, or
+  # holds more than its share of sessions. Default relay. With "relay", the node
+  # forwards the client's traffic to a node with spare capacity. With "redirect", it
+  # sends the client to such a node with status 307 or close code 4307. Redirects work
+  # only if clients can reach every node. With "accept", the node serves the client
+  # anyway. Accepts relay, redirect or accept.
   placement: relay
   # How long a client has to move to another node during a drain or rebalance. Default
   # 10s. After that, its connection is closed with code 4307. Accepts 1s to 5m. (live)
@@ -602,33 +636,35 @@ cluster:
   tls_key_file: ""
 
 # Configures the session journal, which records when each connection opened and how it
-# ended, even if its node crashed.
+# ended. The journal also covers connections on nodes that crash.
 journal:
   # Selects how the node handles a new connection that cannot be recorded in the
-  # journal. Default prefer. With require, the connection is rejected with status 503.
-  # With prefer, it is accepted after journal.wait, or immediately while NATS is
-  # unavailable, and the record is written later. The value off disables the journal, as
-  # does disabling nats.jetstream. Accepts require, prefer or off.
+  # journal. Default prefer. With "require", the connection is rejected with status 503.
+  # With "prefer", the connection is accepted after journal.wait and its record is
+  # written later. While NATS is unavailable, "prefer" accepts connections without
+  # waiting. The value "off" disables the journal. The journal is also disabled if
+  # nats.jetstream is false. Accepts require, prefer or off.
   mode: prefer
   # The maximum time that a new connection waits for its journal record to be written.
-  # Default 1s. A write normally takes a few milliseconds. A longer wait loses fewer
-  # records if the node crashes while NATS is slow. Accepts 10ms to 30s.
+  # Default 1s. A write normally takes a few milliseconds. With a longer wait, fewer
+  # records are lost if the node crashes while NATS is slow. Accepts 10ms to 30s.
   wait: 1s
   # The retention period of journal records. Default 168h. Set it to at least the
   # lifetime of your longest connections. If a node crashes, the cluster cannot record
   # the end of a connection whose opening record has expired. Accepts 2m to 8760h.
   age: 168h
-  # The maximum size of the journal. Default 256MiB. The default holds about two million
-  # connections. At the limit, the oldest records are removed. After a node crashes, all
-  # of its records are read, which can take more than 10s with a larger journal. Accepts
-  # 1MiB to 1TiB.
+  # The maximum size of the journal. Default 256MiB. The default size holds about two
+  # million connections. At the limit, the oldest records are removed. After a node
+  # crashes, the cluster reads all of that node's records. This can take more than 10s
+  # if the journal is larger than the default. Accepts 1MiB to 1TiB.
   bytes: 256MiB
-  # The number of NATS servers that store the journal. 0 means 3 in a NATS cluster of
-  # three or more servers, and 1 otherwise. Accepts 0 to 5.
+  # The number of NATS servers that store the journal. A value of 0 selects 3 replicas
+  # if the NATS cluster has at least three servers, and 1 replica otherwise. Accepts 0
+  # to 5.
   replicas: 0
-  # The maximum number of new connections that wait for a journal write. Default 65536.
-  # Further connections get status 503, or are accepted without a record if mode is
-  # prefer. Accepts 1 to 16777216.
+  # The maximum number of new connections that can wait for a journal write. Default
+  # 65536. If journal.mode is "prefer", further connections are accepted without a
+  # record. Otherwise, they get status 503. Accepts 1 to 16777216.
   queue: 65536
   # Enables session events for backends. Default true. They are published on the NATS
   # subjects hw.event.TENANT.session.opened, .moved and .closed.
@@ -642,33 +678,36 @@ journal:
 # management.
 admin:
   # The address for health checks, metrics, the console and the admin API. Default
-  # 127.0.0.1:8090. On an address other than loopback, the node serves only health
-  # checks and metrics unless tokens or certificates are configured.
+  # 127.0.0.1:8090. On a non-loopback address, the console and the admin API are
+  # available only if admin.tokens or admin.certificates is set.
   listen: 127.0.0.1:8090
   # The bearer tokens that operators use for the admin API. Each entry has the form
-  # NAME:ROLE:HASH, where ROLE is viewer, operator or admin, and HASH is the SHA-256 of
-  # the token in hex. Generate a token with hawser token admin. If there are no tokens
-  # and no certificates, any program that can reach a loopback listener has the admin
-  # role. On any other address, adding the first token requires a restart. (live)
+  # NAME:ROLE:HASH. ROLE is viewer, operator or admin. HASH is the hex-encoded SHA-256
+  # hash of the token. Generate a token with hawser token admin. If admin.listen is a
+  # loopback address and no tokens or certificates are configured, every local program
+  # has the admin role. If it is any other address, adding the first token requires a
+  # restart. (live)
   tokens: []
-  # Maps client certificates to roles, so that operators need no token. Each entry has
-  # the form KIND:VALUE:ROLE, where KIND is CN, OU, DNS, EMAIL or URI, as in
-  # CN:ann:operator. The first entry that matches the certificate applies. Create a
-  # certificate with hawser cert client. (live)
+  # Maps client certificates to roles, so that operators do not need a token. Each entry
+  # has the form KIND:VALUE:ROLE, such as CN:ann:operator. KIND is CN, OU, DNS, EMAIL or
+  # URI. The first entry that matches the certificate applies. Create a certificate with
+  # hawser cert client. (live)
   certificates: []
-  # The audit log, which gets one line of JSON for each change. Empty means audit.jsonl
-  # in node.data_dir.
+  # The path of the audit log, which records every change made through the admin API as
+  # JSON lines. If it is empty, the node uses audit.jsonl in node.data_dir.
   audit_file: ""
-  # The size at which the audit log is rotated. Default 64MiB. The default holds about
-  # 100,000 changes. Four old files are kept. Accepts 64KiB to 1TiB.
+  # The size at which the audit log is rotated. Default 64MiB. The default size holds
+  # about 100,000 changes. Four old files are kept. Accepts 64KiB to 1TiB.
   audit_bytes: 64MiB
-  # The PEM certificate chain for serving HTTPS on admin.listen. Empty means plain HTTP.
+  # The PEM certificate chain for serving HTTPS on admin.listen. If it is empty, the
+  # node serves plain HTTP.
   tls_cert_file: ""
   # The PEM private key for tls_cert_file.
   tls_key_file: ""
   # A PEM file with the CAs that sign operators' client certificates. The node reloads
-  # the file when it is replaced. If it is empty, clients are not asked for a
-  # certificate. Other nodes are verified with cluster.tls_ca_file instead.
+  # the file when the file is replaced. If this setting is empty, clients are not asked
+  # for a certificate. The certificates of other nodes are verified with
+  # cluster.tls_ca_file instead.
   tls_client_ca_file: ""
   # Enables Go profiles at /debug/pprof. Default false. Profiles can expose memory
   # contents to any program that can reach admin.listen.
@@ -676,21 +715,22 @@ admin:
 
 # Configures the HTTP and gRPC API for backends that do not connect to NATS.
 applications:
-  # The address of the backend API, which serves both HTTP and gRPC. An example is
-  # 127.0.0.1:8060. Empty disables the API; hawser dev enables it.
+  # The address of the backend API, such as 127.0.0.1:8060. The API serves both HTTP and
+  # gRPC. An empty address disables the API. The command hawser dev enables it by
+  # default.
   listen: ""
   # The API keys that backends may use. Each entry has the form NAME:TENANT:SCOPES:HASH.
   # TENANT may be * for all tenants. SCOPES is one or more of publish, read and users,
-  # joined by +. HASH is the SHA-256 of the key in hex. Generate a key with hawser token
-  # app. (live)
+  # joined by +. HASH is the hex-encoded SHA-256 hash of the key. Generate a key with
+  # hawser token app. (live)
   keys: []
   # A file with additional API keys, one per line. The node rereads it on SIGHUP. (live)
   keys_file: ""
   # The maximum number of API calls in progress on this node. Default 512. Further calls
-  # get status 503. One API key can use up to three quarters of the limit for a single
-  # tenant. The node keeps at most four times this number of authenticated connections
-  # open, and the same number of unauthenticated connections. Each request can use up to
-  # 2MiB of memory. Accepts 1 to 65536.
+  # get status 503. The calls of one API key for one tenant can use up to three quarters
+  # of the limit. The number of authenticated connections is limited to four times this
+  # value, and so is the number of unauthenticated connections. Each request can use up
+  # to 2MiB of memory. Accepts 1 to 65536.
   max_calls: 512
   # The PEM certificate chain for the API. If it is empty, the API serves HTTP and gRPC
   # without TLS.
@@ -698,105 +738,109 @@ applications:
   # The PEM private key for tls_cert_file.
   tls_key_file: ""
 
-# Lists the HTTP receivers of session and channel events; see
-# deploy/manual/apps/webhooks.md. They require the journal. In HAWSER_WEBHOOKS or
-# --webhooks, write the list on one line.
+# Lists the HTTP endpoints that receive session and channel events. Webhooks require the
+# session journal. In HAWSER_WEBHOOKS or --webhooks, write the list on one line. See
+# deploy/manual/apps/webhooks.md.
 webhooks:
   # name: Identifies the webhook in logs and in the hawser webhook command. It may
   # contain letters, digits, underscores and hyphens. Delivery progress is stored under
-  # this name, so renaming the webhook resets it. Required. (live)
+  # this name, so renaming the webhook resets its progress. Required. (live)
   # url: The address that events are posted to. Use https unless the network is private.
   # Redirects are not followed. Required. (live)
-  # secrets: The secrets that sign each request, as specified by Standard Webhooks. Each
-  # secret is whsec_ followed by 24 to 64 bytes in base64. Generate a secret with hawser
-  # token webhook. A request carries one signature per secret, which allows rotation.
-  # (live)
+  # secrets: The secrets for signing each request according to the Standard Webhooks
+  # specification. Each secret consists of the prefix whsec_ and the base64 encoding of
+  # 24 to 64 bytes. Generate a secret with hawser token webhook. A request carries one
+  # signature per secret, so you can rotate secrets without downtime. (live)
   # secrets_file: A file with additional secrets, one per line. The node rereads it on
   # SIGHUP. (live)
-  # events: The event types to send, such as session.closed. Empty means all types.
+  # events: The event types to send, such as session.closed. An empty list selects all
+  # types. (live)
+  # tenants: The tenants whose events are sent. An empty list selects all tenants.
   # (live)
-  # tenants: The tenants whose events are sent. Empty means all tenants. (live)
-  # channels: The patterns of the channels for which channel.occupied and
-  # channel.vacated events are sent. Empty means none. A new pattern applies only to
-  # later subscriptions. (live)
+  # channels: Patterns that select the channels for which channel.occupied and
+  # channel.vacated events are sent. An empty list selects no channels. A new pattern
+  # applies only to subscriptions that start after you add it. (live)
   # batch: The maximum number of events in one request. Default 1. With 1, the request
   # body is the event itself. With a higher value, the body is always a JSON array.
   # Accepts 1 to 100. (live)
-  # concurrency: The maximum number of concurrent requests. Default 8. One user or
-  # tenant cannot use all of them. The events of one session are always sent in order.
-  # Accepts 1 to 64. (live)
+  # concurrency: The maximum number of concurrent requests. Default 8. A single user or
+  # tenant can use only part of the limit. The events of one session are always sent in
+  # order. Accepts 1 to 64. (live)
   # timeout: The time limit for one request. Default 15s. Accepts 1s to 1m. (live)
-  # give_up: The age at which an undeliverable event becomes a dead letter. Default 72h.
-  # You can resend a dead letter with hawser webhook replay until the journal discards
-  # it (journal.age). Accepts 1m to 8760h. (live)
+  # give_up: The age at which the node stops retrying an event and marks it as a dead
+  # letter. Default 72h. You can resend dead letters with hawser webhook replay for as
+  # long as they remain in the journal (see journal.age). Accepts 1m to 8760h. (live)
   []
 
-# Configures synchronous requests to the backend, which can approve connections, and
-# commands in channels whose rule is set to app. See deploy/manual/apps/hooks.md.
+# Configures synchronous requests to the backend. With hooks, the backend can approve
+# connections. It can also approve subscriptions and publications if the channel rule
+# sets subscribe or publish to "app". See deploy/manual/apps/hooks.md.
 hooks:
-  # The backend's hook endpoint, such as https://app.example.org/hawser. Empty disables
-  # hooks. The node posts JSON to URL/connect, URL/subscribe and so on. If the path
-  # contains {hook}, the hook's name is inserted there instead. Use grpc:// or grpcs://
-  # for gRPC. Use a URL such as nats://shop.hooks to send NATS requests to
-  # shop.hooks.connect and so on.
+  # The backend's hook endpoint, such as https://app.example.org/hawser. An empty URL
+  # disables hooks. The node posts JSON to URL/connect, URL/subscribe and so on. If the
+  # path contains {hook}, the hook's name replaces that placeholder instead of being
+  # appended. Use grpc:// or grpcs:// for gRPC. With a URL such as nats://shop.hooks,
+  # the node sends NATS requests to shop.hooks.connect and so on.
   url: ""
   # A bearer token that the node sends in the Authorization header, so that the backend
   # can authenticate the node.
   token: ""
-  # A file to read token from. Leading and trailing white space is ignored.
+  # The path of a file that contains token. Leading and trailing white space is ignored.
   token_file: ""
   # Enables the connect hook, which approves each connection and each refreshed token.
   # Default false. The backend can use a cookie to identify a client that has no token;
   # see hooks.headers.
   connect: false
-  # The names of the handshake headers that are forwarded to the connect hook, such as
-  # Cookie.
+  # The names of the handshake headers, such as Cookie, that are forwarded to the
+  # connect hook.
   headers: []
-  # A list of patterns for the RPC methods that are sent to the rpc hook, such as
-  # shop.*. All other methods go to services on NATS.
+  # A list of patterns, such as shop.*, that select the RPC methods to send to the rpc
+  # hook. All other methods go to services on NATS.
   rpc: []
   # The time limit for the backend's response. Default 3s. It must be less than
   # edge.connect_timeout. Accepts 10ms to 1m.
   timeout: 3s
-  # The maximum number of concurrent hook requests from this node. Default 1000. Each
-  # session, user and tenant can use only part of the limit. Further requests wait in a
-  # queue. Accepts 1 to 100000.
+  # The maximum number of concurrent hook requests from this node. Default 1000. Further
+  # requests wait in a queue. A single session, user or tenant can use only part of the
+  # limit. Accepts 1 to 100000.
   max_in_flight: 1000
   # The policy that applies while the hook endpoint is unavailable. Default refuse. With
-  # refuse, clients get an error and should retry. With allow, clients with a valid
+  # "refuse", clients get an error and should retry. With "allow", clients with a valid
   # token can connect, and connected clients can subscribe and publish. An invalid
   # response does not count as an outage. Accepts refuse or allow.
   outage: refuse
 
-# Forwards client RPCs to gRPC services; see deploy/manual/apps/grpc-services.md. The
-# first matching route applies. Other methods go to the NATS subject
-# hw.rpc.TENANT.METHOD. In HAWSER_ROUTES or --routes, write the list on one line.
+# Forwards client RPCs to gRPC services. The first matching route applies. Methods that
+# match no route go to the NATS subject hw.rpc.TENANT.METHOD. In HAWSER_ROUTES or
+# --routes, write the list on one line. See deploy/manual/apps/grpc-services.md.
 routes:
   # rpc: The method that clients call, such as shop.order, or a pattern such as shop.*.
   # Required. (live)
   # grpc: The URL of the service, such as grpc://127.0.0.1:9000/shop.v1.Shop. Use
-  # grpcs:// for TLS. The last part of the client's method selects the gRPC method, and
-  # may be written GetOrder, getOrder or get_order. If the URL ends in a method name
-  # such as /GetOrder, all calls go to that method. The host name may resolve to several
-  # addresses. (live)
-  # nats: A NATS subject to use instead of a gRPC service, such as billing.quote. A
-  # final * is replaced by the last part of the client's method. The node needs
-  # permission to publish to the subject. The keys descriptor_file, token and timeout do
-  # not apply. (live)
-  # descriptor_file: A file with the service's schema, as written by protoc
-  # --include_imports --descriptor_set_out. The node rereads it on SIGHUP. If the key is
-  # empty, the node loads the schema through gRPC reflection. (live)
+  # grpcs:// for TLS. The last part of the method name that the client calls selects the
+  # gRPC method. Clients may write that part as GetOrder, getOrder or get_order. If the
+  # URL ends in a method name such as /GetOrder, all calls go to that method. The host
+  # name may resolve to several addresses. (live)
+  # nats: A NATS subject, such as billing.quote, that receives the calls instead of a
+  # gRPC service. A final * is replaced by the last part of the method name that the
+  # client calls. The node needs permission to publish to the subject. The keys
+  # descriptor_file, token and timeout do not apply to such a route. (live)
+  # descriptor_file: A file that contains the service's schema. Generate it with protoc
+  # --include_imports --descriptor_set_out. The node rereads the file on SIGHUP. If this
+  # key is empty, the node loads the schema through gRPC reflection. (live)
   # token: A bearer token that the node sends in the authorization metadata, so that the
   # service can authenticate the node. (live)
   # timeout: The time limit for a unary call. Default 5s. Streaming RPCs have no
   # timeout. Accepts 10ms to 5m. (live)
   # max_in_flight: The maximum number of concurrent calls from this node, including
-  # streaming RPCs. Default 1000. One user can use half of the limit, and one tenant
-  # 90%. Further calls get error 503. If a route to NATS does not set this key, only
-  # nats.max_requests applies. Accepts 1 to 1000000. (live)
-  # authenticates: Requires every client without a user ID to call this route before any
-  # other command, within edge.connect_timeout. Default false. If the call fails, the
-  # connection is closed with code 4001, or with 1013 if a retry may succeed. A gRPC
-  # service can set the user ID in the response metadata hw-user. Clients without a
-  # token also need auth.allow_anonymous. (live)
+  # streaming RPCs. Default 1000. Further calls get error 503. One user can use up to
+  # 50% of the limit, and one tenant can use up to 90%. For a route to NATS, this key
+  # has no default, and only nats.max_requests applies unless you set it. Accepts 1 to
+  # 1000000. (live)
+  # authenticates: Makes this route the login call for clients that have no user ID.
+  # Default false. These clients must call the route within edge.connect_timeout and
+  # before any other command. If the call fails, the connection is closed with code
+  # 4001, or with code 1013 if a retry may succeed. A gRPC service can set the user ID
+  # in the hw-user metadata of its response. To let clients connect without a token,
+  # also enable auth.allow_anonymous. (live)
   []

@@ -33,7 +33,7 @@ func (o *Output) Check() error {
 // CheckFormat returns a usage error if format is not one of the known formats.
 func CheckFormat(format string, known []string) error {
 	if !slices.Contains(known, format) {
-		return Usagef("-o %q%s", format, spell.OneOf(format, known))
+		return Usagef("invalid -o %q%s", format, spell.OneOf(format, known))
 	}
 	return nil
 }

@@ -56,7 +56,7 @@ func makeAppKey(name, tenant string, names []string) (*appKey, error) {
 	var scopes []appapi.Scope
 	for _, name := range names {
 		if !slices.Contains(appapi.Scopes, appapi.Scope(name)) {
-			return nil, command.Usagef("--scope %q%s", name, spell.OneOf(name, []string{"publish", "read", "users"}))
+			return nil, command.Usagef("invalid --scope %q%s", name, spell.OneOf(name, []string{"publish", "read", "users"}))
 		}
 		scopes = append(scopes, appapi.Scope(name))
 	}

@@ -133,7 +133,7 @@ func makeAdminToken(name, role string) (*adminToken, error) {
 		return nil, command.Usagef("name %q: must not be empty or contain spaces, colons or commas", name)
 	}
 	if !slices.Contains(roles, role) {
-		return nil, command.Usagef("--role %q%s", role, spell.OneOf(role, roles))
+		return nil, command.Usagef("invalid --role %q%s", role, spell.OneOf(role, roles))
 	}
 	token, sum, err := access.NewToken(rand.Reader)
 	if err != nil {

@@ -31,7 +31,7 @@ func channelTable(w io.Writer, c *api.Channel) {
 	command.Row(w, "channel", c.Tenant+"/"+c.Channel)
 	command.Row(w, "NATS subject", c.Subject)
 	if r := c.Rule; r != nil {
-		command.Row(w, "rule", fmt.Sprintf("channels[%d], %s", r.Number-1, r.Pattern))
+		command.Row(w, "rule", fmt.Sprintf("channels[%d], pattern %q", r.Number-1, r.Pattern))
 		command.Row(w, "subscribe", r.Subscribe)
 		command.Row(w, "publish", publishText(r))
 		command.Row(w, "class", classText(r))
