@@ -42,12 +42,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	s := &startup{cfg: cfg, listeners: l, collectors: prometheus.NewRegistry(),
 		addrs: Addrs{Edge: l.edge.Addr().String(), Admin: l.admin.Addr().String()}}
 	s.metrics = metrics.New(s.collectors)
-	opened, err := openParts(n.parts(ctx, s))
-	defer closeParts(opened)
-	if err != nil {
-		return err
-	}
-	return n.serve(ctx, s)
+	return runWithParts(n.parts(ctx, s), func() error { return n.serve(ctx, s) })
 }
 
 // startup holds the values that the parts share while the node starts.
@@ -145,15 +140,18 @@ func infallible(open func()) func() error {
 	}
 }
 
-// openParts opens the parts in order and stops at the first error. It returns the parts
-// that were opened, which the caller must close even if there is an error.
-func openParts(parts []part) (opened []part, err error) {
-	for i, p := range parts {
+// runWithParts opens the parts in order and then calls run. It stops at the first error.
+// It always closes the parts that it has opened, even after a panic.
+func runWithParts(parts []part, run func() error) error {
+	opened := 0
+	defer func() { closeParts(parts[:opened]) }()
+	for _, p := range parts {
 		if err := p.open(); err != nil {
-			return parts[:i], err
+			return err
 		}
+		opened++
 	}
-	return parts, nil
+	return run()
 }
 
 // closeParts closes the parts in reverse order, first those without closeLate and then

@@ -32,10 +32,22 @@ func TestPartOrder(t *testing.T) {
 				closeLate: name == "cluster" || name == "actors",
 			})
 		}
-		opened, err := openParts(parts)
-		closeParts(opened)
+		err := runWithParts(parts, func() error { return nil })
 		if errors.Is(err, errOpen) != (failing != "") || !slices.Equal(closed, want) {
 			t.Errorf("failing part %q: closed %v with error %v, want %v", failing, closed, err, want)
 		}
 	}
+}
+
+func TestPartsCloseAfterPanic(t *testing.T) {
+	closed := false
+	defer func() {
+		if recover() == nil || !closed {
+			t.Errorf("first part closed: %v; want it closed and the panic passed on", closed)
+		}
+	}()
+	_ = runWithParts([]part{
+		{open: func() error { return nil }, close: func() { closed = true }},
+		{open: func() error { panic("cannot open") }},
+	}, nil)
 }
