@@ -53,7 +53,7 @@ func (ch *change) checkDrain(d *clusterv1.Drain) outcome {
 		return o
 	}
 	if d.GetRate() > MaxRate {
-		return invalid("rate %d: must be at most %d sessions per second, or 0 for the default (2 percent per second, at least 50)", d.GetRate(), MaxRate)
+		return invalid("rate %d: must be at most %d sessions per second, or 0 for the default (2%% of the sessions per second, but at least 50 per second)", d.GetRate(), MaxRate)
 	}
 	if at := d.GetDeadlineMs(); at != 0 && at <= ch.now {
 		return invalid("deadline_ms %d is in the past (current time %d); use a later time, or 0 for no deadline", at, ch.now)

@@ -16,9 +16,9 @@ func (c Config) Assumptions() []string {
 			100*k.Share, k.Name, short(k.RTT), every(k.NetworkChange), every(k.PathReset), 100*k.MoveMiss))
 	}
 	return []string{
-		fmt.Sprintf("Each node crashes %s (%.3g%% of crashes take down the machine), pauses for %s %s, and is slow for %s %s.",
+		fmt.Sprintf("Faults of each node: crash %s (%.3g%% of crashes take down the machine); pause of %s %s; slowdown of %s %s.",
 			every(f.CrashMTBF), 100*f.MachineShare, short(f.PauseMean), every(f.PauseMTBF), short(f.JitterLength), every(f.JitterMTBF)),
-		fmt.Sprintf("%.3g%% of network paths fail for %s %s. NATS fails for %s %s. Deploys per day: %.3g.",
+		fmt.Sprintf("Other faults: failure of %.3g%% of network paths for %s %s; NATS outage of %s %s. Deploys per day: %.3g.",
 			100*f.CutShare, short(f.CutMean), every(f.CutMTBF), short(f.NATSMean), every(f.NATSMTBF), c.Operations.DeploysPerDay),
 		"Clients: " + strings.Join(kinds, "; ") + ".",
 		fmt.Sprintf("A connection attempt takes %d round trips and %v of CPU (measured without TLS), so its duration depends mainly on the round-trip time.",
@@ -34,11 +34,11 @@ func (c Config) writeAssumptions(w io.Writer) {
 	}
 }
 
-// every formats a mean time between events. Zero is formatted as "never".
+// every formats a mean time between events. Zero is formatted as "disabled".
 func every(mean time.Duration) string {
 	switch {
 	case mean == 0:
-		return "never"
+		return "disabled"
 	case mean >= 2*day:
 		return "every " + days(mean)
 	}

@@ -104,7 +104,7 @@ func TestBudget(t *testing.T) {
 			t.Errorf("got %s and %s, want %q", trouble[0].What, &log, want)
 		}
 	}
-	if strings.Contains(trouble[0].What, "budget.serve") {
+	if strings.Contains(trouble[0].What, "host.serve") {
 		t.Errorf("got %s, want no clients in it", trouble[0].What)
 	}
 	files, _ := filepath.Glob(filepath.Join(dir, "*"))
