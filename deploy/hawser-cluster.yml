@@ -1,6 +1,6 @@
 # hawser-cluster.yml: a cluster of three or more VMs with embedded NATS. Use the same file
-# on every node. Put the settings that differ in node.env in the same directory. Its
-# variables override this file:
+# on every node. Put the settings that differ between nodes in a file named node.env in the
+# same directory. The variables in node.env override the settings in this file:
 #
 #   HAWSER_NODE_ID=node-1
 #   HAWSER_CLUSTER_ADVERTISE=10.0.0.1:8070
@@ -19,53 +19,66 @@ node:
   drain_timeout: 60s
 
 edge:
-  # A load balancer terminates TLS. To terminate it here, set tls_cert_file and
-  # tls_key_file.
+  # This file assumes that a load balancer terminates TLS. To terminate TLS on the node
+  # instead, set edge.tls_cert_file and edge.tls_key_file.
   listen: :8080
   # The origins of the web pages that may connect.
   origins: [https://app.example.org]
-  # Each connection uses a file descriptor, so LimitNOFILE in hawser.service must be
-  # higher.
+  # Each connection uses a file descriptor, so LimitNOFILE in hawser.service must be higher
+  # than this limit.
   max_connections: 100000
   # The idle timeout of the load balancers in deploy/front, and the port for their health
   # checks. Allow the load balancers to reach port 8091 through the firewall. Run "hawser
   # front haproxy" to generate a configuration for this cluster.
   balancer_timeout: 75s
   balancer_listen: :8091
-  # If the load balancers use the PROXY protocol, list only their addresses. Any host in
-  # this list can set an arbitrary client address.
+  # To see the real client addresses, list the load balancers in one of the next two keys.
+  # Use edge.forwarded_from if the load balancers set X-Forwarded-For. Use
+  # edge.proxy_protocol_from if they use the PROXY protocol. Do not list other hosts,
+  # because any listed host can set an arbitrary client address.
+  # forwarded_from: [10.0.0.0/24]
   # proxy_protocol_from: [10.0.0.0/24]
 
 auth:
-  # Generate each secret with "hawser token keygen --out NAME", and copy it to every node.
+  # Generate each secret with "hawser token keygen --out NAME", and copy the file to every
+  # node.
   hmac_secret_file: /etc/hawser/secrets/hmac.secret
   resume_secret_file: /etc/hawser/secrets/resume.secret
 
 channels:
-  # Short-lived values are delivered without history.
+  # Channels that match live.> carry short-lived values, so they do not store history.
   - pattern: "live.>"
     subscribe: token
     publish: refuse
     class: fire
   # All other channels have history, so reconnecting clients recover missed publications.
+  # If you add history rules above, they share the storage and retention of this rule. To
+  # give them their own retention, replace ">" with more specific patterns.
   - pattern: ">"
     subscribe: token
     publish: refuse
     class: history
     history_age: 10m
 
+# To let backends use the HTTP and gRPC API, uncomment this section. Replace the example key
+# with the entry that "hawser token app shop --tenant demo" prints. Allow only backends to
+# reach port 8060.
+# applications:
+#   listen: :8060
+#   keys: [shop:demo:publish:HASH]
+
 nats:
-  # Backends on other machines connect here with this user, which can publish and
-  # subscribe in every tenant. The port has no TLS, so anyone who can capture traffic can
-  # read the password. Keep it on a private network, and allow only backends to reach port
-  # 4222. If the backends run on the nodes, use 127.0.0.1:4222. For TLS and a separate
-  # user for each backend, run an external NATS cluster (see deploy/nats/nats.conf) and
-  # set url instead of the keys below.
+  # Backends on other machines connect to this port as the user below, which can publish and
+  # subscribe in every tenant. The port does not support TLS, so anyone who can capture
+  # traffic can read the password. Keep the port on a private network, and allow only
+  # backends to reach it. If the backends run on the nodes, use 127.0.0.1:4222. For TLS and
+  # a separate user for each backend, run an external NATS cluster (see
+  # deploy/nats/nats.conf), and set nats.url instead of the keys below.
   listen: :4222
   user: hawser
   password_file: /etc/hawser/secrets/nats.secret
-  # The embedded NATS servers connect to each other here, with the same user and also
-  # without TLS. Allow only the nodes to reach port 6222.
+  # The embedded NATS servers connect to each other on port 6222. They use the same user
+  # and password as backends, also without TLS. Allow only the nodes to reach this port.
   cluster_name: hawser
   cluster_listen: :6222
   routes: [nats://10.0.0.1:6222, nats://10.0.0.2:6222, nats://10.0.0.3:6222]
@@ -73,25 +86,26 @@ nats:
 cluster:
   name: hawser
   listen: :8070
-  # The three nodes listed in join, including this one, wait for each other and then
-  # bootstrap the cluster. Both keys are ignored once the cluster exists, so you can leave
-  # them in place. A node that is added later needs bootstrap_expect 0 and a join_token.
+  # The three nodes listed in cluster.join, including this node, wait for each other and
+  # then bootstrap the cluster. Both keys below are ignored once the cluster exists, so you
+  # can leave them in place. On a node that you add later, set cluster.bootstrap_expect to 0
+  # and provide cluster.join_token.
   bootstrap_expect: 3
   join: [https://10.0.0.1:8090, https://10.0.0.2:8090, https://10.0.0.3:8090]
-  # Create these files with "hawser cert ca" and "hawser cert node". The node reloads them
-  # when they are replaced.
+  # Create these files with "hawser cert ca" and "hawser cert node". The node reloads the
+  # files when you replace them.
   tls_ca_file: /etc/hawser/tls/ca.crt
   tls_cert_file: /etc/hawser/tls/node.crt
   tls_key_file: /etc/hawser/tls/node.key
 
 admin:
   listen: :8090
-  # You can reuse the node certificate if you add the address with "hawser cert node
-  # --host".
+  # The admin port can use the node certificate if that certificate includes the node's
+  # address. Pass the address to "hawser cert node" with --host.
   tls_cert_file: /etc/hawser/tls/node.crt
   tls_key_file: /etc/hawser/tls/node.key
   # Add the entries printed by "hawser token admin ops --role admin" and "hawser token
-  # admin prometheus --role viewer". This file holds only hashes; the operators keep the
-  # tokens.
+  # admin prometheus --role viewer". An entry contains only the hash of a token, not the
+  # token itself.
   tokens:
     - ops:admin:0000000000000000000000000000000000000000000000000000000000000000

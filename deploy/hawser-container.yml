@@ -7,8 +7,8 @@
 #   HAWSER_NATS_TOKEN         the token that backends use in nats://TOKEN@HOST:4222 (or set
 #                             HAWSER_NATS_URL to use an external NATS cluster)
 #
-# Data is stored in the volume /data, which is owned by user 65532. The node's name is
-# stored there too, so it survives when the container is recreated.
+# Data is stored in the volume /data, which is owned by user 65532. The volume also
+# stores the node's name, so a recreated container keeps its identity.
 
 node:
   # "docker stop" kills the process after 10s. If you have many clients, raise both this
