@@ -1,5 +1,5 @@
-// Package edge contains no code. Its subdirectories hold the parts of hawser that face clients,
-// backends and operators, and the code that assembles them into a node.
+// Package edge does not contain any code. Its subdirectories contain the parts of hawser that serve
+// clients, backends and operators, and the code that assembles them into a node.
 //
 // # Client connections
 //

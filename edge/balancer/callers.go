@@ -13,7 +13,7 @@ const (
 	// maxCallers is the maximum number of tracked addresses. New addresses are ignored
 	// until an entry expires.
 	maxCallers = 64
-	// callerRetention is how long an address is kept after its last connection closes.
+	// callerRetention is how long an address is retained after its last connection closes.
 	callerRetention = 10 * time.Minute
 )
 

@@ -14,7 +14,7 @@ import (
 )
 
 // agentCheckDelay is how long a new connection may stay silent before it is treated as an
-// agent check. HAProxy sends nothing unless "agent-send" is set.
+// HAProxy agent check. HAProxy does not send anything unless "agent-send" is set.
 const agentCheckDelay = 500 * time.Millisecond
 
 // conn detects a connection's protocol from the first byte after any PROXY header. All HTTP
@@ -65,8 +65,8 @@ func (c *conn) detectHTTP() bool {
 	return false
 }
 
-// skipProxyHeader discards a PROXY header and reports whether there was one. Any peer may
-// send the header, because its address is not used.
+// skipProxyHeader discards a PROXY header and reports whether one was present. Any peer may
+// send the header, because the address in the header is not used.
 func (c *conn) skipProxyHeader() bool {
 	for want := 1; ; want = c.reader.Buffered() + 1 {
 		if _, err := c.reader.Peek(want); err != nil {

@@ -13,8 +13,8 @@
 //
 // Each connection may start with a version 1 or version 2 PROXY header. HTTP and gRPC
 // clients can also check a single component of the node (see Node.Part). The responses
-// contain no secrets, so the port requires no token. It should be reachable only from the
-// load balancers' network.
+// do not contain secrets, so the port does not require a token. The port should be reachable
+// only from the load balancers' network.
 //
 // # Goroutines
 //

@@ -119,7 +119,7 @@ func (s streamWriter) Write(p []byte) (n int, err error) {
 // Flush implements http.Flusher.
 func (s streamWriter) Flush() {
 	defer s.limit()()
-	_ = http.NewResponseController(s.ResponseWriter).Flush() // the next Write reports any error
+	_ = http.NewResponseController(s.ResponseWriter).Flush() // any error is reported by the next Write
 }
 
 func (s streamWriter) limit() (end func()) {

@@ -45,7 +45,7 @@ func echoID(next http.Handler) http.Handler {
 //
 // A load balancer that sends GET checks only the status code, so a draining or saturated
 // node responds with 503. A load balancer that sends HEALTH reads the state or weight
-// header, so it gets 200 from such a node.
+// header, so a draining or saturated node responds with 200.
 func (s *Server) writeStatus(w http.ResponseWriter, readsState bool) {
 	status := s.node.Status()
 	h := w.Header()

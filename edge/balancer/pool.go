@@ -7,8 +7,9 @@ import (
 	"hawser/edge/balancer/xds"
 )
 
-// MaxConns is the connection limit of the port. xDS clients can occupy at most
-// xds.MaxClients connections, so the rest are always available for health checks.
+// MaxConns is the connection limit of the load balancer port. xDS clients can occupy at
+// most xds.MaxClients connections, so the remaining connections are always available for
+// health checks.
 const MaxConns = xds.MaxClients + 256
 
 // pool is the set of open connections.
@@ -19,8 +20,9 @@ type pool struct {
 	conns map[*conn]struct{} // guarded by mu
 }
 
-// add inserts c. If the pool then exceeds MaxConns, add returns the longest-idle connection
-// that has no xDS subscription. The caller must close that connection.
+// add inserts c. If the pool then exceeds MaxConns, add returns the connection that has
+// been idle the longest, excluding connections with an xDS subscription. The caller must
+// close that connection.
 func (p *pool) add(c *conn) (idlest *conn) {
 	p.touch(c)
 	p.mu.Lock()

@@ -26,15 +26,15 @@ const (
 
 // Probe verifies that the node's own client port responds to a WebSocket handshake. It
 // cannot detect a firewall between a load balancer and the node, so load balancers must
-// also check that port.
+// also check the client port.
 type Probe struct {
 	// Immutable.
 	Addr      netip.AddrPort // address of the client listener
 	TLS       bool
 	ProxyFrom []netip.Prefix // sources that must send a PROXY header
-	// Responses returns the number of requests that the port has handled. The probe is
-	// skipped while this number increases, so an overloaded node is not mistaken for a dead
-	// one.
+	// Responses returns the number of requests that the client port has handled. The probe
+	// is skipped as long as this number keeps increasing, so that an overloaded node is not
+	// reported as unresponsive.
 	Responses func() uint64
 
 	err atomic.Pointer[error]
@@ -100,7 +100,7 @@ func (p *Probe) handshake(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() { raw.SetDeadline(time.Now()) })()
 	from := raw.LocalAddr().(*net.TCPAddr).AddrPort().Addr().Unmap()
 	if slices.ContainsFunc(p.ProxyFrom, func(network netip.Prefix) bool { return network.Contains(from) }) {
-		io.WriteString(raw, "PROXY UNKNOWN\r\n") // the next write reports any error
+		io.WriteString(raw, "PROXY UNKNOWN\r\n") // any error is reported by the next write
 	}
 	c := raw
 	if p.TLS {

@@ -27,8 +27,8 @@ type Node struct {
 	// Status returns the node's current status. It is called for each health check and must
 	// not block.
 	Status func() Status
-	// Part returns an error if the named component of the node is unhealthy. known is false
-	// if there is no such component. It must not block.
+	// Part returns an error if the specified component of the node is unhealthy. The first
+	// result is false if there is no such component. Part must not block.
 	Part func(name string) (known bool, err error)
 	// Refused is called with an error when xDS clients reject an update. It is called with
 	// nil when they accept updates again. It may block.
@@ -80,8 +80,8 @@ func New(node Node, log *slog.Logger) *Server {
 	return s
 }
 
-// SetRing publishes the placement ring to xDS clients. They receive no responses until the
-// first call.
+// SetRing publishes the placement ring to xDS clients. The clients do not receive any
+// responses until SetRing is first called.
 func (s *Server) SetRing(r xds.Ring) { s.xds.Set(r) }
 
 // SetSaturated notifies xDS clients that the given nodes have no capacity for new clients.
@@ -98,7 +98,7 @@ func (s *Server) Serve(ln net.Listener) error {
 // Close closes the listener and all connections.
 func (s *Server) Close() error { return s.http.Close() }
 
-// listener keeps at most MaxConns connections open.
+// listener limits the number of open connections to MaxConns.
 type listener struct {
 	net.Listener
 	server *Server
@@ -114,7 +114,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	l.server.callers.enter(addrOf(c), time.Now())
 	if idlest := l.server.pool.add(c); idlest != nil {
 		idlest.Close()
-		l.server.node.Dropped(LimitConnections, fmt.Errorf("reached the limit of %d connections; closed the longest-idle connection, from %s", MaxConns, addrOf(idlest)))
+		l.server.node.Dropped(LimitConnections, fmt.Errorf("reached the limit of %d connections; closed the connection from %s, which had been idle the longest", MaxConns, addrOf(idlest)))
 	}
 	return c, nil
 }

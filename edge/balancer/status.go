@@ -6,8 +6,8 @@ import "strconv"
 type Status struct {
 	// Unready is the reason why the node cannot serve clients, or nil if it is healthy.
 	Unready error
-	// Drains is true while the node is moving its clients to other nodes and accepts no new
-	// clients.
+	// Drains is true while the node is moving its clients to other nodes and is not
+	// accepting new clients.
 	Drains bool
 	// Saturated is true while this node is full or over its accept rate, provided that
 	// another node has capacity. It is false if no node has capacity, so that load
@@ -59,7 +59,7 @@ func (s Status) load() int {
 }
 
 // agentLine returns the response to HAProxy's agent check (see "agent-check" in the HAProxy
-// manual). A node that should receive no new clients reports weight 0 instead of "drain",
+// manual). A node that should not receive new clients reports weight 0 instead of "drain",
 // because only the operator should change the administrative state.
 func (s Status) agentLine() string {
 	line := "up 0%\n"

@@ -8,12 +8,13 @@ import (
 	"hawser/proto/textfile"
 )
 
-// Release 1f2dc874 responded to the agent check with "drain" during shutdown. HAProxy keeps
-// that state until an agent sends "ready". However, "ready" also cancels a drain that an
-// operator has set. A node therefore sends "ready" only for UndrainPeriod after an upgrade
-// from that release.
+// Release 1f2dc874 responded to the agent check with "drain" during shutdown. HAProxy stays
+// in that state until an agent sends "ready". However, "ready" also cancels a drain that an
+// operator has set. A node therefore sends "ready" only during the UndrainPeriod that
+// follows an upgrade from that release.
 
-// UndrainPeriod is long enough for every load balancer to run its agent check.
+// UndrainPeriod is how long a node sends "ready" after such an upgrade. It is long enough
+// for every load balancer to run its agent check.
 const UndrainPeriod = 30 * time.Second
 
 // agentFile is a file in the data directory. It records the last hawser version that is
@@ -21,7 +22,7 @@ const UndrainPeriod = 30 * time.Second
 const agentFile = "agent-version"
 
 // MayHaveDrained reports whether the node's previous process may have left the node in
-// HAProxy's drain state. The previous argument is the version of that process, or "" for a
+// HAProxy's drain state. The second argument is the version of that process, or "" for a
 // new node.
 func MayHaveDrained(dataDir, previous string) bool {
 	recorded, _ := os.ReadFile(filepath.Join(dataDir, agentFile)) // an unreadable file counts as missing

@@ -67,8 +67,9 @@ func AppendCompressed(dst []byte, op Opcode, payload []byte) []byte {
 	return dst
 }
 
-// AppendMasked is like Append, but appends a masked frame, as sent by a client. key must be
-// new and unpredictable for each frame (RFC 6455 §5.3). It does not modify payload.
+// AppendMasked is like Append, but appends a masked frame, as sent by a client. The masking
+// key must be new and unpredictable for each frame (RFC 6455 §5.3). AppendMasked does not
+// modify the payload.
 func AppendMasked(dst []byte, op Opcode, payload []byte, key [4]byte) []byte {
 	dst = appendHeader(dst, op, len(payload), bitMask)
 	dst = append(dst, key[:]...)
@@ -85,9 +86,9 @@ func AppendClose(dst []byte, code cause.Code, reason string) []byte {
 	return Append(dst, Close, AppendClosePayload(room[:0], code, reason))
 }
 
-// AppendClosePayload appends the payload of a close frame. It truncates reason to
-// MaxCloseReason bytes at a character boundary. It appends nothing for cause.NoStatus and
-// cause.PeerLost, because RFC 6455 §7.4.1 forbids sending those codes.
+// AppendClosePayload appends the payload of a close frame. It truncates the reason to
+// MaxCloseReason bytes at a character boundary. It does not append anything for
+// cause.NoStatus or cause.PeerLost, because RFC 6455 §7.4.1 forbids sending those codes.
 func AppendClosePayload(dst []byte, code cause.Code, reason string) []byte {
 	if code == cause.NoStatus || code == cause.PeerLost {
 		return dst
@@ -96,7 +97,7 @@ func AppendClosePayload(dst []byte, code cause.Code, reason string) []byte {
 	return append(dst, clip(reason, MaxCloseReason)...)
 }
 
-// clip truncates s to at most limit bytes without splitting a UTF-8 character.
+// clip truncates s to the given number of bytes without splitting a UTF-8 character.
 func clip(s string, limit int) string {
 	if len(s) <= limit {
 		return s

@@ -42,8 +42,8 @@ type Limits struct {
 	AllowCompressed bool
 }
 
-// Validate returns an error that names the first invalid field, its value and the accepted
-// range.
+// Validate returns an error that describes the first invalid field, including its value and
+// the accepted range.
 func (l Limits) Validate() error {
 	switch {
 	case l.Role > Client:
@@ -78,13 +78,13 @@ func (l Limits) withDefaults() Limits {
 // frame.
 type Guard struct {
 	// Immutable after NewGuard.
-	maxMessage   uint32 // bytes
-	maxFrame     uint32 // bytes
+	maxMessage   uint32 // maximum message size in bytes
+	maxFrame     uint32 // maximum frame payload size in bytes
 	maxFragments uint32
 	role         Role
 	compressed   bool // RSV1 is allowed
 
-	// The frame being read.
+	// State of the frame that is being read.
 	stage  stage
 	first  byte   // first header byte
 	left   uint64 // payload bytes remaining; also accumulates the extended length
@@ -92,13 +92,13 @@ type Guard struct {
 	second byte   // second header byte
 	due    uint8  // bytes remaining in the extended length, the key or the close code
 
-	// The message being read.
+	// State of the message that is being read.
 	message   uint32 // total payload length of the frames so far
 	fragments uint32 // number of frames so far
 	open      byte   // first header byte of the first frame; 0 between messages
 	text      textState
 
-	// How the stream ended.
+	// Information about how the stream ended.
 	code   cause.Code // the code in the peer's close frame
 	broken rule       // the violated rule, in stageBroken
 }
@@ -107,13 +107,13 @@ type Guard struct {
 type stage uint8
 
 const (
-	stageFirst   stage = iota // FIN, RSV, opcode
-	stageSecond               // mask bit, short length
+	stageFirst   stage = iota // the first header byte: FIN, RSV bits and opcode
+	stageSecond               // the second header byte: mask bit and 7-bit length
 	stageLength               // extended length
 	stageKey                  // masking key
 	stagePayload              // payload
-	stageClosed               // after a close frame; final
-	stageBroken               // after a violation; final
+	stageClosed               // terminal stage after a close frame
+	stageBroken               // terminal stage after a protocol violation
 )
 
 // NewGuard returns a Guard for a new stream. It panics if l is invalid.
@@ -132,15 +132,15 @@ func NewGuard(l Limits) Guard {
 }
 
 // Scan validates the next bytes of the stream. The stream may be split across calls at any
-// position. The result ok is the number of leading bytes of p that are safe to pass to a
-// parser.
+// position. The first result, ok, is the number of leading bytes of p that are safe to pass
+// to a parser.
 //
-// If v is not nil, it describes the first violation. The offending byte is not counted in
-// ok, so a parser never receives a complete invalid header or text. All later calls return
-// 0 and the same violation.
+// If v is not nil, it describes the first violation. The offending byte is not included in
+// the count, so a parser never receives a complete invalid header or text. All later calls
+// return 0 and the same violation.
 //
-// Bytes after the peer's close frame are ignored (RFC 6455 §5.5.1). They are not counted in
-// ok and do not cause a violation. See CloseSeen.
+// Bytes after the peer's close frame are ignored (RFC 6455 §5.5.1). They are not included
+// in the count and do not cause a violation. See CloseSeen.
 //
 // Scan does not modify or retain p, and it does not block or allocate.
 func (g *Guard) Scan(p []byte) (ok int, v *Violation) {
@@ -164,8 +164,8 @@ func (g *Guard) Scan(p []byte) (ok int, v *Violation) {
 // pending.
 func (g *Guard) AtBoundary() bool { return g.stage == stageFirst && g.open == 0 }
 
-// CloseSeen returns the code from the peer's close frame, once Scan has seen the whole
-// frame. The code is cause.NoStatus if the frame had none.
+// CloseSeen returns the code from the peer's close frame, once Scan has processed the whole
+// frame. The code is cause.NoStatus if the frame did not include a code.
 func (g *Guard) CloseSeen() (code cause.Code, ok bool) {
 	if g.stage != stageClosed {
 		return 0, false
@@ -292,8 +292,8 @@ func (g *Guard) checkLength(n uint64) rule {
 	return noViolation
 }
 
-// keyBytes consumes the part of the masking key that is in p. If the key ends an empty
-// frame that is invalid, the key's last byte is not consumed.
+// keyBytes consumes the part of the masking key that is in p. If the frame is empty and
+// invalid, the key's last byte is not consumed.
 func (g *Guard) keyBytes(p []byte) (n int, r rule) {
 	for ; n < len(p) && g.due > 0; n++ {
 		g.key = g.key>>8 | uint32(p[n])<<24

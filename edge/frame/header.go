@@ -16,12 +16,12 @@ type Header struct {
 	Payload int     // payload length in bytes
 }
 
-// Next parses the header of the frame at the start of b. size is the length of the whole
-// frame, including the header, or 0 if the header is incomplete. The frame is complete if
-// size is nonzero and at most len(b).
+// Next parses the header of the frame at the start of b. The size result is the length of
+// the whole frame, including the header, or 0 if the header is incomplete. The frame is
+// complete if the size is nonzero and at most len(b).
 //
 // Next does not validate the frame, so b should already have passed a Guard. If the length
-// overflows an int, size is math.MaxInt.
+// overflows an int, the size is math.MaxInt.
 func Next(b []byte) (h Header, size int) {
 	if len(b) < 2 {
 		return Header{}, 0

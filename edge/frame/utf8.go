@@ -9,7 +9,7 @@ import (
 // state.
 type textState struct {
 	need   uint8 // continuation bytes remaining in the current character
-	lo, hi uint8 // valid range of the next byte, if need is nonzero
+	lo, hi uint8 // valid range of the next byte, if s.need is nonzero
 }
 
 // highBits selects the top bit of each byte in a word. These bits are all zero for ASCII.
@@ -116,13 +116,13 @@ func (s *textState) step(c byte) bool {
 	}
 	switch c { // these lead bytes restrict the range of the second byte
 	case 0xe0:
-		s.lo = 0xa0 // below U+0800 is overlong
+		s.lo = 0xa0 // code points below U+0800 would be overlong
 	case 0xed:
 		s.hi = 0x9f // U+D800 to U+DFFF are surrogates
 	case 0xf0:
-		s.lo = 0x90 // below U+10000 is overlong
+		s.lo = 0x90 // code points below U+10000 would be overlong
 	case 0xf4:
-		s.hi = 0x8f // above U+10FFFF is out of range
+		s.hi = 0x8f // code points above U+10FFFF are out of range
 	}
 	return true
 }

@@ -9,8 +9,8 @@ import (
 
 // AcceptOverflows returns a function that reports how many connection attempts the kernel
 // has dropped because the client listener's accept queue was full. Each retransmission is
-// counted separately. The function is safe for concurrent use and keeps its value after the
-// listener is closed. It always returns 0 on systems other than Linux.
+// counted separately. The function is safe for concurrent use, and returns the last count
+// after the listener is closed. It always returns 0 on systems other than Linux.
 func (s *Server) AcceptOverflows() func() uint64 {
 	var mu sync.Mutex
 	var last uint32 // the kernel's counter wraps around

@@ -9,9 +9,9 @@ import (
 // socket.
 type peerAddresser interface{ peerAddr() netip.Addr }
 
-// clientAddr returns the client's IP address. If a proxy or an entry node reported an
-// address, it returns that address instead of the socket's remote address. The result is
-// invalid if the address is unknown.
+// clientAddr returns the client's IP address. An address reported by a proxy or an entry
+// node takes precedence over the socket's remote address. The result is invalid if the
+// address is unknown.
 func (s *pendingConn) clientAddr(t any) netip.Addr {
 	if s.client.IsValid() {
 		return s.client

@@ -14,7 +14,7 @@ import (
 // Default values for Config.
 const (
 	DefaultHeaderTimeout   = 5 * time.Second
-	DefaultMaxHeaderBytes  = 24 << 10 // a 16 KiB token, plus the 8 KiB that most servers allow
+	DefaultMaxHeaderBytes  = 24 << 10 // allows a 16 KiB token plus the usual 8 KiB of headers
 	DefaultCloseTimeout    = 5 * time.Second
 	DefaultMaxMessageBytes = frame.DefaultMaxMessageBytes
 	DefaultPeekTimeout     = 10 * time.Second
@@ -35,7 +35,7 @@ type Config struct {
 	// 24 KiB.
 	MaxHeaderBytes int
 	// PassHeaders lists the handshake headers that are passed to the actors for use by the
-	// backend. The default is none.
+	// backend. By default, no headers are passed.
 	PassHeaders []string
 	// RequireStreamSecret rejects event stream commands that do not include the stream's
 	// secret. The default is false, because SDKs from release 1f2dc874 do not send the
@@ -61,37 +61,39 @@ type Config struct {
 	Limits admission.Limits
 	// ProxyFrom lists the networks of load balancers that start each connection with a
 	// PROXY protocol header. Connections from these networks are rejected if the header is
-	// missing. A connection from any other address gets status 400 if it sends the header.
-	// The default is none.
+	// missing. Connections from other addresses are rejected with status 400 if they send
+	// the header. By default, the list is empty.
 	ProxyFrom []netip.Prefix
 	// ForwardedFrom lists the networks of proxies whose X-Forwarded-For header is trusted.
-	// The header is ignored in requests from other addresses. The default is none.
+	// The header is ignored in requests from other addresses. By default, the list is
+	// empty.
 	ForwardedFrom []netip.Prefix
 	// PublicURLs indicates that the operator has configured node URLs that are also valid
 	// behind a proxy. If it is false, node URLs are never sent to clients that connect
 	// through a proxy.
 	PublicURLs bool
 	// Paths lists the patterns that may follow the tenant in a client's URL path. See
-	// names.MatchPath for the syntax. The default is none.
+	// names.MatchPath for the syntax. By default, the list is empty.
 	Paths []string
 	// TLS enables TLS termination in this process. If it is nil, the server uses plain TCP.
 	// Clients can negotiate HTTP/2 if NextProtos includes "h2".
 	TLS *tls.Config
 	// HTTP3 enables Server.ServeHTTP3. It requires TLS.
 	HTTP3 bool
-	// Fallback handles HTTP requests for paths outside /ws/. If it is nil, those requests
-	// get status 404.
+	// Fallback handles HTTP requests for paths outside /ws/. If it is nil, the server
+	// responds to those requests with status 404.
 	Fallback http.Handler
 	// NodeID and ClusterID identify this node in relay requests.
 	NodeID, ClusterID string
 	// Placement selects how to handle a client whose session belongs to another node.
-	// PlaceRelay, the default, forwards the client's bytes to that node. PlaceRedirect
-	// sends that node's URL to the client. PlaceAccept serves the client locally. If
-	// Deps.Placer is nil, all clients are served locally.
+	// PlaceRelay, the default, forwards the client's bytes to the session's home node.
+	// PlaceRedirect sends the home node's URL to the client. PlaceAccept serves the client
+	// locally. If Deps.Placer is nil, all clients are served locally.
 	Placement string
 	// PeekTimeout limits how long the server waits for the connect message that determines
-	// placement. After the timeout, the client is served locally. The default is 10s. It
-	// should equal the actors' ConnectTimeout, which also starts at the handshake.
+	// placement. After the timeout, the client is served locally. The default is 10s. The
+	// value should equal the actors' ConnectTimeout, because both timeouts start at the
+	// handshake.
 	PeekTimeout time.Duration
 	// RelayTimeout limits the time to open a relay to another node. After the timeout, the
 	// client is served locally. The default is 2s.
@@ -122,8 +124,8 @@ func DefaultConfig() Config {
 	}
 }
 
-// Validate returns an error that names the first invalid field, its value and the accepted
-// range.
+// Validate returns an error that describes the first invalid field, including its value and
+// the accepted range.
 func (c Config) Validate() error {
 	bad := func(field string, value any, accepted string) error {
 		return fmt.Errorf("transport: invalid %s %v: must be %s", field, value, accepted)

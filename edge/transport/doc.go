@@ -7,9 +7,9 @@
 //   - A socket is an accepted TCP connection. After the WebSocket handshake, it is attached to a
 //     connection actor (actors.Conn).
 //   - An [Engine] performs the I/O of sockets. The poll engine serves plain TCP on Linux. The
-//     goroutine engine serves TLS and other operating systems. Both run the same tests.
+//     goroutine engine serves TLS and other operating systems. Both pass the same tests.
 //   - A session's home node is the node that the placement ring assigns to it. A [Placer] looks
-//     it up. The entry node is the node that accepted the client's socket.
+//     up that node. The entry node is the node that accepted the client's socket.
 //   - To peek is to read a connection's first message, without consuming it, in order to find the
 //     home node.
 //   - To relay is to forward a client's bytes between the entry node and the home node.
@@ -33,7 +33,7 @@
 // In the poll engine, a pollLoop owns each pollSocket. Other goroutines may call only the
 // socket's ports.Transport methods. When the socket ends, the loop calls Conn.SocketEnded to
 // stop all writes before it closes the descriptor. For a relayed client, the goroutine that reads
-// from the home node also writes to the socket. It holds pollTunnel.mu while doing so.
+// from the home node also writes to the socket. That goroutine holds pollTunnel.mu while it writes.
 //
 // # Goroutines
 //
@@ -65,7 +65,7 @@
 //   - In both engines, every byte of a WebSocket passes through a message.Reader.
 //   - A client cannot block an engine. Reads have a deadline until the handshake completes, and
 //     writes are either non-blocking or run on their own goroutine.
-//   - Peeking consumes nothing, so the home node receives every byte.
+//   - Peeking does not consume input, so the home node receives every byte.
 //   - A relayed client is never relayed a second time.
 //   - Each admitted socket frees its admission slot exactly once.
 //   - SocketEnded is called exactly once for each Conn, and is the last call.

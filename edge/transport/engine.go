@@ -54,8 +54,8 @@ type adopter interface {
 // Sessions receives connections that have completed their handshake. A node uses the
 // implementation returned by Actors. The conformance tests use an echo server.
 type Sessions interface {
-	// Attach creates the Conn for a connection. It must call the bind callback before
-	// returning, and before anything can use the Transport.
+	// Attach creates the Conn for a connection. It must call the bind callback before it
+	// returns and before any other code can use the Transport.
 	Attach(p actors.AttachParams, bind func(message.Conn))
 }
 
@@ -76,18 +76,18 @@ type Recorder interface {
 	admission.Recorder
 	sse.Recorder
 	tcp.Recorder
-	// Secured counts a TLS handshake that this node completed.
+	// Secured records a TLS handshake that this node completed.
 	Secured(resumed bool)
-	// Handshake counts a completed WebSocket handshake. The took argument is the time since
-	// the socket was accepted. The early argument is true if the request arrived as TLS
-	// early data.
+	// Handshake records a completed WebSocket handshake. The duration is measured from the
+	// time the socket was accepted. The boolean argument is true if the request arrived as
+	// TLS early data.
 	Handshake(took time.Duration, early bool)
-	// Read counts the bytes of one data frame from a client.
+	// Read records the size of one data frame received from a client.
 	Read(bytes int)
-	// Placed counts one placement decision.
+	// Placed records one placement decision.
 	Placed(how Decision)
-	// RelayOpened and RelayClosed count relayed connections. For each side, the difference
-	// between the two counts is the number of open relays.
+	// RelayOpened and RelayClosed record the start and end of a relayed connection. For
+	// each RelaySide, the difference between the two counts is the number of open relays.
 	RelayOpened(side RelaySide)
 	RelayClosed(side RelaySide)
 	// Relayed counts the bytes that the entry node forwards in either direction.
@@ -113,8 +113,8 @@ type core struct {
 	conns    sync.WaitGroup // open sockets, including those in the handshake
 	stopping atomic.Bool
 
-	acceptErrorLog rate.Sometimes // limits logAcceptError
-	panicLog       rate.Sometimes // limits logPanic
+	acceptErrorLog rate.Sometimes // rate limiter for logAcceptError
+	panicLog       rate.Sometimes // rate limiter for logPanic
 }
 
 func (e *core) init(c Config, a *admission.Admission, d Deps, g *relay.Guests) {
@@ -128,8 +128,8 @@ func (e *core) init(c Config, a *admission.Admission, d Deps, g *relay.Guests) {
 }
 
 // enter applies the admission limits to a new socket. If ok is false, the caller must
-// refuse the socket immediately. Otherwise the caller must eventually call leave if
-// in.Counted is true, or release if it is false.
+// refuse the socket immediately. Otherwise, when the socket closes, the caller must call
+// e.leave if in.Counted is true, or e.release if it is false.
 func (e *core) enter(from netip.Addr, descriptor int) (in admission.Entry, ok bool) {
 	if in, ok = e.admission.Enter(from, descriptor); ok {
 		e.conns.Add(1)
@@ -207,8 +207,9 @@ func (e *core) release() {
 	e.conns.Done()
 }
 
-// awaitShutdown calls stop, waits for all connections to end, and then frees their shared
-// resources. It returns an error if ctx is done first.
+// awaitShutdown calls the stop callback, waits for all connections to end, and then frees
+// their shared resources. It returns an error if ctx is done before the connections have
+// ended.
 func (e *core) awaitShutdown(ctx context.Context, stop func()) error {
 	done := make(chan struct{}) // closed when the shutdown is complete
 	go func() {
@@ -222,7 +223,7 @@ func (e *core) awaitShutdown(ctx context.Context, stop func()) error {
 	case <-done:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("transport: %d connections still open at shutdown: %w", e.admission.Count(), context.Cause(ctx))
+		return fmt.Errorf("transport: %d connections were still open at shutdown: %w", e.admission.Count(), context.Cause(ctx))
 	}
 }
 
@@ -231,7 +232,7 @@ func (e *core) awaitShutdown(ctx context.Context, stop func()) error {
 // every 10 seconds.
 func (e *core) logAcceptError(err error) {
 	e.acceptErrorLog.Do(func() {
-		e.log.Warn("accept failed; if the process is out of file descriptors, raise its open file limit", "err", err)
+		e.log.Warn("accept failed; if the process has run out of file descriptors, raise its open file limit", "err", err)
 	})
 }
 

@@ -18,14 +18,14 @@ import (
 // terminates TLS, and on systems without epoll.
 type goroutineEngine struct {
 	core
-	headBuffers sync.Pool  // of *[]byte, each MaxHeaderBytes long
+	headBuffers sync.Pool  // pool of *[]byte buffers, each MaxHeaderBytes long
 	http2       *h2.Server // nil if HTTP/2 is disabled
 	http3       *h3.Server // nil if HTTP/3 is disabled
 
 	mu       sync.Mutex
 	listener net.Listener          // guarded by mu
 	first    *socket               // guarded by mu; head of the linked list of open sockets
-	sockets  int                   // guarded by mu; length of that list
+	sockets  int                   // guarded by mu; number of open sockets
 	pending  map[net.Conn]struct{} // guarded by mu; sockets in the handshake
 	closed   bool                  // guarded by mu
 }
@@ -74,9 +74,9 @@ func (e *goroutineEngine) Serve(ln net.Listener) error {
 	}
 }
 
-// adopt implements adopter. It starts a new goroutine for the connection, because parsing
-// HTTP has grown the caller's stack. The new goroutine's stack stays small for the life of
-// the connection.
+// adopt implements adopter. It starts a new goroutine for the connection, because HTTP
+// parsing has enlarged the caller's stack. The new goroutine's stack stays small for the
+// life of the connection.
 func (e *goroutineEngine) adopt(nc net.Conn, s *pendingConn) error {
 	k := newSocket(e, nc, s.remote, s.Deflate)
 	if !e.addSocket(k) {

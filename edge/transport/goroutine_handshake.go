@@ -37,8 +37,8 @@ func (e *goroutineEngine) accept(nc net.Conn) {
 }
 
 // handshake reads the PROXY header, performs the TLS handshake and handles the HTTP
-// request. Unless it passes the socket to a new owner, it closes the socket and frees its
-// admission slot.
+// request. If ownership of the socket is not transferred, handshake closes the socket and
+// frees its admission slot.
 func (e *goroutineEngine) handshake(raw net.Conn, in admission.Entry) {
 	taken := false
 	defer func() {
@@ -70,7 +70,7 @@ func (e *goroutineEngine) handshake(raw net.Conn, in admission.Entry) {
 		case err == nil:
 			e.admission.ApplyProxyHeader(&in, client)
 		case header.N == int64(len(*buf)) && time.Since(in.Accepted) < e.config.HeaderTimeout:
-			return // closed without sending anything; see closedUnused
+			return // the peer closed the socket without sending anything
 		default:
 			refusal = admission.RefuseBadRequest
 		}
@@ -115,8 +115,8 @@ func (e *goroutineEngine) refuse(nc net.Conn, in *admission.Entry, r *http.Reque
 }
 
 // sendFinal writes a final response, half-closes the connection, and discards input until
-// the client closes. Closing a socket with unread input would send a TCP reset, which could
-// destroy the response.
+// the client closes its side. Closing a socket with unread input would send a TCP reset,
+// which could prevent the client from reading the response.
 func (e *goroutineEngine) sendFinal(nc net.Conn, b []byte) {
 	nc.SetDeadline(time.Now().Add(e.config.CloseTimeout))
 	if _, err := nc.Write(b); err != nil {
@@ -161,12 +161,12 @@ func (e *goroutineEngine) serveHealth(nc net.Conn, in *admission.Entry, r *http.
 }
 
 // closedUnused is returned by readHead if the peer closed or reset the socket without
-// sending anything. TCP health checks and port probes from other nodes do this, so it is
-// neither counted nor logged.
+// sending anything. This behavior is normal for TCP health checks and for port probes from
+// other nodes, so it is neither counted nor logged.
 var closedUnused = admission.NewRefusal(400, "closed_unused", "the connection was closed before a request arrived", 0)
 
-// readHead reads an HTTP request head, up to and including the blank line. The early result
-// holds any bytes that arrived after the head.
+// readHead reads an HTTP request head, up to and including the blank line. The second
+// result contains any bytes that arrived after the head.
 func readHead(nc net.Conn, buf []byte) (head, early []byte, refusal *admission.Refusal) {
 	for n := 0; ; {
 		if n == len(buf) {

@@ -38,7 +38,7 @@ type socket struct {
 	writing     atomic.Bool   // writeLoop is running
 	closeQueued atomic.Bool   // our close frame is queued
 	closeCode   atomic.Uint32 // the client's close code, or 0 if it has not sent a close frame
-	endCause    atomic.Uint32 // 1 plus the cause.End that describes how TCP ended; 0 until recorded
+	endCause    atomic.Uint32 // how the TCP connection ended, as a cause.End plus 1; 0 until recorded
 
 	next, prev *socket // guarded by goroutineEngine.mu
 }
@@ -53,7 +53,7 @@ func newSocket(e *goroutineEngine, nc net.Conn, remote netip.Addr, deflate bool)
 	k.in.Init(e.config.frameLimits(deflate))
 	k.rawWriter = tcp.NewWriter(nc, e.recorder)
 	if e.config.SocketCookies {
-		k.cookie = tcp.ConnCookie(nc) // read it now, because any goroutine may close nc later
+		k.cookie = tcp.ConnCookie(nc) // read the cookie now, because any goroutine may close nc later
 	}
 	k.refs.Store(1)
 	return k
@@ -97,8 +97,9 @@ func (k *socket) CountRead(bytes int) { k.engine.recorder.Read(bytes) }
 // Assemblers implements message.Host.
 func (k *socket) Assemblers() *message.Assemblers { return k.engine.assemblers }
 
-// Closed implements message.Host. Unless a close frame is already queued, it queues one
-// that echoes the client's code (RFC 6455 §5.5.1). The frame is sent by linger.
+// Closed implements message.Host. Unless a close frame is already queued, it queues a close
+// frame that echoes the client's code (RFC 6455 §5.5.1). The linger method sends that
+// frame.
 func (k *socket) Closed(code cause.Code) {
 	k.closeCode.Store(uint32(code))
 	if !k.closeQueued.Swap(true) {
@@ -211,8 +212,8 @@ func (k *socket) startWriter() {
 	go k.writeLoop() // drops its reference when it exits
 }
 
-// writeLoop writes until the outbox is empty. It needs no timeout, because the outbox limit
-// and the pong timeout disconnect a client that never reads.
+// writeLoop writes until the outbox is empty. It does not need a timeout, because a client
+// that never reads is disconnected by the outbox limit or the pong timeout.
 func (k *socket) writeLoop() {
 	defer k.release()
 	for {
@@ -224,8 +225,8 @@ func (k *socket) writeLoop() {
 			return
 		}
 		k.halfCloseIfFailed()
-		// Flush skips frames that are queued while k.writing is set, so check for them
-		// here.
+		// Flush does not send frames that are queued while k.writing is set, so check the
+		// outbox again.
 		if k.conn.Outbox().Queued() == 0 || k.writing.Swap(true) {
 			return
 		}

@@ -36,7 +36,7 @@ type Placement struct {
 	PeerAddr string // address for relay connections; empty if there is none
 	URL      string // ws or wss URL for clients, without a path; empty if there is none
 	Version  uint64 // version of the placement ring that was used
-	Fresh    bool   // true if the session does not exist yet
+	Fresh    bool   // true if the session has not been created yet
 }
 
 // Decision is the outcome of placing a connection. It is used as a metric label.
@@ -49,7 +49,7 @@ const (
 	DecideRedirect    Decision = "redirect"
 	DecideUnreachable Decision = "unreachable" // the home node did not respond
 	DecideRefused     Decision = "refused"     // the home node rejected the relay request
-	DecideUnusual     Decision = "unusual"     // the first message was late or was not a simple connect
+	DecideUnusual     Decision = "unusual"     // the first message timed out or was not a simple connect message
 )
 
 // Decisions lists all values of Decision.
@@ -74,14 +74,15 @@ func (e *core) placementEnabled() bool {
 }
 
 // needsFirstMessage reports whether to wait for the client's first message before attaching
-// the connection. Placement needs that message. The server also waits if the request
-// arrived as TLS early data, because the request may be a replay. A replay cannot complete
-// the TLS handshake, so it never sends a message and has no effect.
+// the connection. Placement depends on that message. The server also waits if the request
+// arrived as TLS early data, because an attacker may have replayed the request. A replayed
+// request cannot complete the TLS handshake, so no message ever arrives and the request has
+// no effect.
 func (e *core) needsFirstMessage(s *pendingConn) bool { return s.Early || e.placementEnabled() }
 
-// keepsURL reports whether a client must keep using its current URL. This is the case if
-// the client is behind a proxy and node URLs are derived from listen addresses. Such URLs
-// would bypass the proxy.
+// keepsURL reports whether a client must keep using its current URL. It returns true if the
+// client is behind a proxy and node URLs are derived from listen addresses, because those
+// URLs would bypass the proxy.
 func (e *core) keepsURL(viaProxy bool) bool { return viaProxy && !e.config.PublicURLs }
 
 // place decides where to serve a connection, based on the resume token in its first
@@ -110,7 +111,7 @@ func (s *pendingConn) wire() ports.Wire {
 }
 
 // attach starts the actor for a pending connection. It passes the new Conn to the bind
-// callback before anything can use t.
+// callback before any other code can use t.
 func (e *core) attach(t ports.Transport, s *pendingConn, bind func(message.Conn)) {
 	params := actors.AttachParams{Transport: t, Wire: s.wire(), Tenant: s.Tenant, KeepsURL: e.keepsURL(s.ViaProxy), Handshake: ports.Handshake{Token: s.Token, Remote: addrText(s.clientAddr(t)), Header: s.Header, Path: s.Path}}
 	if !s.handshakeAt.IsZero() {

@@ -26,8 +26,8 @@ const (
 	maxPlaceBodyBytes = 16 << 10 // maximum size of a POST body
 )
 
-// redirectHandshake returns an HTTP redirect if the handshake's query names a session on
-// another node. It returns nil unless the placement mode is PlaceRedirect.
+// redirectHandshake returns an HTTP redirect if the handshake's query string specifies a
+// session on another node. It returns nil unless the placement mode is PlaceRedirect.
 func (e *core) redirectHandshake(req *admission.Request) *admission.Refusal {
 	if e.placer == nil || e.config.Placement != PlaceRedirect || e.placer.Alone() || e.keepsURL(req.ViaProxy) {
 		return nil
@@ -44,8 +44,8 @@ func (e *core) redirectHandshake(req *admission.Request) *admission.Refusal {
 	return admission.RefuseMoved.RedirectTo(p.URL)
 }
 
-// redirectFrames returns the disconnect message and close frame that send a client to its
-// home node.
+// redirectFrames returns the disconnect message and close frame that redirect a client to
+// its home node.
 func redirectFrames(s *pendingConn, to Placement) []byte {
 	row := cause.Of(cause.Moved)
 	return message.DisconnectFrames(s.Protocol, &clientv1.Disconnect{Code: uint32(row.Code), Reason: row.Name, Reconnect: row.Reconnect(), Url: to.URL}, row.Name)
@@ -163,6 +163,6 @@ func placeRequestFromQuery(v url.Values) placeRequest {
 // These refusals are specific to /v1/place. They are not handshake refusals, so they are
 // not listed in admission.Refusals or counted in metrics.
 var (
-	refusePlace       = admission.NewRefusal(400, "bad_request", `invalid request: use GET with ?tenant=&session=, or POST a JSON body with "tenant" and "resume_token"`, 0)
+	refusePlace       = admission.NewRefusal(400, "bad_request", `invalid request: use GET with the "tenant" and "session" query parameters, or POST a JSON body with the "tenant" and "resume_token" fields`, 0)
 	refusePlaceMethod = admission.NewRefusal(405, "method", "method not allowed: use GET or POST", 0)
 )

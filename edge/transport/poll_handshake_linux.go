@@ -67,8 +67,8 @@ func (s *pollSocket) handleHead(b []byte) {
 	}
 }
 
-// setCountedAddr stores the address that was counted against the per-IP limit. If there is
-// no such limit, addr is invalid and nothing is allocated.
+// setCountedAddr stores the address that was counted against the per-IP limit. If no per-IP
+// limit is configured, addr is invalid and the call does not allocate.
 func (s *pollSocket) setCountedAddr(addr netip.Addr) {
 	if addr.IsValid() {
 		s.remote = &addr
@@ -100,16 +100,17 @@ func (s *pollSocket) stripProxyHeader(head []byte) bool {
 	return true
 }
 
-// writeDirect writes b to a socket that has no outbox yet, and reports whether all of b was
-// written. The send buffer is empty at this stage, so a short response always fits.
+// writeDirect writes b to a socket that does not have an outbox yet, and reports whether
+// all of b was written. The send buffer is empty at this stage, so a short response always
+// fits.
 func (s *pollSocket) writeDirect(b []byte) bool {
 	n, _, err := tcp.Send(uintptr(s.fd), b)
 	return err == nil && n == len(b)
 }
 
 // refuse sends a refusal and waits for the client to close the connection. Closing a socket
-// with unread input would send a TCP reset, which could destroy the response. r is nil if
-// no request was parsed.
+// with unread input would send a TCP reset, which could prevent the client from reading the
+// response. r is nil if no request was parsed.
 func (s *pollSocket) refuse(r *http.Request, refusal *admission.Refusal) {
 	e := s.loop.engine
 	s.sendFinal(e.admission.Refuse(s.state.entry, r, refusal))

@@ -19,8 +19,8 @@ import (
 	"hawser/edge/transport/tcp"
 )
 
-// pollEngine serves plain TCP with one epoll loop per CPU. An idle connection needs no
-// goroutine, buffer or gws.Conn. See "The poll engine" in DESIGN.md.
+// pollEngine serves plain TCP with one epoll loop per CPU. An idle connection does not need
+// a goroutine, a buffer or a gws.Conn. See "The poll engine" in DESIGN.md.
 type pollEngine struct {
 	core
 	start   time.Time      // immutable; deadlines are measured from this time
@@ -153,8 +153,8 @@ func (e *pollEngine) leastLoaded() *pollLoop {
 	return least
 }
 
-// adopt implements adopter. nc must use plain TCP. The loop gets a duplicate of the
-// descriptor, and that duplicate is not registered with Go's network poller.
+// adopt implements adopter. nc must use plain TCP. The loop uses a duplicate of the
+// descriptor, which is not registered with Go's network poller.
 func (e *pollEngine) adopt(nc net.Conn, s *pendingConn) error {
 	fd, err := dupDescriptor(nc)
 	if err != nil {

@@ -25,9 +25,9 @@ const (
 	loopBufferBytes = 64 << 10
 	// loopEvents is the maximum number of events that one epoll_wait call returns.
 	loopEvents = 256
-	// maxReads is the number of reads that a socket gets before the loop moves on to the
-	// next socket. A single buffer can hold 10,000 empty frames, which take about a
-	// millisecond to process.
+	// maxReads is how many times the loop reads from a socket before moving on to the next
+	// socket. It is small because a single buffer can hold 10,000 empty frames, which take
+	// about a millisecond to process.
 	maxReads = 1
 	// loopTick is how often a loop checks its pending deadlines. It determines the
 	// resolution of all timeouts in the poll engine.
@@ -45,7 +45,7 @@ type pollLoop struct {
 	file   *os.File // owns the epoll descriptor
 
 	sockets atomic.Int32 // number of registered sockets
-	closing atomic.Bool  // when set, the run method closes all sockets and returns
+	closing atomic.Bool  // if set, the run method closes all sockets and returns
 
 	mu                 sync.Mutex
 	slots              []*pollSocket // guarded by mu; indexed by slot number; free slots are nil
@@ -56,8 +56,8 @@ type pollLoop struct {
 	relayDeadlines     []deadline    // guarded by mu; sockets waiting for their home node
 	stalled            []*pollTunnel // guarded by mu; relayed clients that are not reading their data
 	ticking            bool          // guarded by mu; the loop will wake up after loopTick
-	ended              bool          // guarded by mu; the loop accepts no more sockets
-	generation         uint32        // guarded by mu; the most recently assigned generation
+	ended              bool          // guarded by mu; the loop no longer accepts sockets
+	generation         uint32        // guarded by mu; generation number of the most recently added socket
 
 	// Owned by run.
 	events  [loopEvents]syscall.EpollEvent
@@ -131,8 +131,9 @@ func (l *pollLoop) add(s *pollSocket) error {
 		s.slot = uint32(len(l.slots))
 		l.slots = append(l.slots, s)
 	}
-	// Events carry the slot and generation instead of the descriptor. A late event for a
-	// closed socket is therefore ignored, even if its descriptor has been reused.
+	// An event identifies its socket by slot and generation instead of by descriptor. A
+	// late event for a closed socket is therefore ignored, even if the descriptor has been
+	// reused.
 	ev := s.event()
 	if err := syscall.EpollCtl(l.epoll, syscall.EPOLL_CTL_ADD, int(s.fd), &ev); err != nil {
 		l.slots[s.slot] = nil
@@ -176,7 +177,7 @@ func (l *pollLoop) deadlineOf(s *pollSocket, timeout time.Duration) deadline {
 	return deadline{s.slot, s.generation, time.Since(l.engine.start) + timeout}
 }
 
-// setCloseDeadline starts the CloseTimeout of a socket. It may be called from any
+// setCloseDeadline starts the CloseTimeout timer for a socket. It may be called from any
 // goroutine.
 func (l *pollLoop) setCloseDeadline(s *pollSocket) {
 	l.mu.Lock()
@@ -299,7 +300,7 @@ func (l *pollLoop) dispatch(ev *syscall.EpollEvent) {
 		s.openAdopted()
 	}
 	if s.stage == stageRelayPending && !s.advanceRelay() {
-		return // the socket gets another event when the home node responds
+		return // another event is triggered when the home node responds
 	}
 	if ev.Events&syscall.EPOLLOUT != 0 {
 		s.handleWritable()
@@ -366,7 +367,7 @@ func (l *pollLoop) popExpired(queue *[]deadline, now time.Time) (sockets []*poll
 		n++
 	}
 	if n == len(*queue) {
-		*queue = nil // free the memory, which can be large after a connection storm
+		*queue = nil // free the queue, which can be large after a burst of connections
 		return sockets
 	}
 	left := copy(*queue, (*queue)[n:])

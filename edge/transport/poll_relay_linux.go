@@ -36,8 +36,8 @@ type relayUpdate struct {
 	err   error
 }
 
-// pollTunnel connects a relayed client's socket to a line on a relay trunk. The socket stays in
-// its epoll loop, so the tunnel needs no goroutine.
+// pollTunnel connects a relayed client's socket to a line on a relay trunk. The socket
+// stays in its epoll loop, so the tunnel does not need its own goroutine.
 type pollTunnel struct {
 	// Immutable after requestLine.
 	socket *pollSocket
@@ -62,7 +62,7 @@ type pollTunnel struct {
 var _ relay.LineHandler = (*pollTunnel)(nil)
 
 // startRelay starts a relay request to the client's home node. The socket is not read until
-// the request completes, so new data from the client stays in the kernel.
+// the request completes, so new data from the client stays in the kernel's receive buffer.
 func (s *pollSocket) startRelay(to Placement) {
 	l, st := s.loop, s.finishPeek()
 	if !l.engine.relays.AddPolled() {
@@ -84,8 +84,8 @@ func (s *pollSocket) startRelay(to Placement) {
 }
 
 // dialHomeAsync connects to the client's home node on a new goroutine and posts the result
-// to the loop. If shared is true, it tries a trunk before falling back to a dedicated
-// connection.
+// to the loop. If the shared argument is true, it tries a trunk before falling back to a
+// dedicated connection.
 func (s *pollSocket) dialHomeAsync(shared bool) {
 	e, h, st := s.loop.engine, s.state.attempt, *s.state.pending
 	st.early = bytes.Clone(st.early) // after a timeout, the loop processes these bytes in place
@@ -162,8 +162,8 @@ func (l *pollLoop) takeRelayUpdate(h *relayAttempt) *relayUpdate {
 	return update
 }
 
-// setRelayDeadline starts the RelayTimeout of a socket. It is called only on the loop's
-// goroutine.
+// setRelayDeadline starts the RelayTimeout timer for a socket. It is called only on the
+// loop's goroutine.
 func (l *pollLoop) setRelayDeadline(s *pollSocket) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -215,8 +215,8 @@ func (s *pollSocket) abandonRelayAttempt() {
 	l.engine.relays.RemovePolled()
 }
 
-// expireRelayAttempt serves the client locally after the home node failed to respond in
-// time. It also retires the trunk, because the peer may be dead.
+// expireRelayAttempt serves the client locally if the home node has not responded in time.
+// It also stops using the trunk for new clients, because the home node may be down.
 func (s *pollSocket) expireRelayAttempt() {
 	if h := s.state.attempt; h.trunk != nil {
 		s.loop.engine.relays.RetireTrunk(h.key, h.trunk)
@@ -415,8 +415,8 @@ func (p *pollTunnel) HandleEnd() {
 	p.HandleWritable()
 }
 
-// close closes the relay line. Once it returns, the tunnel never writes to the client's
-// descriptor again.
+// close closes the relay line. After close returns, the tunnel does not write to the
+// client's descriptor again.
 func (p *pollTunnel) close() {
 	p.mu.Lock()
 	p.writable, p.closed, p.pending = false, true, nil
@@ -440,8 +440,9 @@ func (s *pollSocket) endRelay(stage pollStage, err error) {
 	}
 }
 
-// expireStalled disconnects relayed clients that have not accepted any pending data for
-// RelayStall. Their home nodes would take longer to detect the problem.
+// expireStalled disconnects relayed clients that have not read any pending data within
+// RelayStall. The entry node performs this check because the home node would take longer to
+// detect the stall.
 func (l *pollLoop) expireStalled(now time.Time) {
 	l.mu.Lock()
 	all := l.stalled

@@ -26,7 +26,7 @@ const (
 	stagePeeking                       // waiting for the first message, which determines placement
 	stageRelayPending                  // waiting for the home node to accept the relay request
 	stageRelayed                       // forwarding bytes to and from the home node
-	stageAdopted                       // accepted elsewhere; opens on its first event
+	stageAdopted                       // accepted outside the loop; opened on its first event
 	stageOpen                          // serving a WebSocket on this node
 	stageDiscarding                    // response sent; discarding input until the client closes
 	stageEnded                         // the descriptor was closed or handed off
@@ -43,7 +43,7 @@ type pollSocket struct {
 	generation uint32
 
 	// Owned by the loop, except for the Failed method of the message.Reader. The fields are
-	// ordered to avoid padding, which keeps the struct at 128 bytes.
+	// ordered to avoid padding, so that the struct fits in 128 bytes.
 	stage     pollStage
 	hangup    bool         // the client has closed its side, so read until EOF
 	held      bool         // refused, but held open for the response; not counted as a connection
@@ -57,8 +57,8 @@ type pollSocket struct {
 	closeQueued atomic.Bool // set from any goroutine once our close frame is queued
 }
 
-// pollState holds the fields that a socket does not need in stageOpen. They are kept
-// separate so that an open connection does not use memory for them.
+// pollState holds the fields that a socket does not need in stageOpen. Storing these fields
+// separately saves memory for each open connection.
 type pollState struct {
 	entry   *admission.Entry // set in stageHandshake
 	head    []byte           // the partial request head, in stageHandshake
@@ -107,7 +107,7 @@ func (s *pollSocket) Finish() {
 	s.Flush()
 }
 
-// handleWritable resumes a blocked write. It ends the socket if that write completes the
+// handleWritable resumes a blocked write. It closes the socket if that write completes the
 // closing handshake.
 func (s *pollSocket) handleWritable() {
 	if s.stage == stageRelayed {
@@ -121,7 +121,8 @@ func (s *pollSocket) handleWritable() {
 	s.endIfDone()
 }
 
-// endIfDone ends the socket if the client's close frame has arrived and ours has been sent.
+// endIfDone closes the socket if the client's close frame has arrived and the server's
+// close frame has been sent.
 func (s *pollSocket) endIfDone() {
 	if s.closeCode != 0 && s.conn.Outbox().Queued() == 0 {
 		s.end()
@@ -135,8 +136,8 @@ func (s *pollSocket) end() { s.endWithError(nil) }
 // the client closed its side.
 //
 // SocketEnded must be called before the descriptor is closed. That call stops other
-// goroutines from writing to the descriptor, whose number the kernel may reuse after the
-// close.
+// goroutines from writing to the descriptor, which matters because the kernel may reuse the
+// descriptor's number.
 func (s *pollSocket) endWithError(err error) {
 	stage := s.stage
 	if stage == stageEnded {
@@ -171,7 +172,7 @@ func (s *pollSocket) cookie() uint64 {
 }
 
 // read reads from the socket and processes the data. The turns argument limits the number
-// of reads. It reports whether more data may be available.
+// of reads. The result reports whether more data may be available.
 func (s *pollSocket) read(turns int) (more bool) {
 	defer s.recoverPanic()
 	if s.stage == stageRelayed {
@@ -243,7 +244,7 @@ func (s *pollSocket) CountRead(bytes int) { s.loop.engine.recorder.Read(bytes) }
 func (s *pollSocket) Assemblers() *message.Assemblers { return s.loop.engine.assemblers }
 
 // Closed implements message.Host. Unless a close frame is already queued, it responds with
-// one that echoes the client's code (RFC 6455 §5.5.1).
+// a close frame that echoes the client's code (RFC 6455 §5.5.1).
 func (s *pollSocket) Closed(code cause.Code) {
 	s.closeCode = code
 	if !s.closeQueued.Swap(true) {

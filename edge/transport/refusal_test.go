@@ -235,3 +235,16 @@ func TestPlainHTTP(t *testing.T) {
 		get("GET /ws/health HTTP/1.0\n\n", 503, "not_ready")
 	})
 }
+
+// TestAPIRequestOnClientPort verifies that a backend that sends an API request to the client
+// port is directed to the API's listener.
+func TestAPIRequestOnClientPort(t *testing.T) {
+	eachEngine(t, func(t *testing.T, engine string) {
+		r := newRig(t, engine, rigOptions{})
+		resp := r.get("POST /v1/publish HTTP/1.1\nHost: x\nContent-Length: 0\n\n")
+		body, _ := io.ReadAll(resp.Body)
+		if resp.StatusCode != http.StatusNotFound || !strings.Contains(string(body), "applications.listen") {
+			t.Errorf("got %s %s, want status 404 and a message that mentions applications.listen", resp.Status, body)
+		}
+	})
+}

@@ -82,8 +82,9 @@ func (e *core) recordRelayFailure(to Placement, err error) {
 	e.log.Debug("relay failed; serving the session locally", "peer", to.Node, "ring_version", to.Version, "err", err)
 }
 
-// relayClient relays a client to its home node, or serves it locally if that fails. It takes over
-// the socket and its admission slot. It blocks, so run it on its own goroutine.
+// relayClient relays a client to its home node, or serves the client locally if the relay
+// fails. It takes ownership of the socket and its admission slot. The call blocks, so it
+// must run on its own goroutine.
 func (e *goroutineEngine) relayClient(client net.Conn, s *pendingConn, to Placement) {
 	if !s.client.IsValid() {
 		s.client = peerAddr(client.RemoteAddr())

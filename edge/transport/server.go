@@ -12,12 +12,12 @@ import (
 	"hawser/edge/transport/sse"
 )
 
-// Deps holds the dependencies of a Server. A field is required unless its comment explains
-// what nil means.
+// Deps holds the dependencies of a Server. Each field is required unless its comment
+// describes the behavior for nil.
 type Deps struct {
 	Sessions Sessions
 	Recorder Recorder
-	Ready    func() error // cheap check for /ws/health; may return admission.RefuseSaturated
+	Ready    func() error // readiness check for /ws/health; must be cheap; may return admission.RefuseSaturated
 	Logger   *slog.Logger
 	Placer   Placer        // if nil, all sessions are local
 	Relay    relay.Dialer  // if nil, clients are never relayed
@@ -77,8 +77,8 @@ func newEngine(c Config, a *admission.Admission, d Deps, g *relay.Guests) (Engin
 // Serve accepts clients from ln until Stop or Close is called, and then returns nil.
 func (s *Server) Serve(ln net.Listener) error { return s.engine.Serve(ln) }
 
-// Command delivers commands to an event stream on this node. The commands were forwarded by
-// another node. It returns sse.ErrNoStream if the event stream does not exist.
+// Command delivers commands that another node has forwarded to an event stream on this
+// node. It returns sse.ErrNoStream if the event stream does not exist.
 func (s *Server) Command(tenant, id string, commands []byte) error {
 	return s.engine.common().events.Command(tenant, id, commands)
 }
@@ -108,7 +108,8 @@ func (s *Server) Saturated(now time.Time) bool { return s.admission.Saturated(no
 func (s *Server) Responses() uint64 { return s.admission.Responses() }
 
 // Goroutines returns the number of goroutines that client connections are expected to use.
-// A connection in an epoll loop uses none. Short-lived goroutines are not included.
+// Connections in an epoll loop do not use any goroutines. Short-lived goroutines are not
+// included.
 func (s *Server) Goroutines() int {
 	common := s.engine.common()
 	n := common.relays.Goroutines() + sse.Goroutines*common.events.Count()
@@ -118,7 +119,7 @@ func (s *Server) Goroutines() int {
 	return n
 }
 
-// Stop closes the listener. Clients that are accepted while the listener is closing get
+// Stop closes the listener. Clients that are accepted while the listener is closing receive
 // status 503.
 func (s *Server) Stop() {
 	s.admission.Drain()
@@ -130,7 +131,7 @@ func (s *Server) Stop() {
 func (s *Server) Close(ctx context.Context) error {
 	s.admission.Drain()
 	s.engine.Stop()
-	err := s.relayHome.Close(ctx) // must come first, because it hands connections to the engines
+	err := s.relayHome.Close(ctx) // close this first, because it passes connections to the engines
 	err = errors.Join(err, s.engine.Close(ctx))
 	if s.blockingEngine != s.engine {
 		err = errors.Join(err, s.blockingEngine.Close(ctx))

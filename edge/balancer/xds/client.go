@@ -25,7 +25,7 @@ type client struct {
 // subscription tracks a client's subscription to one resource type.
 type subscription struct {
 	names       []string
-	wildcard    bool   // the client has never named a resource, which is a wildcard subscription
+	wildcard    bool   // the client has never specified a resource name, so it subscribes to all resources
 	nonce       string // nonce of the last response
 	sent        string // version of the last response
 	awaitingAck bool   // the last response has not been acknowledged or rejected yet
@@ -116,8 +116,8 @@ func (c *client) sendIfDue(kind string) error {
 	return c.send(&response{VersionInfo: s.sent, TypeUrl: kind, Nonce: s.nonce, Resources: now[kind].pick(s)})
 }
 
-// pick returns the resources that a subscription selects. Clients treat an omitted resource
-// as nonexistent.
+// pick returns the resources that a subscription selects. Clients assume that any resource
+// missing from the response does not exist.
 func (s *resourceSet) pick(wanted *subscription) (picked []*anypb.Any) {
 	names := wanted.names
 	if wanted.wildcard {

@@ -30,7 +30,7 @@
 // # Limits
 //
 // At most MaxClients streams are served, with at most 16 per connection. Further streams
-// are rejected. A stream that sends no request within 5 seconds is closed. Only one
-// response per resource type can be unacknowledged at a time, and the next response
+// are rejected. A stream that does not send a request within 5 seconds is closed.
+// Only one response per resource type can be unacknowledged at a time, and the next response
 // contains the latest state.
 package xds

@@ -162,7 +162,7 @@ func valid(m proto.Message) error {
 		return err == nil
 	})
 	if unknown := m.ProtoReflect().GetUnknown(); len(unknown) > 0 {
-		return fmt.Errorf("%s has no field for %x", m.ProtoReflect().Descriptor().FullName(), unknown)
+		return fmt.Errorf("%s contains unknown fields: %x", m.ProtoReflect().Descriptor().FullName(), unknown)
 	}
 	return err
 }

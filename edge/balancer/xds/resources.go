@@ -31,8 +31,8 @@ type Node struct {
 	// Clients and Applications are the reachable addresses of edge.listen and
 	// applications.listen. A zero value means that the node has no such address.
 	Clients, Applications netip.AddrPort
-	// Points is the number of points that the node has in the ring. A node with no points
-	// keeps its existing connections but receives no new ones.
+	// Points is the number of points that the node has in the hash ring. A node with no
+	// points keeps its existing connections but does not receive new connections.
 	Points int
 }
 
@@ -221,7 +221,7 @@ func proxyProtocol() *xdsv1.TransportSocket {
 }
 
 // oneRequestEach returns options that limit each upstream connection to one request. The
-// PROXY protocol requires this, because its header identifies a single client.
+// PROXY protocol requires this limit, because a PROXY header identifies a single client.
 func oneRequestEach() map[string]*anypb.Any {
 	const name = "extensions.upstreams.http.v3.HttpProtocolOptions"
 	return map[string]*anypb.Any{"envoy." + name: marshalAny(prefix+name, &xdsv1.HttpProtocolOptions{

@@ -53,7 +53,7 @@ type Server struct {
 
 	mu        sync.Mutex
 	current   snapshot      // guarded by mu; nil before the first Set
-	changed   chan struct{} // guarded by mu; closed by the next change
+	changed   chan struct{} // guarded by mu; closed when the snapshot next changes
 	ring      Ring          // guarded by mu
 	saturated []string      // guarded by mu; node IDs
 
@@ -67,8 +67,8 @@ type rejection struct {
 	err     error
 }
 
-// NewServer returns a Server. It sends no responses until Set is called, because an empty
-// response would make clients discard their known nodes.
+// NewServer returns a Server. The server does not send any responses until Set is called,
+// because an empty response would make clients discard their list of nodes.
 //
 // While the ready callback returns an error, the node's ring may be stale, so streams fail
 // with an error that directs the client to another node. onRejection is called with an
@@ -124,12 +124,13 @@ func (s *Server) Handler() http.Handler {
 }
 
 // serve applies the stream limits and then runs the stream. A stream counts against
-// MaxClients only after its first request, so silent streams cannot lock out real clients.
+// MaxClients only after its first request, so streams that never send a request cannot lock
+// out real clients.
 func (s *Server) serve(ctx context.Context, conn *connect.BidiStream[request, response]) error {
 	peer, hangUp := peerOf(ctx), ctx.Value(hangUpKey{}).(func())
 	defer peer.streams.Add(-1)
 	if peer.streams.Add(1) > maxPeerStreams {
-		return s.reject(fmt.Errorf("the connection from %s already has %d xDS streams", conn.Peer().Addr, maxPeerStreams))
+		return s.reject(fmt.Errorf("the connection from %s has reached the limit of %d xDS streams", conn.Peer().Addr, maxPeerStreams))
 	}
 	first, err := receiveFirst(conn, hangUp)
 	if err != nil {
@@ -137,7 +138,7 @@ func (s *Server) serve(ctx context.Context, conn *connect.BidiStream[request, re
 	}
 	defer s.clients.Add(-1)
 	if s.clients.Add(1) > MaxClients {
-		return s.reject(fmt.Errorf("this node already has %d xDS clients; connect to another node", MaxClients))
+		return s.reject(fmt.Errorf("this node has reached the limit of %d xDS clients; connect to another node", MaxClients))
 	}
 	peer.subscribed.Add(1)
 	defer peer.subscribed.Add(-1)
@@ -154,7 +155,7 @@ func receiveFirst(conn *connect.BidiStream[request, response], hangUp func()) (*
 	r, err := conn.Receive()
 	if !timer.Stop() {
 		<-expired
-		return nil, connect.NewError(connect.CodeDeadlineExceeded, fmt.Errorf("no xDS request arrived within %v", firstRequestTimeout))
+		return nil, connect.NewError(connect.CodeDeadlineExceeded, fmt.Errorf("timed out after %v waiting for the first xDS request", firstRequestTimeout))
 	}
 	return r, err
 }

@@ -11,14 +11,13 @@ import (
 )
 
 // MaxHeld is the maximum number of refused sockets that are held open until their request
-// arrives. It is also the burst size of the rate limiter that applies to holding such
-// sockets.
+// arrives. It is also the burst size of the rate limiter for these sockets.
 const MaxHeld = 2000
 
 // Recorder counts refusals. Its methods must be cheap, safe for concurrent use, and
 // non-blocking.
 type Recorder interface {
-	// Refused counts a refused handshake.
+	// Refused records a refused handshake.
 	Refused(r *Refusal)
 }
 
@@ -26,8 +25,8 @@ type Recorder interface {
 // one Admission. Its methods are safe for concurrent use.
 type Admission struct {
 	// Immutable after New.
-	files         int      // descriptors at or above this number are refused; 0 means no limit
-	heldFiles     int      // the corresponding limit for held sockets
+	files         int      // sockets with a descriptor number at or above this value are refused; 0 means no limit
+	heldFiles     int      // like the files field, but for refused sockets that are held open
 	loginByHeader bool     // the backend receives headers that may identify the user
 	proxyFrom     networks // load balancers that send a PROXY header
 	forwardedFrom networks // proxies whose X-Forwarded-For header is trusted
@@ -39,7 +38,7 @@ type Admission struct {
 
 	proxyLogged sync.Once
 
-	lastShed  atomic.Int64 // time of the last capacity refusal, relative to a.created; 0 if none
+	lastShed  atomic.Int64 // when a client was last refused for lack of capacity, relative to a.created; 0 if never
 	responses atomic.Uint64
 	draining  atomic.Bool
 	policy    atomic.Pointer[originPolicy]
@@ -50,7 +49,7 @@ type Admission struct {
 	slots       Slots              // guarded by mu; retry times for rate-limited clients
 	conns       int                // guarded by mu
 	held        int                // guarded by mu; refused sockets that are not included in conns
-	holdLimiter *rate.Limiter      // guarded by mu; rate limiter for holding sockets
+	holdLimiter *rate.Limiter      // guarded by mu; limits how often refused sockets are held open
 	perIP       map[netip.Addr]int // guarded by mu; empty unless MaxConnsPerIP is set
 }
 
@@ -95,12 +94,12 @@ func (a *Admission) Set(l Limits) {
 }
 
 // countIn counts a new socket, or returns the reason for refusing it. The caller must later
-// pass the returned address to Leave. For a socket from a proxy, remote is invalid, and the
-// per-IP limit is applied once the client's address is known.
+// pass the returned address to Leave. For a socket from a proxy, the remote argument is
+// invalid, and the per-IP limit is applied once the client's address is known.
 //
-// The kernel always assigns the lowest free descriptor, so the descriptor's number shows
-// how many files the process has open. The highest descriptors are reserved for NATS, admin
-// connections and files.
+// The kernel always assigns the lowest free descriptor, so the descriptor's number
+// indicates how many files the process has open. The highest descriptors are reserved for
+// NATS, admin connections and files.
 func (a *Admission) countIn(remote netip.Addr, descriptor int) (counted netip.Addr, refusal *Refusal) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -119,9 +118,10 @@ func (a *Admission) countIn(remote netip.Addr, descriptor int) (counted netip.Ad
 	return a.countAddr(remote), nil
 }
 
-// countAddr increments the per-IP count of remote and returns the address to pass to Leave.
-// If there is no per-IP limit, it returns an invalid address. This keeps the counts correct
-// even if a limit is set while the socket is open. The caller must hold a.mu.
+// countAddr increments the connection count for the given address and returns the address
+// to pass to Leave. If there is no per-IP limit, it returns an invalid address, so that the
+// counts stay correct even if a limit is set while the socket is open. The caller must hold
+// a.mu.
 func (a *Admission) countAddr(remote netip.Addr) netip.Addr {
 	if a.limits.MaxConnsPerIP == 0 || !remote.IsValid() {
 		return netip.Addr{}
@@ -134,8 +134,8 @@ func (a *Admission) countAddr(remote netip.Addr) netip.Addr {
 // for the request lets the server respond in a format that the client understands. If hold
 // returns true, the caller must call Release.
 //
-// Reading a request has a cost, so holding sockets is also rate limited. Otherwise refused
-// clients could bypass the accept rate.
+// Reading a request consumes resources, so the rate at which sockets are held open is also
+// limited. Otherwise refused clients could bypass the accept rate limit.
 func (a *Admission) hold(descriptor int) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -146,7 +146,8 @@ func (a *Admission) hold(descriptor int) bool {
 	return true
 }
 
-// Release frees the slot of a socket that was held but not counted.
+// Release frees the slot of a refused socket that was held open without being counted as a
+// connection.
 func (a *Admission) Release() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -178,7 +179,8 @@ func (a *Admission) countClient(client netip.Addr) (counted netip.Addr, refusal 
 	return a.countAddr(client), nil
 }
 
-// Leave frees the slot of a counted socket. remote must be the Remote field of its Entry.
+// Leave frees the slot of a counted socket. The argument must be the Remote field of the
+// socket's Entry.
 func (a *Admission) Leave(remote netip.Addr) {
 	if remote == NotCounted {
 		return
@@ -210,7 +212,7 @@ func (a *Admission) Held() int {
 }
 
 // countedAddr returns the key for the per-IP limit. IPv6 addresses are grouped by /64
-// prefix, because a single customer usually gets a whole /64.
+// prefix, because a single customer is usually assigned a whole /64.
 func countedAddr(ip netip.Addr) netip.Addr {
 	if !ip.Is6() {
 		return ip

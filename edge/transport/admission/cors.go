@@ -60,9 +60,9 @@ func isEmbedded(r *http.Request) bool {
 	return r.Header.Get("Origin") == "" && r.Header.Get("Sec-Fetch-Site") == "cross-site"
 }
 
-// allowsCredentials reports whether an allowed origin may send cookies. Origins that match
-// only "*" may not. Neither may origins without a host, because any site can produce such
-// an origin.
+// allowsCredentials reports whether an allowed origin may send cookies. It returns false
+// for origins that match only "*". It also returns false for origins without a host,
+// because any site can produce such an origin.
 func (p *originPolicy) allowsCredentials(header string) bool {
 	o, _ := origin.Parse(header)
 	for i, rule := range p.rules {
@@ -74,9 +74,9 @@ func (p *originPolicy) allowsCredentials(header string) bool {
 }
 
 // RespondToPreflight responds to an OPTIONS request that has passed AllowOrigin. It allows
-// any request header, because tracing and HTTP libraries add their own. It echoes the
-// requested names, because browsers do not treat "*" as a wildcard in requests with
-// credentials (Fetch Standard, CORS protocol).
+// any request header, because tracing and HTTP libraries add their own headers. It echoes
+// the requested header names, because browsers do not treat "*" as a wildcard in requests
+// with credentials (Fetch Standard, CORS protocol).
 func RespondToPreflight(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	h.Set("Vary", "Origin, Access-Control-Request-Headers")

@@ -9,7 +9,7 @@
 // from scripts. For some refusals, the server therefore completes a browser's handshake,
 // sends the reason over the WebSocket, and closes it.
 //
-// The engines own the sockets. This package starts no goroutines, and only
+// The engines own the sockets. This package does not start any goroutines, and only
 // [Admission.RefuseImmediately] reads from a socket.
 //
 // # Limits
@@ -20,10 +20,10 @@
 //   - A quarter of the process's open file limit, but at most 1000 descriptors, is reserved
 //     for other uses. Further clients are refused with "full".
 //   - Up to 2000 refused sockets are held open until their request arrives. At most
-//     edge.accept_rate new sockets are held per second. Other refused sockets get an
+//     edge.accept_rate new sockets are held per second. Other refused sockets receive an
 //     immediate response.
 //   - Short requests, such as event stream commands, may exceed the connection limit by
-//     2000. They may exceed the per-IP limit by the value of that limit plus 16.
+//     2000. For these requests, the per-IP limit is twice its configured value plus 16.
 //   - Up to 20 rejected origins are logged per hour. After that, one notice is logged to
 //     indicate that logging is paused.
 //

@@ -12,7 +12,7 @@ import (
 // Entry holds the admission state of an accepted socket.
 type Entry struct {
 	Accepted  time.Time
-	Remote    netip.Addr // the counted address, to be passed to Leave
+	Remote    netip.Addr // the address counted against the per-IP limit; pass it to Leave
 	Proxied   bool       // a PROXY header is expected; see ApplyProxyHeader
 	Forwarded bool       // the client's address is in X-Forwarded-For; see Route
 	Counted   bool       // the socket counts as a connection; false if it is only held open for a refusal
@@ -27,8 +27,8 @@ func (in *Entry) NodeUnavailable() bool {
 }
 
 // Enter applies the limits to a new socket. If ok is false, the caller must send the
-// response from RefuseImmediately and close the socket. Otherwise the caller must
-// eventually call Leave if in.Counted is true, or Release if it is false.
+// response from RefuseImmediately and close the socket. Otherwise, when the socket closes,
+// the caller must call Leave if in.Counted is true, or Release if it is false.
 func (a *Admission) Enter(from netip.Addr, descriptor int) (in Entry, ok bool) {
 	in = Entry{Accepted: time.Now(), Proxied: a.proxyFrom.has(from), Forwarded: a.forwardedFrom.has(from), from: from}
 	var remote netip.Addr

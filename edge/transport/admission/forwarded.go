@@ -60,6 +60,6 @@ func (a *Admission) logUntrustedProxy(from netip.Addr, h http.Header) {
 		return
 	}
 	a.proxyLogged.Do(func() {
-		a.log.Info("ignoring X-Forwarded-For from an untrusted proxy; add the proxy to edge.forwarded_from so that limits, logs and hooks use the client's address", "proxy", from)
+		a.log.Info("ignoring X-Forwarded-For from an untrusted proxy; to use the client's address in limits, logs and hooks, add the proxy to edge.forwarded_from", "proxy", from)
 	})
 }

@@ -26,9 +26,9 @@ type Limits struct {
 	// Origins lists the web origins that may connect, in the syntax of origin.Rule. If it
 	// is empty, only pages on the same host may connect.
 	Origins []string
-	// Open indicates that the listener is on loopback and clients need no token. To prevent
-	// DNS rebinding, the Host header must then name the local machine, unless a rule in
-	// Origins explicitly allows the page's host.
+	// Open indicates that the listener uses a loopback address and that clients can connect
+	// without a token. To prevent DNS rebinding, the Host header must then refer to the
+	// local machine, unless a rule in Origins explicitly allows the page's host.
 	Open bool
 }
 
@@ -37,8 +37,8 @@ func DefaultLimits() Limits {
 	return Limits{MaxConns: DefaultMaxConns, AcceptRate: DefaultAcceptRate, AcceptBurst: DefaultAcceptRate}
 }
 
-// Validate returns an error that names the first invalid field, its value and the accepted
-// range.
+// Validate returns an error that describes the first invalid field, including its value and
+// the accepted range.
 func (l Limits) Validate() error {
 	switch {
 	case l.MaxConns < 0:

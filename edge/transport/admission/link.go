@@ -11,8 +11,8 @@ import (
 
 // Link holds the admission state of an HTTP/2 or HTTP/3 connection, which can carry many
 // WebSockets and event streams. Each WebSocket or event stream counts as one connection.
-// The link itself is counted only while it carries none of them. A page with one WebSocket
-// therefore uses one slot, the same as over HTTP/1.1.
+// The link itself counts as a connection only while it is not carrying a WebSocket or event
+// stream. A page with one WebSocket therefore uses one slot, the same as over HTTP/1.1.
 type Link struct {
 	// Immutable after NewLink.
 	admission *Admission
@@ -49,7 +49,7 @@ func (l *Link) Client(r *http.Request) netip.Addr {
 
 // Check returns a refusal if the link exceeded a limit when it was opened, and nil
 // otherwise. Event stream commands and health checks are allowed even on such a link.
-// Because the link never becomes usable, every response asks the client to close the link.
+// Because the link never becomes usable, every response instructs the client to close it.
 func (l *Link) Check(w http.ResponseWriter, r *http.Request) *Refusal {
 	if l.in.refusal == nil {
 		return nil
@@ -95,8 +95,8 @@ func (l *Link) Exit() {
 }
 
 // Do runs f to serve a request that is not a WebSocket handshake, or returns the reason for
-// refusing it. A request that opens an event stream counts as a connection while f runs.
-// Other requests use the allowance for short requests.
+// refusing the request. A request that opens an event stream counts as a connection while f
+// runs. Other requests count against the separate limit for short requests.
 func (l *Link) Do(r *http.Request, client netip.Addr, f func()) *Refusal {
 	if !wantsStream(r) || isCommand(r) || r.Method == http.MethodOptions {
 		remote, refusal := l.admission.countExtra(client)

@@ -13,7 +13,7 @@ type originPolicy struct {
 	rules []origin.Rule
 	texts []string // the source text of each rule
 	open  bool     // Limits.Open
-	named bool     // at least one rule names a specific host
+	named bool     // at least one rule specifies a host
 }
 
 // newOriginPolicy builds the policy from validated limits.

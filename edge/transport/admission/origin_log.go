@@ -24,13 +24,13 @@ type originLog struct {
 	log *slog.Logger // immutable
 
 	mu     sync.Mutex
-	policy *originPolicy       // guarded by mu; a change of policy resets seen
+	policy *originPolicy       // guarded by mu; l.seen is cleared when the policy changes
 	since  time.Time           // guarded by mu; start of the current interval
 	seen   map[string]struct{} // guarded by mu; at most maxLoggedOrigins+1
 }
 
-// logRejection logs an origin that p rejected. If header is empty, the request was
-// same-origin, and the origin is derived from host.
+// logRejection logs an origin that p rejected. If the header argument is empty, the request
+// was same-origin, and the origin is derived from the host argument.
 func (l *originLog) logRejection(p *originPolicy, header, host string, now time.Time) {
 	if header == "" {
 		header = "http://" + host
@@ -46,11 +46,11 @@ func (l *originLog) logRejection(p *originPolicy, header, host string, now time.
 	}
 	l.seen[page] = struct{}{}
 	if len(l.seen) > maxLoggedOrigins {
-		l.log.Warn("too many rejected origins; temporarily not logging further ones", "logged", maxLoggedOrigins, "for", originLogInterval)
+		l.log.Warn("too many rejected origins; temporarily suppressing these warnings", "logged", maxLoggedOrigins, "for", originLogInterval)
 		return
 	}
 	if header == "null" {
-		l.log.Warn("rejected origin null, which is a local file or a sandboxed frame; serve the page over HTTP (for example, with python3 -m http.server) and add its origin to edge.origins", "host", printable(host), "allowed", p.String())
+		l.log.Warn(`rejected origin "null", which indicates a local file or a sandboxed frame; serve the page over HTTP (for example, with python3 -m http.server) and add its origin to edge.origins`, "host", printable(host), "allowed", p.String())
 		return
 	}
 	l.log.Warn("origin not allowed; add it to edge.origins to let the page connect", "origin", page, "host", printable(host), "allowed", p.String())

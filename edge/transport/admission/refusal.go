@@ -15,16 +15,16 @@ import (
 	"hawser/proto/codec"
 )
 
-// Refusal describes why a request was rejected. It has an HTTP status, a metric label and a
-// message for the client's developer.
+// Refusal describes why a request was rejected. It contains an HTTP status, a metric label
+// and a message for the client's developer.
 type Refusal struct {
 	Status     int
-	Reason     string // metric label: [a-z_]
+	Reason     string // metric label; lowercase letters and underscores only
 	Message    string
 	RetryAfter int        // Retry-After value in seconds; 0 omits the header
 	Close      cause.Code // close code for browsers; if 0, browsers get the HTTP response
 
-	wait time.Duration // a more precise RetryAfter; if 0, RetryAfter is used
+	wait time.Duration // the retry delay with sub-second precision; if 0, RetryAfter is used
 	url  string        // base URL of the node to redirect to
 }
 
@@ -56,9 +56,9 @@ func (r *Refusal) withMessage(sentence string) *Refusal {
 
 // Handshake refusals, in the order in which they are checked.
 //
-// A refusal has a close code if a web page or its developer can act on it. RefuseFull and
-// RefuseDraining have none, because status 503 makes load balancers and SDKs try another
-// node.
+// A refusal includes a close code if a web page or its developer can act on it. RefuseFull
+// and RefuseDraining do not include one, because status 503 makes load balancers and SDKs
+// try another node.
 var (
 	RefuseFull          = NewRefusal(503, "full", "this node has reached its connection limit", 5)
 	RefuseRate          = NewRefusal(503, "accept_rate", "too many new connections; retry later", 1).withCloseCode(cause.Overload)
@@ -67,18 +67,18 @@ var (
 	RefuseHeaderTimeout = NewRefusal(408, "header_timeout", "timed out waiting for the request headers", 0)
 	RefuseHeaderTooBig  = NewRefusal(431, "header_too_big", "the request headers are too large", 0)
 	RefuseBadRequest    = NewRefusal(400, "bad_request", "the request is not valid HTTP/1.1", 0)
-	RefuseNotFound      = NewRefusal(404, "not_found", "not found: clients connect to /ws/{tenant}", 0)
+	RefuseNotFound      = NewRefusal(404, "not_found", "not found: clients connect to /ws/{tenant} on this port; to call the backend API, use the address in applications.listen", 0)
 	RefuseMethod        = NewRefusal(405, "method", "method not allowed: use GET", 0)
-	RefuseNotWebSocket  = NewRefusal(426, "not_websocket", "this is a WebSocket endpoint: send Upgrade: websocket, Connection: Upgrade and Sec-WebSocket-Version: 13", 0)
-	RefuseKey           = NewRefusal(400, "bad_key", "Sec-WebSocket-Key must be 16 bytes encoded in base64", 0)
+	RefuseNotWebSocket  = NewRefusal(426, "not_websocket", "this endpoint requires a WebSocket handshake with the headers Upgrade: websocket, Connection: Upgrade and Sec-WebSocket-Version: 13", 0)
+	RefuseKey           = NewRefusal(400, "bad_key", "Sec-WebSocket-Key must be a base64-encoded 16-byte value", 0)
 	RefuseTenant        = NewRefusal(404, "bad_tenant", "the tenant in the path must be 1 to 64 letters, digits, underscores or hyphens", 0).withCloseCode(cause.BadRequest)
-	RefusePath          = NewRefusal(404, "bad_path", "the path after the tenant does not match any entry in the paths setting", 0).withCloseCode(cause.BadRequest)
+	RefusePath          = NewRefusal(404, "bad_path", `the path after the tenant does not match any pattern in the "paths" setting`, 0).withCloseCode(cause.BadRequest)
 	RefuseEarly         = NewRefusal(425, "early_data", "TLS early data is not accepted for this request; retry after the TLS handshake completes", 0)
 	RefuseOrigin        = NewRefusal(403, "origin", "this origin is not allowed to connect; see edge.origins", 0).withCloseCode(cause.Forbidden)
 	RefuseSubprotocol   = NewRefusal(400, "subprotocol", "Sec-WebSocket-Protocol must include hawser.v1.json or hawser.v1.proto", 0)
 	RefuseMoved         = NewRefusal(307, "moved", "this session belongs to another node; connect to the URL in the Location header", 0).withCloseCode(cause.Moved)
 	RefuseNotReady      = NewRefusal(503, "not_ready", "this node is not ready to deliver messages", 1)
-	RefuseSaturated     = NewRefusal(503, "saturated", "health check failed: this node is full or rate-limited, and another node has capacity", 1)
+	RefuseSaturated     = NewRefusal(503, "saturated", "health check failed: this node has reached its connection or rate limit, and another node has capacity", 1)
 )
 
 // Refusals lists all handshake refusals.
@@ -89,8 +89,8 @@ var Refusals = []*Refusal{RefuseFull, RefuseRate, RefusePerIP, RefuseDraining, R
 // Error implements error.
 func (r *Refusal) Error() string { return r.Message }
 
-// response returns r as a complete HTTP/1.1 response. For a redirect, path is appended to
-// the URL.
+// response returns r as a complete HTTP/1.1 response. For a redirect, the given path is
+// appended to the URL.
 func (r *Refusal) response(path string) []byte {
 	body, _ := json.Marshal(r.body())
 	var b bytes.Buffer
@@ -126,21 +126,21 @@ func (r *Refusal) delay() time.Duration {
 	return cmp.Or(r.wait, time.Duration(r.RetryAfter)*time.Second)
 }
 
-// disconnectFrames returns the frames that report r to a browser. They instruct the client
-// to reconnect unless the path is invalid.
+// disconnectFrames returns the frames that report r to a browser. The frames instruct the
+// client to reconnect unless the path is invalid.
 //
-// The client reconnects even if its origin was rejected, although code 4403 normally means
-// that it should stop. This lets a page return to its original URL after being redirected
-// to a node's own host name.
+// The client reconnects even if its origin was rejected, although code 4403 normally tells
+// a client to stop. Reconnecting lets a page return to its original URL after being
+// redirected to a node's own host name.
 func (r *Refusal) disconnectFrames(protocol codec.Protocol) []byte {
 	return message.DisconnectFrames(protocol, &clientv1.Disconnect{Code: uint32(r.Close), Reason: r.Reason, Reconnect: r.Close != cause.BadRequest,
 		RetryAfterMs: uint32(r.delay().Milliseconds()), Url: r.url}, r.Reason+": "+r.Message)
 }
 
-// finalResponse returns the bytes to send to a refused client. request is nil if no request
-// was parsed.
+// finalResponse returns the bytes to send to a refused client. The argument is nil if no
+// request was parsed.
 //
-// If r has a close code and the request is a browser's handshake, the result is a 101
+// If r includes a close code and the request is a browser's handshake, the result is a 101
 // response followed by a disconnect message and a close frame. No connection is created,
 // and the client's frames are not processed. In all other cases, the result is an HTTP
 // error.

@@ -68,8 +68,8 @@ func parseRequest(head []byte) (*http.Request, *Refusal) {
 // limits, then the form of the request, and then the origin. If a trusted proxy reports the
 // client's address, the per-IP limit is applied to that address.
 //
-// Route does not verify the token. The session does that, because the token may also arrive
-// in the connect message.
+// Route does not verify the token. The session verifies it, because the token may also
+// arrive in the connect message.
 func (a *Admission) Route(head []byte, in *Entry) (Request, *Refusal) {
 	a.responses.Add(1)
 	r, refusal := parseRequest(head)
@@ -140,8 +140,8 @@ func (a *Admission) checkHandshake(r *http.Request) (Request, *Refusal) {
 func isEarly(r *http.Request) bool { return r.Header.Get("Early-Data") == "1" }
 
 // ReadPath extracts the tenant from a path of the form /ws/TENANT. The path may continue
-// after the tenant if a configured pattern allows it. In that case, path is the full
-// escaped path. Otherwise path is empty.
+// after the tenant if a configured pattern allows it. In that case, the second result is
+// the full escaped path. Otherwise the second result is empty.
 func (a *Admission) ReadPath(r *http.Request) (tenant, path string, refusal *Refusal) {
 	tenant, more, longer := strings.Cut(strings.TrimPrefix(r.URL.Path, WebSocketPath), "/")
 	switch {
@@ -183,7 +183,7 @@ func checkUpgrade(r *http.Request) *Refusal {
 	case !hasToken(r.Header.Values("Connection"), "upgrade"), !hasToken(r.Header.Values("Upgrade"), "websocket"), r.Header.Get("Sec-Websocket-Version") != "13":
 		return RefuseNotWebSocket
 	case r.ContentLength > 0 || len(r.TransferEncoding) > 0:
-		return RefuseBadRequest.withMessage("a WebSocket handshake must not have a body")
+		return RefuseBadRequest.withMessage("a WebSocket handshake must not include a request body")
 	}
 	if key, err := base64.StdEncoding.DecodeString(r.Header.Get("Sec-Websocket-Key")); err != nil || len(key) != 16 {
 		return RefuseKey
@@ -232,8 +232,9 @@ func (r *Request) Accept() []byte {
 	return append(b, "\r\n\r\n"...)
 }
 
-// SelectHeaders returns the given headers of r. The keys of the result are spelled as in
-// the names argument. It returns nil if r has none of the headers.
+// SelectHeaders returns the values of the specified headers in r. The keys of the result
+// use the same spelling as the names argument. It returns nil if r does not contain any of
+// the headers.
 func SelectHeaders(r *http.Request, names []string) (chosen map[string]string) {
 	for _, name := range names {
 		values := r.Header.Values(name)

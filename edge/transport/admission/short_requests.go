@@ -2,8 +2,8 @@ package admission
 
 import "net/netip"
 
-// extraPerAddress is added to the per-IP connection limit to give the number of concurrent
-// short requests that an address may make.
+// extraPerAddress is added to the per-IP connection limit to compute the number of
+// concurrent short requests that an address may make.
 const extraPerAddress = 16
 
 // NotCounted is a placeholder address for a connection whose HTTP request is already
@@ -12,9 +12,9 @@ const extraPerAddress = 16
 var NotCounted = netip.IPv6Unspecified().WithZone("not-counted")
 
 // countExtra counts a short request that belongs to an open connection, such as an event
-// stream command. These requests have an allowance above the normal limits, so a client at
-// a limit can still use its existing connections. The caller must later pass the returned
-// address to Leave.
+// stream command. These requests may exceed the normal limits by a fixed allowance, so a
+// client that has reached a limit can still use its existing connections. The caller must
+// later pass the returned address to Leave.
 func (a *Admission) countExtra(client netip.Addr) (counted netip.Addr, refusal *Refusal) {
 	client = countedAddr(client)
 	a.mu.Lock()

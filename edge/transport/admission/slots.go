@@ -6,11 +6,11 @@ import "time"
 const MaxSlotWait = 60 * time.Second
 
 // Slots assigns a retry time to each client that exceeds the accept rate limit. The times
-// are spaced to match the accept rate, so the clients of a failed node return gradually
+// are spaced to match the accept rate, so the clients of a failed node reconnect gradually
 // instead of all at once.
 //
 // The zero value is ready to use. Slots is not safe for concurrent use. It takes the
-// current time as an argument, so the simulator can use it too.
+// current time as an argument, so that the simulator can also use it.
 type Slots struct{ last time.Time } // the most recently assigned time
 
 // Next returns the retry delay for the next client. perSecond must be at least 1. When the
@@ -24,7 +24,8 @@ func (s *Slots) Next(now time.Time, perSecond int) time.Duration {
 	return s.last.Sub(now)
 }
 
-// slotStep is the resolution of retry delays. Clients add more jitter than this.
+// slotStep is the resolution of retry delays. It is smaller than the jitter that clients
+// add.
 const slotStep = 50 * time.Millisecond
 
 // rateRefusals holds a preallocated copy of RefuseRate for each multiple of slotStep.

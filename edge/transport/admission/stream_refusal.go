@@ -16,7 +16,7 @@ import (
 
 const (
 	// An EventSource reconnects after minRetry plus a random fraction of retrySpread, so
-	// that the clients of a failed node do not all return at once.
+	// that the clients of a failed node do not all reconnect at the same time.
 	minRetry    = time.Second
 	retrySpread = 2 * time.Second
 )
@@ -43,7 +43,7 @@ func SetStreamHeaders(h http.Header, mediaType string) {
 func (a *Admission) RefuseStream(w http.ResponseWriter, r *http.Request, refusal *Refusal) {
 	allowed := a.setCORS(w.Header(), r)
 	switch {
-	case allowed && r.Method == http.MethodOptions: // allow the preflight, so that the actual request gets the refusal
+	case allowed && r.Method == http.MethodOptions: // allow the preflight, so that the actual request receives the refusal
 		RespondToPreflight(w, r)
 	case allowed && refusal.RetryAfter > 0 && r.Method == http.MethodGet && StreamType(r) == TypeEvents:
 		SetStreamHeaders(w.Header(), TypeEvents)
@@ -89,9 +89,9 @@ const arrivedBytes = 24 << 10
 var arrivedBuffers = sync.Pool{New: func() any { return new([arrivedBytes]byte) }}
 
 // RefuseImmediately returns the response for a plain TCP socket that Enter neither counted
-// nor held. It does not wait for the request, but uses the request if it has already
+// nor held open. It does not wait for the request, but uses the request if it has already
 // arrived. Under heavy load, the request has usually arrived, so most EventSource clients
-// still get a response that makes them reconnect.
+// still receive a response that makes them reconnect.
 func (a *Admission) RefuseImmediately(in Entry, descriptor int) []byte {
 	buf := arrivedBuffers.Get().(*[arrivedBytes]byte)
 	defer arrivedBuffers.Put(buf)

@@ -13,8 +13,8 @@ func WithProxy(ctx context.Context) context.Context {
 }
 
 // ViaProxy reports whether a request came through a proxy. It accepts forwarding headers
-// from any source. A client that forges them gains nothing; it just stops receiving the
-// direct URLs of nodes.
+// from any source. Forging these headers is harmless, because the only effect is that the
+// client stops receiving the direct URLs of nodes.
 func ViaProxy(r *http.Request) bool {
 	h := r.Header
 	return len(h[forwardedFor])+len(h["X-Forwarded-Proto"])+len(h["Forwarded"]) > 0 || r.Context().Value(viaProxyKey{}) != nil

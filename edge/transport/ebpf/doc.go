@@ -16,7 +16,7 @@
 //
 // Kernel events arrive through a ring buffer that is polled periodically. A Watch call and
 // an event can arrive in either order. They are matched if they occur within matchWindow of
-// each other. Closing a socket therefore never waits, and open connections use no memory in
+// each other. Closing a socket therefore never waits, and open connections do not use memory in
 // this package.
 //
 // # Goroutines

@@ -19,7 +19,7 @@ import (
 
 // kernel holds the loaded eBPF programs and their maps.
 type kernel struct {
-	reasons map[uint32]cause.Break // by reset reason; nil if the kernel does not report reasons
+	reasons map[uint32]cause.Break // keyed by the kernel's reset reason; nil if the kernel does not report reasons
 	ring    *ebpf.Map
 	missed  *ebpf.Map // counts events dropped because the ring buffer was full
 	links   []link.Link
@@ -62,8 +62,8 @@ func openKernel(port uint16, room uint32) (k *kernel, err error) {
 	return k, err
 }
 
-// attach loads the programs and attaches each one to the tracepoint named by its key. The
-// links keep the programs loaded.
+// attach loads the programs and attaches each program to the tracepoint specified by its
+// map key. The programs stay loaded as long as their links are open.
 func (k *kernel) attach(programs map[string]*ebpf.ProgramSpec, types *btf.Cache) error {
 	loaded, err := ebpf.NewCollectionWithOptions(&ebpf.CollectionSpec{Programs: programs},
 		ebpf.CollectionOptions{Cache: types, Programs: ebpf.ProgramOptions{LogDisabled: true}})

@@ -16,8 +16,8 @@ const (
 	// The ring buffer is polled every busyInterval while sockets are waiting for a match.
 	// Otherwise it is polled every idleInterval, which avoids waking an idle node.
 	busyInterval, idleInterval = 250 * time.Millisecond, 5 * time.Second
-	// matchWindow is how long a watched socket or a kernel event waits for its counterpart.
-	// It allows one round trip for the client's response to the last packet.
+	// matchWindow is how long a watched socket waits for a matching kernel event, and vice
+	// versa. It is long enough for the client's response to the last packet to arrive.
 	matchWindow = 2 * time.Second
 	// batchSize limits the number of events that are processed while holding the lock,
 	// because Watch waits for that lock.
@@ -75,13 +75,13 @@ func (p *Probe) Close() {
 // provide, or "" if there is none.
 func (p *Probe) Limitations() string { return p.kernel.limitations() }
 
-// Lost returns the number of events and watched sockets that were dropped because a buffer
-// was full.
+// Lost returns the number of events and watched sockets that were dropped because the ring
+// buffer or the table was full.
 func (p *Probe) Lost() uint64 { return p.missed.Load() + p.overflow.Load() }
 
-// Watch registers a closing socket by its cookie. If the socket fails, the given account is
-// passed to Config.OnFailure. Watch may be called before the socket is closed or shortly
-// afterward. It never waits for the kernel.
+// Watch registers a closing socket by its cookie. If the socket fails, the account
+// argument, which identifies the connection, is passed to Config.OnFailure. Watch may be
+// called before the socket is closed or shortly afterward. It never waits for the kernel.
 func (p *Probe) Watch(socket uint64, account any) {
 	p.mu.Lock()
 	first := len(p.table.sockets) == 0

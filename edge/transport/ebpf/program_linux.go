@@ -35,8 +35,8 @@ const (
 // programs to read its structures.
 const license = "Dual BSD/GPL"
 
-// reasons maps the sk_rst_reason values that have a specific cause.Break. It is keyed by
-// name, because the numbers differ between Linux releases.
+// reasons maps each sk_rst_reason value of interest to its cause.Break. It is keyed by
+// name, because the numeric values differ between Linux releases.
 var reasons = map[string]cause.Break{
 	"SK_RST_REASON_TCP_ABORT_ON_CLOSE":    cause.BreakUnread,
 	"SK_RST_REASON_TCP_ABORT_ON_DATA":     cause.BreakLateData,

@@ -16,8 +16,8 @@ type event struct {
 	how    cause.Break
 }
 
-// match pairs a socket's failure with the account that was passed to Watch. Either may
-// still be missing.
+// match pairs a socket's failure with the account value that was passed to Watch. Either of
+// the two may not have arrived yet.
 type match struct {
 	account any // nil if Watch has not been called
 	how     cause.Break
@@ -29,14 +29,15 @@ type expiry struct {
 	due    time.Time
 }
 
-// table matches failures to accounts by socket cookie. A failure may arrive before or after
-// its account. The zero value is ready to use.
+// table matches kernel failure events to Watch calls by socket cookie. The event may arrive
+// before or after the Watch call. The zero value is ready to use.
 type table struct {
 	sockets  map[uint64]match
 	expiries []expiry // one per socket, earliest first
 }
 
-// watch records the account of a socket. It returns false if the table is full.
+// watch records the account value that was passed to Watch for a socket. It returns false
+// if the table is full.
 func (t *table) watch(socket uint64, account any, now time.Time) bool {
 	w, known := t.sockets[socket]
 	w.account = account
@@ -64,8 +65,8 @@ func (t *table) put(socket uint64, w match, known bool, now time.Time) bool {
 	return true
 }
 
-// removeExpired removes up to batchSize expired sockets and appends those that failed to
-// list. The boolean result is true if the caller should call removeExpired again.
+// removeExpired removes up to batchSize expired sockets and appends the failed sockets to
+// the given list. The boolean result is true if the caller should call removeExpired again.
 func (t *table) removeExpired(now time.Time, list []match) (broken []match, more bool) {
 	for range batchSize {
 		if len(t.expiries) == 0 {
@@ -85,9 +86,9 @@ func (t *table) removeExpired(now time.Time, list []match) (broken []match, more
 	return list, true
 }
 
-// rootCause combines two consecutive failures of one socket. The first failure is usually
-// the cause. However, if the kernel sent a reset for an unspecified reason, the socket
-// error that follows gives the cause.
+// rootCause returns the underlying cause of two consecutive failures on one socket. This is
+// usually the first failure. However, if the kernel sent a reset for an unspecified reason,
+// the subsequent socket error identifies the cause.
 func rootCause(first, second cause.Break) cause.Break {
 	switch {
 	case first == cause.BreakNone, first == cause.BreakAborted && second == cause.BreakDestroyed:

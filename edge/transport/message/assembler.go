@@ -15,9 +15,9 @@ import (
 	"hawser/proto/cause"
 )
 
-// assembler reassembles and decompresses one message at a time, using a gws.Conn that has
-// no socket. gws keeps no state between messages, so a few assemblers can serve all
-// connections.
+// assembler reassembles and decompresses one message at a time, using a gws.Conn that is
+// not backed by a socket. gws does not retain any state between messages, so a few
+// assemblers can serve all connections.
 //
 // gws expects to run a blocking read loop on its own goroutine. The assembler runs that
 // loop as a coroutine (iter.Pull). The coroutine yields to the caller after reading all
@@ -54,8 +54,8 @@ func newAssembler(u *gws.Upgrader, header http.Header) (*assembler, error) {
 	return f, nil
 }
 
-// run assembles the raw frames of one message and passes the result to sink. It returns a
-// close code if the message is invalid, and 0 otherwise.
+// run assembles the raw frames of one message and passes the result to the sink callback.
+// It returns a close code if the message is invalid, and 0 otherwise.
 func (f *assembler) run(message []byte, sink func(text bool, payload []byte)) cause.Code {
 	f.input, f.sink = message, sink
 	f.next()
@@ -153,7 +153,7 @@ func NewAssemblers(maxMessageBytes int, compression bool) *Assemblers {
 }
 
 // Assemble reassembles and decompresses the raw frames of one message, and passes the
-// result to sink. It returns a close code on failure, and 0 otherwise.
+// result to the sink callback. It returns a close code on failure, and 0 otherwise.
 func (p *Assemblers) Assemble(message []byte, sink func(text bool, payload []byte)) cause.Code {
 	f, err := p.get()
 	if err != nil {

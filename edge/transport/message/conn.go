@@ -17,12 +17,13 @@ type Conn interface {
 	// Ping and Pong deliver control frames. payload is valid only during the call.
 	Ping(payload []byte)
 	Pong(payload []byte)
-	// Fail reports that the client violated the protocol. The engine delivers no further
-	// frames.
+	// Fail reports that the client violated the protocol. The engine does not deliver any
+	// further frames.
 	Fail(code cause.Code)
-	// SocketEnded reports that the socket has closed, and is always the last call. code is
-	// the client's close code. If the client sent no close frame, code is cause.PeerLost
-	// and end describes how the socket ended. socket is the kernel's SO_COOKIE value, or 0.
+	// SocketEnded reports that the socket has closed, and is always the last call. The code
+	// argument is the client's close code. If the client did not send a close frame, the
+	// code is cause.PeerLost, and the end argument describes how the connection ended. The
+	// socket argument is the kernel's SO_COOKIE value, or 0.
 	SocketEnded(code cause.Code, end cause.End, socket uint64)
 	// Outbox returns the queue of frames for the engine to write.
 	Outbox() *outbox.Outbox
@@ -36,7 +37,7 @@ type Host interface {
 	Closing() bool
 	// Closed is called when the client's close frame arrives.
 	Closed(code cause.Code)
-	// CountRead counts the bytes of one data frame.
+	// CountRead records the size of one data frame.
 	CountRead(bytes int)
 	// Assemblers returns the engine's pool of assemblers.
 	Assemblers() *Assemblers

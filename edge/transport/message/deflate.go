@@ -22,8 +22,8 @@ var deflatePool = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 // compression does not make the payload shorter.
 //
 // It uses the stateless encoder from klauspost/compress, which avoids 490 KB of state per
-// concurrent call. In BenchmarkDeflate, that encoder is as fast as level 1, and its output
-// for JSON is 4 to 7% larger.
+// concurrent call. In BenchmarkDeflate, that encoder is as fast as compression level 1, and
+// its output for JSON is 4 to 7% larger.
 func CompressedFrame(op frame.Opcode, payload []byte) []byte {
 	out := deflatePool.Get().(*bytes.Buffer)
 	defer deflatePool.Put(out)

@@ -9,7 +9,7 @@
 //   - [Encoder] builds the server's frames.
 //
 // Every byte is validated by a frame.Guard before it reaches gws or a Conn. This package
-// performs no I/O and runs nothing in the background.
+// does not perform I/O or run anything in the background.
 //
 // # Limits
 //

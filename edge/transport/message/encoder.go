@@ -16,7 +16,7 @@ type Encoder struct {
 	// CompressMinBytes is the size below which messages are sent uncompressed, even on
 	// connections that negotiated compression. Compressing small messages costs more than
 	// it saves, and RFC 7692 §6 allows sending them uncompressed. If the value is 0, a
-	// message is compressed whenever that makes it shorter.
+	// message is compressed whenever compression reduces its size.
 	CompressMinBytes int
 }
 

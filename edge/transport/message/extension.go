@@ -11,9 +11,9 @@ import (
 )
 
 // DeflateExtension is the only permessage-deflate configuration that the server accepts.
-// Neither side keeps context between messages, so connections can share compressed frames
-// and an idle connection needs no compression window. A server may set both parameters even
-// if the client did not offer them (RFC 7692 §7.1.1).
+// Neither side retains compression context between messages, so connections can share
+// compressed frames, and an idle connection does not need a compression window. A server
+// may set both parameters even if the client did not offer them (RFC 7692 §7.1.1).
 const DeflateExtension = "permessage-deflate; server_no_context_takeover; client_no_context_takeover"
 
 // OffersDeflate reports whether the client made an acceptable permessage-deflate offer.
@@ -31,12 +31,12 @@ func OffersDeflate(h http.Header) bool {
 	return false
 }
 
-// acceptableOffer reports whether the server can accept one offer. RFC 7692 §7.1 requires
-// declining an offer with an unknown, repeated or malformed parameter.
+// acceptableOffer reports whether the server can accept a permessage-deflate offer. RFC
+// 7692 §7.1 requires declining an offer with an unknown, repeated or malformed parameter.
 //
 // An offer with server_max_window_bits is also declined, because each frame is compressed
-// once for all clients with a single window size. client_max_window_bits needs no response,
-// because the server can decompress any window size.
+// once for all clients with a single window size. The client_max_window_bits parameter does
+// not require a response, because the server can decompress data with any window size.
 func acceptableOffer(offer string) bool {
 	parts := strings.Split(offer, ";")
 	if !strings.EqualFold(strings.TrimSpace(parts[0]), "permessage-deflate") {

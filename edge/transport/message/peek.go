@@ -8,9 +8,9 @@ import (
 	"hawser/proto/codec"
 )
 
-// MaxPeekBytes is the size of the largest first message that a Peek inspects. It leaves
-// room for a connect message that carries both a resume token and a 16 KiB token, which is
-// the default limit.
+// MaxPeekBytes is the size of the largest first message that a Peek inspects. It allows for
+// a connect message that carries both a resume token and an authentication token of 16 KiB,
+// the default maximum size.
 const MaxPeekBytes = 24 << 10
 
 // First classifies a client's first message.
@@ -27,7 +27,7 @@ const (
 // decoding it twice.
 type Decoded struct {
 	commands       []*clientv1.ClientMessage
-	frame, payload int // sizes in bytes
+	frame, payload int // sizes of the whole frame and of its payload, in bytes
 }
 
 // Peek inspects a client's first message without consuming it. The resume token in a

@@ -43,7 +43,8 @@ func (in *Reader) Release() { in.rest = nil }
 // from any goroutine.
 func (in *Reader) Failed() bool { return in.failed.Load() }
 
-// Discard counts ignored input. It returns false once the total exceeds MaxDiscardBytes.
+// Discard records that the given number of input bytes were ignored. It returns false once
+// the total exceeds MaxDiscardBytes.
 func (in *Reader) Discard(bytes int) bool {
 	in.discarded += int32(bytes)
 	return in.discarded <= MaxDiscardBytes
@@ -134,7 +135,7 @@ func (in *Reader) handleFrame(head frame.Header, raw []byte, h Host, conn Conn) 
 		if code, ok := in.guard.CloseSeen(); ok {
 			h.Closed(code)
 		}
-	case h.Closing(): // ignore everything except the close frame
+	case h.Closing(): // ignore all frames except the client's close frame
 	case head.Op == frame.Ping:
 		frame.Mask(payload, head.Key)
 		conn.Ping(payload)

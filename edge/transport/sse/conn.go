@@ -16,12 +16,12 @@ import (
 	"hawser/proto/cause"
 )
 
-// streamConn adapts an event stream to net.Conn. It converts the WebSocket frames that the
-// engine writes into events, and converts the client's commands into frames for the engine
-// to read.
+// streamConn adapts an event stream to net.Conn. It converts the engine's outgoing
+// WebSocket frames into events, and converts the client's commands into frames for the
+// engine to read.
 type streamConn struct {
 	net.Conn          // the engine reads from this end of a pipe
-	commands net.Conn // commands are written to this end
+	commands net.Conn // commands are written to this end of the pipe
 	tenant   string
 	secret   string // authenticates commands; empty if the stream is read-only
 	control  *http.ResponseController
@@ -59,7 +59,7 @@ func (c *streamConn) open(name string) {
 	}
 	c.out.writeEvent(eventStream, "", data)
 	c.out.start()
-	c.out.flush() // the next write returns the error
+	c.out.flush() // any error is returned by the next write
 }
 
 // command passes the commands to the engine as one client message. If there are no
@@ -142,8 +142,8 @@ func (c *streamConn) writeClose(payload []byte) {
 	c.out.writeEvent(eventClose, "", data)
 }
 
-// CloseWrite closes the command pipe, so the engine reads EOF. After a protocol violation,
-// the engine waits for this EOF before ending the connection.
+// CloseWrite closes the command pipe so that the engine reads EOF. After a protocol
+// violation, the engine waits for this EOF before closing the connection.
 func (c *streamConn) CloseWrite() error { return c.commands.Close() }
 
 // SetDeadline implements net.Conn.

@@ -11,11 +11,11 @@ import (
 	"hawser/proto/codec"
 )
 
-// maxFollowed limits the number of channels in a GET request, because every event ID lists
-// all of them.
+// maxFollowed limits the number of channels in a GET request, because every event ID
+// includes the position of each channel.
 const maxFollowed = 16
 
-var refuseFilter = admission.NewRefusal(400, "bad_request", `the filter parameter must be a JSON object, such as {"region":"eu"}`, 0)
+var refuseFilter = admission.NewRefusal(400, "bad_request", `the "filter" parameter must be a JSON object, such as {"region":"eu"}`, 0)
 
 // follow serves a GET request with a read-only event stream of the requested channels.
 func (s *Server) follow(w http.ResponseWriter, r *http.Request, tenant string) {
@@ -30,8 +30,8 @@ func (s *Server) follow(w http.ResponseWriter, r *http.Request, tenant string) {
 		return
 	}
 	// Polyfills send the last event ID as a query parameter, and so do pages that reopen a
-	// stream themselves. The header takes precedence, because an EventSource keeps its
-	// original URL and sends newer IDs in the header.
+	// stream themselves. The Last-Event-ID header takes precedence, because an EventSource
+	// reuses its original URL and sends newer IDs in that header.
 	lastID := cmp.Or(r.Header.Get("Last-Event-ID"), query.Get("lastEventId"), query.Get("lastEventID"))
 	if final, found := readFinalCause(lastID); found {
 		refusalOfCause(final).Respond(w)

@@ -27,14 +27,14 @@ const (
 type subscriptionState uint8
 
 const (
-	statePending subscriptionState = iota // the first command has no response yet
+	statePending subscriptionState = iota // waiting for the response to the first subscribe command
 	stateSubscribed
 	stateRetrying
 	stateRefused
 )
 
-// followedChannel is a channel requested in a GET query. The ID of its subscribe command is
-// its index plus one.
+// followedChannel is a channel requested in a GET query. The ID of the channel's subscribe
+// command is the channel's index plus one.
 type followedChannel struct {
 	name     string
 	position *clientv1.Position // nil if unknown, or if the channel has no history
@@ -56,10 +56,10 @@ type follower struct {
 	resumed  bool // the client sent a last event ID and expects to resume without a gap
 
 	connected  bool
-	anonymous  bool                 // connected without a user
-	temporary  bool                 // connect failed, but may succeed later
+	anonymous  bool                 // the client connected without a user ID
+	temporary  bool                 // the connect command failed, but may succeed later
 	refusal    *admission.Refusal   // the first permanent error
-	disconnect *clientv1.Disconnect // nil until the server sends it
+	disconnect *clientv1.Disconnect // nil until the server sends a disconnect message
 	leaving    bool                 // every channel was refused, and a close frame has been scheduled
 }
 
@@ -85,8 +85,9 @@ func (f *follower) find(channel string) *followedChannel {
 	return nil
 }
 
-// eventID returns the ID for the next event. A new client gets no ID until its first
-// subscription succeeds, because it cannot have missed anything before then.
+// eventID returns the ID for the next event. Events for a new client do not have an ID
+// until the client's first subscription succeeds, because the client cannot have missed
+// anything before then.
 func (f *follower) eventID() string {
 	if !f.resumed && f.count(stateSubscribed) == 0 {
 		return ""
@@ -112,10 +113,10 @@ func (f *follower) appendSubscribe(b []byte, i int) []byte {
 // handleText updates the follower's state from a server text frame and writes the frame as
 // an event.
 func (f *follower) handleText(payload []byte, out *output, engine sender) {
-	messages, _ := codec.DecodeServer(codec.JSON, payload) // cannot fail, because this node encoded it
+	messages, _ := codec.DecodeServer(codec.JSON, payload) // cannot fail, because this node encoded the payload
 	for _, m := range messages {
 		// The gap event carries the old positions, so the gap is reported again if the
-		// stream ends right after it.
+		// stream ends immediately after this event.
 		if f.isGap(m, out.started) {
 			data, _ := json.Marshal(map[string]string{"channel": m.GetSubscribed().GetChannel()})
 			out.writeEvent(eventGap, f.eventID(), data)
@@ -129,7 +130,7 @@ func (f *follower) handleText(payload []byte, out *output, engine sender) {
 	case !f.connected || f.leaving || f.count(statePending) > 0:
 	case f.count(stateRefused) < len(f.channels):
 		out.start()
-	default: // if status 200 was already sent, the client's next request gets the refusal
+	default: // if status 200 was already sent, the client's next request is refused
 		f.leaving = true
 		out.refuse(f.refusal)
 		engine.sendAfter(0, frame.Close, frame.AppendClosePayload(nil, cause.ClientClosed, ""))
@@ -195,9 +196,9 @@ func (f *follower) recordError(i int, e *clientv1.Error, engine sender) {
 	}
 }
 
-// handleClose writes the server's close frame as the last event. If the status has not been
-// sent yet and retrying would not help, it sends an HTTP error instead. data holds the
-// frame's code and reason as JSON.
+// handleClose writes the server's close frame as the last event. If the HTTP status has not
+// been sent yet and retrying would not help, it sends an HTTP error instead. The data
+// argument contains the frame's code and reason as JSON.
 func (f *follower) handleClose(code cause.Code, data []byte, out *output) {
 	switch why := cause.Of(code); {
 	case !f.connected && f.refusal != nil:
@@ -214,7 +215,7 @@ func (f *follower) handleClose(code cause.Code, data []byte, out *output) {
 	out.start()
 }
 
-var refuseAnonymous = admission.NewRefusal(http.StatusUnauthorized, "bad_token", "the event stream is not authenticated: send a token, or a cookie that the connect hook accepts", 0)
+var refuseAnonymous = admission.NewRefusal(http.StatusUnauthorized, "bad_token", "the event stream request is not authenticated; send a token, or send a cookie that the connect hook accepts", 0)
 
 // refusalReasons lists the error codes that are used directly as the HTTP status.
 var refusalReasons = map[int]string{400: "bad_request", 401: "bad_token", 403: "forbidden", 404: "not_found"}

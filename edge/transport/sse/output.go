@@ -79,7 +79,7 @@ func (o *output) flush() error {
 	return o.control.Flush()
 }
 
-// writeEvent writes one event whose data is JSON. name and id may be empty.
+// writeEvent writes one event whose data is JSON. The name and id arguments may be empty.
 func (o *output) writeEvent(name, id string, data []byte) {
 	b := make([]byte, 0, len(id)+len(data)+32)
 	switch {

@@ -13,9 +13,9 @@ import (
 // channel, such as chat=k3x9.41&news=. Channels without a position are included too. The ID
 // is therefore never empty, which distinguishes a reconnecting client from a new one.
 
-// finalMark marks the ID of a close event if the client must not reconnect. It is appended
-// to the ID and followed by the close code. An EventSource reconnects anyway, but the
-// server sees the marker in the last event ID and refuses the request.
+// finalMark is appended to the ID of a close event, followed by the close code, if the
+// client must not reconnect. An EventSource reconnects anyway, but the server finds the
+// marker in the last event ID and refuses the request.
 const finalMark = "&!="
 
 // readPositions returns the positions in an event ID. It ignores malformed entries.
@@ -31,8 +31,9 @@ func readPositions(id string) map[string]*clientv1.Position {
 	return positions
 }
 
-// isIncarnation reports whether s is acceptable as an incarnation in a subscribe command. A
-// corrupt event ID should cause a gap instead of a refusal.
+// isIncarnation reports whether s is a valid value for the incarnation field of a subscribe
+// command. The check ensures that a corrupt event ID is reported as a gap instead of
+// causing the request to be refused.
 func isIncarnation(s string) bool {
 	return len(s) <= 64 && !strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' })
 }

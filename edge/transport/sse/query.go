@@ -30,7 +30,7 @@ func checkQuery(query url.Values) *admission.Refusal {
 			continue
 		}
 		if slices.Contains(unsupportedOptions, name) {
-			return reject("the parameter %q is not supported by a GET stream: use recover=latest, lastEventId or an SDK", name)
+			return reject("the parameter %q is not supported in a GET request for an event stream; use recover=latest, lastEventId or an SDK", name)
 		}
 		folded := foldName(name)
 		for _, known := range parameters {
@@ -41,11 +41,11 @@ func checkQuery(query url.Values) *admission.Refusal {
 	}
 	channels := query["channel"]
 	if len(channels) == 0 || len(channels) > maxFollowed {
-		return reject("a GET stream needs 1 to %d channel parameters, as in ?channel=chat&channel=news, but the request has %d", maxFollowed, len(channels))
+		return reject(`a GET request for an event stream must include 1 to %d "channel" parameters (got %d), as in ?channel=chat&channel=news`, maxFollowed, len(channels))
 	}
 	for _, channel := range channels {
 		if err := names.CheckChannel(channel); err != nil {
-			return reject("%v; to follow several channels, repeat the parameter, as in ?channel=chat&channel=news", err)
+			return reject("%v; to subscribe to several channels, repeat the parameter, as in ?channel=chat&channel=news", err)
 		}
 	}
 	return nil

@@ -19,7 +19,7 @@ func TestCheckQuery(t *testing.T) {
 		"channel[]=a":               `\"channel\"`,
 		"channel=a&history=20":      "not supported",
 		"channel=room.id,chat":      "room.id,chat",
-		"":                          "has 0",
+		"":                          "(got 0)",
 	} {
 		query, _ := url.ParseQuery(text)
 		w := httptest.NewRecorder()

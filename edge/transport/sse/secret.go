@@ -22,7 +22,7 @@ import (
 const (
 	secretPrefix = "secret="
 	// maxSecretLine is the number of bytes that a request body may contain in addition to
-	// its commands.
+	// its commands, to allow for the line with the secret.
 	maxSecretLine = 64
 )
 
@@ -39,7 +39,7 @@ const (
 // Proofs lists all values of Proof.
 var Proofs = []Proof{ProofSecret, ProofName, ProofRejected}
 
-// cutSecret splits the body of a request into the secret, if it has one, and the commands.
+// cutSecret splits a request body into the optional secret and the commands.
 func cutSecret(body []byte) (secret, commands []byte, found bool) {
 	rest, found := bytes.CutPrefix(body, []byte(secretPrefix))
 	if !found {
@@ -62,12 +62,12 @@ func (s *Server) authorize(c *streamConn, body []byte) ([]byte, error) {
 	case found, c.usesSecret.Load():
 	case s.config.RequireSecret:
 		s.secretWarning.Do(func() {
-			s.log.Warn("rejected an event stream command without the stream's secret; update the client's SDK, or set edge.stream_secret to optional", "tenant", c.tenant)
+			s.log.Warn("rejected an event stream command that did not include the stream's secret; update the client's SDK, or set edge.stream_secret to optional", "tenant", c.tenant)
 		})
 	default:
 		s.recorder.StreamCommand(ProofName)
 		s.secretWarning.Do(func() {
-			s.log.Warn("accepted an event stream command without the stream's secret, so anyone who can read access logs could impersonate the user; update the client's SDK, then set edge.stream_secret to required", "tenant", c.tenant)
+			s.log.Warn("accepted an event stream command without the stream's secret, which lets anyone with access to the logs impersonate the user; update the client's SDK, then set edge.stream_secret to required", "tenant", c.tenant)
 		})
 		return commands, nil
 	}
@@ -88,7 +88,7 @@ func newName(node string, r *http.Request) string {
 	return strings.Join([]string{node, salt, digest(salt, token), digest(salt, clientOf(r).String())}, ".")
 }
 
-// matchesOpener reports whether a command without a secret has the same bearer token or
+// matchesOpener reports whether a command without a secret uses the same bearer token or
 // address as the request that opened the stream. It always returns true for a stream that
 // was opened without a bearer token. Such a stream is not bound to an address, because many
 // corporate proxies use a different address for each request.

@@ -30,7 +30,7 @@ var errBusy = errors.New("sse: event stream is not accepting commands")
 // balancer may send each of a client's requests to a different node.
 type Forwarder interface {
 	// Command delivers commands to an event stream on the given node. It returns
-	// ErrNoStream if the node has no such stream.
+	// ErrNoStream if the stream does not exist on that node.
 	Command(ctx context.Context, node, tenant, id string, commands []byte) error
 }
 
@@ -44,7 +44,7 @@ type Engine interface {
 // Recorder counts event stream requests. Its methods must be cheap, safe for concurrent
 // use, and non-blocking.
 type Recorder interface {
-	// StreamCommand counts a request that sends commands to an event stream.
+	// StreamCommand records a request that sends commands to an event stream.
 	StreamCommand(Proof)
 }
 
@@ -74,7 +74,7 @@ type Server struct {
 	recorder  Recorder
 	log       *slog.Logger
 
-	secretWarning rate.Sometimes // rate limits the warnings about commands without a secret
+	secretWarning rate.Sometimes // rate limiter for warnings about commands without a secret
 
 	mu  sync.Mutex
 	all map[string]*streamConn // guarded by mu; open streams by name
@@ -112,11 +112,11 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // These refusals are specific to event streams. They are not handshake refusals, so they
 // are not counted in metrics.
 var (
-	refuseCommands = admission.NewRefusal(413, "too_big", "the commands exceed edge.max_message_bytes", 0)
+	refuseCommands = admission.NewRefusal(413, "too_big", "the commands in the request exceed the size limit (edge.max_message_bytes)", 0)
 	refuseSlowBody = admission.NewRefusal(408, "body_timeout", "timed out waiting for the request body", 0)
 	refuseBadBody  = admission.NewRefusal(400, "bad_request", "the request body is incomplete or malformed", 0)
 	refuseNoStream = admission.NewRefusal(404, "no_stream", "this event stream has ended; open a new one", 0)
-	refuseNoSecret = admission.NewRefusal(403, "stream_secret", "the request body must start with the line secret=SECRET, using the secret from the stream's first event; update the SDK", 0)
+	refuseNoSecret = admission.NewRefusal(403, "stream_secret", "the request body must start with the line secret=SECRET, where SECRET is the value from the stream's first event; if you use an SDK, update it", 0)
 	refuseBusy     = admission.NewRefusal(503, "busy", "the node that serves this event stream is temporarily not accepting commands", 1)
 )
 
@@ -209,7 +209,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, tenant string, co
 		c.secret = rand.Text()
 	}
 	name := newName(s.config.Node, r)
-	defer s.register(name, c)() // register before the client receives the name
+	defer s.register(name, c)() // register the stream before the client receives its name
 	c.open(name)
 	_, path, _ := s.admission.ReadPath(r) // ServeHTTP has already validated the path
 	request := admission.Request{HTTP: r, Tenant: tenant, Path: path, Protocol: codec.JSON, Token: admission.Bearer(r.Header.Get("Authorization"))}
@@ -226,7 +226,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, tenant string, co
 	}
 	c.replies.Wait()
 	control.SetWriteDeadline(time.Now().Add(endWait)) // the engine's deadline may have expired
-	c.out.start()                                     // if no status was sent yet, 200 makes the client reconnect
+	c.out.start()                                     // if no status has been sent yet, send 200 so that the client reconnects
 }
 
 // register makes a stream reachable by its name until the returned function is called.
@@ -241,8 +241,8 @@ func (s *Server) register(name string, c *streamConn) (remove func()) {
 	}
 }
 
-// clientOf returns the client's address. The result is invalid if a proxy did not report
-// one.
+// clientOf returns the client's address. The result is invalid if the request came through
+// a proxy that did not report the address.
 func clientOf(r *http.Request) netip.Addr {
 	remote, _ := netip.ParseAddrPort(r.RemoteAddr)
 	return remote.Addr().Unmap()

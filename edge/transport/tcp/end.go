@@ -9,9 +9,9 @@ import (
 	"hawser/proto/cause"
 )
 
-// ClassifyEnd returns how the connection on fd ended. err is the result of the last read or
-// write. It is io.EOF at the end of the stream, and nil if this node is closing the
-// connection. A result of cause.EndUnknown means that TCP showed no sign of failure.
+// ClassifyEnd determines how the connection on fd ended. err is the result of the last read
+// or write. It is io.EOF at the end of the stream, and nil if this node is closing the
+// connection. The result is cause.EndUnknown if TCP shows no sign of failure.
 func ClassifyEnd(fd int, err error) cause.End { return classify(err, readKernelState(fd)) }
 
 // ClassifyConnEnd is like ClassifyEnd for a net.Conn, which may use TLS. If c has no socket
@@ -30,8 +30,8 @@ func ConnCookie(c net.Conn) (name uint64) {
 	return name
 }
 
-// withDescriptor passes the descriptor of c to the use callback. It returns false if c has
-// no open TCP socket.
+// withDescriptor calls the given function with the descriptor of c. It returns false if c
+// does not have an open TCP socket.
 func withDescriptor(c net.Conn, use func(fd int)) bool {
 	if secure, ok := c.(interface{ NetConn() net.Conn }); ok {
 		c = secure.NetConn()
@@ -51,7 +51,7 @@ type kernelState struct {
 	pending  syscall.Errno // the socket error, unless a read or write already returned it
 	finished bool          // the peer has sent a FIN
 	unacked  bool          // retransmitted data or zero-window probes are unacknowledged
-	probed   bool          // probes are unanswered
+	probed   bool          // keepalive or zero-window probes are unanswered
 }
 
 // classify determines how a connection ended. The error takes priority over the kernel

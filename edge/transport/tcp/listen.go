@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// TCP settings for client sockets. Accepted sockets inherit them from the listener, so they
-// need no system call per connection.
+// TCP settings for client sockets. Accepted sockets inherit these settings from the
+// listener, which avoids extra system calls for each connection.
 const (
 	// TCP keepalive detects peers that disappear while the connection is idle. WebSocket
 	// pings detect them much sooner, so keepalive matters only during the opening and
@@ -15,9 +15,9 @@ const (
 	keepAliveInterval = 30 * time.Second
 	keepAliveCount    = 3
 	// unsentLowBytes is the value of TCP_NOTSENT_LOWAT. A socket is not writable while it
-	// holds this much unsent data. A backlog therefore stays in the outbox, where it is
-	// bounded and can be dropped. Without this option, the backlog could use up to 4 MB of
-	// kernel memory.
+	// contains this much unsent data. Any backlog therefore stays in the outbox, where it
+	// is bounded and can be dropped. Without this option, the backlog could use up to 4 MB
+	// of kernel memory.
 	unsentLowBytes = 16 << 10
 	// userTimeoutSlack is added to the ping interval and the pong timeout to compute
 	// TCP_USER_TIMEOUT (RFC 5482). The pong timeout then fires first, which gives a more
@@ -25,9 +25,9 @@ const (
 	userTimeoutSlack = 5 * time.Second
 )
 
-// ListenConfig returns the settings for a client listener. The silence argument is how long
-// a client may be unresponsive before it is disconnected. It equals the ping interval plus
-// the pong timeout.
+// ListenConfig returns the settings for a client listener. The duration argument specifies
+// how long a client may be unresponsive before it is disconnected. It should equal the ping
+// interval plus the pong timeout.
 func ListenConfig(silence time.Duration) *net.ListenConfig {
 	lc := &net.ListenConfig{
 		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: keepAliveIdle, Interval: keepAliveInterval, Count: keepAliveCount},

@@ -4,8 +4,8 @@ import "net"
 
 // receiveBytes limits the data that the kernel buffers on a dedicated relay connection when
 // the client reads slowly. The kernel doubles this value. Setting a fixed size disables
-// autotuning, which could buffer megabytes that the home node's outbox limit does not
-// account for.
+// autotuning, which could otherwise buffer megabytes of data in addition to the home node's
+// outbox limit.
 const receiveBytes = 64 << 10
 
 // LimitReceiveBuffer sets a fixed 64 KiB receive buffer on the TCP socket underlying nc, if

@@ -10,7 +10,8 @@ import (
 // Recorder counts writes. Its methods must be cheap, safe for concurrent use, and
 // non-blocking.
 type Recorder interface {
-	// Wrote counts one write. blocked is true if the socket did not accept all of the data.
+	// Wrote records one write. The blocked argument is true if the socket did not accept
+	// all of the data.
 	Wrote(frames, bytes int, blocked bool)
 }
 

@@ -109,8 +109,8 @@ func (c *writevCall) finish() (int, error) {
 	return c.wrote, nil
 }
 
-// Writev writes as much of bufs as the socket accepts without blocking. blocked is true if
-// some data was not written.
+// Writev writes as much of bufs as the socket accepts without blocking. The blocked result
+// is true if some data was not written.
 func Writev(fd uintptr, bufs [][]byte) (n int, blocked bool, err error) {
 	if len(bufs) == 1 {
 		return Send(fd, bufs[0])

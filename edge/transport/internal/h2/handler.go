@@ -31,7 +31,7 @@ type Link struct {
 	Conn    Endpoints
 	Counted *admission.Link
 
-	firstRequest *time.Timer // closes a connection that sends no request in time; nil for HTTP/3
+	firstRequest *time.Timer // closes the connection if no request arrives in time; nil for HTTP/3
 }
 
 // Endpoints provides the local and remote addresses of a connection.
@@ -61,8 +61,8 @@ type Handler struct {
 }
 
 // NewHandler returns a Handler that passes WebSockets to e and all other requests to the
-// pages handler. A request gets status 431 if its headers, formatted as HTTP/1.1, would
-// exceed maxHeaderBytes.
+// given http.Handler. A request is rejected with status 431 if its headers, formatted as
+// HTTP/1.1, would exceed maxHeaderBytes.
 func NewHandler(e Engine, pages http.Handler, maxHeaderBytes int) *Handler {
 	return &Handler{engine: e, pages: pages, maxHeaderBytes: maxHeaderBytes}
 }
@@ -153,7 +153,7 @@ func (h *Handler) upgrade(w *response, l *Link, request admission.Request) {
 	}
 	header["Date"] = nil // omit Date, as the HTTP/1.1 handshake does
 	w.WriteHeader(http.StatusOK)
-	w.FlushError() // the first read reports any error
+	w.FlushError() // any error is reported by the first read
 	nc := newStream(l.Conn, w)
 	var serving sync.WaitGroup
 	serving.Go(func() { h.engine.Serve(nc, request, remote, client) })

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// response is an http.ResponseWriter that is safe to use after its handler has returned.
-// The writer from net/http panics in that case. The wrapper is needed because the engine
+// response is an http.ResponseWriter that is safe to use after its handler has returned,
+// unlike the writer from net/http, which panics. The wrapper is needed because the engine
 // may close a connection from another goroutine at any time.
 type response struct {
 	http.ResponseWriter

@@ -34,9 +34,9 @@ const (
 	// streams, in every HTTP version.
 	ReadTimeout  = 10 * time.Second
 	WriteTimeout = 30 * time.Second
-	// decodeFactor is multiplied by Config.MaxHeaderBytes to give the header limit for
+	// decodeFactor is multiplied by Config.MaxHeaderBytes to compute the header limit for
 	// net/http. The higher limit lets Handler respond with status 431. If a single field
-	// exceeds the limit of net/http, the whole connection is closed.
+	// exceeds the net/http limit, the whole connection is closed.
 	decodeFactor = 4
 )
 
@@ -70,7 +70,8 @@ type link struct {
 	onClose func() // called after the connection has closed
 }
 
-// New returns a Server that passes WebSockets to e and all other requests to pages.
+// New returns a Server that passes WebSockets to e and all other requests to the given
+// http.Handler.
 func New(c Config, e Engine, pages http.Handler, log *slog.Logger) *Server {
 	s := &Server{config: c, handler: NewHandler(e, pages, c.MaxHeaderBytes), accepted: make(chan *tls.Conn), done: make(chan struct{}), finished: make(chan struct{}), links: make(map[net.Conn]*link)}
 	s.server = &http.Server{Handler: s.handler, ReadTimeout: ReadTimeout, WriteTimeout: WriteTimeout, IdleTimeout: idleTimeout,

@@ -18,7 +18,7 @@ const readBytes = 2 << 10
 // pipe, because an expired read deadline in net/http would end the stream permanently.
 type stream struct {
 	net.Conn           // the engine reads from this end of the pipe
-	input    net.Conn  // copyRequestBody writes to this end
+	input    net.Conn  // copyRequestBody writes to this end of the pipe
 	link     Endpoints // the underlying connection
 	response *response
 

@@ -9,8 +9,8 @@ import (
 	"github.com/quic-go/quic-go"
 )
 
-// earlyBody wraps the body of a request that arrived as early data. Reads block until the
-// TLS handshake completes, which proves that the request is not a replay.
+// earlyBody wraps the body of a request that arrived as TLS early data. Reads block until
+// the TLS handshake completes, which proves that the request was not replayed.
 type earlyBody struct {
 	io.ReadCloser
 	conn *quic.Conn

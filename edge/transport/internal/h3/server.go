@@ -36,7 +36,7 @@ type Gate interface {
 	// the connection. Otherwise onClose is called when the connection ends, even if the
 	// handshake fails.
 	Enter(from netip.Addr) (counted *admission.Link, onClose func())
-	// Secured counts a completed TLS handshake.
+	// Secured records a completed TLS handshake.
 	Secured(resumed bool)
 }
 
@@ -135,7 +135,7 @@ func (s *Server) connContext(ctx context.Context, c *quic.Conn) context.Context 
 		case <-c.Context().Done():
 		}
 		select {
-		case <-c.HandshakeComplete(): // count it even if the connection has since closed
+		case <-c.HandshakeComplete(): // count the handshake even if the connection has since closed
 			s.gate.Secured(c.ConnectionState().TLS.DidResume)
 		default:
 		}

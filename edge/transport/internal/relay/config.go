@@ -38,6 +38,6 @@ type Recorder interface {
 	GuestClosed()
 	// Relayed counts the bytes that the entry node forwards in either direction.
 	Relayed(bytes int)
-	// Read counts the bytes of one data frame from a relayed client.
+	// Read records the size of one data frame received from a relayed client.
 	Read(bytes int)
 }

@@ -26,8 +26,8 @@ type EntryDeps struct {
 	Dialer   Dialer // nil disables relaying
 	Recorder Recorder
 	Logger   *slog.Logger
-	// Release frees a client's admission slot. Entry calls it once for each client socket
-	// that Entry has taken over, after closing the socket.
+	// Release frees a client's admission slot. The Entry calls Release once for each client
+	// socket that it owns, after closing the socket.
 	Release func(remote netip.Addr)
 }
 
@@ -130,7 +130,7 @@ func (e *Entry) DialDedicated(r Request) (net.Conn, error) {
 	}
 	tcp.LimitReceiveBuffer(home)
 	home.SetDeadline(time.Now().Add(e.config.StallTimeout))
-	home.Write(r.Early) // if this fails, the tunnel sees the error too
+	home.Write(r.Early) // if this write fails, the tunnel detects the error later
 	home.SetDeadline(time.Time{})
 	return home, nil
 }
@@ -153,7 +153,7 @@ func (e *Entry) openContext() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(e.ctx, e.config.OpenTimeout)
 }
 
-// dial connects to the node named by open.To and returns the connection if that node
+// dial connects to the node specified by open.To and returns the connection if that node
 // accepts the request.
 func (e *Entry) dial(addr string, open *clusterv1.RelayOpen) (net.Conn, error) {
 	ctx, cancel := e.openContext()

@@ -43,8 +43,8 @@ func (s *Guests) CountByEntry() map[string]int {
 	return maps.Clone(s.byEntry)
 }
 
-// Each calls visit for every relayed connection. It holds the lock, so visit must not call
-// methods of s.
+// Each calls the visit callback for every relayed connection. The lock is held during each
+// call, so the callback must not call methods of s.
 func (s *Guests) Each(visit func(c message.Conn, entryNode string)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

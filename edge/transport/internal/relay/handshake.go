@@ -29,10 +29,10 @@ type RefusedError string
 func (r RefusedError) Error() string { return "home node rejected the relay request: " + string(r) }
 
 var (
-	// ErrNeedsDedicated means that the client cannot use a trunk. Either the home node does not
-	// support trunks, or the request does not fit in a trunk frame.
-	ErrNeedsDedicated = errors.New("relay: the client needs a dedicated connection to its home node")
-	// ErrTimeout means that the home node did not respond within Config.OpenTimeout.
+	// ErrNeedsDedicated indicates that the client cannot use a trunk. Either the home node
+	// does not support trunks, or the request does not fit in a trunk frame.
+	ErrNeedsDedicated = errors.New("relay: the client requires a dedicated connection to its home node")
+	// ErrTimeout indicates that the home node did not respond within Config.OpenTimeout.
 	ErrTimeout = errors.New("relay: timed out waiting for the home node")
 )
 

@@ -28,8 +28,8 @@ type Engine interface {
 	// Adopt serves an admitted client on a dedicated connection. On success, the engine owns nc.
 	Adopt(nc net.Conn, c Client) error
 	// Attach starts the connection actor for an admitted client. The caller handles the
-	// client's I/O. Attach passes the new connection to the bind callback before anything
-	// can use t.
+	// client's I/O. Attach passes the new connection to the bind callback before any other
+	// code can use t.
 	Attach(t ports.Transport, c Client, bind func(message.Conn))
 }
 
@@ -44,7 +44,8 @@ type Client struct {
 type HomeDeps struct {
 	// Engine serves clients on trunks, and on dedicated connections that use plain TCP.
 	Engine Engine
-	// BlockingEngine serves clients on other dedicated connections, such as TLS connections.
+	// BlockingEngine serves clients on dedicated connections that do not use plain TCP,
+	// such as TLS connections.
 	BlockingEngine Engine
 	// Evacuating reports whether the node is moving its clients to other nodes. While it returns
 	// true, new relayed clients are rejected.
@@ -186,8 +187,9 @@ func (h *Home) serveTrunk(nc net.Conn, entryNode string) {
 	h.deps.Logger.Debug("relay trunk closed", "peer", entryNode, "err", err)
 }
 
-// admitClient validates a request for one client and reserves an admission slot in engine. If the
-// request is rejected, reason is the value for the RelayAnswer.
+// admitClient validates a relay request for one client and reserves an admission slot in
+// the given engine. If the request is rejected, the second result is the reason to send in
+// the RelayAnswer.
 func (h *Home) admitClient(nc net.Conn, open *clusterv1.RelayOpen, engine Engine) (c Client, reason string) {
 	if reason = h.checkPeer(nc, open); reason == "" {
 		c, reason = h.parseClient(open)

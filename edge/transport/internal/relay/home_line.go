@@ -16,9 +16,9 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// lineSocket is the home node's end of a relay over a trunk. It needs neither a socket nor
-// a goroutine. All of its work happens on the trunk's goroutines, except for the
-// ports.Transport methods and the close timer.
+// lineSocket is the home node's end of a relay over a trunk. It does not have its own
+// socket or goroutine. Except for the ports.Transport methods and the close timer, all of
+// its work happens on the trunk's goroutines.
 type lineSocket struct {
 	// Immutable after acceptLine.
 	home *Home
@@ -162,7 +162,7 @@ func (k *lineSocket) CountRead(bytes int) { k.home.deps.Recorder.Read(bytes) }
 func (k *lineSocket) Assemblers() *message.Assemblers { return k.home.deps.Assemblers }
 
 // Closed implements message.Host. Unless a close frame is already queued, it responds with
-// one that echoes the client's code (RFC 6455 §5.5.1).
+// a close frame that echoes the client's code (RFC 6455 §5.5.1).
 func (k *lineSocket) Closed(code cause.Code) {
 	k.closeCode.Store(uint32(code))
 	if !k.closeQueued.Swap(true) {
@@ -201,7 +201,7 @@ func (k *lineSocket) end() {
 	switch code := cause.Code(k.closeCode.Load()); {
 	case k.conn == nil:
 	case code == 0:
-		k.conn.SocketEnded(cause.PeerLost, k.endCause(), 0) // the socket cookie is on the entry node
+		k.conn.SocketEnded(cause.PeerLost, k.endCause(), 0) // only the entry node has a socket cookie, so pass 0
 	default:
 		k.conn.SocketEnded(code, cause.EndUnknown, 0)
 	}

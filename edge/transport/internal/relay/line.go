@@ -2,9 +2,9 @@ package relay
 
 import "sync/atomic"
 
-// LineHandler receives the events of a line. Its methods must not block on a client.
-// HandleData and HandleEnd are called in order from the goroutine that runs Trunk.Run.
-// HandleWritable may be called from any goroutine.
+// LineHandler receives the events of a relay line. Its methods must not block while waiting
+// for a client. HandleData and HandleEnd are called in order from the goroutine that runs
+// Trunk.Run. HandleWritable may be called from any goroutine.
 type LineHandler interface {
 	// HandleData is called with the body of one data frame. The handler may modify b but
 	// must not retain it. It must eventually call Line.Consume for these bytes.
@@ -26,23 +26,23 @@ type Line struct {
 	id      uint32
 
 	window      int  // guarded by trunk.mu; remaining send window in bytes
-	needsCredit bool // guarded by trunk.mu; the handler is waiting for credit
+	needsCredit bool // guarded by trunk.mu; the handler is waiting for flow control credit
 	waiting     bool // guarded by trunk.mu; the line is in trunk.waiting
 	writeClosed bool // guarded by trunk.mu; this side has finished sending
 	peerEnded   bool // guarded by trunk.mu; the peer has finished sending
 
-	endReason  []byte        // guarded by trunk.mu; optional byte for this side's end frame
+	endReason  []byte        // guarded by trunk.mu; optional reason to send in the end frame
 	peerReason atomic.Uint32 // the peer's end reason plus 1, or 0 if there is none
 
-	uncredited atomic.Int32 // bytes received but not yet credited back to the peer
-	consumed   atomic.Int32 // the uncredited bytes that the handler has consumed
+	uncredited atomic.Int32 // bytes received for which the peer has not been sent flow control credit
+	consumed   atomic.Int32 // the part of uncredited that the handler has already processed
 }
 
 // SetHandler sets the handler of a line that the peer opened.
 func (l *Line) SetHandler(h LineHandler) { l.handler = h }
 
-// Available returns the number of bytes that Write would accept now, capped at the want
-// argument. If the line is open and the result is zero, HandleWritable is called when space
+// Available returns the number of bytes that Write would currently accept, up to the given
+// maximum. If the line is open and the result is zero, HandleWritable is called when space
 // becomes available.
 func (l *Line) Available(want int) int {
 	l.trunk.mu.Lock()
@@ -111,8 +111,8 @@ func (l *Line) Respond(b []byte) {
 	l.trunk.out = append(l.trunk.out, b...)
 }
 
-// Consume records that the handler has finished with n bytes. Once half a window has been
-// consumed, it sends a credit frame to the peer.
+// Consume records that the handler has processed n bytes. Once half of the flow control
+// window has been consumed, it sends a credit frame to the peer.
 func (l *Line) Consume(n int) {
 	if l.consumed.Add(int32(n)) < Window/2 {
 		return
@@ -161,8 +161,8 @@ func (l *Line) closeWriteLocked() {
 	l.writeClosed = true
 }
 
-// Close closes both halves of the line. The handler receives no further events, except for
-// calls that are already in progress.
+// Close closes both halves of the line. The handler does not receive any further events,
+// although calls that are already in progress may complete.
 func (l *Line) Close() {
 	t := l.trunk
 	t.mu.Lock()

@@ -52,7 +52,7 @@ type Trunk struct {
 	lines   map[uint32]*Line // guarded by mu
 	lastID  uint32           // guarded by mu; ID of the last line that this side opened
 	out     []byte           // guarded by mu; frames waiting to be written
-	waiting []*Line          // guarded by mu; lines that found the send queue full
+	waiting []*Line          // guarded by mu; lines waiting for space in the send queue
 	retired bool             // guarded by mu; the trunk closes when its last line closes
 	ended   bool             // guarded by mu
 }
@@ -166,7 +166,7 @@ func (t *Trunk) writeLoop() {
 }
 
 // nextBatch waits for queued frames and returns them, along with the lines to notify. The
-// previous batch, passed in the sent argument, is reused as the next send buffer. nextBatch
+// argument is the previous batch, which is reused as the next send buffer. nextBatch
 // returns nil once the trunk has closed.
 func (t *Trunk) nextBatch(sent []byte) (b []byte, waiting []*Line) {
 	t.mu.Lock()

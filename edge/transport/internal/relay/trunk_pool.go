@@ -124,7 +124,7 @@ func (e *Entry) runTrunk(key TrunkKey, d *trunkDial) {
 	e.log.Debug("relay trunk closed", "peer", key.node, "err", err)
 }
 
-// removeTrunk removes t from the pool, so that the next client opens a new trunk.
+// removeTrunk removes t from the pool, so that a new trunk is opened for the next client.
 func (e *Entry) removeTrunk(key TrunkKey, t *Trunk) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

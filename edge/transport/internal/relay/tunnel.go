@@ -43,8 +43,8 @@ func (s *tunnelSet) close() {
 	}
 }
 
-// AddPolled counts a tunnel that an epoll loop runs. It returns false if the Entry is closed.
-// Otherwise the caller must call RemovePolled when the tunnel ends.
+// AddPolled adds a tunnel that runs in an epoll loop to the tunnel count. It returns false
+// if the Entry is closed. Otherwise the caller must call RemovePolled when the tunnel ends.
 func (e *Entry) AddPolled() bool {
 	e.tunnels.mu.Lock()
 	defer e.tunnels.mu.Unlock()

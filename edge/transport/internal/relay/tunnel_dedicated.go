@@ -13,7 +13,7 @@ import (
 
 // dedicatedTunnel copies bytes between a client and a dedicated connection to its home
 // node, without parsing them. Each direction uses one goroutine. On plain TCP, that
-// goroutine holds no buffer while it waits for data.
+// goroutine does not hold a buffer while it waits for data.
 //
 // The tunnel does not use splice(2), because that would tie up a pipe (two descriptors and
 // their pages) for each direction, even though most connections are idle.
@@ -60,9 +60,9 @@ func (t *dedicatedTunnel) pump(dst, src net.Conn) {
 	src.SetDeadline(limit)
 }
 
-// write writes b to dst and fails if that takes longer than StallTimeout. The entry node
-// has to enforce this timeout, because the home node cannot see that the client has stopped
-// reading.
+// write writes b to dst and returns an error if the write takes longer than StallTimeout.
+// The entry node has to enforce this timeout, because the home node cannot detect that the
+// client has stopped reading.
 func (t *dedicatedTunnel) write(dst net.Conn, b []byte) error {
 	if !t.ending.Load() {
 		dst.SetWriteDeadline(time.Now().Add(t.entry.config.StallTimeout))
