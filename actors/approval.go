@@ -11,17 +11,18 @@ import (
 // maxInvalidations is the capacity of each of the two maps in invalidations.
 const maxInvalidations = 1 << 15
 
-var errApprovalOutdated = status.Temporary(status.Unavailable, "the user's access changed during login; try again")
+var errApprovalOutdated = status.Temporary(status.Unavailable, "the user's permissions changed during login; try again")
 
-// invalidations records when the backend last changed the access rights of a user or a
-// session. A client that is still logging in has no session yet, so the change cannot be
-// applied to it directly. Time is measured in epochs, and each change starts a new epoch.
+// invalidations records when the backend last changed the permissions of a user or a
+// session. A client that is still logging in does not have a session yet, so the change
+// cannot be applied to that client directly. Time is measured in epochs, and each change
+// starts a new epoch.
 type invalidations struct {
 	mu              sync.Mutex        // guards all other fields
 	count           uint64            // total number of changes
-	recent, earlier map[uint64]uint64 // value of count after the latest change, by subject hash
-	rotated         uint64            // value of count when recent was created
-	dropped         uint64            // changes up to this count have been discarded
+	recent, earlier map[uint64]uint64 // maps a hashSubject result to the value of count after its latest change
+	rotated         uint64            // value of count when the recent map was created
+	dropped         uint64            // records of changes up to this value of count have been discarded
 }
 
 var subjectSeed = maphash.MakeSeed()
@@ -52,8 +53,9 @@ func (v *invalidations) add(subject uint64) {
 	v.recent[subject] = v.count
 }
 
-// isOutdated reports whether the subject's access rights may have changed since an approval
-// was requested in the given epoch. Epoch 0 means that no approval was requested.
+// isOutdated reports whether the permissions of the given user or session may have changed
+// since an approval was requested in the given epoch. An epoch of 0 indicates that no
+// approval was requested.
 func (v *invalidations) isOutdated(subject, epoch uint64) bool {
 	if epoch == 0 {
 		return false
@@ -63,15 +65,16 @@ func (v *invalidations) isOutdated(subject, epoch uint64) bool {
 	return max(v.recent[subject], v.earlier[subject], v.dropped) >= epoch
 }
 
-// InvalidateApprovals invalidates the hook's approvals for any of the user's logins that
-// are still in progress. If user is "", it applies to the given anonymous session instead.
-// Call it after clearing the Decider's cache and before looking up the sessions to change.
+// InvalidateApprovals invalidates the connect hook's approval of any login that the user
+// still has in progress. If user is "", the call applies to the given anonymous session
+// instead. Call InvalidateApprovals after clearing the Decider's cache and before looking
+// up the sessions to change.
 func (s *System) InvalidateApprovals(tenant, user, sessionID string) {
 	s.logins.invalidations.add(hashSubject(tenant, user, sessionID))
 }
 
-// AuthenticatesByRPC reports whether anonymous clients must log in through an
-// authenticating route.
+// AuthenticatesByRPC reports whether anonymous clients must log in by calling an RPC on a
+// route that authenticates clients.
 func (s *System) AuthenticatesByRPC() bool { return s.router != nil && s.router.Authenticates() }
 
 // isApprovalOutdated reports whether c's approval has been invalidated. epoch is the epoch
@@ -81,9 +84,10 @@ func (c *Conn) isApprovalOutdated(epoch uint64) bool {
 }
 
 // requestApproval calls the connect or refresh hook. If the approval is invalidated during
-// the call, it calls the hook once more. The second decision is final. Otherwise a hook
-// that disconnects the user's older sessions would invalidate its own approval every time.
-// The done callback receives the epoch to use in later checks for invalidation.
+// the call, requestApproval calls the hook once more and treats the second decision as
+// final. Without this limit, a hook that disconnects the user's older sessions would
+// invalidate its own approval every time. The done callback receives the epoch to use in
+// later checks for invalidation.
 func (s *System) requestApproval(l ports.LoginRequest, sessionID string, done func(ports.Identity, uint64, error)) {
 	v := &s.logins.invalidations
 	epoch := v.epoch()

@@ -40,12 +40,12 @@ var (
 	// errInvalidGrant rejects a subscribe command whose grant is required but no longer
 	// valid.
 	errInvalidGrant = status.Permanent(status.Forbidden, "the grant is no longer valid: the subscription was revoked or its session has ended")
-	// errRefreshNeedsToken rejects a refresh command that contains no token. The backend
-	// identifies clients without tokens by their handshake, and a refresh does not repeat
-	// the handshake.
-	errRefreshNeedsToken = status.Permanent(status.Unauthorized, "refresh requires a token; reconnect to authenticate without one")
+	// errRefreshNeedsToken rejects a refresh command that does not include a token. The
+	// backend identifies clients without tokens by their HTTP handshake, which a refresh
+	// does not repeat.
+	errRefreshNeedsToken = status.Permanent(status.Unauthorized, "the \"refresh\" command requires a token; to authenticate without a token, reconnect instead")
 	errNoPresence        = status.Permanent(status.Unavailable, "presence is not available on this node")
-	errChangeTimeout     = status.Permanent(status.Timeout, "timed out applying the change; try again")
+	errChangeTimeout     = status.Permanent(status.Timeout, "timed out while applying the change to the session; try again")
 	// errTooManyViews rejects a subscription that would exceed maxViews.
-	errTooManyViews = status.Temporary(status.Unavailable, "too many distinct filters for this channel on this node; use the same filter for more clients")
+	errTooManyViews = status.Temporary(status.Unavailable, "too many distinct filters for this channel on this node; reduce the number of filters by sharing them among clients")
 )

@@ -13,11 +13,11 @@ import (
 // backlogLimiter holds the state for enforcing Config.OutboxTotalBytes.
 type backlogLimiter struct {
 	running atomic.Bool
-	backoff atomic.Bool // set if the last attempt freed too little; wait for the next Tick
+	backoff atomic.Bool // set if the last attempt freed too few bytes; delays the next attempt until Tick
 }
 
-// outboxBounds returns the per-connection outbox limit and the node's counter of bytes that
-// are waiting for full sockets.
+// outboxBounds returns the per-connection outbox limit, along with the node-wide counter of
+// bytes that are queued for full sockets.
 func (s *System) outboxBounds() outbox.Bounds {
 	return outbox.Bounds{Bytes: s.config.OutboxBytes, Meter: &s.stuck}
 }
@@ -33,10 +33,9 @@ func (s *System) recordDrops(l outbox.Losses) {
 }
 
 // enforceBacklogLimit shrinks the backlogs of the slowest clients if more than
-// OutboxTotalBytes are waiting for full sockets. It reduces the total to seven eighths of
-// the limit, so that it does not have to scan all connections for every publication. It may
-// be called from any goroutine. While the node is under the limit, a call costs one atomic
-// load.
+// OutboxTotalBytes are queued for full sockets. It reduces the total to seven eighths of
+// the limit, which avoids scanning all connections for every publication. It may be called
+// from any goroutine. While the node is under the limit, a call costs only one atomic load.
 func (s *System) enforceBacklogLimit() {
 	limit := int64(s.config.OutboxTotalBytes)
 	if s.stuck.Load() <= limit || s.backlogLimiter.backoff.Load() || !s.backlogLimiter.running.CompareAndSwap(false, true) {
@@ -56,15 +55,15 @@ func (s *System) enforceBacklogLimit() {
 	s.log.Warn("total outbox limit exceeded; dropping messages or disconnecting the slowest clients", "node", s.config.Node, "limit_bytes", limit, "connections", shrunk)
 }
 
-// slowConn pairs a connection with the number of bytes that are waiting for its full
-// socket.
+// slowConn pairs a connection with the number of bytes that are queued because its socket
+// is full.
 type slowConn struct {
 	conn  *Conn
 	bytes int
 }
 
-// slowestConns returns the connections whose data is waiting for a full socket, largest
-// backlog first.
+// slowestConns returns the connections that have data queued because their sockets are
+// full. The connection with the largest backlog comes first.
 func (s *System) slowestConns() (all []slowConn) {
 	for _, c := range s.Snapshot() {
 		if bytes := c.out.Stuck(); bytes > 0 {
@@ -75,9 +74,9 @@ func (s *System) slowestConns() (all []slowConn) {
 	return all
 }
 
-// shrinkBacklog drops a slow client's queued publications if their policy allows it. If
-// that frees less than half of the backlog, it closes the connection. It returns the number
-// of bytes freed.
+// shrinkBacklog drops a slow client's queued publications if the channels' slow-client
+// policies allow it. If dropping them frees less than half of the backlog, shrinkBacklog
+// closes the connection. It returns the number of bytes freed.
 func (c *Conn) shrinkBacklog() (freed int) {
 	lost, freed, left := c.out.DropLossy()
 	c.recordDrops(lost)

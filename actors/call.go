@@ -7,8 +7,8 @@ import (
 	"hawser/proto/support/status"
 )
 
-// startRPC sends an RPC to the router. If the method has no route, the RPC goes to the
-// broker instead.
+// startRPC sends an RPC to the router. If no route matches the method, the RPC is sent to
+// the broker instead.
 func (c *Conn) startRPC(e session.Request) {
 	s := c.system
 	if s.router != nil && s.router.Call(ports.Call{Conn: c, ID: e.ID, Tenant: c.tenant, Session: c.sessionID, User: c.user,
@@ -50,9 +50,9 @@ func (c *Conn) endStreams(why error) []uint32 {
 	return nil
 }
 
-// failStreams sends the client an error for each streaming RPC when a move or a shutdown
-// closes the connection. The router's own responses would come too late, after the close
-// frame.
+// failStreams sends the client an error for each streaming RPC when the connection is
+// closed because of a move or a shutdown. It cannot leave this to the router, whose
+// responses would arrive after the close frame.
 func (c *Conn) failStreams(code cause.Code) {
 	var why error
 	switch code {
@@ -83,5 +83,6 @@ func (c *Conn) controlStream(e session.ControlStream) {
 	}
 }
 
-// maxStreamCredit limits the number of responses that a client can allow with one command.
+// maxStreamCredit limits the number of additional responses that a client can request with
+// one flow control command.
 const maxStreamCredit = 1 << 16

@@ -36,8 +36,9 @@ const maxChangeFailures = 100
 
 // Change applies c to the matching sessions on this node and waits until they finish or ctx
 // is done. It returns the number of sessions that applied the whole change. For
-// Unsubscribe, a session counts if it left at least one of the channels. A session that
-// Change subscribes to a channel receives everything published there after Change returns.
+// Unsubscribe, a session is included in that number if it left at least one of the
+// channels. After a successful Subscribe, the session receives everything that is published
+// to the channel after Change returns.
 func (s *System) Change(ctx context.Context, c Change) (sessions int, failures []ChangeFailure) {
 	conns := s.directory.userConns(c.Tenant, c.User)
 	if c.Session != "" {
@@ -155,8 +156,8 @@ func (c *pendingChanges) failIfChange(e session.Event) {
 	}
 }
 
-// noGrant is the placeholder grant that is sent if Deps.Grants is nil. It authorizes
-// nothing.
+// noGrant is the placeholder grant that is sent if Deps.Grants is nil. It does not
+// authorize any subscription.
 const noGrant = "none"
 
 // issueGrant returns a grant that lets the client restore a server-side subscription after

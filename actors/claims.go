@@ -10,13 +10,13 @@ import (
 // ClaimFilter applies auth.public_claims and auth.app_claims to claims that come from the
 // backend rather than from a token. An Authenticator may optionally implement it.
 type ClaimFilter interface {
-	// FiltersClaims reports whether either list is configured. If neither is, all claims
-	// from the backend are public.
+	// FiltersClaims reports whether auth.public_claims or auth.app_claims is configured. If
+	// neither is configured, all claims from the backend are public.
 	FiltersClaims() bool
-	// SplitClaims splits claims, which is a JSON object. The public result holds the
-	// members that other clients may see. The members that are passed to the backend are
-	// merged into the private object, which is returned as updated. An empty result is
-	// returned as nil.
+	// SplitClaims splits the JSON object in the claims argument. The first result contains
+	// the claims that other clients may see. The second result is the private argument
+	// merged with the claims that are passed to the backend. An empty result is returned as
+	// nil.
 	SplitClaims(claims, private []byte) (public, updated []byte)
 }
 
@@ -35,8 +35,8 @@ func (c *Conn) filterClaims(e session.ServerRefresh) session.ServerRefresh {
 	return e
 }
 
-// privateClaims stores the claims that are passed to the backend. They are kept outside
-// Conn to save memory for connections that have no such claims.
+// privateClaims stores the claims that are passed to the backend. They are stored outside
+// Conn so that connections without such claims do not use any memory for them.
 type privateClaims struct {
 	count  atomic.Int64 // len(byConn)
 	mu     sync.Mutex

@@ -65,18 +65,18 @@ type Config struct {
 	// ConnectByApp, if true, requires Deps.Decider to approve every new connection and
 	// every token refresh.
 	ConnectByApp bool
-	// OutboxBytes limits the data queued for one client. On overflow, publications are
-	// dropped if Rule.Slow allows it. Otherwise the connection is closed with
-	// cause.SlowConsumer. The default is 256 KiB.
+	// OutboxBytes limits the amount of data queued for one client. When the limit is
+	// exceeded, publications are dropped if Rule.Slow allows it. Otherwise, the connection
+	// is closed with cause.SlowConsumer. The default is 256 KiB.
 	OutboxBytes int
-	// OutboxTotalBytes limits the total data that is queued for all clients whose sockets
-	// are full. A shared frame counts once for each client. On overflow, the clients with
-	// the largest backlogs are treated as if they had exceeded OutboxBytes. The limit must
-	// be at least OutboxBytes. The default is 256 MiB.
+	// OutboxTotalBytes limits the total amount of data queued for all clients whose sockets
+	// are full. A shared frame is counted once for each client. When the limit is exceeded,
+	// the clients with the largest backlogs are treated as if they had exceeded
+	// OutboxBytes. The limit must be at least OutboxBytes. The default is 256 MiB.
 	OutboxTotalBytes int
 	// RecoveryBytes is the space that a client may use in addition to OutboxBytes while it
-	// receives missed publications. If a recovery needs more, the client receives
-	// recovered:false. The default is 1 MiB, and 0 allows no additional space.
+	// receives missed publications. If a recovery requires more space, the client receives
+	// recovered:false. The default is 1 MiB. A value of 0 disables the additional space.
 	RecoveryBytes int
 	// HotMessages, HotAge and HotBytes limit each hot buffer, which caches the recent
 	// publications of a channel that has history and local subscribers. HotBytes includes
@@ -85,14 +85,14 @@ type Config struct {
 	// 60s and 1 MiB.
 	HotMessages, HotBytes int
 	HotAge                time.Duration
-	// HotTotalBytes limits the total size of all hot buffers. On overflow, the buffer of
-	// the channel that has been idle the longest is evicted. The limit must be at least
-	// HotBytes. The default is 64 MiB.
+	// HotTotalBytes limits the total size of all hot buffers. When the limit is exceeded,
+	// the buffer of the least recently active channel is evicted. The limit must be at
+	// least HotBytes. The default is 64 MiB.
 	HotTotalBytes int
 	// Linger is how long the node stays subscribed to a channel after the last local
-	// subscriber leaves. It applies only to channels with history, and lets reconnecting
-	// clients recover from the hot buffer. The default is 10s. If it is 0, the node
-	// unsubscribes immediately. At most maxLingering channels are kept this way.
+	// subscriber leaves. It applies only to channels with history and lets reconnecting
+	// clients recover from the hot buffer. The default is 10s. If Linger is 0, the node
+	// unsubscribes immediately. At most maxLingering channels are retained in this way.
 	Linger time.Duration
 	// Rules lists the channel rules. The first matching rule applies.
 	Rules []Rule
@@ -162,7 +162,7 @@ func (c Config) Validate() error {
 
 // settings holds a Config together with the values that can change at run time.
 type settings struct {
-	Config   // immutable; use rules instead of Config.Rules
+	Config   // immutable; read the rules field instead of Config.Rules
 	sessions *session.Settings
 	rules    atomic.Pointer[[]Rule]
 	binary   atomic.Bool // true if any rule sets Bytes; otherwise encoding skips the rule lookup

@@ -22,10 +22,10 @@ import (
 // and SocketEnded from the goroutine that reads the socket. Other components interact with
 // the actor by sending it events.
 type Conn struct {
-	// mailbox runs the actor on the sender's goroutine. The queue has no limit, so the
-	// senders must keep it short. The socket's reader waits while maxInbox frames are
-	// queued. The broker, the timeout sweep and the shard each send at most one event per
-	// command in flight.
+	// mailbox runs the actor on the sender's goroutine. The queue is unbounded, so the
+	// senders are responsible for keeping it short. The socket's reader waits while
+	// maxInbox frames are queued. The broker, the timeout sweep and the shard each send at
+	// most one event per command in flight.
 	mailbox mailbox.Mailbox[session.Event]
 
 	// Immutable after Attach.
@@ -33,7 +33,7 @@ type Conn struct {
 	shard     *shard
 	transport ports.Transport
 	tenant    string // interned, so that it does not keep the whole HTTP request alive
-	opened    int64  // System.clockMillis
+	opened    int64  // when the connection opened, as returned by System.clockMillis
 	wire      ports.Wire
 
 	// These fields fill the padding after the wire field, which keeps Conn within its
@@ -43,10 +43,10 @@ type Conn struct {
 
 	// Safe to access from any goroutine.
 	out         outbox.Outbox
-	seen        atomic.Uint32 // System.millis when data last arrived from the client
+	seen        atomic.Uint32 // value of System.millis when data last arrived from the client
 	expires     atomic.Uint32 // token expiry in seconds since System.start; 0 if it never expires
 	frames      atomic.Int32  // number of client frames waiting in the mailbox
-	established atomic.Bool   // the session is open and the connected message is queued
+	established atomic.Bool   // the session is open and the "connected" message is queued
 	stopped     atomic.Bool   // the actor has stopped and discards further events
 	dropped     atomic.Uint32 // number of publications dropped; see ConnState
 
@@ -59,12 +59,12 @@ type Conn struct {
 	// After that they are guarded by directory.mu.
 	sessionID, user        string
 	generation             uint64
-	since                  int64 // see takeoverRank; 0 until the session is assigned
+	since                  int64 // connect time (see takeoverRank); 0 until a session is assigned
 	nextOfUser, prevOfUser *Conn
 
 	// Owned by the shard actor.
 	slots         []topicSlot
-	pinged        atomic.Uint32 // value of seen at the last ping; the two are equal until the client responds; readable from any goroutine
+	pinged        atomic.Uint32 // value of the seen field at the last ping; equal to it until the client responds; readable from any goroutine
 	degradationID uint16        // id of the last degraded period that was reported to the client, or 0
 	dirty         bool          // true if the connection is on the shard's flush list
 }
@@ -138,9 +138,10 @@ func (c *Conn) Ping(payload []byte) {
 	c.sendFrame(session.PingFrame{Payload: append([]byte(nil), payload...), Now: c.system.clock.Now()})
 }
 
-// Pong records a pong frame. If the pong is the client's first frame in the current tick,
-// it bypasses the actor. This is the common case, because idle clients send little else.
-// Further pongs in the same tick count against the rate limit.
+// Pong records a pong frame. If the pong is the client's first frame in the current clock
+// tick, it is handled without involving the actor. This is the common case, because idle
+// clients send little other than pongs. Further pongs in the same tick count against the
+// rate limit.
 func (c *Conn) Pong(payload []byte) {
 	now := c.system.millis.Load()
 	before := c.seen.Swap(now)
@@ -172,8 +173,8 @@ func (c *Conn) Kick(code cause.Code, retryAfter time.Duration) {
 func (c *Conn) SocketClosed(code cause.Code) { c.SocketEnded(code, cause.EndUnknown, 0) }
 
 // SocketEnded is like SocketClosed, but takes two more arguments. The end argument
-// describes how the socket ended if the client sent no close frame. The socket argument is
-// the kernel's id for the socket (SO_COOKIE), or 0.
+// describes how the socket was closed if the client did not send a close frame. The socket
+// argument is the kernel's id for the socket (SO_COOKIE), or 0.
 func (c *Conn) SocketEnded(code cause.Code, end cause.End, socket uint64) {
 	if n := c.out.Abandon(); n > 0 {
 		c.system.recorder.Dropped(ports.DropClosed, n)
@@ -346,12 +347,12 @@ func (c *Conn) performEffect(effect session.Effect) (flush bool) {
 	return false
 }
 
-// put queues f for the client. It may be called from any goroutine. If first is true, the
-// caller must flush the socket.
+// put queues f for the client. It may be called from any goroutine. If the result named
+// first is true, the caller must flush the socket.
 //
-// If the outbox is full, put makes room by dropping queued publications whose policy allows
-// it. If f still does not fit and may not be dropped, the connection is closed with
-// cause.SlowConsumer. This applies to replies as well as publications.
+// If the outbox is full, put makes room by dropping queued publications if their channel's
+// policy allows it. If f still does not fit and must not be dropped, the connection is
+// closed with cause.SlowConsumer. This rule applies to replies as well as publications.
 func (c *Conn) put(f *outbox.Frame) (first bool, err error) {
 	limits := c.system.outboxBounds()
 	if first, err = c.out.TryPut(f, limits); err == outbox.ErrOverflow {
@@ -428,7 +429,7 @@ func (c *Conn) join(e session.Join) {
 	t.adjustCount(c, 1)
 	since := e.Since
 	if tail := t.tail.Load(); e.ByServer && tail != nil {
-		since = tail.SnapshotSince(nil).Position // fix the position now, because the backend is about to be promised all later publications
+		since = tail.SnapshotSince(nil).Position // record the position now, because the backend's request guarantees delivery of all later publications
 	}
 	c.shard.send(join{conn: c, topic: t, id: e.ID, attempt: e.Attempt, since: since, watch: e.Watch, grant: c.issueGrant(e)})
 }

@@ -70,8 +70,8 @@ func (c *Conn) authenticate(e session.Authenticate) {
 }
 
 // openSession assigns a session to the connection. If the resume token is valid for this
-// tenant and user, the session that it names is resumed. Otherwise a new session is
-// created.
+// tenant and user, the session identified by the token is resumed. Otherwise, a new session
+// is created.
 //
 // A token older than the resume window is valid only if this node or the issuing node still
 // has a record of the session. If the issuing node must be queried, its response arrives as
@@ -107,9 +107,9 @@ func (c *Conn) parseResumeToken(token string) ports.ResumeState {
 	return state
 }
 
-// assignSession reserves the session that state names. If state is empty or no longer
-// valid, it creates a new session instead. It then registers the connection, unless the
-// client must first log in by RPC.
+// assignSession reserves the session identified by the state argument. If that argument is
+// empty or no longer valid, assignSession creates a new session instead. It then registers
+// the connection, unless the client must first log in by RPC.
 func (c *Conn) assignSession(e session.Open, state ports.ResumeState) {
 	s := c.system
 	c.since = s.clock.Now().UnixMilli()
@@ -131,7 +131,8 @@ func (c *Conn) assignSession(e session.Open, state ports.ResumeState) {
 }
 
 // register records c in the journal once c has been assigned a session. The result arrives
-// as a journalOpened event. The from argument names the node that issued the resume token.
+// as a journalOpened event. The from argument identifies the node that issued the resume
+// token.
 func (c *Conn) register(e session.Open, resumed bool, from string) {
 	s := c.system
 	c.traceOpen(e, resumed)
@@ -157,8 +158,8 @@ func (c *Conn) handleSessionChecked(e sessionChecked) {
 	}
 }
 
-// handleJournalOpened takes the session over from any older connection, on any node. The
-// takeover happens only after the journal has accepted the new connection. Otherwise a
+// handleJournalOpened takes over the session from any older connection, on any node. The
+// takeover happens only after the journal has accepted the new connection. Otherwise, a
 // client could lose a working connection and then have its new connection rejected.
 func (c *Conn) handleJournalOpened(e journalOpened) {
 	if !c.session.IsOpening() {
@@ -212,8 +213,8 @@ func (c *Conn) sessionRef() ports.SessionRef {
 	return ports.SessionRef{Tenant: c.tenant, Session: c.sessionID, User: c.user, Generation: c.generation}
 }
 
-// scheduleExpiry arranges for the timeout sweep to send an expired event once t has passed.
-// A zero t cancels the event.
+// scheduleExpiry arranges for the timeout sweep to send an event of type expired once t has
+// passed. A zero t cancels the event.
 func (c *Conn) scheduleExpiry(t time.Time) {
 	if t.IsZero() {
 		c.expires.Store(0)
@@ -229,7 +230,7 @@ func (c *Conn) scheduleExpiry(t time.Time) {
 type restoreJournalEntry struct{ session.Event }
 
 // RestoreJournal records all open connections in the Journal again. Call it after other
-// nodes have recorded the connections as lost. It may be called from any goroutine.
+// nodes have marked this node's connections as lost. It may be called from any goroutine.
 func (s *System) RestoreJournal() {
 	for _, c := range s.Snapshot() {
 		c.send(restoreJournalEntry{})

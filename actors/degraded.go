@@ -20,7 +20,7 @@ type degradation struct {
 // recovered.
 type degradeNotices struct {
 	lastID    uint16                         // id of the latest degraded period; owned by the caller of SetDegraded
-	recovered [ports.WireCount]*outbox.Frame // the encoded on:false notice; immutable after newDegradeNotices
+	recovered [ports.WireCount]*outbox.Frame // encoded notice that the node has recovered; immutable after newDegradeNotices
 }
 
 func newDegradeNotices(e ports.Encoder) degradeNotices {
@@ -73,9 +73,9 @@ func degradedFrames(e ports.Encoder, m *clientv1.Degraded) (frames [ports.WireCo
 
 // Shard messages for notifying clients that the node is degraded or has recovered.
 type (
-	// notifyAll notifies the connections whose table index is less than the below field.
-	// The table is processed from the end. When a connection leaves, the last connection
-	// takes its slot, so this order never skips a connection.
+	// notifyAll notifies the connections with a table index less than notifyAll.below. The
+	// table is processed from the end. When a connection is removed, the last connection
+	// moves into its slot, so processing in this order never skips a connection.
 	notifyAll struct{ below int }
 	// notifyOne notifies a connection that opened while the node was degraded.
 	notifyOne struct{ conn *Conn }
@@ -97,11 +97,11 @@ func (s *shard) notifyAll(m notifyAll) {
 	}
 }
 
-// notifyDegraded notifies c of whether the node is degraded, unless c is already up to
-// date. Only the shard actor sends these notices, so a client receives them in order.
+// notifyDegraded sends c the node's current degraded status, unless c has already received
+// it. Only the shard actor sends these notices, so a client receives them in order.
 func (s *shard) notifyDegraded(c *Conn) {
 	if !c.established.Load() {
-		return // the notice must not precede the connected message
+		return // the notice must not precede the "connected" message
 	}
 	d, currentID, frames := s.system.config.degraded.Load(), uint16(0), &s.system.degradeNotices.recovered
 	if d != nil {

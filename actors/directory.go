@@ -17,7 +17,8 @@ type (
 func (c *Conn) key() sessionKey { return sessionKey{c.tenant, c.sessionID} }
 
 // directory indexes the node's connections by session and by user. A single mutex is
-// enough, because it is needed mainly on connect, on close and for direct messages.
+// sufficient, because the directory is used mainly when connections open or close and for
+// direct messages.
 type directory struct {
 	mu       sync.Mutex
 	sessions map[string]*Conn  // guarded by mu; by session id, which is unique across tenants
@@ -28,8 +29,8 @@ type directory struct {
 
 	blocked map[userKey]int64 // guarded by mu; when each user's block expires, in Unix nanoseconds
 
-	// Disconnected sessions are kept until the resume window has passed. departures lists
-	// them in order of disconnection. Both fields are guarded by mu.
+	// Disconnected sessions are retained until the resume window has passed. The departures
+	// field lists these sessions in order of disconnection. Both fields are guarded by mu.
 	absent     map[sessionKey]absence
 	departures []departure
 }
@@ -76,11 +77,12 @@ func (d *directory) expire(before time.Time) {
 	d.departures = slices.Delete(d.departures, 0, n)
 }
 
-// reserve records that c is about to claim the session named in its resume token. It gives
-// c a higher generation than every known connection that owns or has reserved the session.
+// reserve records that c is about to claim the session identified by its resume token. It
+// assigns c a higher generation than every known connection that owns or has reserved the
+// session.
 //
-// If the session was kicked, reserve records nothing and returns false. It does the same if
-// the token is stale and this node has no record of the session.
+// If the session was kicked, reserve returns false without recording anything. It does the
+// same if the token is stale and this node has no record of the session.
 func (d *directory) reserve(c *Conn, stale bool) (ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -122,13 +124,14 @@ func (d *directory) cancelReservation(c *Conn) {
 	d.reserved[c.sessionID] = all
 }
 
-// claim makes c the owner of its new or reserved session. self is the name of this node.
-// The caller must fence the previous owners. The older result is the previous local
-// connection, or nil. The holder result is the node that last took the session over, or "".
+// claim makes c the owner of its new or reserved session. The self argument is the name of
+// this node. The caller must fence (disable) the session's previous connections. The first
+// result is the previous local connection, or nil. The second result is the node that last
+// took over the session, or "".
 //
-// If refused is not zero, c was not added. Its value is cause.Kicked if the session has
-// been kicked, or cause.Replaced if a newer connection on any node claimed the session
-// first.
+// If the third result is nonzero, c was not added. That result is cause.Kicked if the
+// session has been kicked, or cause.Replaced if a newer connection on any node claimed the
+// session first.
 func (d *directory) claim(c *Conn, self string) (older *Conn, holder string, refused cause.Code) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -169,7 +172,7 @@ func (d *directory) link(c *Conn) {
 }
 
 // leave removes c from the directory. If c still owns its session, the session's resume
-// window starts now.
+// window starts at the given time.
 func (d *directory) leave(c *Conn, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -1,6 +1,6 @@
 // Package actors manages a node's client connections. It runs one actor per connection,
 // tracks the local subscribers of each channel, and fans publications out to them. It
-// contains no networking code. The broker, the sockets, the frame encoding and the clock
+// does not contain any networking code. The broker, the sockets, the frame encoding and the clock
 // are interfaces that other packages implement.
 //
 // The subpackages are:
@@ -46,11 +46,11 @@
 //   - A slice is the group of connections that a shard serves before it handles its next
 //     message.
 //   - A round delivers one batch of a channel's publications to all slices.
-//   - Bytes are stuck if they are waiting in an outbox because the socket is full.
+//   - Stuck bytes are bytes that are waiting in an outbox because the socket is full.
 //
 // # Concurrency
 //
-// The package starts no goroutines itself. Its code runs in these contexts:
+// The package does not start any goroutines itself. Its code runs in these contexts:
 //
 //   - A connection's actor runs on whichever goroutine sends it an event. It handles one
 //     event at a time (see package mailbox). It owns the protocol state and the list of
@@ -82,16 +82,16 @@
 //     close cause is the first one that the node chose, or otherwise describes how the
 //     socket ended.
 //   - A connection's replies are sent in the order in which they were produced.
-//   - The subscribed message precedes all publications of the channel, and unsubscribed
+//   - The "subscribed" message precedes all publications of the channel, and "unsubscribed"
 //     follows the last one. In between, the client receives every publication that reaches
 //     this node, in order. A client that cannot keep up is disconnected. A slow policy
 //     other than SlowDisconnect may drop publications, but never reorders them.
-//   - On a channel with history, publications start after the position in the subscribed
+//   - On a channel with history, publications start after the position in the "subscribed"
 //     message and have no gaps. If publications are lost, the node first sends an
-//     unsolicited subscribed message that reports the gap.
+//     unsolicited "subscribed" message that reports the gap.
 //   - Every client is notified when the node becomes degraded or recovers. It receives each
 //     notification once, in order.
-//   - Only errors and pongs may precede the connected message.
+//   - Only errors and pongs may precede the "connected" message.
 //   - Each successful Broker.Subscribe is matched by one Broker.Unsubscribe after the last
 //     subscriber has left.
 //   - At most one connection on this node owns a session. If two nodes learn of each

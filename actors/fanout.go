@@ -24,7 +24,7 @@ type fanout struct {
 
 	// Owned by the shard actor.
 	batch   []tally      // publications of the current round
-	waiting []tally      // publications for later rounds; batch and waiting are never both empty
+	waiting []tally      // publications for later rounds; this slice and batch are never both empty
 	next    int32        // subscribers before this index have received the batch
 	late    []lateJoiner // subscribers that joined during the fan-out, oldest first
 }
@@ -33,7 +33,7 @@ type fanout struct {
 // subscriber list yet.
 type lateJoiner struct {
 	conn *Conn
-	skip int // number of publications that precede its join, counted from batch[0]
+	skip int // number of publications queued before the subscriber joined, counted from batch[0]
 }
 
 // notListed is the topicSlot.index of a late joiner.
@@ -99,9 +99,9 @@ func (s *shard) finishPending() {
 	}
 }
 
-// nextBatch splits the waiting publications into the next batch and the rest. A batch must
-// fit in one write and in about a quarter of an outbox (see shard.countBurst). It ends no
-// later than the point at which the oldest late joiner subscribed.
+// nextBatch splits the waiting publications into the next batch and the remainder. A batch
+// must fit in one write and in about a quarter of an outbox (see shard.countBurst). It does
+// not extend past the point at which the oldest late joiner subscribed.
 func (f *fanout) nextBatch() (batch, rest []tally) {
 	limit := min(len(f.waiting), outbox.MaxBatch)
 	if len(f.late) > 0 {
@@ -126,8 +126,8 @@ func (d *delivery) size() (bytes int) {
 }
 
 // endRound records the batch's deliveries and releases their slots in the shard's backlog.
-// It then moves each late joiner that has no more publications to skip into the subscriber
-// list.
+// It then adds late joiners to the subscriber list if they have no more publications to
+// skip.
 func (f *fanout) endRound() {
 	for i := range f.batch {
 		f.shard.finishDelivery(&f.batch[i])

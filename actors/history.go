@@ -19,7 +19,7 @@ func (c *Conn) readHistory(e session.ReadHistory) {
 }
 
 // cachedPage serves a history query from the channel's hot buffer. It returns nil if the
-// buffer does not hold the requested range.
+// buffer does not contain the requested range.
 func (ts *topics) cachedPage(key channelKey, q *clientv1.GetHistory) *clientv1.History {
 	t := ts.find(key)
 	if t == nil || q.Since == nil {
@@ -32,9 +32,9 @@ func (ts *topics) cachedPage(key channelKey, q *clientv1.GetHistory) *clientv1.H
 	return tail.Page(q)
 }
 
-// replyLarge queues a large reply, which may use the extra space reserved for recovery. If
-// the reply does not fit, the client receives an error instead. Requesting a large reply
-// does not make a client a slow consumer.
+// replyLarge queues a large reply, which may use the extra outbox space reserved for
+// recovery. If the reply does not fit, the client receives an error instead. A client is
+// never disconnected as a slow consumer just for requesting a large reply.
 func (c *Conn) replyLarge(m *clientv1.ServerMessage) (flush bool) {
 	frames := []*outbox.Frame{c.system.encoder.Message(c.wire, m)}
 	first, err := c.out.PutExtra(frames, c.system.outboxBounds(), c.system.config.RecoveryBytes)
@@ -46,7 +46,7 @@ func (c *Conn) replyLarge(m *clientv1.ServerMessage) (flush bool) {
 		first, err = c.out.TryPut(frames[0], c.system.outboxBounds()) // an empty outbox accepts a frame of any size
 	}
 	if err == outbox.ErrOverflow {
-		return c.reply(session.ErrorMessage(m.Id, 503, "the response does not fit in the connection's send buffer; retry later or request less data", true))
+		return c.reply(session.ErrorMessage(m.Id, 503, "the response is too large for the connection's send buffer; try again later or request less data", true))
 	}
 	return first
 }

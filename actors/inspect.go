@@ -102,9 +102,9 @@ type ChannelCount struct {
 }
 
 // Channels returns the tenant's channels that match pattern and have local subscribers,
-// sorted by name. The result contains at most limit channels, all of which sort after the
-// given name. The more result reports whether the list was truncated. Channels scans every
-// channel on the node, which takes about 10 ms per 100,000 channels.
+// sorted by name. It returns up to limit channels, starting after the given name. The
+// boolean result reports whether the list was truncated. Channels scans every channel on
+// the node, which takes about 10 ms per 100,000 channels.
 func (s *System) Channels(tenant, pattern, after string, limit int) (found []ChannelCount, more bool) {
 	s.topics.mu.RLock()
 	for key, t := range s.topics.byKey {

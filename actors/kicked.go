@@ -17,8 +17,8 @@ func (s *System) Block(tenant, user string, until time.Time) (sessions int) {
 	return sessions
 }
 
-// block records or lifts a block on the user and returns the connections to close. A
-// connection that is opening at the same time is not missed, because it calls isBlocked
+// block adds or removes a block on the user and returns the connections to close. It cannot
+// miss a connection that is opening concurrently, because each connection calls isBlocked
 // after claiming its session.
 func (d *directory) block(user userKey, until, now time.Time) (conns []*Conn) {
 	d.mu.Lock()

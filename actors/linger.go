@@ -1,14 +1,15 @@
 package actors
 
-// maxLingering limits the number of channels that are kept after their last subscriber has
-// left. On overflow, the oldest channel is released. Clients that return to that channel
-// then need a Broker.Subscribe and a Broker.Fetch. A lingering channel takes about 1 KB
-// plus its hot buffer, the same as when it had subscribers.
+// maxLingering limits the number of channels that are retained after their last subscriber
+// has left. When the limit is exceeded, the oldest channel is released. A client that
+// resubscribes to a released channel triggers calls to Broker.Subscribe and Broker.Fetch. A
+// lingering channel uses about 1 KB plus its hot buffer, the same as when it had
+// subscribers.
 const maxLingering = 1 << 17
 
-// lingerQueue keeps topics for a while after their last subscriber has left. If many
+// lingerQueue retains topics for a short time after their last subscriber has left. If many
 // clients disconnect at the same time, the hot buffers are therefore still available when
-// the clients return. The queue is guarded by topics.mu.
+// the clients reconnect. The queue is guarded by topics.mu.
 type lingerQueue struct {
 	wait  uint32 // how long a topic is kept, in milliseconds; 0 disables lingering
 	limit int    // maximum number of topics
@@ -21,7 +22,7 @@ type lingerQueue struct {
 // at most one entry and lingers for at most twice the configured time.
 type idleTopic struct {
 	topic *topic
-	since uint32 // System.millis
+	since uint32 // value of System.millis when the entry was queued
 }
 
 // add queues a topic whose last subscriber has left. If the queue overflows, add returns

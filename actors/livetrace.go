@@ -74,9 +74,9 @@ func (s *shard) traceMembership(c *Conn, t *topic, what string) {
 	s.system.emitTrace(ports.TraceEvent{SessionRef: speaker, Channel: t.key.channel, Kind: what})
 }
 
-// traceDelivery emits trace events for a publication that this shard has delivered. A
-// channel trace receives one event with the totals. A user or session trace receives one
-// event for each subscribed connection.
+// traceDelivery emits trace events for a publication that this shard has delivered. A trace
+// of a channel receives one event with the totals. A trace of a user or session receives
+// one event for each subscribed connection.
 func (s *shard) traceDelivery(t *tally) {
 	h := ports.TraceEvent{SessionRef: ports.SessionRef{Tenant: t.topic.key.tenant}, Channel: t.topic.key.channel, Kind: "delivered", Reached: t.delivered, Missed: t.missed}
 	if t.item != nil {
@@ -123,8 +123,8 @@ func (d *directory) connsOf(t ports.TraceTarget) []*Conn {
 
 // DeliveryStats describes how one publication was delivered on this node.
 type DeliveryStats struct {
-	// Known is true if the publication is still in the hot buffer. Otherwise the counts are
-	// meaningless.
+	// Known is true if the publication is still in the hot buffer. If Known is false, the
+	// counts are not valid.
 	Known           bool
 	Reached, Missed int // numbers of subscribers that did and did not receive the live publication
 	Filtered        int // number of subscribers whose filter excluded it

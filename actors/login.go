@@ -21,9 +21,9 @@ const (
 	minRenewalTime = time.Second
 )
 
-// logins holds the handshakes of clients that sent no token and that the connect hook
-// accepted for a limited time. Such a client cannot send a refresh, so the node repeats the
-// hook request on its behalf. Other connections have no entry.
+// logins stores the handshakes of clients that connected without a token and were accepted
+// by the connect hook for a limited time. Such a client cannot send a refresh command, so
+// the node repeats the hook request on its behalf. Other connections are not stored here.
 type logins struct {
 	count  atomic.Int64 // len(byConn)
 	mu     sync.Mutex
@@ -43,7 +43,7 @@ type login struct {
 
 // These login events are handled by Conn and never reach the session.
 type (
-	// loggedIn carries the connect hook's response for a client that sent no token.
+	// loggedIn carries the connect hook's response for a client that did not send a token.
 	loggedIn struct {
 		session.Verified
 		request ports.LoginRequest
@@ -110,9 +110,9 @@ func (c *Conn) extendLogin(id ports.Identity) {
 	}
 }
 
-// setExpiry sets the time at which the connection expires. Automatic renewal stops unless
-// the time comes from the connect hook. Other possible sources are a token and the backend
-// API.
+// setExpiry sets the time at which the connection expires. The time can come from the
+// connect hook, a token or the backend API. Automatic renewal continues only if the time
+// comes from the connect hook.
 func (c *Conn) setExpiry(t time.Time) {
 	switch l := c.system.logins.find(c); {
 	case l == nil:

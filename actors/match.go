@@ -10,20 +10,20 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Limits for one search of the broker's history. The first page is small because a match is
-// usually recent. If the search reaches the page limit, the client receives
-// recovered:false.
+// Limits for one search of the broker's history. The first page is small because the
+// matching publication is usually recent. If the search reaches the maximum number of
+// pages, the client receives recovered:false.
 const (
-	firstSearchPage = 32   // publications
-	lastSearchPage  = 1000 // publications; the broker's maximum page size
+	firstSearchPage = 32   // number of publications
+	lastSearchPage  = 1000 // number of publications; the broker's maximum page size
 	maxSearchPages  = 32
 )
 
-var errSearchIncomplete = errors.New("search for a matching publication stopped before the start of the history")
+var errSearchIncomplete = errors.New("the search for a matching publication stopped before reaching the start of the history")
 
 // search reads a channel's history backward until it finds a publication that matches a
-// view's filter. It serves subscriptions that combine a filter with recover:latest. Only
-// one page is requested at a time, so the broker's callbacks need no locking.
+// view's filter. It is used for subscriptions that combine a filter with recover:latest.
+// Only one page is requested at a time, so the broker's callbacks do not require locking.
 type search struct {
 	broker ports.Broker
 	view   *topic
@@ -148,8 +148,8 @@ func (s *shard) resumeAfterSearch(m matchSearched) {
 	}
 }
 
-// resyncMatch implements resyncLatest for a view that has a filter. It delivers the newest
-// lost publication that matches the filter.
+// resyncMatch implements resyncLatest for a view with a filter. Of the publications that
+// this node missed, it delivers the newest one that matches the filter.
 func (s *System) resyncMatch(v *topic, loss *recent.Item) {
 	if v.view.resyncing.Load() == 0 {
 		v.view.completeTo = loss.LostAfter

@@ -13,10 +13,10 @@ import (
 
 // pendingMove is the state of a connection that was asked to move.
 type pendingMove struct {
-	deadline int64 // System.clockMillis at which the connection is closed
+	deadline int64 // when to close the connection, in System.clockMillis
 	url      string
-	move     *clientv1.Move // the request to resend; nil if it is not resent
-	resendAt int64          // System.clockMillis at which the request is resent
+	move     *clientv1.Move // the move request to resend; nil if resending is disabled
+	resendAt int64          // when to resend the request, in System.clockMillis
 	interval int64          // current resend interval in milliseconds
 }
 
@@ -26,10 +26,10 @@ type pendingMove struct {
 const moveResendInterval = 2 * time.Second
 
 // Move asks the client to reconnect to another node. The connection works normally until a
-// newer connection takes over the session. After that, it only delivers publications. The
-// client closes the old connection when the move is complete. Otherwise the node closes it
-// after m.WithinMs milliseconds, give or take Config.TickInterval. The close cause is
-// cause.Moved in both cases.
+// newer connection takes over the session. After the takeover, the old connection only
+// delivers publications. The client closes the old connection when the move is complete. If
+// the client does not, the node closes the connection after m.WithinMs milliseconds, plus
+// or minus Config.TickInterval. The close cause is cause.Moved in both cases.
 //
 // A second call replaces the first request. Move does nothing if the session is not open
 // yet. It may be called from any goroutine. The caller must not modify m afterward.
@@ -52,7 +52,7 @@ func (c *Conn) adaptMove(m *clientv1.Move) *clientv1.Move {
 	return &clientv1.Move{Node: m.GetNode(), WithinMs: m.GetWithinMs(), Reason: m.GetReason()}
 }
 
-// Moving reports whether the client was asked to move.
+// Moving reports whether the client has been asked to move to another node.
 func (c *Conn) Moving() bool {
 	c.shard.mu.Lock()
 	defer c.shard.mu.Unlock()
@@ -60,8 +60,8 @@ func (c *Conn) Moving() bool {
 	return moving
 }
 
-// awaitMove records the deadline for c's move. It is called by the connection's actor and
-// therefore always runs before the shard's detach message removes the entry.
+// awaitMove records the deadline for c's move. It is called by the connection's actor, so
+// it always runs before the shard removes the entry in response to a detach message.
 func (s *shard) awaitMove(c *Conn, e session.AwaitMove) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -114,9 +114,9 @@ func (c *Conn) Cause() (code cause.Code, ended bool) {
 	return c.session.Cause(), true // the session is immutable once the actor has stopped
 }
 
-// rejectResume closes c and returns true if Deps.RejectsResume rejects the session that
-// state names. The session is left unchanged, so a moving client keeps its previous
-// connection.
+// rejectResume closes c and returns true if Deps.RejectsResume rejects the session
+// identified by the state argument. The session is left unchanged, so a client that is
+// moving keeps its previous connection.
 func (c *Conn) rejectResume(state ports.ResumeState) bool {
 	s := c.system
 	if state.Session == "" || s.rejectsResume == nil ||

@@ -35,7 +35,7 @@ func (s *System) PresenceChanged(tenant, channel string, joined, left []*clientv
 		return
 	}
 	messages := make([]*clientv1.ServerMessage, 0, len(joined)+len(left))
-	for _, m := range left { // send leave events first, so that a replaced member ends up present
+	for _, m := range left { // send leave events first, so that a member that left and rejoined is still listed
 		messages = append(messages, &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Leave{Leave: &clientv1.Leave{Channel: channel, Member: m}}})
 	}
 	for _, m := range joined {
@@ -89,7 +89,7 @@ func (s *shard) watchIfRequested(m join) {
 }
 
 // watchPresence adds c to the subscribers that receive join and leave events. It must be
-// called after the subscribed message has been queued.
+// called after the "subscribed" message has been queued.
 func (s *shard) watchPresence(c *Conn, t *topic) {
 	h := c.slotOf(t)
 	t = t.mainTopic()
@@ -140,7 +140,7 @@ func (s *shard) replyPresence(m membersRead) {
 		s.reply(m.conn, session.ErrorMessageFor(m.id, m.err))
 		return
 	}
-	// A thousand members with their claims can exceed the outbox limit.
+	// A list of a thousand members and their claims can exceed the outbox limit.
 	if m.conn.replyLarge(&clientv1.ServerMessage{Id: m.id, Body: &clientv1.ServerMessage_Presence{
 		Presence: &clientv1.Presence{Channel: m.channel, Members: m.members, Total: uint32(m.total)}}}) {
 		s.scheduleFlush(m.conn)
@@ -178,7 +178,7 @@ func (c *Conn) readPresence(e session.ReadPresence) {
 func isFinalCause(code cause.Code) bool { return code == cause.ClientClosed || code == cause.Kicked }
 
 // Evict closes the given session's connection with cause.SessionLimit. It is called when
-// the session's user has too many newer sessions. It may be called from any goroutine.
+// newer sessions put the user over the session limit. It may be called from any goroutine.
 func (s *System) Evict(tenant, session string) {
 	if c := s.directory.session(tenant, session); c != nil {
 		c.Kick(cause.SessionLimit, 0)

@@ -12,8 +12,8 @@ import (
 )
 
 // maxFetches limits the number of broker requests for one join. On a very busy channel, the
-// hot buffer may have moved past the fetched range by the time each response arrives. When
-// the limit is reached, the client receives recovered:false.
+// hot buffer may have advanced past the fetched range by the time each response arrives.
+// When the limit is reached, the client receives recovered:false.
 const maxFetches = 3
 
 // recovery is the state of a client that is joining a channel with history. While the
@@ -26,12 +26,12 @@ type recovery struct {
 	tail *recent.Tail
 
 	// Owned by the shard actor.
-	at            *clientv1.Position // the position after the last publication in frames
+	at            *clientv1.Position // the position after the last publication in the frames field
 	frames        []*outbox.Frame
 	bytes         int
 	fetches       int
-	fetchedTo     *clientv1.Position    // the channel's position at the last fetch; the result reaches at least this far
-	match         *clientv1.Publication // see joinAtMatch
+	fetchedTo     *clientv1.Position    // the channel's position when the last fetch began; the fetched publications extend at least this far
+	match         *clientv1.Publication // newest matching publication found so far; see joinAtMatch
 	unrecoverable bool                  // the broker could not recover from the client's position
 }
 
@@ -214,7 +214,7 @@ func (s *shard) joinWithoutRecovery(r *recovery, now recent.Snapshot) {
 type progress struct {
 	sent  atomic.Uint64         // serial number of the last item sent to the shard; written by Deliver
 	done  uint64                // serial number of the last item processed; owned by the shard actor
-	marks map[*Conn]recent.Mark // items that new subscribers already received; owned by the shard actor; nil if empty
+	marks map[*Conn]recent.Mark // items that new subscribers received while joining; owned by the shard actor; nil if empty
 }
 
 // inFlight reports whether the shard may still receive items up to the given serial number.
@@ -224,8 +224,8 @@ func (t *topic) inFlight(shard int, serial uint64) bool {
 }
 
 // listWithMark adds the client to the topic's subscribers. The mark m identifies the items
-// that the client has already received. If any of them may still reach this shard, m is
-// stored so that the shard can skip them.
+// that the client has already received. If any of those items may still reach this shard, m
+// is stored so that the shard does not send them again.
 func (s *shard) listWithMark(r *recovery, m recent.Mark) {
 	if r.topic.inFlight(s.number, m.Serial) || m.Seq > 0 || r.topic.isLatest() && r.topic.view.resyncing.Load() > 0 {
 		p := &r.topic.progress[s.number]
@@ -261,8 +261,8 @@ func (s *shard) subscribedFrame(r *recovery, at *clientv1.Position, recovered bo
 		Subscribed: &clientv1.Subscribed{Channel: r.topic.key.channel, Recoverable: true, Position: at, Recovered: recovered, Grant: r.grant}}})
 }
 
-// putExtra queues either all of a recovery's frames or none of them. They may use
-// Config.RecoveryBytes in addition to the outbox limit.
+// putExtra queues either all of a recovery's frames or none of them. The frames may exceed
+// the outbox limit by up to Config.RecoveryBytes.
 func (s *shard) putExtra(c *Conn, frames []*outbox.Frame) (fits bool) {
 	first, err := c.out.PutExtra(frames, s.system.outboxBounds(), s.system.config.RecoveryBytes)
 	if err == outbox.ErrOverflow {

@@ -6,14 +6,14 @@ import (
 )
 
 // needsLogin reports whether a service must authenticate c before its session opens. Until
-// it is authenticated, c does not appear in the journal, the directory or presence lists.
-// Nor does it replace an older connection of its session. Config.ConnectTimeout continues
-// to apply.
+// c is authenticated, it does not appear in the journal, the directory or presence lists,
+// and it does not replace an older connection of its session. Config.ConnectTimeout
+// continues to apply.
 func (c *Conn) needsLogin() bool {
 	return c.user == "" && c.system.router != nil && c.system.router.Authenticates()
 }
 
-// sendChallenge sends the connected message without marking the connection as established.
+// sendChallenge sends the "connected" message without marking the connection as established.
 func (c *Conn) sendChallenge(e session.Challenge) (flush bool) {
 	flush, _ = c.put(c.system.encoder.Message(c.wire, e.Message))
 	return flush

@@ -27,9 +27,9 @@ type SessionInfo struct {
 }
 
 // Sessions returns the matching sessions on this node, sorted by key, and reports whether
-// the result was truncated. A query that names a tenant and either a user or a session is a
-// direct lookup. Any other query scans every connection, which takes about half a second
-// per million connections.
+// the result was truncated. A query that specifies a tenant and either a user or a session
+// is a direct lookup. Any other query scans every connection, which takes about half a
+// second per million connections.
 func (s *System) Sessions(q SessionQuery) (found []SessionInfo, more bool) {
 	for _, c := range s.candidateConns(q) {
 		info, ok := s.describeSession(c, q)
@@ -100,9 +100,9 @@ func (s *System) describeSession(c *Conn, q SessionQuery) (info SessionInfo, ok 
 }
 
 // KickSession permanently ends a session. It closes the session's local connection, if any,
-// with cause.Kicked. For the length of the resume window, this node then rejects attempts
-// to resume the session. KickSession reports whether the session was connected to this
-// node. It may be called from any goroutine.
+// with cause.Kicked. This node then rejects attempts to resume the session until the resume
+// window has passed. KickSession reports whether the session was connected to this node. It
+// may be called from any goroutine.
 func (s *System) KickSession(tenant, session string) (had bool) {
 	c := s.directory.kick(sessionKey{tenant, session}, s.clock.Now())
 	if c != nil {

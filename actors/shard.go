@@ -42,19 +42,20 @@ type (
 	}
 	detach       struct{ conn *Conn }
 	flushRequest struct{ conn *Conn } // the connection's outbox has become non-empty
-	sweep        struct{ now uint32 } // System.millis
+	sweep        struct{ now uint32 } // the now field is the value of System.millis
 	flush        struct{}
 )
 
-// sliceConns is the size of a slice, the group of connections that a shard serves before it
-// handles its next message. A slice takes a few milliseconds if each connection needs a
-// system call. Joins, replies, pings and other channels are handled between slices.
+// sliceConns is the size of a slice, which is the group of connections that a shard
+// processes before it handles its next message. Processing a slice takes a few milliseconds
+// if each connection requires a system call. Joins, replies, pings and other channels are
+// handled between slices.
 const sliceConns = 1024
 
 // Ping frames contain a timestamp, so one frame is reused for at most pingsPerFrame pings.
-// probeRate limits the extra pings per second that a node sends to measure round-trip
-// times. It leaves a margin above the 25 samples per second that are needed to compare two
-// releases.
+// probeRate limits the number of extra pings per second that a node sends to measure
+// round-trip times. The rate is well above the 25 samples per second that are required to
+// compare the latency of two releases.
 const pingsPerFrame, probeRate = 64, 128
 
 // delivery carries a publication or a position notice to the subscribers in a shard.
@@ -66,9 +67,9 @@ type delivery struct {
 }
 
 // shard is the actor that owns the subscriber lists for a subset of the node's connections
-// and fans publications out to them. Writes are coalesced. The first frame of a burst
-// schedules a flush at the end of the shard's mailbox, and later frames accumulate in the
-// outboxes until the flush runs.
+// and fans out publications to those connections. Writes are coalesced. The first frame of
+// a burst adds a flush message to the end of the shard's mailbox, and later frames
+// accumulate in the outboxes until that message is processed.
 type shard struct {
 	// Immutable after newShard.
 	number  int
@@ -84,8 +85,8 @@ type shard struct {
 	actions                 []sweepAction
 	pingFrame               *outbox.Frame                // shared by up to pingsPerFrame pings
 	pings                   int                          // number of pings sent in the current sweep
-	lastSweep               uint32                       // System.millis of the last sweep
-	probeCredit, lastProbed int                          // for probeRTT: connections times elapsed milliseconds, and the last slot probed
+	lastSweep               uint32                       // value of System.millis at the last sweep
+	probeCredit, lastProbed int                          // used by probeRTT: accumulated budget for sending probes, and the table slot probed last
 	burst, burstBytes       int                          // number and size of the publications since the last flush
 	fanouts                 map[*topic]*fanout           // sliced fan-outs in progress
 	recoveries              map[*Conn][]*recovery        // joins that are waiting for the broker
@@ -231,7 +232,7 @@ type tally struct {
 func (s *shard) deliverTo(t *tally, c *Conn) {
 	f := t.frames[c.wire.Index()]
 	if f == nil || t.item != nil && s.alreadyReceived(c, t.topic, t.item) {
-		return // c joined after the publication was encoded, or received it while joining
+		return // c joined after the publication was encoded, or already received the publication while joining
 	}
 	if s.put(c, f) != nil {
 		t.missed++
@@ -252,9 +253,9 @@ func (s *shard) put(c *Conn, f *outbox.Frame) error {
 }
 
 // countBurst adds a publication to the current burst. It flushes early if the burst fills
-// one write or a quarter of an outbox, because a transport with blocking writes needs time
+// one write or a quarter of an outbox, because a transport with blocking writes takes time
 // to empty the outbox. An early flush handles only one slice of connections and leaves the
-// rest to the scheduled flush.
+// remaining connections to the scheduled flush.
 func (s *shard) countBurst(bytes int) {
 	s.burst++
 	s.burstBytes += bytes
@@ -316,8 +317,8 @@ func (s *shard) join(m join) {
 	s.watchIfRequested(m)
 }
 
-// addSubscriber adds c to t's subscribers. c does not receive the publications that were
-// ahead of its join in the shard's mailbox.
+// addSubscriber adds c to t's subscribers. The connection does not receive publications
+// that were queued in the shard's mailbox before its join message.
 func (s *shard) addSubscriber(c *Conn, t *topic) {
 	s.traceMembership(c, t, "subscribed")
 	if f := s.fanouts[t]; f != nil {

@@ -25,8 +25,8 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Deps holds the dependencies of a System. A field is required unless its comment says that
-// it may be nil or explains what happens if it is.
+// Deps holds the dependencies of a System. Every field is required unless its comment
+// states that it may be nil or describes the behavior when it is nil.
 type Deps struct {
 	Broker        ports.Broker
 	Authenticator ports.Authenticator
@@ -42,13 +42,13 @@ type Deps struct {
 	// Journal records when connections open and close. If it is nil, nothing is recorded.
 	Journal ports.Journal
 	// IsHome reports whether the placement ring assigns the given session id to this node.
-	// To create a session, the node generates ids until IsHome accepts one. IsHome must not
-	// block. If it is nil, any id is accepted.
+	// To create a session, the node generates ids until IsHome returns true. IsHome must
+	// not block. If IsHome is nil, any id is accepted.
 	IsHome func(tenant, session string) bool
 	// RejectsResume reports whether to disconnect a resuming client instead of letting it
-	// take over its session. issuedHere is true if this node issued the resume token.
-	// connected is true if the session is currently connected to this node. RejectsResume
-	// must not block. If it is nil, no client is rejected.
+	// take over its session. The issuedHere argument is true if this node issued the resume
+	// token. The connected argument is true if the session is currently connected to this
+	// node. RejectsResume must not block. If it is nil, all clients may resume.
 	RejectsResume func(session string, issuedHere, connected bool) bool
 	// Presence tracks the members of channels. If it is nil, presence commands fail with
 	// error 503.
@@ -57,13 +57,14 @@ type Deps struct {
 	// authorizes connections if Config.ConnectByApp is set. If Decider is nil, these
 	// requests fail with error 503.
 	Decider ports.Decider
-	// Router handles RPCs whose method has a route. If it is nil, all RPCs go to the
-	// Broker.
+	// Router handles RPCs whose method matches a route. If Router is nil, all RPCs are sent
+	// to the Broker.
 	Router ports.Router
-	// Grants lets server-side subscriptions survive reconnects. If it is nil, they end with
-	// the connection.
+	// Grants lets server-side subscriptions survive reconnects. If Grants is nil, these
+	// subscriptions end when the connection closes.
 	Grants ports.Grants
-	// RTT measures the round-trip time of pings. If it is nil, nothing is measured.
+	// RTT measures the round-trip time of pings. If RTT is nil, round-trip times are not
+	// measured.
 	RTT ports.RTTMeter
 	// Dispatch schedules a shard's actor when the actor has messages. It must arrange for
 	// the turn function to be called exactly once, after Dispatch has returned. The
@@ -99,8 +100,8 @@ type System struct {
 	directory      *directory
 	fence          ports.Fence                                           // nil if there are no other nodes
 	unconfirmed    unconfirmedTakeovers                                  // takeovers that other nodes have not confirmed
-	isHome         func(tenant, session string) bool                     // nil is equivalent to always true
-	rejectsResume  func(session string, issuedHere, connected bool) bool // nil is equivalent to always false
+	isHome         func(tenant, session string) bool                     // if nil, every session id is accepted
+	rejectsResume  func(session string, issuedHere, connected bool) bool // if nil, all clients may resume
 	presence       ports.Presence                                        // may be nil
 	journal        ports.Journal                                         // may be nil
 	decider        ports.Decider
@@ -120,13 +121,13 @@ type System struct {
 	next           atomic.Uint32 // round-robin counter for assigning connections to shards
 	lastPanic      atomic.Int64  // Unix second of the last logged panic
 	moving         atomic.Int64  // number of connections that were asked to move
-	stuck          atomic.Int64  // total bytes waiting for full sockets across all outboxes
+	stuck          atomic.Int64  // total bytes queued in all outboxes because their sockets are full
 	backlogLimiter backlogLimiter
 	closing        sync.Once
 
 	// Owned by the caller of Tick.
-	runTime time.Duration // time from start to the last Tick, excluding pauses
-	paused  time.Duration // total duration of the excluded pauses
+	runTime time.Duration // time between startup and the last Tick, excluding pauses
+	paused  time.Duration // total duration of the pauses excluded from runTime
 
 	mu     sync.Mutex
 	random io.Reader  // guarded by mu
@@ -230,7 +231,7 @@ func (s *System) Attach(p AttachParams) *Conn {
 		opened: s.clockMillis() - p.Age.Milliseconds(), session: session.New(s.config.sessions, p.Handshake)}
 	c.session.SwapStateTime(uint32(c.opened))
 	c.seen.Store(s.millis.Load())
-	c.pinged.Store(c.seen.Load() - 1) // differs from seen, so no ping is outstanding
+	c.pinged.Store(c.seen.Load() - 1) // differs from c.seen, which indicates that no ping is outstanding
 	s.alive.Add(1)
 	p.Bind(c)
 	s.recorder.Opened() // must come before attach, because a sweep or a drain can close c once it is attached
@@ -288,8 +289,8 @@ func (s *System) Tick() {
 
 // advanceClock returns the node's running time in milliseconds. A node cannot read from its
 // clients while it is paused, for example by a VM migration or a debugger. If the whole
-// pause were counted, the next timeout sweep would close every connection. A pause
-// therefore counts as at most half of the pong timeout.
+// pause were counted, the next timeout sweep would close every connection. The time counted
+// for a pause is therefore limited to half of the pong timeout.
 func (s *System) advanceClock(sinceStart time.Duration) uint32 {
 	ran := sinceStart - s.paused
 	if pause := ran - s.runTime - s.timeouts.maxTickGap; pause > 0 {
@@ -311,9 +312,9 @@ func (c Config) TickInterval() time.Duration {
 // has maxBacklog messages waiting. To keep publications in order, all calls for one channel
 // must come from the same goroutine. The caller must not modify data afterward.
 //
-// seq is 0 if the channel has no history. Otherwise it must increase with each call, and
-// any missed publications must be reported through Lost. A publication whose seq does not
-// increase is dropped.
+// The seq argument is 0 if the channel does not have history. Otherwise, seq must increase
+// with each call, and any missed publications must be reported by calling Lost. A
+// publication is dropped if its seq is not higher than the previous one.
 func (s *System) Deliver(tenant, channel string, seq uint64, data []byte) {
 	s.DeliverPublication(tenant, &clientv1.Publication{Channel: channel, Seq: seq, Data: data})
 }
@@ -424,8 +425,8 @@ func directMessage(data []byte) *clientv1.ServerMessage {
 }
 
 // sendDirect queues a direct message and reports whether it succeeded. It fails if the
-// connected message has not been sent yet. Flushing is left to the shard, so that a burst
-// needs only one write.
+// "connected" message has not been sent yet. Flushing is left to the shard, so that a burst
+// of messages requires only one write.
 func (s *System) sendDirect(c *Conn, m *clientv1.ServerMessage) bool {
 	if !c.established.Load() || c.out.Sealed() {
 		return false
@@ -457,7 +458,7 @@ type Stats struct {
 	Conns, Sessions, Users, Channels int
 	Actors                           int // connection actors; exceeds Conns only while some are stopping
 	Backlog                          int // publications waiting for shards
-	StuckBytes                       int // bytes waiting for full sockets; see Config.OutboxTotalBytes
+	StuckBytes                       int // bytes queued because sockets are full; see Config.OutboxTotalBytes
 	HotBytes                         int // size of all hot buffers; see Config.HotTotalBytes
 	Moving                           int // connections that were asked to move
 }
@@ -482,9 +483,9 @@ func (s *System) Snapshot() []*Conn {
 	return all
 }
 
-// Close stops the shards after they have processed their queued messages, and then waits
-// for them to exit. A second call waits as well. Before calling Close, close all sockets
-// and stop the broker's deliveries. Messages that arrive later are dropped.
+// Close stops the shards after they have processed their queued messages and waits for them
+// to exit. Any subsequent call also waits. Before calling Close, close all sockets and stop
+// the broker's deliveries. Messages that arrive after Close are dropped.
 func (s *System) Close(ctx context.Context) error {
 	s.closing.Do(func() {
 		for _, sh := range s.shards {
@@ -495,7 +496,7 @@ func (s *System) Close(ctx context.Context) error {
 		select {
 		case <-sh.done:
 		case <-ctx.Done():
-			return fmt.Errorf("actors: shutdown interrupted with %d connections open: %w", s.Conns(), context.Cause(ctx))
+			return fmt.Errorf("actors: shutdown interrupted while %d connections were still open: %w", s.Conns(), context.Cause(ctx))
 		}
 	}
 	s.topics.close()
@@ -520,8 +521,9 @@ func (s *System) newSessionID(tenant string) (id string) {
 }
 
 // randomID returns 128 random bits, encoded as a valid NATS subject token. A leading '-'
-// would be parsed as a command-line flag, so it is replaced with a letter. Generating
-// another id instead would change the ids that a simulator seed produces.
+// would cause the id to be parsed as a command-line flag, so it is replaced with a letter.
+// Generating another id instead would change the ids that the simulator produces for a
+// given seed.
 func (s *System) randomID() string {
 	var id [16]byte
 	s.mu.Lock()

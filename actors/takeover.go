@@ -19,7 +19,7 @@ import (
 // the order of the messages. HandleTakeover may be called from any goroutine.
 func (s *System) HandleTakeover(t ports.Takeover) {
 	if t.Node == s.config.Node || names.CheckTenant(t.Tenant) != nil {
-		return // our own notification, or an invalid tenant
+		return // the notification came from this node, or the tenant is invalid
 	}
 	key := sessionKey{t.Tenant, t.Session}
 	ours, to, owner := s.directory.resolveTakeover(key, takeoverRankOf(t), s.config.Node, s.clock.Now())
@@ -51,10 +51,10 @@ func (s *System) resendTakeovers(now time.Time) {
 	}
 }
 
-// resolveTakeover compares the rank of a remote connection (theirs) with the rank of the
-// session's recorded owner. If the remote connection is newer, it becomes the recorded
-// owner. The conn result is the local connection to fence, or nil. If a node name is
-// returned, that node must be notified that the session belongs to owner.
+// resolveTakeover compares the rank of a remote connection (the theirs argument) with the
+// rank of the session's recorded owner. If the remote connection is newer, it becomes the
+// recorded owner. The conn result is the local connection that lost the session, or nil. If
+// a node name is returned, that node must be notified of the session's owner.
 func (d *directory) resolveTakeover(key sessionKey, theirs takeoverRank, self string, now time.Time) (conn *Conn, to string, owner takeoverRank) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -144,14 +144,15 @@ func (c *Conn) Session() (tenant, session, user string, ok bool) {
 	return c.tenant, s.Session, s.User, ok
 }
 
-// takeoverRank orders the connections of a session across nodes. The latest connection owns
-// the session.
+// takeoverRank orders the connections of a session across nodes. The most recent connection
+// owns the session.
 //
-// The generation alone cannot order them. A client that missed the reply to its connect
-// command retries with the same resume token, so both connections have the same generation.
-// Meanwhile, the first node may not have noticed that its connection is dead. Ranks
-// therefore compare connect times. A connect time is always later than the time in the
-// resume token, so clock skew matters only between connections that used the same token.
+// The generation alone is not enough to order the connections. A client that missed the
+// reply to its connect command retries with the same resume token, so both connections have
+// the same generation. Meanwhile, the first node may not have detected that its connection
+// is dead. Ranks therefore compare connect times. A connect time is always later than the
+// time in the resume token, so clock skew matters only between connections that used the
+// same token.
 type takeoverRank struct {
 	Generation uint64
 	Since      int64 // Unix milliseconds
@@ -163,7 +164,7 @@ func takeoverRankOf(t ports.Takeover) takeoverRank {
 	return takeoverRank{t.Generation, t.Since, t.Node}
 }
 
-// isBelow reports whether other takes precedence over r.
+// isBelow reports whether r has a lower rank than the argument.
 func (r takeoverRank) isBelow(other takeoverRank) bool {
 	return r.Since < other.Since || r.Since == other.Since && r.Node < other.Node
 }

@@ -13,9 +13,9 @@ const (
 	takeoverRetryInterval = 5 * time.Second
 	// maxRetriesPerTick limits the takeovers that are resent to one node in one Tick.
 	maxRetriesPerTick = 4096
-	// maxUnconfirmed limits the number of unconfirmed takeovers for one node. On overflow,
-	// the oldest takeover is discarded. The connection that it would have closed then stays
-	// open until it ends for another reason.
+	// maxUnconfirmed limits the number of unconfirmed takeovers for one node. When the
+	// limit is exceeded, the oldest takeover is discarded. The old connection that the
+	// takeover would have closed then stays open until it ends for another reason.
 	maxUnconfirmed = 1 << 16
 	// takeoverRetryTimeout is how long a takeover is retried.
 	takeoverRetryTimeout = time.Hour
@@ -23,8 +23,8 @@ const (
 
 // unconfirmedTakeovers tracks the takeovers that other nodes have not confirmed, so that
 // they can be resent. NATS may lose a takeover message. Without retries, a client that
-// keeps its old and new sockets open would be served on both indefinitely. A duplicated
-// browser tab is one example.
+// keeps its old and new sockets open would be served on both indefinitely. This can happen
+// when a user duplicates a browser tab, for example.
 type unconfirmedTakeovers struct {
 	mu    sync.Mutex
 	nodes []*nodeQueue // guarded by mu; only non-empty queues

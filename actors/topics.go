@@ -23,9 +23,9 @@ type topic struct {
 	slow   atomic.Uint32 // SlowPolicy
 	sender atomic.Bool   // subscribers see the sender of each publication
 
-	// tail is nil if the channel has no history. Every topic starts with a tail. If the
-	// broker reports that the channel has no history, finishSubscribe removes the tail
-	// before the first join.
+	// tail is nil if the channel does not have history. Every topic starts with a tail. If
+	// the broker reports that the channel does not have history, finishSubscribe removes
+	// the tail before the first subscriber joins.
 	tail atomic.Pointer[recent.Tail]
 	// progress is indexed by shard number. For a channel with history, it is allocated
 	// before the first join.
@@ -45,11 +45,12 @@ type topic struct {
 	ready     bool // the NATS server has registered the subscription
 	waiters   []waiter
 	queued    bool   // the topic is in the linger queue
-	idleSince uint32 // System.millis when the last subscriber left
+	idleSince uint32 // value of System.millis when the last subscriber left
 }
 
-// subscriberList holds a topic's subscribers in one shard. live is len(conns) plus the
-// number of joins in progress. It is written by topic.adjustCount and read by Deliver.
+// subscriberList holds a topic's subscribers in one shard. The live field is len(conns)
+// plus the number of joins in progress. That field is written by topic.adjustCount and read
+// by Deliver.
 type subscriberList struct {
 	conns []*Conn
 	live  atomic.Int32
@@ -124,9 +125,9 @@ func newTopics(broker ports.Broker, hot *recent.Cache, config *settings) *topics
 		lingering: lingerQueue{wait: uint32(config.Linger.Milliseconds()), limit: maxLingering}}
 }
 
-// acquire takes a reference to a channel's topic for c. c receives an Acquired event,
-// possibly before acquire returns. If fresh is true, the topic is new, and the caller must
-// record its reference and then call subscribe.
+// acquire takes a reference to a channel's topic on behalf of c. The connection receives an
+// Acquired event, possibly before acquire returns. If the result named fresh is true, the
+// topic is new, and the caller must record its reference and then call subscribe.
 func (ts *topics) acquire(key channelKey, c *Conn, e session.Acquire) (t *topic, fresh bool) {
 	ts.mu.Lock()
 	t = ts.byKey[key]
@@ -163,9 +164,9 @@ func (ts *topics) subscribe(t *topic) {
 	ts.broker.Subscribe(t.key.tenant, t.key.channel, func(p *clientv1.Position, err error) { ts.finishSubscribe(t, p, err) })
 }
 
-// finishSubscribe handles the result of Broker.Subscribe and notifies all waiters. On
-// failure it removes the topic, so that the next subscriber tries again. If no session
-// needs the topic anymore, it unsubscribes.
+// finishSubscribe handles the result of Broker.Subscribe and notifies all waiting
+// connections. On failure, it removes the topic so that the next subscriber tries again. If
+// the topic is no longer in use, finishSubscribe unsubscribes from the broker.
 func (ts *topics) finishSubscribe(t *topic, p *clientv1.Position, err error) {
 	if tail := t.tail.Load(); err == nil && p != nil {
 		tail.SetStart(p)

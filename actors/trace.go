@@ -17,10 +17,10 @@ func (s *System) isTracing() bool {
 	return s.traces.Load() != nil || s.log.Enabled(context.Background(), slog.LevelDebug)
 }
 
-// trace writes a debug log line about c and sends it to the matching live traces. It is
-// used when a connection is accepted, rejected or closed, and when a command fails. The
-// lines may name channels, but never contain message data or tokens. Only the connection's
-// actor calls it.
+// trace writes a debug log line about c and sends the line to the matching live traces. It
+// is used when a connection is accepted, rejected or closed, and when a command fails. The
+// lines may include channel names, but never message data or tokens. Only the connection's
+// actor calls trace.
 func (c *Conn) trace(msg string, args ...any) {
 	about := []any{"node", c.system.config.Node, "tenant", c.tenant, "session", c.sessionID, "user", c.user}
 	c.system.log.Debug(msg, append(about, args...)...)
@@ -46,8 +46,8 @@ func (c *Conn) traceToken(e session.Verified) {
 	c.trace("token refused", "remote", c.session.Handshake().Remote, "refresh", e.Refresh, "err", e.Err)
 }
 
-// commandSource returns an event that identifies the commands that may get a reply when e
-// is handled. Opened and Decided events complete queued commands. The session discards
+// commandSource returns an event that identifies the commands that may receive a reply when
+// e is handled. Opened and Decided events complete queued commands. The session discards
 // those commands as it handles the event, so they must be captured in advance.
 func (c *Conn) commandSource(e session.Event) session.Event {
 	switch e := e.(type) {

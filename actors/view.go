@@ -18,9 +18,9 @@ const (
 	// subscribe command that needs a new view fails with error 503.
 	maxViews = 1000
 	// A view's subscribers receive a position update after their filter has excluded
-	// maxSkipped consecutive publications. They also receive one if the filter has excluded
-	// every publication for maxSkipTime milliseconds. This limits how much history must be
-	// read when they reconnect.
+	// maxSkipped consecutive publications. They also receive an update if the filter has
+	// excluded every publication for maxSkipTime milliseconds. These updates limit how much
+	// history must be read when the subscribers reconnect.
 	maxSkipped  = 100
 	maxSkipTime = 10_000
 )
@@ -36,7 +36,7 @@ type view struct {
 
 	// Owned by the goroutine that calls Deliver.
 	skipped    int    // publications excluded since the last message to the subscribers
-	lastSent   uint32 // System.millis of that message
+	lastSent   uint32 // value of System.millis when the last message was sent to the subscribers
 	completeTo uint64 // during a resync, the subscribers have received all matching publications up to this seq
 
 	resyncing atomic.Int32 // number of shards that have not yet processed a resync
@@ -131,9 +131,10 @@ func (t *topic) subscribersIn(shard int) int {
 	return n
 }
 
-// viewsFor returns the views that should receive d. A publication goes to the views whose
-// filters match its tags. A notice of lost publications goes to all views except those with
-// recover:latest, which are sent the newest publication instead (see resyncLatest).
+// viewsFor returns the views that should receive d. A publication is sent to the views
+// whose filters match its tags. A notice of lost publications is sent to all views except
+// those that use recover:latest. Those views receive the newest publication instead (see
+// resyncLatest).
 func (s *System) viewsFor(d *delivery, m *clientv1.ServerMessage) (views []*topic) {
 	if m.GetPublication() != nil {
 		return s.matchingViews(d.topic, d.item, m.GetPublication().GetTags())
@@ -164,8 +165,8 @@ func (s *System) matchingViews(t *topic, it *recent.Item, all map[string]string)
 		if it != nil {
 			it.Filtered.Add(uint32(v.subscribers()))
 		}
-		// A position update must not overtake the publication that a resync is searching
-		// for.
+		// A position update must not be sent ahead of the publication that a resync is
+		// still searching for.
 		if v.view.skipped++; it != nil && v.view.resyncing.Load() == 0 && (v.view.skipped >= maxSkipped || now-v.view.lastSent >= maxSkipTime) {
 			v.view.skipped, v.view.lastSent = 0, now
 			s.sendPosition(v, it, &clientv1.Position{Incarnation: it.Tail.SnapshotSince(nil).Position.GetIncarnation(), Seq: it.Seq})
@@ -204,8 +205,8 @@ type newestResult struct {
 	err     error
 }
 
-// joinAtLatest starts a subscription at the channel's newest publication. A client that
-// already has that publication receives only later ones.
+// joinAtLatest starts a subscription at the channel's newest publication. If the client has
+// already received that publication, it receives only subsequent publications.
 func (s *shard) joinAtLatest(r *recovery) {
 	if r.topic.filter() != nil {
 		s.joinAtMatch(r)
@@ -312,7 +313,7 @@ func (s *System) resyncLatest(v *topic, loss *recent.Item) {
 	v.view.resyncing.Add(int32(len(s.shards)))
 	s.broker.History(v.key.tenant, newestQuery(v.key), func(h *clientv1.History, err error) {
 		d := &delivery{topic: v, item: loss, notice: true}
-		if err != nil { // report the gap, because the next publication may not come soon
+		if err != nil { // report the gap now, because the next publication may be a long time away
 			d.frames = s.positionFrames(v, loss.Position, false)
 		} else if it, _ := loss.Tail.SeedNewest(h, s.millis.Load(), true); it != nil { // nil if the channel is empty or a newer publication exists
 			d.item, d.notice = it, false

@@ -67,8 +67,8 @@ func (m *Mailbox[E]) Post(e E, actor Actor[E]) {
 	} else {
 		m.inbox.push(e)
 	}
-	// Check again, because an event may have arrived between the moment when run found the
-	// inbox empty and the moment when the running flag was cleared.
+	// Check the inbox again, because an event may have arrived after the run method found
+	// the inbox empty but before the running flag was cleared.
 	for !m.inbox.empty() && m.running.CompareAndSwap(false, true) {
 		var none E
 		m.run(none, false, actor)

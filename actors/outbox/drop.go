@@ -34,8 +34,9 @@ func (o *Outbox) PutDropping(f *Frame, b Bounds) (first bool, lost Losses, err e
 	return false, lost, ErrOverflow
 }
 
-// DropLossy drops every frame whose policy allows it, except frames that are being written.
-// It returns the number of bytes freed and the number of bytes still queued.
+// DropLossy drops every frame whose policy allows dropping, except frames that are
+// currently being written. It returns the number of bytes freed and the number of bytes
+// still queued.
 func (o *Outbox) DropLossy() (lost Losses, freed, left int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -51,8 +52,8 @@ func (o *Outbox) DropLossy() (lost Losses, freed, left int) {
 	return lost, before - int(o.bytes), int(o.bytes)
 }
 
-// Stuck returns the number of bytes that are waiting for a full socket, as reported to
-// Bounds.Meter. It returns 0 for a sealed outbox, whose connection is already closing.
+// Stuck returns the number of bytes that are queued because the socket is full, as reported
+// to Bounds.Meter. It returns 0 for a sealed outbox, whose connection is already closing.
 func (o *Outbox) Stuck() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -63,8 +64,8 @@ func (o *Outbox) Stuck() int {
 }
 
 // conflate drops each SlowConflate publication that is followed by a newer publication on
-// the same channel. next, if not nil, counts as the newest frame. The queue may end up
-// empty, so the caller must either add a frame or call finishRemoval.
+// the same channel. If the next argument is not nil, it is treated as the newest frame. The
+// queue may end up empty, so the caller must either add a frame or call finishRemoval.
 func (o *Outbox) conflate(next *Frame) (dropped int) {
 	newest := make(map[any]bool)
 	if next != nil && next.Slow == session.SlowConflate {
@@ -81,7 +82,7 @@ func (o *Outbox) conflate(next *Frame) (dropped int) {
 }
 
 // dropOldest drops SlowDropOldest publications, oldest first, until it has freed the given
-// number of bytes. It drops nothing if it cannot free that many.
+// number of bytes. If it cannot free that many bytes, it does not drop anything.
 func (o *Outbox) dropOldest(bytes int) (dropped int) {
 	q := o.queue
 	end, freed := q.firstUnstarted(), 0
@@ -107,10 +108,10 @@ func (o *Outbox) droppableBytes() (bytes int) {
 	return bytes
 }
 
-// dropFrames removes the frames for which shouldDrop returns true. It considers only the
-// frames before index end that no writer has started on, and visits them from newest to
-// oldest. The remaining frames are shifted toward that index, so the cost does not depend
-// on the number of frames after it.
+// dropFrames removes the frames for which shouldDrop returns true. It considers only
+// unwritten frames before the given end index and visits them from newest to oldest. The
+// remaining frames are shifted toward that index, so the cost does not depend on the number
+// of frames after the index.
 func (o *Outbox) dropFrames(end int, shouldDrop func(*Frame) bool) (dropped int) {
 	q := o.queue
 	unstarted, to := q.firstUnstarted(), end

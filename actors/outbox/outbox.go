@@ -34,12 +34,13 @@ var (
 	ErrSealed   = errors.New("outbox: close frame already queued")
 )
 
-// errDropped is returned by PutDropping if the channel's policy dropped the new frame
-// itself.
+// errDropped is returned by PutDropping if the new frame itself was dropped under the
+// channel's policy.
 var errDropped = errors.New("outbox: publication dropped for a slow client")
 
-// frameQueue holds the frames of a non-empty Outbox. The first offset bytes of the head
-// frame have already been written. Queues are pooled, and an idle Outbox has none.
+// frameQueue holds the frames of a non-empty Outbox. The offset field is the number of
+// bytes of the first frame that have already been written. Queues are pooled, and an idle
+// Outbox does not have one.
 type frameQueue struct {
 	frames  []*Frame
 	head    int // index of the first frame that is not fully written
@@ -48,8 +49,8 @@ type frameQueue struct {
 	lossy   int  // number of queued frames whose policy allows dropping them
 	full    bool // a write was incomplete because the socket was full
 
-	meter      *atomic.Int64 // the node's total of bytes waiting for full sockets, or nil
-	metered    int32         // this queue's contribution to meter
+	meter      *atomic.Int64 // node-wide count of bytes queued for full sockets, or nil
+	metered    int32         // number of bytes that this queue has added to the meter field
 	extraBytes int32         // unwritten bytes from PutExtra, which are exempt from the limit
 }
 
@@ -69,10 +70,10 @@ type Outbox struct {
 	queue     *frameQueue // guarded by mu; nil when empty
 }
 
-// Put queues f. If first is true, the outbox was empty and the caller must flush the
-// socket. If f would take the outbox over limitBytes, Put queues nothing and returns
-// ErrOverflow. The caller must then deal with the slow client. An empty outbox accepts a
-// frame of any size.
+// Put queues f. If the result named first is true, the outbox was empty and the caller must
+// flush the socket. If f would cause the outbox to exceed limitBytes, Put returns
+// ErrOverflow without queuing it. The caller must then handle the slow client. An empty
+// outbox accepts a frame of any size.
 func (o *Outbox) Put(f *Frame, limitBytes int) (first bool, err error) {
 	return o.TryPut(f, Bounds{Bytes: limitBytes})
 }
@@ -80,11 +81,11 @@ func (o *Outbox) Put(f *Frame, limitBytes int) (first bool, err error) {
 // Bounds holds the size limit of an outbox, along with a counter that all outboxes share.
 type Bounds struct {
 	Bytes int           // limit for one outbox
-	Meter *atomic.Int64 // total bytes waiting for full sockets across all outboxes; may be nil
+	Meter *atomic.Int64 // total bytes queued in all outboxes because their sockets are full; may be nil
 }
 
-// TryPut is like Put, but also updates b.Meter with the bytes that are waiting for a full
-// socket.
+// TryPut is like Put, but also updates b.Meter with the number of bytes that are queued
+// because the socket is full.
 func (o *Outbox) TryPut(f *Frame, b Bounds) (first bool, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -167,8 +168,9 @@ func (q *frameQueue) append(f *Frame) {
 
 // Seal queues the final frames regardless of the limit and makes the outbox reject all
 // later frames. If discard is true, Seal first drops the queued frames, except those that
-// are being written. Without this, a slow client would never receive the close frame. Seal
-// returns the number of dropped frames. Later calls do nothing.
+// are being written. Dropping them is necessary because a slow client would otherwise never
+// receive the close frame. Seal returns the number of dropped frames. Subsequent calls have
+// no effect.
 func (o *Outbox) Seal(discard bool, last ...*Frame) (dropped int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -198,7 +200,7 @@ func (o *Outbox) discard() (dropped int) {
 	return dropped
 }
 
-// firstUnstarted returns the index of the first frame that no writer has started on.
+// firstUnstarted returns the index of the first frame for which writing has not begun.
 // Earlier frames cannot be dropped.
 func (q *frameQueue) firstUnstarted() int {
 	if q.offset > 0 && q.writing == 0 {
@@ -255,10 +257,10 @@ type Writer interface {
 	WriteBatch(bufs [][]byte) (n int, err error)
 }
 
-// Drain writes frames to w until the outbox is empty or a write is incomplete. In the
-// latter case blocked is true, and the caller must call Drain again when the socket becomes
-// writable. Any goroutine may call Drain. It holds the lock while writing, so frames are
-// never interleaved.
+// Drain writes frames to w until the outbox is empty or a write is incomplete. After an
+// incomplete write, Drain returns blocked == true, and the caller must call it again when
+// the socket becomes writable. Any goroutine may call Drain. It holds the lock while
+// writing, so frames are never interleaved.
 func (o *Outbox) Drain(w Writer) (blocked bool, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -395,9 +397,9 @@ func (o *Outbox) WhileOpen(f func()) {
 	}
 }
 
-// reportStuck updates the node's meter with the number of bytes in this queue that are
-// waiting for a full socket. The number is zero until a write stalls, so clients that keep
-// up cause no atomic operations.
+// reportStuck updates the node-wide counter with the number of bytes that are in this queue
+// because the socket is full. The number is zero until a write stalls, so clients that keep
+// up do not incur any atomic operations.
 func (q *frameQueue) reportStuck(bytes int32) {
 	if q.meter != nil && bytes != q.metered {
 		q.meter.Add(int64(bytes - q.metered))

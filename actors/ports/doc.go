@@ -1,4 +1,5 @@
-// Package ports defines the interfaces that package actors depends on: the message broker,
-// the session journal, the socket transport, the backend's hooks and others. Other packages
-// implement them, so package actors contains no networking code.
+// Package ports defines the interfaces that package actors depends on, including the
+// message broker, the session journal, the socket transport and the backend's hooks. Other
+// packages implement these interfaces, so package actors does not contain any networking
+// code.
 package ports

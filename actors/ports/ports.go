@@ -14,47 +14,47 @@ import (
 type Broker interface {
 	// Subscribe subscribes the node to a channel, whose publications then arrive through
 	// System.Deliver. The ready callback is called exactly once, on any goroutine, possibly
-	// before Subscribe returns. A nil error means that the NATS server has registered the
-	// subscription, so no later publication will be missed.
+	// before Subscribe returns. A nil error guarantees that the NATS server has registered
+	// the subscription, so no later publication will be missed.
 	//
-	// p is nil if the channel has no history. Otherwise live delivery starts immediately
-	// after p. Publications up to p.Seq may still arrive, before or after ready is called,
-	// and can be ignored. Later publications arrive without gaps, unless System.Lost
-	// reports a gap first. The callback must not modify p.
+	// The position p is nil if the channel does not have history. Otherwise, live delivery
+	// starts immediately after p. Publications up to p.Seq may still arrive, before or
+	// after the callback runs, and can be ignored. Later publications arrive without gaps,
+	// unless System.Lost reports a gap first. The callback must not modify p.
 	Subscribe(tenant, channel string, ready func(p *clientv1.Position, err error))
 	// Unsubscribe releases a subscription. It is called exactly once for each Subscribe
 	// that succeeded.
 	Unsubscribe(tenant, channel string)
 	// Fetch reads the publications that follow the given position, in order. The result may
-	// stop short of the newest publication. However, it extends at least to the last
-	// publication that was passed to System.Deliver before the call. done is called exactly
-	// once, on any goroutine, possibly before Fetch returns. pubs may be shared with other
-	// callers.
+	// not include the newest publication. However, it extends at least to the last
+	// publication that was passed to System.Deliver before the call. The done callback is
+	// called exactly once, on any goroutine, possibly before Fetch returns. The pubs slice
+	// may be shared with other callers.
 	//
-	// recovered is false if the broker cannot prove that the result is complete. This
-	// happens if the position has been trimmed from the history, belongs to another epoch
-	// or lies past the end. An error is a StatusError with code 503, which means that the
-	// request can be retried later.
+	// The recovered argument is false if the broker cannot prove that the result is
+	// complete. This happens if the position has been trimmed from the history, belongs to
+	// another epoch or lies past the end. Any error is a StatusError with code 503, which
+	// indicates that the request can be retried later.
 	Fetch(tenant, channel string, since *clientv1.Position, done func(pubs []*clientv1.Publication, recovered bool, err error))
 	// History reads one page of a channel's history. The session has already validated q,
-	// whose limit is between 1 and 1000. done is called exactly once, on any goroutine,
-	// possibly before History returns. h may be shared with other callers. The error is a
-	// StatusError with code 404 if the channel has no history, or 503 if the request can be
-	// retried later.
+	// whose limit is between 1 and 1000. The done callback is called exactly once, on any
+	// goroutine, possibly before History returns. The page h may be shared with other
+	// callers. Any error is a StatusError with code 404 if the channel does not have
+	// history, or code 503 if the request can be retried later.
 	History(tenant string, q *clientv1.GetHistory, done func(h *clientv1.History, err error))
 	// PublishChannel sends a publication to all subscribers of its channel. The
-	// publication's sender is nil if subscribers may not see who published it. Its
+	// publication's sender is nil if the sender must be hidden from subscribers. Its
 	// traceparent is empty if there is no trace. The data is copied.
 	//
-	// done is called exactly once. If the channel has history, done is called on any
-	// goroutine after the JetStream stream has stored the publication. Otherwise it is
-	// called before PublishChannel returns.
+	// The done callback is called exactly once. If the channel has history, the callback
+	// runs on any goroutine after the JetStream stream has stored the publication.
+	// Otherwise, it runs before PublishChannel returns.
 	PublishChannel(tenant string, p *clientv1.Publication, done func(err error))
-	// PublishApp sends a client's publication to the backend. done is called exactly once,
-	// on any goroutine. It receives an error if no backend is subscribed.
+	// PublishApp sends a client's publication to the backend. The done callback is called
+	// exactly once, on any goroutine. It receives an error if no backend is subscribed.
 	PublishApp(tenant string, p *clientv1.Publication, session string, done func(err error))
-	// Request calls a method of a backend service. done is called exactly once, on any
-	// goroutine, with the response or an error (see StatusError).
+	// Request calls a method of a backend service. The done callback is called exactly
+	// once, on any goroutine, with the response or an error (see StatusError).
 	Request(tenant, method, user, session, path, trace string, data []byte, done func([]byte, error))
 }
 
@@ -68,9 +68,9 @@ type Fence interface {
 	Takeover(to string, t Takeover)
 	// CheckSession checks whether the session is connected to the given node or was
 	// connected to it within the resume window. The implementation calls
-	// System.HasRecentSession on that node. done is called exactly once, on any goroutine,
-	// possibly before the method returns. If the node does not respond, done receives the
-	// value of ifSilent.
+	// System.HasRecentSession on that node. The done callback is called exactly once, on
+	// any goroutine, possibly before CheckSession returns. If the node does not respond,
+	// the callback receives the value of ifSilent.
 	CheckSession(node, tenant, session string, ifSilent bool, done func(known bool))
 }
 
@@ -84,11 +84,11 @@ type Takeover struct {
 
 // Journal records when the connections of a session open and close.
 type Journal interface {
-	// Open records a new connection. It must not block. done is called exactly once, on any
-	// goroutine, possibly before Open returns. A nil error allows the node to send the
-	// connected message to the client. A non-nil error rejects the connection (see
-	// StatusError). Open returns the handle to pass to Closed, or nil if there is nothing
-	// to close.
+	// Open records a new connection. It must not block. The done callback is called exactly
+	// once, on any goroutine, possibly before Open returns. A nil error allows the node to
+	// send the "connected" message to the client. A non-nil error rejects the connection
+	// (see StatusError). Open returns the handle to pass to Closed, or nil if there is
+	// nothing to close.
 	Open(o OpenRecord, done func(err error)) JournalHandle
 	// Closed records the end of a connection. It is called once for each non-nil handle. It
 	// returns the traceparent of the connection's trace, or "" if there is none.
@@ -107,7 +107,7 @@ type SessionRef struct {
 // Key returns "tenant/session", the sort key of session listings.
 func (s SessionRef) Key() string { return s.Tenant + "/" + s.Session }
 
-// CloseRecord describes a closed connection to the Journal.
+// CloseRecord is the Journal's record of a closed connection.
 type CloseRecord struct {
 	SessionRef
 	Claims []byte // as in OpenRecord, but from the most recent token
@@ -117,8 +117,8 @@ type CloseRecord struct {
 	Lived  time.Duration
 }
 
-// OpenRecord describes a new connection to the Journal, before the client receives the
-// connected message.
+// OpenRecord is the Journal's record of a new connection. It is created before the client
+// receives the "connected" message.
 type OpenRecord struct {
 	SessionRef
 	Claims                    []byte // JSON object with the user's claims to pass to the backend, or nil
@@ -142,16 +142,17 @@ type (
 	StatusError = session.StatusError
 )
 
-// Authenticator verifies tokens. Verify never blocks and calls done exactly once. It calls
-// done synchronously if the signing key is available, and otherwise later on another
-// goroutine.
+// Authenticator verifies tokens. Verify never blocks, and it calls the done callback
+// exactly once. The callback runs synchronously if the signing key is available. Otherwise,
+// it runs later on another goroutine.
 type Authenticator interface {
 	Verify(tenant, token string, done func(Identity, error))
 }
 
 // Decider delegates authorization decisions to the backend's hooks. Its methods must not
-// block. Each method calls done exactly once, on any goroutine, possibly before returning.
-// An error rejects the client or its command (see StatusError).
+// block. Each method calls its done callback exactly once, on any goroutine, possibly
+// before returning. Passing an error to the callback rejects the client or its command (see
+// StatusError).
 type Decider interface {
 	// Connect authorizes a client that is connecting or has sent a new token.
 	Connect(l LoginRequest, done func(Identity, error))
@@ -160,7 +161,8 @@ type Decider interface {
 	Decide(q DecisionRequest, done func(data []byte, err error))
 }
 
-// LoginRequest describes a connecting client to the Decider.
+// LoginRequest contains the information about a connecting client that is passed to the
+// Decider.
 type LoginRequest struct {
 	Tenant string
 	Handshake
@@ -168,19 +170,19 @@ type LoginRequest struct {
 	Trace                     string   // the client's traceparent, if any
 	Refresh                   bool     // true if a connected client has sent a new token
 	Renewal                   bool     // true if the node is repeating the request because the login is about to expire
-	Identity                  Identity // the token's identity; zero if the client sent no token
+	Identity                  Identity // the identity from the token; zero if the client did not send a token
 }
 
 // DecisionRequest describes a client command that the backend must authorize.
 type DecisionRequest struct {
 	Tenant, Session, User string
 	Claims                []byte // the user's public claims
-	Path                  string // Handshake.Path
+	Path                  string // copied from Handshake.Path
 	Trace                 string // the publication's traceparent, if any
 	Subscribe             bool   // true for subscribe, false for publish
 	Channel               string
 	Data                  []byte // the publication's data
-	Required              bool   // true if the hook is the destination, so a hook outage must fail the command
+	Required              bool   // true if the hook is the publication's destination, so the command must fail if the hook is unavailable
 }
 
 // Transport is the socket side of a connection. The I/O engine implements it. Its methods
@@ -204,7 +206,7 @@ type RTTMeter interface {
 	Leave(group uint16)
 	// Ping returns a ping frame that contains the current time.
 	Ping() *outbox.Frame
-	// Pong records the response to a ping. payload is valid only during the call.
+	// Pong records the response to a ping. The payload is valid only during the call.
 	Pong(group uint16, payload []byte)
 }
 
@@ -235,19 +237,19 @@ type ResumeState struct {
 	Generation            uint64    // the session's next connection gets a higher generation
 	Node                  string    // the issuing node, which is notified of a takeover; empty if unknown
 	Issued                time.Time // connect time, to the millisecond; the next connection is ordered after it
-	Stale                 bool      // set by Open if the token is older than the resume window
-	CheckIssuer           bool      // set by Open if the token is stale but Node may still have the session
-	MustConfirm           bool      // set by Open, along with CheckIssuer, if the token must be rejected when Node does not respond
+	Stale                 bool      // set by the Open method if the token is older than the resume window
+	CheckIssuer           bool      // set by the Open method if the token is stale but the issuing node may still have a record of the session
+	MustConfirm           bool      // set along with CheckIssuer if the token must be rejected when the issuing node does not respond
 }
 
 // Presence tracks the members of each channel across all nodes. It is used only for
 // channels whose rule enables presence. Every method returns immediately and must not block
 // on the network. presence.Service implements it.
 type Presence interface {
-	// Enter adds a session to the members of a channel. If channel is empty, it adds the
-	// session to the user's list of sessions instead. generation identifies the connection.
-	// claims is a JSON object with the user's public claims, or nil. Calling Enter again
-	// with the same generation updates the claims.
+	// Enter adds a session to the members of a channel. If channel is empty, Enter adds the
+	// session to the user's list of sessions instead. The generation identifies the
+	// connection. The claims argument is a JSON object with the user's public claims, or
+	// nil. Calling Enter again with the same generation updates the claims.
 	Enter(tenant, channel, session, user string, claims []byte, generation uint64)
 	// Leave undoes Enter. It does nothing if there was no matching Enter. forGood is true
 	// if the session left deliberately, and false if it lost its connection and may resume.
@@ -257,10 +259,10 @@ type Presence interface {
 	Watch(tenant, channel string)
 	Unwatch(tenant, channel string)
 	// Members reads the beginning of a channel's member list, which is ordered by session
-	// id. It also reads the total number of members. done is called once, and its error may
-	// be a StatusError. For a given channel, done and PresenceChanged are never called
-	// concurrently. The list reflects exactly the changes that were reported before done
-	// was called.
+	// id. It also reads the total number of members. The done callback is called once, and
+	// its error may be a StatusError. For a given channel, the callback and PresenceChanged
+	// are never called concurrently. The list reflects exactly the changes that were
+	// reported before the callback was called.
 	Members(tenant, channel string, done func(members []*clientv1.Member, total int, err error))
 }
 
@@ -292,8 +294,8 @@ type Clock interface {
 // use. Package edge/observe/metrics implements it.
 type Recorder interface {
 	Opened()
-	// Closed records the end of a connection. trace is the traceparent that Journal.Closed
-	// returned.
+	// Closed records the end of a connection. The trace argument is the traceparent that
+	// Journal.Closed returned.
 	Closed(c cause.Code, end cause.End, lived time.Duration, trace string)
 	// Entered records a state change and the time that the connection spent in the previous
 	// state.

@@ -8,9 +8,9 @@ type Router interface {
 	// Call starts an RPC. If the method has no route, Call does nothing and returns false.
 	Call(c Call) bool
 	// ControlStream applies flow control to a connection's streaming RPC. It allows the
-	// service to send the given number of additional responses. If end is true, it cancels
-	// the RPC, and only the final response follows. It does nothing if the RPC has already
-	// ended.
+	// service to send the given number of additional responses. If the end argument is
+	// true, ControlStream cancels the RPC, and only the final response follows. The call
+	// has no effect if the RPC has already ended.
 	ControlStream(conn any, id uint32, messages int, end bool)
 	// EndStreams ends all of a connection's streaming RPCs with the given StatusError and
 	// returns their ids. Unary calls continue.
@@ -28,13 +28,13 @@ type Call struct {
 	ID                    uint32
 	Tenant, Session, User string
 	Method                string
-	Path                  string // Handshake.Path
+	Path                  string // copied from Handshake.Path
 	Trace                 string // the client's traceparent, if any
 	Claims                []byte // the user's claims to pass to the backend, or nil
 	Data                  []byte
 	// Unauthenticated is true if no service has authenticated the connection yet. The
-	// Router must then reject every call that does not go to an authenticating route, even
-	// a call whose method has no route.
+	// Router must then reject every call except calls to a route that authenticates
+	// clients. This includes calls whose method does not match any route.
 	Unauthenticated bool
 	// Stream is the initial number of responses that the client will accept, or 0 for a
 	// unary call.

@@ -14,7 +14,7 @@ type LiveTrace struct {
 // TraceEvent is an event in a live trace of a client or a channel.
 type TraceEvent struct {
 	SessionRef        // the client; zero for an event about a whole channel
-	Channel    string // empty if the event involves no channel
+	Channel    string // empty if the event does not involve a channel
 	Kind       string // for example "subscribed"
 	Detail     string // human-readable description
 	Seq        uint64 // sequence number of the publication, if the channel has history

@@ -47,9 +47,9 @@ type Config struct {
 	MaxRPCInFlight int
 	// RateMessages and RateBurst limit the commands, pings and pongs that a connection may
 	// send. RateMessages is the sustained number per second. Its default is 100, and 0
-	// means no limit. RateBurst is the burst size, 200 by default. Commands over the limit
-	// fail with error 429. A client that exceeds the limit by another RateBurst commands is
-	// disconnected with cause.RateLimited.
+	// disables the limit. RateBurst is the burst size, which is 200 by default. Commands
+	// over the limit fail with error 429. A client that exceeds the limit by another
+	// RateBurst commands is disconnected with cause.RateLimited.
 	//
 	// Subscription-related commands have a separate allowance of 4*MaxChannels commands,
 	// which refills in one minute.
@@ -83,8 +83,8 @@ const (
 	MaxInterval = time.Hour
 )
 
-// Check returns the name, the value and the valid range of the first invalid field. field
-// is empty if the configuration is valid.
+// Check returns the name, value and valid range of the first invalid field. The name is
+// empty if the configuration is valid.
 func (c Config) Check() (field string, value any, want string) {
 	switch {
 	case c.Node == "":

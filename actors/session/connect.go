@@ -20,8 +20,8 @@ const (
 	maxQueued = codec.MaxMessagesPerFrame
 )
 
-// transient holds state that a session needs only while it is connecting or waiting for
-// backend decisions.
+// transient holds state that a session uses only while it is connecting or waiting for the
+// backend to authorize commands.
 type transient struct {
 	// Used until the session is open.
 	handshake Handshake
@@ -39,13 +39,13 @@ type transient struct {
 func (s *Session) connect(m *clientv1.ClientMessage, out []Effect) []Effect {
 	id, c := m.Id, m.GetConnect()
 	if s.phase != phaseNew {
-		return append(out, errorReply(id, 409, "already connected", false))
+		return append(out, errorReply(id, 409, "this connection has already sent a \"connect\" command", false))
 	}
 	if len(c.ClientName) > maxClientName || len(c.ClientVersion) > maxClientName {
-		return append(out, errorReply(id, 400, "client_name and client_version must be at most 64 bytes", false))
+		return append(out, errorReply(id, 400, "\"client_name\" and \"client_version\" must each be at most 64 bytes long", false))
 	}
 	if !isPlainText(c.ClientName) || !isPlainText(c.ClientVersion) {
-		return append(out, errorReply(id, 400, "client_name and client_version must not contain control characters", false))
+		return append(out, errorReply(id, 400, "\"client_name\" and \"client_version\" must not contain control characters", false))
 	}
 	s.phase, s.transient.connect = phaseVerifying, c
 	header := s.transient.handshake.Header
@@ -133,11 +133,12 @@ func (s *Session) rejectConnect(code cause.Code, id uint32, err error, out []Eff
 	return s.close(code, s.config.RetryAfter, append(out, reply))
 }
 
-// refresh starts verifying a new token. Only one refresh may be in progress, because two
-// could complete out of order and leave the older token in effect.
+// refresh starts verifying a new token. Only one refresh may be in progress at a time,
+// because concurrent refreshes could complete out of order and leave the older token in
+// effect.
 func (s *Session) refresh(id uint32, token string, out []Effect) []Effect {
 	if s.refreshing {
-		return append(out, errorReply(id, 429, "another refresh is already in progress", true))
+		return append(out, errorReply(id, 429, "another token refresh is already in progress", true))
 	}
 	s.refreshing = true
 	return append(out, Authenticate{ID: id, Token: token, Refresh: true})

@@ -17,8 +17,8 @@ type pendingDecision struct {
 	publish   Publish
 	decision  *Decided // nil until the decision arrives
 	// withdrawn is set if the client received a reply before the decision arrived. The
-	// backend is still processing the request, so the request counts against the limit
-	// until the backend responds.
+	// backend is still processing the request, so the request counts toward the limit on
+	// pending decisions until the backend responds.
 	withdrawn bool
 }
 
@@ -55,8 +55,8 @@ func (s *Session) handleDecided(e Decided, out []Effect) []Effect {
 	return s.runDecided(out)
 }
 
-// runDecided executes pending commands in order, and stops at the first one that has no
-// decision yet.
+// runDecided executes pending commands in order. It stops at the first command that is
+// still waiting for a decision.
 func (s *Session) runDecided(out []Effect) []Effect {
 	for {
 		i := slices.IndexFunc(s.transient.decisions, func(q pendingDecision) bool { return !q.withdrawn })
@@ -96,7 +96,7 @@ func (s *Session) applyDecision(q pendingDecision, out []Effect) []Effect {
 	}
 	rule, known := s.config.rule(q.channel)
 	if !known {
-		return append(out, errorReply(q.id, 404, "unknown channel", false))
+		return append(out, s.rejectUnknownChannel(q.id, q.channel))
 	}
 	if reply, rejected := s.rejectSubscribe(q.id, q.channel, rule); rejected {
 		return append(out, reply)
@@ -118,7 +118,7 @@ func (s *Session) findPendingSubscribe(channel string) int {
 func (s *Session) withdrawSubscribe(id uint32, channel string, out []Effect) []Effect {
 	i := s.findPendingSubscribe(channel)
 	if i < 0 {
-		return append(out, errorReply(id, 404, "not subscribed", false))
+		return append(out, errorReply(id, 404, "not subscribed to this channel", false))
 	}
 	out = append(out, errorReply(s.transient.decisions[i].id, 409, UnsubscribedEarly, false),
 		Reply{&clientv1.ServerMessage{Id: id, Body: &clientv1.ServerMessage_Unsubscribed{Unsubscribed: &clientv1.Unsubscribed{Channel: channel}}}})

@@ -2,8 +2,8 @@
 // machine. Session.Step takes an Event and returns the Effects that the caller must
 // perform. Package actors performs them and passes the results back as new events.
 //
-// The package uses no clock, goroutines or I/O. It is tested by the scripts in
-// testdata/scripts and by FuzzSession.
+// The package does not use a clock, goroutines or I/O. It is tested by the scripts
+// in testdata/scripts and by FuzzSession.
 //
 // # Terms
 //

@@ -21,8 +21,8 @@ type (
 	LargeReply struct{ Message *clientv1.ServerMessage }
 	// Pong responds to a ping frame.
 	Pong struct{ Payload []byte }
-	// Authenticate verifies a token. Token is empty if the client sent none. The result is
-	// a Verified event.
+	// Authenticate verifies a token. Token is empty if the client did not send one. The
+	// result is a Verified event.
 	Authenticate struct {
 		ID      uint32
 		Token   string
@@ -55,7 +55,7 @@ type (
 		Channel   string
 		User      string
 		Claims    []byte // the user's public claims
-		Path      string // Handshake.Path
+		Path      string // copied from Handshake.Path
 		Trace     string // the publication's traceparent, if any
 		Data      []byte // the publication's data
 		Grant     string // grant from an earlier server-side subscription, if any
@@ -74,8 +74,8 @@ type (
 	// Release undoes an Acquire, even if the Acquire failed.
 	Release struct{ Channel string }
 	// Join adds the connection to a channel's subscribers. The shard replies to the command
-	// with a subscribed message before it sends any publication. On failure, the result is
-	// a JoinFailed event.
+	// with a "subscribed" message before it sends any publication. On failure, the result
+	// is a JoinFailed event.
 	Join struct {
 		Channel   string
 		Attempt   uint32
@@ -88,7 +88,7 @@ type (
 		ByServer, ByLogin bool
 	}
 	// Leave removes the connection from a channel's subscribers. The shard replies to the
-	// command with an unsubscribed message after the last publication.
+	// command with an "unsubscribed" message after the last publication.
 	Leave struct {
 		Channel string
 		ID      uint32
@@ -128,7 +128,7 @@ type (
 	Request struct {
 		ID     uint32
 		Method string
-		Path   string // Handshake.Path
+		Path   string // copied from Handshake.Path
 		Trace  string // the client's traceparent, if any
 		Data   []byte
 		Stream uint32 // initial number of responses allowed; 0 for a unary call
@@ -163,7 +163,7 @@ type (
 		End      cause.End
 		Socket   uint64   // copied from SocketClosed
 		Channels []string // channels that were acquired and not yet released
-		Present  []string // the subset of Channels in whose presence lists the session appears
+		Present  []string // the channels in which the session is listed as a presence member
 	}
 )
 

@@ -108,10 +108,10 @@ type (
 	// Fenced reports that a newer connection, on this node or another, has taken over the
 	// session.
 	Fenced struct{}
-	// SocketClosed is the final event, sent when the engine has finished with the socket.
-	// Code is the client's close code, or cause.PeerLost if the client sent no close frame.
-	// In that case End describes how the socket ended. Socket is the kernel's id for the
-	// socket, or 0.
+	// SocketClosed is the final event, sent when the I/O engine has finished with the
+	// socket. Code is the client's close code, or cause.PeerLost if the client did not send
+	// a close frame. In the latter case, End describes how the socket was closed. Socket is
+	// the kernel's id for the socket, or 0.
 	SocketClosed struct {
 		Code   cause.Code
 		End    cause.End
@@ -140,7 +140,7 @@ func (SocketClosed) event() {}
 // value selects all of them.
 type Selection struct {
 	Filter *tags.Filter // nil matches every publication
-	Latest bool         // start with the newest publication and skip older missed ones
+	Latest bool         // start with the newest publication and skip older missed publications
 }
 
 // Identity describes the bearer of a verified token.

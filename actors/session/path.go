@@ -24,8 +24,8 @@ type pathSettings struct {
 }
 
 // withPaths builds the settings for each entry in Config.Paths. A session points either to
-// one of these shared values or to the default settings, so paths need no extra memory per
-// connection.
+// one of these shared values or to the default settings, so paths do not require any extra
+// memory per connection.
 func (s *Settings) withPaths() *Settings {
 	for _, p := range s.Paths {
 		c := s.Config
@@ -60,8 +60,8 @@ func (s *Settings) forPath(path string) *Settings {
 			}
 		}
 	}
-	// The entry node accepted this path, but this node has no entry for it. Allow no
-	// channels.
+	// The node that accepted the socket allows this path, but this node's configuration
+	// does not list it. Deny access to all channels.
 	c := s.Config
 	c.Paths = nil
 	return NewSettings(c, func(string) (Rule, bool) { return Rule{}, false }, s.degraded)

@@ -16,7 +16,8 @@ func (s *Session) spendBytes(now time.Time, bytes int) bool {
 
 // setupCommands is the number of commands per channel that are exempt from the message rate
 // limit. A reconnecting client immediately sends three commands for each of its channels:
-// subscribe, presence and history. The fourth command lets it unsubscribe again.
+// subscribe, presence and history. The fourth command allows the client to unsubscribe
+// later.
 const setupCommands = 4
 
 // spendSetup charges a subscription-related command to the separate allowance for such
@@ -31,10 +32,10 @@ func (s *Session) spendSetup(now time.Time, m *clientv1.ClientMessage) bool {
 	return false
 }
 
-// spendMessage charges one message to the rate limit and reports whether the message is
-// allowed. It also reduces the strikes, which are penalty points for rejected messages. If
-// the client has paused long enough to refill its token bucket, all strikes are cleared.
-// Otherwise each allowed message cancels the strikes of one rejected message.
+// spendMessage counts one message against the rate limit and reports whether the message is
+// allowed. It also reduces the client's strikes, which are penalty points for rejected
+// messages. If the client has paused long enough to refill its token bucket, all strikes
+// are cleared. Otherwise, each allowed message cancels the strikes of one rejected message.
 func (s *Session) spendMessage(now time.Time) bool {
 	paused := s.messages.isFull(now)
 	ok := s.messages.spend(now, 1, s.config.RateMessages, s.config.RateBurst)
@@ -67,19 +68,19 @@ func (s *Session) strikeWeight(now time.Time) uint32 {
 }
 
 // rejectOverRate rejects a command that exceeds the rate limit. It closes the connection
-// once the client has exceeded the limit by RateBurst commands. During noticeTime it
-// tolerates three times as many, because a reconnecting client immediately sends everything
-// that it queued while offline.
+// once the client has exceeded the limit by RateBurst commands. During the noticeTime grace
+// period, it tolerates three times as many commands, because a reconnecting client
+// immediately sends everything that it queued while offline.
 func (s *Session) rejectOverRate(now time.Time, id uint32, out []Effect) []Effect {
 	if s.warnedAt == 0 {
 		if s.warnedAt = uint16(now.Unix()); s.warnedAt == 0 {
-			s.warnedAt-- // 0 means that the client was never warned
+			s.warnedAt-- // 0 is reserved for a client that has never been warned
 		}
 	}
 	if s.strikes += s.strikeWeight(now); int(s.strikes) > fullWeight*max(s.config.RateBurst, 1) {
 		return s.close(cause.RateLimited, s.config.RetryAfter, out)
 	}
-	return append(out, errorReply(id, 429, "too many messages: slow down", true))
+	return append(out, errorReply(id, 429, "too many messages; reduce the rate at which you send them", true))
 }
 
 // bucket is a token bucket that uses the generic cell rate algorithm (ITU-T I.371). Its
@@ -110,8 +111,8 @@ func (b *bucket) spend(now time.Time, n, perSecond, burst int) bool {
 func (b *bucket) isFull(now time.Time) bool { return b.fullAt <= now.UnixNano() }
 
 // allowance is a 4-byte token bucket for infrequent commands. It stores the time at which
-// it will be full again, in Unix milliseconds truncated to 32 bits. Its capacity is at most
-// 60,000 commands.
+// the bucket will be full again, in Unix milliseconds truncated to 32 bits. Its capacity is
+// at most 60,000 commands.
 type allowance uint32
 
 // allowanceTime is how long an empty allowance takes to refill.

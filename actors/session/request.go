@@ -20,9 +20,9 @@ func (s *Session) publish(m *clientv1.ClientMessage, out []Effect) []Effect {
 	rule, known := s.config.rule(channel)
 	switch {
 	case !known:
-		return append(out, errorReply(id, 404, "unknown channel", false))
+		return append(out, s.rejectUnknownChannel(id, channel))
 	case rule.Publish != ByApp && !rule.Publish.permits(s.publishGrants(), channel):
-		return append(out, rule.Publish.deny(id, "publishing to"))
+		return append(out, rule.Publish.deny(id, "publishing to", channel, "hw.pub"))
 	case len(p.GetTags()) > 0 && !rule.Tags:
 		return append(out, errorReply(id, 403, "the channel's rule does not allow clients to set tags", false))
 	case codec.IsTooDeep(p.GetData()):
@@ -46,7 +46,7 @@ func (s *Session) publish(m *clientv1.ClientMessage, out []Effect) []Effect {
 
 // tooDeep rejects data that is nested too deeply for some JSON parsers.
 func tooDeep(id uint32) Reply {
-	return errorReply(id, 400, fmt.Sprintf("data is nested deeper than %d levels", codec.MaxDataDepth), false)
+	return errorReply(id, 400, fmt.Sprintf("\"data\" must not be nested more than %d levels deep", codec.MaxDataDepth), false)
 }
 
 func (s *Session) handlePublished(e Published, out []Effect) []Effect {
@@ -118,17 +118,17 @@ func (s *Session) history(id uint32, q *clientv1.GetHistory, out []Effect) []Eff
 	rule, known := s.config.rule(channel)
 	switch {
 	case len(q.GetSince().GetIncarnation()) > maxEpoch:
-		return append(out, errorReply(id, 400, "since.incarnation must be at most 64 bytes", false))
+		return append(out, errorReply(id, 400, "\"since.incarnation\" must be at most 64 bytes long", false))
 	case len(q.GetBefore().GetIncarnation()) > maxEpoch:
-		return append(out, errorReply(id, 400, "before.incarnation must be at most 64 bytes", false))
+		return append(out, errorReply(id, 400, "\"before.incarnation\" must be at most 64 bytes long", false))
 	case q.GetSince() != nil && q.GetBefore() != nil:
-		return append(out, errorReply(id, 400, "since and before cannot be combined", false))
+		return append(out, errorReply(id, 400, "\"since\" and \"before\" cannot be used together", false))
 	case q.GetSince() != nil && q.GetNewest():
-		return append(out, errorReply(id, 400, "since and newest cannot be combined", false))
+		return append(out, errorReply(id, 400, "\"since\" and \"newest\" cannot be used together", false))
 	case !known:
-		return append(out, errorReply(id, 404, "unknown channel", false))
+		return append(out, s.rejectUnknownChannel(id, channel))
 	case !s.mayRead(rule, channel):
-		return append(out, rule.Subscribe.deny(id, "reading the history of"))
+		return append(out, rule.Subscribe.deny(id, "reading the history of", channel, "hw.sub"))
 	case s.isBusy():
 		return append(out, s.rejectBusy(id))
 	}

@@ -18,7 +18,7 @@ import (
 // The session remains in phaseVerifying until Opened.
 type (
 	// Reserved is the result of Open if a service must authenticate the connection. It
-	// holds the values for the connected message.
+	// holds the values for the "connected" message.
 	Reserved struct {
 		Open                 Open
 		Session, ResumeToken string
@@ -31,7 +31,7 @@ type (
 		Response Responded
 		User     string // empty if the service returned no user id
 	}
-	// Challenge sends the connected message to a client that has not logged in yet.
+	// Challenge sends the "connected" message to a client that has not logged in yet.
 	Challenge struct{ Message *clientv1.ServerMessage }
 	// Register completes an Open with the user id that the service returned. The result is
 	// an Opened event.
@@ -99,7 +99,7 @@ func (s *Session) handleAccepted(e Accepted, out []Effect) []Effect {
 		return append(out, Register{Open: open, Resumed: l.reserved.Resumed, From: l.reserved.From})
 	}
 	if e.User != "" && e.User != s.user {
-		e.Response.Err = status.Permanent(status.Forbidden, "the service authenticated a different user; reconnect to switch users")
+		e.Response.Err = status.Permanent(status.Forbidden, "the service authenticated a different user than this session's user; reconnect to switch users")
 		return s.close(cause.BadToken, 0, s.handleResponded(e.Response, out))
 	}
 	return s.handleResponded(e.Response, out)

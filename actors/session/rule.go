@@ -1,6 +1,10 @@
 package session
 
-import "hawser/proto/names"
+import (
+	"fmt"
+
+	"hawser/proto/names"
+)
 
 // Rule defines the permissions and features of the channels that match Pattern. The first
 // matching rule applies. Commands for a channel that matches no rule fail with error 404.
@@ -13,7 +17,7 @@ type Rule struct {
 	Degraded    Degraded    // how to treat commands while the node is degraded
 	History     bool        // publications are stored, so a history outage (DegradedHistory) affects the channel
 	Presence    bool        // members are tracked and visible to clients that may subscribe
-	Sender      bool        // subscribers see who sent each publication
+	Sender      bool        // subscribers can see the sender of each publication
 	Tags        bool        // clients may attach tags to their publications
 	Bytes       bool        // JSON clients always receive the data as bytes
 }
@@ -35,8 +39,8 @@ type Access uint8
 const (
 	Refuse  Access = iota // no client
 	Allow                 // every connected client
-	ByToken               // clients whose token grants the channel
-	ByApp                 // clients that the backend authorizes; it is consulted for each command
+	ByToken               // clients whose token grants access to the channel
+	ByApp                 // clients that the backend authorizes; the backend is called for each command
 )
 
 // Destination specifies where a client's publication is sent.
@@ -96,14 +100,25 @@ func (a Access) permits(patterns []string, channel string) bool {
 
 // deny returns the error reply for a command that the access level does not permit. The
 // message includes the reason, so that a developer can see whether to change the rule or
-// the token.
-func (a Access) deny(id uint32, command string) Reply {
-	reason := "the channel's rule denies it to all clients"
+// the token. The claim argument is the token claim that could grant access.
+func (a Access) deny(id uint32, command, channel, claim string) Reply {
+	reason := "the channel's rule denies access to all clients"
 	switch a {
 	case ByToken:
-		reason = "the token does not grant it"
+		reason = "the token does not grant access; check its " + claim + " claim"
 	case ByApp:
-		reason = "you must subscribe first, because the backend authorizes access"
+		reason = "subscribe to the channel first, so that the backend can authorize access"
 	}
-	return errorReply(id, 403, command+" this channel is not allowed: "+reason, false)
+	return errorReply(id, 403, fmt.Sprintf("%s channel %q is not allowed: %s", command, channel, reason), false)
+}
+
+// rejectUnknownChannel returns the error reply for a channel that does not match any rule.
+// A Path hides the rules of the channels that it excludes, so a client that connected to
+// a path is told about both possible reasons.
+func (s *Session) rejectUnknownChannel(id uint32, channel string) Reply {
+	format := "unknown channel: no channel rule matches %q; add a rule to the server's channels setting"
+	if s.path() != "" {
+		format = "unknown channel: no channel rule matches %q, or the channel is not allowed on this URL path; check the server's channels and paths settings"
+	}
+	return errorReply(id, 404, fmt.Sprintf(format, channel), false)
 }

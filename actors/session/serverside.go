@@ -47,8 +47,8 @@ func (ChangeDone) effect()       {}
 var ErrSessionGone = status.Permanent(status.NotFound, "the session is no longer connected to this node")
 
 var (
-	errNotSubscribed = status.Permanent(status.NotFound, "the session is not subscribed")
-	errSubscribing   = status.Temporary(status.Conflict, "the client's own subscribe request for this channel is in progress; try again")
+	errNotSubscribed = status.Permanent(status.NotFound, "the session is not subscribed to this channel")
+	errSubscribing   = status.Temporary(status.Conflict, "the client is already in the process of subscribing to this channel; try again")
 	// errUnsubscribedEarly and errUnsubscribedByServer are sent to clients.
 	errUnsubscribedEarly    = status.Permanent(status.Conflict, UnsubscribedEarly)
 	errUnsubscribedByServer = status.Permanent(status.Forbidden, "the application has ended the subscription")

@@ -35,15 +35,15 @@ type Session struct {
 
 	moving     bool      // the client must move to another node
 	invited    bool      // the client was invited to move but may stay
-	superseded bool      // the client has moved; only work in progress is completed
+	superseded bool      // the client has moved to a newer connection; this one only completes work in progress
 	byLogin    bool      // the connect hook approved this connection
-	warnedAt   uint16    // when the first 429 since the client's last pause was sent, in truncated Unix seconds; 0 if none
+	warnedAt   uint16    // Unix seconds (truncated) of the first 429 error since the client last paused; 0 if there was none
 	group      uint16    // see Handshake.Group
 	setup      allowance // rate limit for subscription-related commands
-	stateTime  uint32    // see SwapStateTime
+	stateTime  uint32    // when the current state was entered; see SwapStateTime
 
 	user      string
-	claims    *claims // nil if there are no claims and no path
+	claims    *claims // nil if the session has neither claims nor a URL path suffix
 	subs      []subscription
 	transient *transient // nil when unused, to keep idle sessions small
 
@@ -54,7 +54,7 @@ type Session struct {
 type claims struct {
 	subscribe, publish []string // channel patterns that the token grants
 	public             []byte   // JSON object that other clients may see
-	path               string   // Handshake.Path
+	path               string   // copied from Handshake.Path
 }
 
 // Handshake holds the information from the client's HTTP request.
@@ -180,14 +180,14 @@ func (s *Session) runCommand(m *clientv1.ClientMessage, out []Effect) []Effect {
 	}
 	switch {
 	case s.phase == phaseNew:
-		return s.close(cause.BadRequest, 0, append(out, errorReply(m.Id, 400, "connect must be the first command", false)))
+		return s.close(cause.BadRequest, 0, append(out, errorReply(m.Id, 400, "the first command must be \"connect\"", false)))
 	case s.awaitsLogin():
 		if !allowedBeforeLogin(m) {
 			return append(out, errorReplyFor(m.Id, ErrUnauthenticated))
 		}
 	case s.phase == phaseVerifying:
 		if len(s.transient.queued) == maxQueued {
-			return append(out, errorReply(m.Id, 429, "too many commands sent before the connection was established", true))
+			return append(out, errorReply(m.Id, 429, "too many commands were sent before the connection was established", true))
 		}
 		s.transient.queued = append(s.transient.queued, m)
 		return out
@@ -219,10 +219,10 @@ func (s *Session) runCommand(m *clientv1.ClientMessage, out []Effect) []Effect {
 }
 
 // rejectSuperseded rejects a command on a connection whose session has moved to a newer
-// connection. Unlike a 409 from a service, the error is temporary. The command was not
-// executed, so the client resends it on the newer connection.
+// connection. Unlike a 409 error from a service, this error is temporary. The command was
+// not executed, so the client resends it on the newer connection.
 func rejectSuperseded(id uint32) Reply {
-	return errorReply(id, 409, "this session has moved to its newer connection", true)
+	return errorReply(id, 409, "this session has moved to a newer connection", true)
 }
 
 // move forwards a move request to the client, replacing any earlier request. It does
@@ -244,10 +244,10 @@ func (s *Session) move(e Move, out []Effect) []Effect {
 // has accepted an invitation to move.
 const InviteGracePeriod = 10 * time.Second
 
-// handleFenced handles a takeover by a newer connection. If this connection is moving, it
-// stays open, because the newer connection may not have subscribed yet. It keeps delivering
-// publications until the client closes it or its deadline passes. A connection that is not
-// moving is closed.
+// handleFenced handles a takeover by a newer connection. If the client is moving, the old
+// connection stays open, because the newer connection may not have subscribed yet. The old
+// connection keeps delivering publications until the client closes it or its deadline
+// passes. If the client is not moving, the old connection is closed.
 func (s *Session) handleFenced(out []Effect) []Effect {
 	if s.invited && !s.moving {
 		s.moving = true

@@ -12,13 +12,13 @@ import (
 // subscription is a session's subscription to one channel.
 type subscription struct {
 	channel string
-	attempt uint32 // matches an Acquired event to its Acquire
+	attempt uint32 // used to match an Acquired event with the corresponding Acquire effect
 	id      uint32 // id of the client's command
 	joined  bool   // false until the broker subscription is ready
 	present bool   // the channel's rule enables presence
 	watch   bool   // the client requested join and leave events
-	// byServer is true if the backend created the subscription. In that case id is the
-	// ticket of the ServerSubscribe event.
+	// byServer is true if the backend created the subscription. In that case, the id field
+	// contains the ticket of the ServerSubscribe event.
 	byServer bool
 }
 
@@ -38,7 +38,7 @@ func (s *Session) subscribe(id uint32, m *clientv1.Subscribe, out []Effect) []Ef
 		return append(out, errorReply(id, 400, err.Error(), false))
 	}
 	if len(m.GetSince().GetIncarnation()) > maxEpoch {
-		return append(out, errorReply(id, 400, "since.incarnation must be at most 64 bytes", false))
+		return append(out, errorReply(id, 400, "\"since.incarnation\" must be at most 64 bytes long", false))
 	}
 	selection, err := parseSelection(m)
 	if err != nil {
@@ -46,14 +46,14 @@ func (s *Session) subscribe(id uint32, m *clientv1.Subscribe, out []Effect) []Ef
 	}
 	rule, known := s.config.rule(channel)
 	if !known {
-		return append(out, errorReply(id, 404, "unknown channel", false))
+		return append(out, s.rejectUnknownChannel(id, channel))
 	}
 	if i := s.findSubscription(channel); i >= 0 && s.subs[i].byServer {
 		return s.adoptSubscription(i, id, m, selection, rule, out)
 	}
 	granted := rule.Subscribe.permits(s.subscribeGrants(), channel) || s.transient != nil && slices.Contains(s.transient.channels, channel)
 	if !granted && rule.Subscribe != ByApp && m.GetGrant() == "" {
-		return append(out, rule.Subscribe.deny(id, "subscribing to"))
+		return append(out, rule.Subscribe.deny(id, "subscribing to", channel, "hw.sub"))
 	}
 	if reply, rejected := s.rejectSubscribe(id, channel, rule); rejected {
 		return append(out, reply)
@@ -64,12 +64,12 @@ func (s *Session) subscribe(id uint32, m *clientv1.Subscribe, out []Effect) []Ef
 	return s.startSubscription(id, m, selection, rule, out)
 }
 
-// rejectSubscribe checks whether anything other than missing permissions prevents a
-// subscription. If so, it returns the error reply and true.
+// rejectSubscribe checks whether a subscription must be rejected for a reason other than
+// missing permissions. If so, it returns the error reply and true.
 func (s *Session) rejectSubscribe(id uint32, channel string, rule Rule) (reply Reply, ok bool) {
 	switch {
 	case s.findSubscription(channel) >= 0 || s.findPendingSubscribe(channel) >= 0:
-		return errorReply(id, 409, "already subscribed", false), true
+		return errorReply(id, 409, "already subscribed to this channel", false), true
 	case len(s.subs) >= s.config.MaxChannels:
 		return errorReply(id, 429, fmt.Sprintf("too many subscriptions (limit %d per connection)", s.config.MaxChannels), false), true
 	}
@@ -80,7 +80,7 @@ func (s *Session) rejectSubscribe(id uint32, channel string, rule Rule) (reply R
 // returns them as a Selection.
 func parseSelection(m *clientv1.Subscribe) (w Selection, err error) {
 	if how := m.GetRecover(); how != "" && how != latest {
-		return w, fmt.Errorf("invalid recover value %s: must be %s or empty", names.Clip(how), latest)
+		return w, fmt.Errorf("invalid \"recover\" value %q: must be %q or empty", names.Clip(how), latest)
 	}
 	w.Latest = m.GetRecover() == latest
 	w.Filter, err = tags.Compile(m.GetFilter())
@@ -152,9 +152,9 @@ func (s *Session) unsubscribe(id uint32, channel string, out []Effect) []Effect 
 	return sub.leavePresence(append(out, Leave{Channel: sub.channel, ID: id}, Release{sub.channel}))
 }
 
-// mayRead reports whether the client may read the channel's history and presence. This is
-// allowed if the client is subscribed, or if the channel's rule or the client's token would
-// allow it to subscribe.
+// mayRead reports whether the client may read the channel's history and presence. Reading
+// is allowed if the client is subscribed, or if the channel's rule or the client's token
+// would allow the client to subscribe.
 func (s *Session) mayRead(rule Rule, channel string) bool {
 	return rule.Subscribe.permits(s.subscribeGrants(), channel) || s.findSubscription(channel) >= 0
 }
@@ -214,11 +214,11 @@ func (s *Session) presence(id uint32, m *clientv1.GetPresence, out []Effect) []E
 	rule, known := s.config.rule(channel)
 	switch {
 	case !known:
-		return append(out, errorReply(id, 404, "unknown channel", false))
+		return append(out, s.rejectUnknownChannel(id, channel))
 	case !rule.Presence:
 		return append(out, errorReply(id, 403, "presence is not enabled for this channel", false))
 	case !s.mayRead(rule, channel):
-		return append(out, rule.Subscribe.deny(id, "reading the presence of"))
+		return append(out, rule.Subscribe.deny(id, "reading the presence of", channel, "hw.sub"))
 	case int(s.presenceInFlight) >= max(s.config.MaxRPCInFlight, s.config.MaxChannels): // a reconnecting client queries all its channels in one burst
 		return append(out, errorReply(id, 429, "too many presence commands in flight", true))
 	}

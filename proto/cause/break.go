@@ -33,14 +33,14 @@ type Breaking struct {
 // Breaks describes every Break, in numeric order.
 var Breaks = [...]Breaking{
 	{BreakNone, "none", EndUnknown, "No TCP failure was observed."},
-	{BreakReset, "reset", EndReset, "The node received a TCP reset from the client's side."},
-	{BreakResetLater, "reset_after_close", EndUnknown, "The node received a TCP reset after it had closed the socket. The last data that it sent may have been lost."},
+	{BreakReset, "reset", EndReset, "The node received a TCP reset from the client or from a device in between."},
+	{BreakResetLater, "reset_after_close", EndUnknown, "The node received a TCP reset after it had closed the socket. The last data that the node sent may have been lost."},
 	{BreakUnread, "unread", EndUnknown, "The node closed the socket with unread data from the client, so its kernel sent a TCP reset. The last data that the node sent may have been lost."},
 	{BreakAborted, "aborted", EndUnknown, "The node's kernel aborted the connection with a TCP reset."},
 	{BreakLateData, "late_data", EndUnknown, "The client sent data after the node had closed the socket, so the node's kernel responded with a TCP reset."},
 	{BreakMemory, "memory", EndUnknown, "The node's kernel ran out of memory for the connection and sent a TCP reset. Check net.ipv4.tcp_mem and tcp_max_orphans."},
 	{BreakUnacked, "unacked", EndUnacked, "The TCP connection timed out because sent data was not acknowledged."},
-	{BreakKeepalive, "keepalive", EndKeepalive, "The TCP connection timed out because keepalive probes got no response."},
+	{BreakKeepalive, "keepalive", EndKeepalive, "The TCP connection timed out because keepalive probes went unanswered."},
 	{BreakUnreachable, "unreachable", EndUnreachable, "The TCP connection failed because the client became unreachable."},
 	{BreakDestroyed, "destroyed", EndDestroyed, "An administrator destroyed the socket on the node's host, for example with ss -K."},
 }

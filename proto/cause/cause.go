@@ -74,9 +74,9 @@ type Cause struct {
 	Sentence string // human-readable description and remedy
 }
 
-// Table lists the causes that a client can see, plus NodeLost, sorted by code. It is
-// incomplete, because the length of an array is part of its type and cannot change. Use All
-// to get every cause.
+// Table lists the causes that a client can see, plus NodeLost, sorted by code. The list is
+// incomplete because the length of an array is part of its type, so adding entries would
+// break compatibility. Use All to get every cause.
 var Table = [...]Cause{
 	{ClientClosed, "client_closed", Client, Stop, true, "The client closed the connection normally."},
 	{ClientGone, "client_gone", Client, Retry, true, "The page was closed or the app was suspended. The client reconnects when it is active again."},
@@ -89,18 +89,18 @@ var Table = [...]Cause{
 	{Internal, "internal", Server, Retry, true, "An internal server error occurred. See the node's log for details."},
 	{Shutdown, "shutdown", Server, Retry, true, "The node is shutting down. Reconnect after the suggested delay."},
 	{Overload, "overload", Server, Retry, true, "The node is overloaded or temporarily unable to authenticate the client. Reconnect after the suggested delay."},
-	{BadToken, "bad_token", Server, Token, true, "The token is missing, invalid, expired or for another tenant, or the backend rejected the login. Get new credentials."},
+	{BadToken, "bad_token", Server, Token, true, "The token is missing, invalid, expired or issued for another tenant, or the backend rejected the login. Obtain new credentials."},
 	{Moved, "moved", Server, Retry, true, "The session has moved to another node. Reconnect to the URL in the disconnect message, or to the configured URL."},
-	{BadRequest, "bad_request", Server, Stop, true, "A message could not be decoded, or the first command was not connect. Fix the client."},
+	{BadRequest, "bad_request", Server, Stop, true, "A message could not be decoded, or the first command was not \"connect\". Fix the client."},
 	{TokenExpired, "token_expired", Server, Token, true, "The token expired while the client was connected. Refresh tokens before they expire, or reconnect with a new token."},
-	{Forbidden, "forbidden", Server, Stop, true, "The client is not allowed to connect."},
+	{Forbidden, "forbidden", Server, Stop, true, "The client is not allowed to connect. If the reason is \"origin\", edge.origins does not allow the page, and the client keeps retrying instead of stopping."},
 	{PongTimeout, "pong_timeout", Server, Retry, true, "The client did not respond to a ping within edge.pong_timeout. It may have crashed, been suspended or lost its network."},
 	{Replaced, "replaced", Server, Stop, true, "A newer connection resumed the session and replaced this connection."},
 	{Kicked, "kicked", Server, Stop, true, "An operator or the backend ended the session."},
 	{SlowConsumer, "slow_consumer", Server, Retry, true, "The client read too slowly, so its send queue exceeded edge.outbox_bytes."},
 	{RateLimited, "rate_limited", Server, Retry, true, "The client kept exceeding the edge.rate_messages limit after receiving 429 errors."},
-	{SessionLimit, "session_limit", Server, Stop, true, "The user exceeded auth.max_sessions_per_user, and this was the oldest session. Reconnecting ends another of the user's sessions."},
-	{ConnectTimeout, "connect_timeout", Server, Retry, true, "The client did not send connect, or complete a required login, within edge.connect_timeout."},
+	{SessionLimit, "session_limit", Server, Stop, true, "The user exceeded auth.max_sessions_per_user, and this was the user's oldest session. Reconnecting will end another of the user's sessions."},
+	{ConnectTimeout, "connect_timeout", Server, Retry, true, "The client did not send the \"connect\" command or complete a required login within edge.connect_timeout."},
 	{NodeLost, "node_lost", Network, Retry, false, "The node crashed, hung or lost contact with the cluster. Another node recorded the disconnect, so the connection may have lasted longer than reported."},
 }
 

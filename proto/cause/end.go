@@ -36,11 +36,11 @@ type Ending struct {
 var Ends = [...]Ending{
 	{EndUnknown, "unknown", false, "It is not known how the connection ended."},
 	{EndClose, "client_close", false, "The client sent a close frame."},
-	{EndFIN, "client_fin", true, "The client closed the TCP connection without a close frame. Its process exited or was killed, or a load balancer closed the connection."},
+	{EndFIN, "client_fin", true, "The client closed the TCP connection without sending a close frame. The client process exited or was killed, or a load balancer closed the connection."},
 	{EndReset, "client_reset", true, "The node received a TCP reset. The client aborted the connection, or a firewall or NAT device dropped it."},
-	{EndUnacked, "unacked", true, "Sent data was not acknowledged. The client's device or network went offline."},
-	{EndKeepalive, "keepalive", true, "TCP keepalive probes got no response. The client's device or network went offline."},
-	{EndSilence, "silence", true, "The client's device acknowledged the data, but the program did not respond in time. It was hung, asleep or stopped."},
+	{EndUnacked, "unacked", true, "The client did not acknowledge the data sent to it. The client's device or network went offline."},
+	{EndKeepalive, "keepalive", true, "TCP keepalive probes went unanswered. The client's device or network went offline."},
+	{EndSilence, "silence", true, "The client's device acknowledged the data, but the client application did not respond in time. The application was hung, suspended or stopped."},
 	{EndUnreachable, "unreachable", true, "A router or the node's host reported that the client was unreachable."},
 	{EndNode, "node", false, "The node closed the connection. The close cause gives the reason."},
 	{EndOperator, "operator", false, "An operator or the backend ended the connection."},
@@ -64,9 +64,9 @@ func (e End) Of() Ending { return Ends[EndNumber(uint32(e))] }
 // String returns the name of e.
 func (e End) String() string { return e.Of().Name }
 
-// ClosedBy returns the End for a connection that the node closed with code c. The saw
-// argument is the End that was observed on the socket. If the client stopped sending or
-// reading, that argument distinguishes a network failure from an unresponsive program.
+// ClosedBy returns the End for a connection that the node closed with code c. The argument
+// is the End that was observed on the socket. If the client stopped sending or reading, the
+// argument distinguishes a network failure from an unresponsive application.
 func (c Code) ClosedBy(saw End) End {
 	switch c {
 	case Kicked:

@@ -17,8 +17,8 @@ const Prefix = "Hw-Claim-"
 // Header is a claim in header form.
 type Header struct{ Name, Value string }
 
-// Object returns the claims as a value to embed in JSON. It returns nil if they are empty
-// or invalid.
+// Object returns the claims as a value that can be embedded in JSON. It returns nil if the
+// claims are empty or invalid.
 func Object(object []byte) json.RawMessage {
 	if len(object) == 0 || !json.Valid(object) { // the claims may come from a node that runs another version of hawser
 		return nil

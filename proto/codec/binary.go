@@ -190,12 +190,12 @@ func decodeRecords[M proto.Message](frame []byte, kindOf func(M) byte, alloc fun
 	var out []M
 	for len(frame) > 0 {
 		if len(out) == MaxMessagesPerFrame {
-			return nil, malformed("more than %d messages in a frame", MaxMessagesPerFrame)
+			return nil, malformed("the frame contains more than %d messages", MaxMessagesPerFrame)
 		}
 		kind := frame[0]
 		size, n := binary.Uvarint(frame[1:])
 		if n <= 0 || size > uint64(len(frame)-1-n) {
-			return nil, malformed("record %d: length exceeds the frame", len(out))
+			return nil, malformed("record %d: the record's length extends past the end of the frame", len(out))
 		}
 		m := alloc()
 		body := frame[1+n:][:size]

@@ -56,8 +56,8 @@ func Parse(subprotocol string) (Protocol, bool) {
 	return 0, false
 }
 
-// MaxMessagesPerFrame limits the number of messages in a frame, and therefore the work that
-// one frame can cause.
+// MaxMessagesPerFrame limits the number of messages in a frame, which bounds the work
+// required to process one frame.
 const MaxMessagesPerFrame = 128
 
 // ErrMalformed is wrapped by every decoding error. The server responds to it by closing the

@@ -29,8 +29,8 @@ func DecodeCommands(p Protocol, frame []byte) (commands []*clientv1.ClientMessag
 		if reason == nil {
 			return j.proto()
 		}
-		// An error response requires a valid id. A stream command cannot get an error
-		// response at all, because it shares its id with a running RPC. The client would
+		// An error response requires a valid id. A "stream" command can never receive an
+		// error response, because it shares its id with a running RPC. The client would
 		// treat that RPC as failed.
 		var head struct {
 			ID     uint32          `json:"id"`
@@ -52,7 +52,7 @@ func DecodeCommands(p Protocol, frame []byte) (commands []*clientv1.ClientMessag
 // explainValue rewrites an encoding/json error in terms of JSON types instead of Go types.
 func explainValue(err error) error {
 	if _, ok := errors.AsType[base64.CorruptInputError](err); ok {
-		return errors.New("data_base64 must be a string in padded base64")
+		return errors.New("data_base64 must be a base64-encoded string with padding")
 	}
 	mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err)
 	if !ok {
@@ -67,7 +67,7 @@ func explainValue(err error) error {
 	case reflect.Uint32, reflect.Uint64:
 		want = fmt.Sprintf("a non-negative integer of at most %d bits", mismatch.Type.Bits())
 	case reflect.Slice, reflect.Uint8:
-		want = "a string in padded base64"
+		want = "a base64-encoded string with padding"
 	}
 	return fmt.Errorf("%s must be %s", strings.Replace(mismatch.Field, ".payload", "", 1), want)
 }

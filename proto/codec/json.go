@@ -160,7 +160,7 @@ func (j *jsonClient) proto() (*clientv1.ClientMessage, error) {
 		m.Body = &clientv1.ClientMessage_Stream{Stream: &clientv1.Stream{Messages: j.Stream.Messages, End: j.Stream.End}}
 	}
 	if bodies > 1 {
-		return nil, malformed("one object contains %d commands; send them as an array instead", bodies)
+		return nil, malformed("a single JSON object contains %d commands; send multiple commands as an array of objects", bodies)
 	}
 	return m, nil
 }
@@ -360,7 +360,7 @@ func decodeJSON[M any](frame []byte, one func([]byte) (M, error)) ([]M, error) {
 	// An empty array is rejected because it would bypass the rate limit, which counts
 	// messages.
 	if len(raws) == 0 || len(raws) > MaxMessagesPerFrame {
-		return nil, malformed("frame has %d messages: must have between 1 and %d", len(raws), MaxMessagesPerFrame)
+		return nil, malformed("the frame contains %d messages: must contain between 1 and %d", len(raws), MaxMessagesPerFrame)
 	}
 	out := make([]M, 0, len(raws))
 	for i, raw := range raws {

@@ -40,8 +40,8 @@ func (s *jsonSender) proto() *clientv1.Sender {
 	return &clientv1.Sender{User: s.User, Claims: s.Claims}
 }
 
-// jsonClaims holds a raw JSON object. Any other JSON value decodes as empty, so later code
-// does not need to validate the claims.
+// jsonClaims holds a raw JSON object. Any other JSON value is decoded as an empty slice, so
+// later code does not need to validate the claims.
 type jsonClaims []byte
 
 // UnmarshalJSON stores a copy of raw, because the decoder reuses its buffer.
@@ -77,8 +77,8 @@ func (o *object) sender(name string, s *clientv1.Sender) {
 	o.b = append(in.b, '}')
 }
 
-// claims writes raw unchanged if it is a JSON object, and omits it otherwise. This prevents
-// one member's invalid claims from corrupting the whole frame.
+// claims writes the raw argument unchanged if it is a JSON object, and omits it otherwise.
+// This check prevents one member's invalid claims from corrupting the whole frame.
 func (o *object) claims(name string, raw []byte) {
 	if IsObject(raw) {
 		o.name(name)

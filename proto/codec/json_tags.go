@@ -45,7 +45,7 @@ func (f *jsonFilter) UnmarshalJSON(raw []byte) error {
 		if err := json.Unmarshal(value, &byComparison); err != nil {
 			return fmt.Errorf("filter on tag %s: %w", names.Clip(tag), err)
 		}
-		if len(byComparison) == 0 { // e.g. {gte: undefined} in JavaScript; keep the condition so that validation rejects it, or it would match everything
+		if len(byComparison) == 0 { // e.g. {gte: undefined} in JavaScript; keep the condition so that validation fails, because an empty filter would match everything
 			*f = append(*f, &clientv1.Condition{Tag: tag})
 		}
 		for _, is := range slices.Sorted(maps.Keys(byComparison)) {

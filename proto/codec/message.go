@@ -161,7 +161,7 @@ func readMessage(raw []byte, m protoreflect.Message, path string) error {
 			continue
 		}
 		if one := field.ContainingOneof(); one != nil && m.WhichOneof(one) != nil {
-			return malformed("%s%s and %s%s cannot be combined", path, m.WhichOneof(one).Name(), path, name)
+			return malformed("\"%s%s\" and \"%s%s\" cannot be used together", path, m.WhichOneof(one).Name(), path, name)
 		}
 		if err := readField(value, m, field, name, path+name); err != nil {
 			return err
@@ -256,8 +256,8 @@ func readFilter(raw []byte, list protoreflect.List, path string) error {
 }
 
 // idFields lists the string fields that also accept an integer, because applications often
-// use database row ids for them. The "after" field holds a user id when blocked users are
-// listed.
+// use database row ids as their values. The "after" field contains a user id in requests
+// that list blocked users.
 var idFields = []string{"user", "after", "idempotency_key"}
 
 // integerText returns the integer part of a JSON number such as 17 or 17.0. It returns ""
@@ -270,7 +270,7 @@ func integerText(raw []byte) string {
 	return whole
 }
 
-// readValue decodes a value whose type matches the zero argument.
+// readValue decodes a value of the same type as the argument named zero.
 func readValue(raw []byte, zero protoreflect.Value, name, path string) (protoreflect.Value, error) {
 	want := ""
 	switch zero.Interface().(type) {
@@ -341,8 +341,8 @@ func isEmptyArray(raw []byte) bool {
 	return raw[0] == '[' && len(bytes.TrimSpace(raw[1:len(raw)-1])) == 0
 }
 
-// badValue returns an error that names the expected type. It omits the actual value, which
-// may be long or secret.
+// badValue returns an error that states the expected type. The error omits the actual
+// value, which may be long or secret.
 func badValue(path, want string) error {
 	if path == "" {
 		return malformed("expected %s", want)

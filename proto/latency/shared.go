@@ -41,9 +41,9 @@ func (s *Shared) Clear() {
 // Mark is a snapshot of the counts in a Shared histogram.
 type Mark [sharedSize]uint32
 
-// Since returns the counts that were added after the snapshot m was taken. It also updates
+// Since returns the counts that were added after the snapshot m was taken, and then updates
 // m. The result is a sequence of pairs for Sum.AddPairs. Each pair describes one bucket and
-// holds the distance from the previous bucket's index, followed by the count.
+// consists of the offset from the previous bucket's index, followed by the count.
 func (s *Shared) Since(m *Mark) (pairs []uint32) {
 	last := 0
 	for i := range s.counts {

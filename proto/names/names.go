@@ -35,19 +35,19 @@ func CheckTenant(s string) error {
 		return fmt.Errorf("tenant %q is reserved", s)
 	}
 	if !IsToken(s) {
-		return fmt.Errorf("tenant %q must contain only letters, digits, _ and -", Clip(s))
+		return fmt.Errorf("tenant %q must contain only letters, digits, underscores and hyphens", Clip(s))
 	}
 	return nil
 }
 
-// CheckChannel returns an error if s is not a valid channel name. A channel name has 1 to
-// 12 dot-separated tokens of the characters [A-Za-z0-9_-].
+// CheckChannel returns an error if s is not a valid channel name. A channel name consists
+// of 1 to 12 dot-separated segments that contain only the characters [A-Za-z0-9_-].
 func CheckChannel(s string) error {
 	return checkDotted("channel", s, MaxChannelBytes, 1)
 }
 
 // CheckMethod returns an error if s is not a valid RPC method name. A method name has the
-// form service.method, with 2 to 12 dot-separated tokens.
+// form service.method, with 2 to 12 dot-separated segments.
 func CheckMethod(s string) error {
 	return checkDotted("method", s, MaxMethodBytes, 2)
 }
@@ -108,8 +108,11 @@ func checkDotted(what, s string, maxBytes, minTokens int) error {
 	tokens := 0
 	for rest := s; ; {
 		token, tail, more := strings.Cut(rest, ".")
+		if token == "*" || token == ">" {
+			return fmt.Errorf("%s %q must not contain wildcards; use a full name instead of a pattern", what, Clip(s))
+		}
 		if !IsToken(token) {
-			return fmt.Errorf("%s %q must consist of dot-separated tokens of letters, digits, _ and -", what, Clip(s))
+			return fmt.Errorf("%s %q must consist of dot-separated segments of letters, digits, underscores and hyphens", what, Clip(s))
 		}
 		tokens++
 		if !more {
@@ -118,7 +121,7 @@ func checkDotted(what, s string, maxBytes, minTokens int) error {
 		rest = tail
 	}
 	if tokens < minTokens || tokens > MaxChannelTokens {
-		return fmt.Errorf("%s %q has %d tokens: must have between %d and %d", what, Clip(s), tokens, minTokens, MaxChannelTokens)
+		return fmt.Errorf("%s %q must have between %d and %d dot-separated segments, but has %d", what, Clip(s), minTokens, MaxChannelTokens, tokens)
 	}
 	return nil
 }
@@ -145,8 +148,8 @@ func Clip(s string) string {
 	return s
 }
 
-// Match reports whether name matches pattern. As in NATS, tokens are separated by dots, "*"
-// matches exactly one token, and a final ">" matches one or more tokens.
+// Match reports whether name matches pattern. As in NATS, segments are separated by dots,
+// "*" matches exactly one segment, and a final ">" matches one or more segments.
 func Match(pattern, name string) bool {
 	for {
 		p, restP, moreP := strings.Cut(pattern, ".")
@@ -215,7 +218,7 @@ func CheckPattern(s string) error {
 		if token == "*" || token == ">" && i == len(tokens)-1 || IsToken(token) {
 			continue
 		}
-		return fmt.Errorf("pattern %q is invalid: each token must be \"*\", a final \">\", or consist of letters, digits, _ and -", Clip(s))
+		return fmt.Errorf("pattern %q is invalid: each segment must be \"*\", a final \">\", or a name made of letters, digits, underscores and hyphens", Clip(s))
 	}
 	return nil
 }

@@ -40,7 +40,7 @@ func CheckPathPattern(s string) error {
 	parts := strings.Split(s, "/")
 	for i, part := range parts {
 		if part == "" || part == "." || part == ".." || part == ">" && i < len(parts)-1 || strings.ContainsFunc(part, func(r rune) bool { return !IsPlain(r) }) {
-			return fmt.Errorf("pattern %q must consist of slash-separated segments, with \"*\" for any one segment or a final \">\" for the rest", Clip(s))
+			return fmt.Errorf("pattern %q must consist of slash-separated segments; \"*\" matches one segment, and a final \">\" matches all remaining segments", Clip(s))
 		}
 	}
 	return nil

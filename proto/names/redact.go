@@ -2,8 +2,8 @@ package names
 
 import "strings"
 
-// masked replaces a password, token or query string. It is the same placeholder that
-// url.URL.Redacted uses.
+// masked is the placeholder that replaces a password, token or query string.
+// url.URL.Redacted uses the same placeholder.
 const masked = "xxxxx"
 
 // RedactURLs masks the passwords, tokens and query strings in a comma-separated list of

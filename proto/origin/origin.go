@@ -6,7 +6,7 @@
 // An origin consists of a scheme, a host and a port (RFC 6454 §4). A rule is one entry in a
 // list of allowed origins. A page is local if only this machine could have served it.
 //
-// All values are immutable, and the package starts no goroutines.
+// All values are immutable, and the package does not start any goroutines.
 package origin
 
 import (
@@ -76,9 +76,9 @@ func (o Origin) SameHost(header string) bool {
 	return o.Host != "" && host == o.Host && (port == o.Port || o.Port == "" && (port == "80" || port == "443"))
 }
 
-// SameName reports whether the Host header has no port and matches the origin's host. The
-// origin's port is ignored, because many proxies omit the port from the header. One example
-// is nginx with $host.
+// SameName reports whether the Host header omits the port and matches the origin's host.
+// The origin's port is ignored, because many proxies remove the port from the header. For
+// example, nginx does so when it is configured with $host.
 func (o Origin) SameName(header string) bool {
 	host, port := splitHost(header)
 	return o.Host != "" && host == o.Host && port == ""

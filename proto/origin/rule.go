@@ -20,8 +20,8 @@ const (
 
 // Rule matches a set of allowed origins. The zero value matches nothing.
 type Rule struct {
-	word       string // Any, Local or ""
-	origin     Origin // used if word is ""
+	word       string // the keyword Any or Local, or "" if the rule is an origin
+	origin     Origin // used if the rule is not a keyword
 	subdomains bool   // match subdomains of origin.Host, but not the host itself
 }
 
@@ -108,8 +108,8 @@ func (r Rule) Allows(o Origin) bool {
 }
 
 // Names reports whether r is Any or specifies a host name. It returns false for Local and
-// for origins without a host. One such origin is Null, which any site can cause a browser
-// to send.
+// for origins without a host. An example of such an origin is Null, which any site can
+// cause a browser to send.
 func (r Rule) Names() bool { return r.word == Any || r.word == "" && r.origin.Host != "" }
 
 // Secure reports whether r allows only pages loaded over HTTPS.

@@ -1,7 +1,8 @@
 // Package page serves the files of an embedded web page with a media type, an ETag and
 // restrictive security headers.
 //
-// It starts no goroutines and reads no files after Load returns.
+// The package does not start any goroutines, and it does not read any files after Load
+// returns.
 package page
 
 import (
@@ -40,7 +41,7 @@ type File struct {
 func NewFile(name string, body []byte) File {
 	mediaType := mediaTypes[path.Ext(name)]
 	if mediaType == "" {
-		panic(fmt.Sprintf("page: no media type for %s: add it to mediaTypes", name))
+		panic(fmt.Sprintf("page: unknown media type for %s; add its extension to mediaTypes", name))
 	}
 	sum := sha256.Sum256(body)
 	return File{Body: body, mediaType: mediaType, etag: `"` + hex.EncodeToString(sum[:12]) + `"`}
@@ -52,13 +53,13 @@ func NewFile(name string, body []byte) File {
 func Load(dir fs.FS, name string) map[string]File {
 	entries, err := fs.ReadDir(dir, name)
 	if err != nil {
-		panic(fmt.Sprintf("page: embedded files: %v", err))
+		panic(fmt.Sprintf("page: cannot list the embedded files: %v", err))
 	}
 	files := make(map[string]File, len(entries))
 	for _, e := range entries {
 		body, err := fs.ReadFile(dir, path.Join(name, e.Name()))
 		if err != nil {
-			panic(fmt.Sprintf("page: embedded %s: %v", e.Name(), err))
+			panic(fmt.Sprintf("page: cannot read embedded file %s: %v", e.Name(), err))
 		}
 		at := "/" + e.Name()
 		if at == "/index.html" {

@@ -14,8 +14,8 @@ type decimal struct {
 	// digits holds the significant digits, without leading or trailing zeros. It is a
 	// substring of the parsed text, so it may contain a decimal point.
 	digits string
-	// magnitude is the exponent in 0.digits × 10^magnitude. For an infinite value, it is
-	// the constant infinite.
+	// magnitude is the exponent in 0.digits × 10^magnitude. An infinite value is
+	// represented by the constant named infinite.
 	magnitude int64
 }
 

@@ -43,7 +43,7 @@ type condition struct {
 	tag, is string
 	values  []string  // sorted
 	numbers []string  // sorted; the values that match numerically
-	equals  []decimal // parsed form of numbers
+	equals  []decimal // the numbers field, parsed as decimals
 	number  decimal   // operand of a numeric comparison
 }
 
@@ -54,7 +54,7 @@ func Compile(all []*clientv1.Condition) (*Filter, error) {
 		return nil, nil
 	}
 	if len(all) > MaxConditions {
-		return nil, fmt.Errorf("filter has %d conditions: must have at most %d", len(all), MaxConditions)
+		return nil, fmt.Errorf("the filter has %d conditions, but the maximum is %d", len(all), MaxConditions)
 	}
 	f := &Filter{conditions: make([]condition, len(all))}
 	size := 0
@@ -90,7 +90,7 @@ func compile(c *clientv1.Condition) (one condition, err error) {
 		return one, fmt.Errorf("%s has %d values: must have between 1 and %d", one.tag, n, MaxValues)
 	}
 	if slices.ContainsFunc(one.values, func(v string) bool { return !utf8.ValidString(v) }) {
-		return one, fmt.Errorf("%s: a value is not valid UTF-8", one.tag)
+		return one, fmt.Errorf("%s: one of the values is not valid UTF-8", one.tag)
 	}
 	switch one.is {
 	case In, Not, Prefix:
@@ -117,7 +117,7 @@ func (c *condition) addNumbers(numbers []string) error {
 	for _, text := range c.numbers {
 		number, ok := parseDecimal(text)
 		if _, listed := slices.BinarySearch(c.values, text); !ok || !listed {
-			return fmt.Errorf("%s: %s must be a number and one of the values", c.tag, names.Clip(text))
+			return fmt.Errorf("%s: %s is listed as a number, so it must be numeric and must also appear in the list of values", c.tag, names.Clip(text))
 		}
 		c.equals = append(c.equals, number)
 	}

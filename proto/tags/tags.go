@@ -23,7 +23,7 @@ const (
 // valid.
 func Check(all map[string]string) error {
 	if len(all) > MaxTags {
-		return fmt.Errorf("publication has %d tags: must have at most %d", len(all), MaxTags)
+		return fmt.Errorf("the publication has %d tags, but the maximum is %d", len(all), MaxTags)
 	}
 	size := 0
 	for _, name := range slices.Sorted(maps.Keys(all)) {
@@ -50,7 +50,7 @@ func checkName(name string) error {
 	for i := range len(name) {
 		c := name[i]
 		if (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && c != '_' && c != '-' && c != '.' {
-			return fmt.Errorf("tag name %s must contain only letters, digits, _, - and dots", names.Clip(name))
+			return fmt.Errorf("tag name %s must contain only letters, digits, underscores, hyphens and dots", names.Clip(name))
 		}
 	}
 	return nil

@@ -77,7 +77,7 @@ func AddAuthorities(file string, pools ...*x509.CertPool) error {
 	}
 	for _, pool := range pools {
 		if !pool.AppendCertsFromPEM([]byte(text)) {
-			return fmt.Errorf("%s contains no PEM certificates", file)
+			return fmt.Errorf("%s does not contain any PEM certificates", file)
 		}
 	}
 	return nil

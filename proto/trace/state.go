@@ -14,7 +14,7 @@ const StateHeader = "tracestate"
 // Limits of a tracestate, from W3C Trace Context §3.3.1.5.
 const (
 	maxStateMembers = 32
-	maxStateBytes   = 512 // vendors should propagate at least this many bytes
+	maxStateBytes   = 512 // the specification asks vendors to propagate at least this many bytes
 	longMemberBytes = 128 // members longer than this are removed first
 )
 
@@ -26,7 +26,7 @@ var stateMember = regexp.MustCompile(`^[a-z0-9][a-z0-9_*/@-]{0,255}=[ -+\--<>-~]
 // specification describes.
 func cleanState(text string) string {
 	var members []string
-	size := -1 // the first member has no comma
+	size := -1 // the first member is not preceded by a comma
 	for member := range strings.SplitSeq(text, ",") {
 		if member = strings.Trim(member, " \t"); member == "" {
 			continue

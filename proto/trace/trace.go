@@ -7,7 +7,7 @@
 // optionally followed by a space and the tracestate. Carriers are only for passing between
 // packages. Use Inject or Split to convert a carrier to header values.
 //
-// All values are immutable, and the package starts no goroutines.
+// All values are immutable, and the package does not start any goroutines.
 package trace
 
 import (
@@ -101,8 +101,8 @@ func decode(to []byte, text string) bool {
 	return err == nil
 }
 
-// Clean returns text in its normal form if it is a valid traceparent, and "" otherwise. Use Join to
-// keep the tracestate as well.
+// Clean returns text in canonical form if it is a valid traceparent, and "" otherwise. Use
+// Join to preserve the tracestate as well.
 func Clean(text string) string { return Join(text, "") }
 
 // Sampled returns text if it is the traceparent or carrier of a sampled trace, and ""

@@ -3,8 +3,8 @@ package recent
 import "sync"
 
 // Cache limits the total size of all hot buffers. When the limit is exceeded, it evicts the
-// buffer of the channel that has been idle the longest. Clients of that channel then
-// recover through Broker.Fetch. Cache.mu must be acquired before Tail.mu.
+// buffer of the least recently active channel. Clients of that channel then recover through
+// Broker.Fetch. Cache.mu must be acquired before Tail.mu.
 type Cache struct {
 	Limit int // in bytes; immutable
 
@@ -13,9 +13,9 @@ type Cache struct {
 	oldest, newest *Tail // guarded by mu; list of non-empty tails, by time of last publication
 }
 
-// Update records the current size of t and enforces the limit. The caller sets fresh if t
-// has just received a publication, in which case now is its arrival time. Update returns
-// the number of buffers that it evicted.
+// Update records the current size of t and enforces the limit. The fresh argument is true
+// if t has just received a publication, in which case the now argument is the publication's
+// arrival time. Update returns the number of buffers that it evicted.
 func (h *Cache) Update(t *Tail, fresh bool, now uint32) (evicted int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

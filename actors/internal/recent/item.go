@@ -20,17 +20,17 @@ type Item struct {
 	Tags     map[string]string
 	data     []byte
 	at       uint32             // arrival time in milliseconds
-	Reached  atomic.Uint32      // connections that received it live; see actors.DeliveryStats
+	Reached  atomic.Uint32      // number of connections that received the publication live; see actors.DeliveryStats
 	Position *clientv1.Position // the position after a loss; nil for a publication
 	// LostAfter is the channel's seq before a loss, or 0 if the epoch changed.
 	LostAfter uint64
 
 	frames [ports.WireCount]atomic.Pointer[outbox.Frame] // indexed by Wire.Index; nil until a client needs the format
 
-	Missed atomic.Uint32 // subscribed connections that did not receive it
+	Missed atomic.Uint32 // number of subscribed connections that did not receive the publication
 	cost   int32         // guarded by Tail.mu; bytes counted toward the buffer's size, or 0 once trimmed
 
-	Filtered atomic.Uint32 // connections whose filter excluded it
+	Filtered atomic.Uint32 // number of connections whose filter excluded the publication
 }
 
 // itemCost is the size of an item in bytes, excluding its data and frames.
@@ -60,12 +60,12 @@ func (it *Item) Publication() *clientv1.Publication {
 // Frame returns the item's cached encoding in the format w, or nil if there is none.
 func (it *Item) Frame(w ports.Wire) *outbox.Frame { return it.frames[w.Index()].Load() }
 
-// Mark records the items that a subscriber has already received, although its shard may not
-// have processed them yet.
+// Mark records the items that a subscriber has already received, even though the
+// subscriber's shard may not have processed those items yet.
 type Mark struct {
 	Serial uint64 // the subscriber has received all items up to this serial number
 	Epoch  string
-	Seq    uint64 // it has also received all publications up to this seq from a node that is further ahead
+	Seq    uint64 // the subscriber has received all publications up to this seq from a node that is further ahead
 }
 
 // Covers reports whether the subscriber has already received the item.

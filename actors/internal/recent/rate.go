@@ -6,9 +6,9 @@ import "sync/atomic"
 // milliseconds.
 const rateWindow = 10_000
 
-// RateCounter counts a channel's publications in the current and the previous time window.
-// Each word holds the window number in its upper half and the count in its lower half. Only
-// the goroutine that delivers the channel's publications writes to it.
+// RateCounter counts a channel's publications in the current and previous time windows.
+// Each field stores the window number in its upper 32 bits and the count in its lower 32
+// bits. Only the goroutine that delivers the channel's publications writes to the counter.
 type RateCounter struct{ current, previous atomic.Uint64 }
 
 // Add counts one publication at the given time.

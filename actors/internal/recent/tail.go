@@ -34,12 +34,12 @@ type Tail struct {
 	sentSerial atomic.Uint64 // all items up to this serial number have been sent to the shards
 
 	mu         sync.Mutex
-	epoch      string  // guarded by mu, as are all fields down to closed
+	epoch      string  // this field and the following fields, through closed, are guarded by mu
 	serial     uint64  // serial number of the last item
 	seq        uint64  // the channel's current seq
 	from       uint64  // the items slice holds every publication after this seq
 	items      []*Item // oldest first
-	bytes      int     // total cost of items
+	bytes      int     // total size of the items in bytes
 	knownEmpty bool    // the channel's history is known to be empty
 	closed     bool    // the topic has been removed
 
@@ -54,8 +54,8 @@ type Tail struct {
 func NewTail(channel string, limits Limits) *Tail { return &Tail{channel: channel, limits: limits} }
 
 // SetStart sets the position at which live delivery starts. Publications may have arrived
-// before the broker confirmed the subscription. Those up to p are discarded, and later ones
-// are kept.
+// before the broker confirmed the subscription. SetStart discards the publications up to p
+// and retains the rest.
 func (t *Tail) SetStart(p *clientv1.Position) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -93,11 +93,12 @@ func (t *Tail) add(p *clientv1.Publication, now uint32) *Item {
 
 // SeedNewest takes the newest publication from the history response h, stores it in an
 // empty tail, and returns its item. If the publication is ahead of the tail, it will arrive
-// through live delivery. SeedNewest then stores nothing and returns coming == true.
+// through live delivery. In that case, SeedNewest does not store it and returns coming ==
+// true.
 //
-// If the publication is behind the tail, either a lagging replica served it or newer
-// publications were deleted. It is then stored only if final is true, which the caller sets
-// on its last attempt.
+// If the publication is behind the tail, either it came from a lagging replica or newer
+// publications were deleted. Such a publication is stored only if the final argument is
+// true, which indicates the caller's last attempt.
 func (t *Tail) SeedNewest(h *clientv1.History, now uint32, final bool) (it *Item, coming bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -234,8 +235,8 @@ const (
 	OtherEpoch                 // the position belongs to another epoch
 )
 
-// SnapshotSince returns the current position and the items after since. If since is nil,
-// the snapshot contains no items.
+// SnapshotSince returns the current position and the items that follow the given position.
+// If the argument is nil, the snapshot does not contain any items.
 func (t *Tail) SnapshotSince(since *clientv1.Position) Snapshot {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -272,9 +273,9 @@ func (t *Tail) SnapshotNewest(since *clientv1.Position) Snapshot {
 }
 
 // SnapshotNewestMatch is like SnapshotNewest, but for a client with a filter. The
-// snapshot's Missed field holds the newest matching publication that is in the buffer and
-// comes after the client's position, if there is one. The second result is the seq after
-// which the buffer contains every publication.
+// snapshot's Missed field contains the newest matching publication in the buffer that
+// follows the client's position, if any. The second result is a sequence number: the buffer
+// contains every publication after that number.
 func (t *Tail) SnapshotNewestMatch(since *clientv1.Position, filter *tags.Filter) (now Snapshot, buffered uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -319,8 +320,8 @@ func (t *Tail) Find(seq uint64) *Item {
 // encoding overhead.
 const maxPageBytes = 128 << 10
 
-// Page serves a history query from the hot buffer. The query must have a Since position.
-// Page returns nil if the buffer does not hold all publications after that position.
+// Page serves a history query from the hot buffer. The query must include a Since position.
+// Page returns nil if the buffer does not contain all publications after that position.
 func (t *Tail) Page(q *clientv1.GetHistory) *clientv1.History {
 	now := t.SnapshotSince(q.Since)
 	if now.Coverage != Buffered {

@@ -17,11 +17,11 @@ import (
 
 const tenant = "acme"
 
-// Subject is a broker under test. None of its channels may have been used yet.
+// Subject is a broker under test. Its channels must not have been used before.
 type Subject struct {
 	Broker ports.Broker
-	// Kept names a channel whose history is long enough to hold all of a test's
-	// publications. Live names a channel without history.
+	// Kept is the name of a channel whose history is large enough for all of a test's
+	// publications. Live is the name of a channel without history.
 	Kept, Live string
 	// Publish simulates a backend that publishes to the Kept channel. It returns once the
 	// node has received the publications. It is called only after the test has subscribed
@@ -40,7 +40,7 @@ func Run(t *testing.T, open func(t *testing.T) Subject) {
 type result struct {
 	texts    []string
 	position *clientv1.Position
-	// Fetch sets recovered. History sets more and gap.
+	// Fetch sets the recovered field. History sets the more and gap fields.
 	recovered, more, gap bool
 	err                  error
 }
@@ -54,7 +54,7 @@ func awaitResult(t *testing.T, what string, call func(done func(result))) result
 		select {
 		case answers <- a:
 		default:
-			t.Errorf("%s: callback ran twice: %+v", what, a)
+			t.Errorf("%s: the callback was called twice: %+v", what, a)
 		}
 	})
 	select {
@@ -62,7 +62,7 @@ func awaitResult(t *testing.T, what string, call func(done func(result))) result
 		answers <- a // keep the channel full to detect a second callback
 		return a
 	case <-testkit.Context(t).Done():
-		t.Fatalf("%s: callback never ran", what)
+		t.Fatalf("%s: the callback was never called", what)
 		panic("unreachable")
 	}
 }
@@ -92,7 +92,7 @@ func (s Subject) fetch(t *testing.T, since *clientv1.Position) result {
 		s.Broker.Fetch(tenant, s.Kept, since, func(pubs []*clientv1.Publication, recovered bool, err error) {
 			rising := slices.IsSortedFunc(pubs, func(a, b *clientv1.Publication) int { return int(a.Seq) - int(b.Seq) })
 			if !rising || len(pubs) > 0 && pubs[0].Seq <= since.Seq {
-				t.Errorf("after %v: got %v, want higher numbers, in order", since, pubs)
+				t.Errorf("fetch since %v: got %v, want higher sequence numbers in ascending order", since, pubs)
 			}
 			done(result{texts: textsOf(pubs), recovered: recovered, err: err})
 		})
@@ -108,8 +108,8 @@ func (s Subject) history(t *testing.T, q *clientv1.GetHistory) result {
 	})
 }
 
-// testLive checks that a channel without history has no position and rejects history
-// requests.
+// testLive checks that a channel without history does not report a position and rejects
+// history requests.
 func testLive(t *testing.T, s Subject) {
 	if p := s.subscribe(t, s.Live); p != nil {
 		t.Errorf("got position %v, want none", p)
@@ -143,11 +143,11 @@ func testFetch(t *testing.T, s Subject) {
 		recovered bool
 		want      string
 	}{
-		{"the subscription", begin, true, "1 2 3"},
-		{"the first", first, true, "2 3"},
-		{"the last", end, true, ""},
-		{"beyond the end", &clientv1.Position{Incarnation: end.Incarnation, Seq: end.Seq + 100}, false, ""},
-		{"another epoch", &clientv1.Position{Incarnation: "other", Seq: end.Seq}, false, ""},
+		{"the start of the subscription", begin, true, "1 2 3"},
+		{"the first publication", first, true, "2 3"},
+		{"the last publication", end, true, ""},
+		{"a position past the end", &clientv1.Position{Incarnation: end.Incarnation, Seq: end.Seq + 100}, false, ""},
+		{"a position in another epoch", &clientv1.Position{Incarnation: "other", Seq: end.Seq}, false, ""},
 	} {
 		a := s.fetch(t, c.since)
 		if a.err != nil || a.recovered != c.recovered || c.recovered && strings.Join(a.texts, " ") != c.want {
@@ -167,10 +167,10 @@ func testHistory(t *testing.T, s Subject) {
 		more, gap bool
 		want      string
 	}{
-		{"the first two", first, true, false, "1 2"},
-		{"the rest", s.history(t, &clientv1.GetHistory{Channel: s.Kept, Since: first.position, Limit: 2}), false, false, "3"},
-		{"the newest", s.history(t, &clientv1.GetHistory{Channel: s.Kept, Newest: true, Limit: 2}), false, false, "2 3"},
-		{"another epoch", s.history(t, &clientv1.GetHistory{Channel: s.Kept, Since: &clientv1.Position{Incarnation: "other", Seq: 1}, Limit: 2}), true, true, "1 2"},
+		{"first page", first, true, false, "1 2"},
+		{"second page", s.history(t, &clientv1.GetHistory{Channel: s.Kept, Since: first.position, Limit: 2}), false, false, "3"},
+		{"newest page", s.history(t, &clientv1.GetHistory{Channel: s.Kept, Newest: true, Limit: 2}), false, false, "2 3"},
+		{"position in another epoch", s.history(t, &clientv1.GetHistory{Channel: s.Kept, Since: &clientv1.Position{Incarnation: "other", Seq: 1}, Limit: 2}), true, true, "1 2"},
 	} {
 		if c.got.err != nil || c.got.more != c.more || c.got.gap != c.gap || strings.Join(c.got.texts, " ") != c.want {
 			t.Errorf("%s: got %+v, want %q, more %v, gap %v", c.name, c.got, c.want, c.more, c.gap)

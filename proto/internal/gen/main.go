@@ -42,7 +42,7 @@ func run(root string) error {
 	}
 	parsed, err := compiler.Compile(context.Background(), files...)
 	if err != nil {
-		return fmt.Errorf("parse: %w", err)
+		return fmt.Errorf("cannot parse the .proto files: %w", err)
 	}
 	request := &pluginpb.CodeGeneratorRequest{FileToGenerate: files, Parameter: proto.String("paths=source_relative")}
 	for _, f := range parsed {
@@ -50,7 +50,7 @@ func run(root string) error {
 	}
 	plugin, err := protogen.Options{}.New(request)
 	if err != nil {
-		return fmt.Errorf("plugin: %w", err)
+		return fmt.Errorf("cannot initialize the code generator: %w", err)
 	}
 	for _, f := range plugin.Files {
 		if f.Generate {
@@ -59,7 +59,7 @@ func run(root string) error {
 	}
 	response := plugin.Response()
 	if response.Error != nil {
-		return fmt.Errorf("generate: %s", response.GetError())
+		return fmt.Errorf("cannot generate Go code: %s", response.GetError())
 	}
 	for _, f := range response.File {
 		path := filepath.Join(root, filepath.FromSlash(f.GetName()))

@@ -21,8 +21,8 @@ type Kind struct {
 	// warning is logged immediately, even during Log.Hold.
 	Grace time.Duration
 	// Quiet is how long the condition must go unreported before it is considered resolved.
-	// It is intended for callers that never report nil. If Quiet is 0, the condition is
-	// resolved only when the caller reports nil.
+	// It is intended for callers that never report a nil error. If Quiet is 0, the
+	// condition is resolved only when the caller reports a nil error.
 	Quiet time.Duration
 }
 
@@ -53,11 +53,11 @@ type Condition struct {
 	// Guarded by log.mu.
 	failing     bool      // the last report was a failure
 	since       time.Time // start of the fault; zero if there is no fault and no message is pending
-	last        time.Time // time of the last failure report, or of the recovery
+	last        time.Time // when the last failure was reported, or when the fault cleared
 	err         error     // error from the last report
 	reportAttrs []any     // attributes from the last report
 	times       int       // number of reports since the fault began
-	warned      bool      // a warning was logged and is not yet resolved
+	warned      bool      // a warning was logged, and its resolution has not been logged yet
 	causes      map[string]time.Time
 	flaps       []time.Time // times of recent Began and Brief messages
 	timer       *time.Timer // nil if no timer is running
@@ -184,7 +184,7 @@ func (c *Condition) logCause(now time.Time) {
 	}
 	attrs := c.warningAttrs(now)
 	if level > slog.LevelDebug && len(c.causes) == maxCauses {
-		attrs = append(attrs, "note", "further causes within this hour are logged at debug level")
+		attrs = append(attrs, "note", "additional causes will be logged at debug level for the rest of this hour")
 	}
 	c.log.write(level, c.kind.Began, attrs)
 }
@@ -210,7 +210,7 @@ func (c *Condition) end(now time.Time) {
 	lasted := c.last.Sub(c.since)
 	attrs := append(c.attrs[:len(c.attrs):len(c.attrs)], "lasted", lasted.Round(time.Millisecond).String())
 	switch {
-	case c.warned && c.event && lasted < DefaultGrace: // a short burst of events needs no closing message
+	case c.warned && c.event && lasted < DefaultGrace: // a short burst of events does not require a "resolved" message
 	case c.warned:
 		if c.event {
 			attrs = append(attrs, "times", c.times)

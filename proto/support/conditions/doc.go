@@ -26,7 +26,8 @@
 //
 // # Goroutines
 //
-// The package has no long-running goroutines. An active condition may have a timer, whose
+// The package does not start any long-running goroutines.
+// An active condition may have a timer, whose
 // callback runs briefly in its own goroutine. After Log.Close, conditions are logged only
 // at debug level.
 package conditions

@@ -16,7 +16,8 @@ type Log struct {
 	*shared
 }
 
-// shared holds the state that is common to a Log and all Logs that its With method returns.
+// shared holds the state that a Log shares with all Logs derived from it by the With
+// method.
 type shared struct {
 	mu        sync.Mutex // also guards every Condition
 	heldUntil time.Time  // no grace period expires before this time
@@ -106,7 +107,7 @@ func (l *Log) Error(message string, attrs ...any) {
 	l.Event(slog.LevelError, message, message, attrs...)
 }
 
-// eventQuiet is how long an event must be absent before it is considered resolved.
+// eventQuiet is how long an event must stop recurring before it is considered resolved.
 const eventQuiet = time.Minute
 
 // Event logs an event and treats events with the same key as repeats. It is intended for
@@ -140,7 +141,7 @@ func Detail(key, value string) slog.Attr { return slog.Any(key, detail(value)) }
 
 type detail string
 
-// textOf returns the text of a report, for causeOf.
+// textOf returns the text of a report in the form that is passed to causeOf.
 func textOf(err error, attrs []any) string {
 	var b strings.Builder
 	for _, a := range attrs {

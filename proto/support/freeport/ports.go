@@ -9,8 +9,9 @@ import (
 	"strconv"
 )
 
-// The range stays below the ephemeral ports, which start at 32768 on Linux and 49152 on
-// macOS. An outgoing connection could take an ephemeral port before the server starts.
+// The port range is below the ephemeral ports, which start at 32768 on Linux and 49152 on
+// macOS. An ephemeral port is unsuitable because an outgoing connection could take it
+// before the server starts.
 const first, last = 10_000, 32_767
 
 // Hold listens on a free port outside the ephemeral range. The host must be an IP address.
@@ -52,7 +53,7 @@ func (r *Reservation) Take(address string) error {
 // Release frees all reserved ports so that servers can listen on them.
 func (r *Reservation) Release() {
 	for _, l := range r.held {
-		_ = l.Close() // no connection was accepted
+		_ = l.Close() // the error can be ignored, because the listener never accepted a connection
 	}
 	r.held = nil
 }

@@ -1,8 +1,8 @@
 // Package ticks provides tickers that fire at the same instants. An idle process therefore
 // wakes up five times per second in total, rather than separately for each of its periodic
-// loops. A wakeup costs far more than the work that most loops do.
+// loops. This matters because a wakeup costs far more than the work that most loops do.
 //
-// The package uses timers and has no long-running goroutines.
+// The package uses timers and does not start any long-running goroutines.
 package ticks
 
 import (
@@ -47,7 +47,7 @@ func (t *Ticker) tick() {
 	default:
 	}
 	wait := next(now, t.every)
-	if wait < t.every/2 { // the timer fired slightly ahead of the wall clock
+	if wait < t.every/2 { // the timer fired slightly early relative to the wall clock
 		wait += t.every
 	}
 	t.timer.Reset(wait)
@@ -63,8 +63,8 @@ func (t *Ticker) Stop() {
 	}
 }
 
-// Within rounds the delay d down so that it ends on a shared tick. It returns d unchanged
-// if d is less than Step.
+// Within rounds down the delay d so that it ends at an instant when the tickers fire. It
+// returns d unchanged if d is less than Step.
 func Within(d time.Duration) time.Duration {
 	if d < Step {
 		return d
