@@ -77,7 +77,7 @@ func TestDecider(t *testing.T) {
 	}
 	bob.say(refreshMessage(2, ""))
 	w.settle()
-	if want := `{"id":2,"error":{"code":401,"message":"refresh requires a token`; !strings.Contains(bob.got(), want) {
+	if want := `{"id":2,"error":{"code":401,"message":"the \"refresh\" command requires a token`; !strings.Contains(bob.got(), want) {
 		t.Errorf("refreshed without a token: got %s, want %s", bob.got(), want)
 	}
 

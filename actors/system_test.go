@@ -537,7 +537,7 @@ func TestCloseGivesUp(t *testing.T) {
 	block := w.block(0)
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cancel(errors.New("no time"))
-	if err := w.system.Close(ctx); err == nil || !strings.Contains(err.Error(), "0 connections open: no time") {
+	if err := w.system.Close(ctx); err == nil || !strings.Contains(err.Error(), "0 connections were still open: no time") {
 		t.Errorf("got %v, want how many are left and why", err)
 	}
 	close(block)

@@ -53,7 +53,7 @@ func TestDebugLines(t *testing.T) {
 			t.Errorf("debug %v: got %q for a command that came with connect", on, text)
 		}
 		c.say(publish)
-		wantLine(t, log, on, "command refused", "command=publish", "channel=open", "code=403", "publishing to this channel is not allowed: the channel's rule")
+		wantLine(t, log, on, "command refused", "command=publish", "channel=open", "code=403", `publishing to channel \"open\" is not allowed: the channel's rule`)
 		c.subscribe("closed")
 		wantLine(t, log, on, "command refused", "command=subscribe", "channel=closed", "code=404")
 		c.subscribe("open")

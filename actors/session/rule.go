@@ -100,12 +100,12 @@ func (a Access) permits(patterns []string, channel string) bool {
 
 // deny returns the error reply for a command that the access level does not permit. The
 // message includes the reason, so that a developer can see whether to change the rule or
-// the token. The claim argument is the token claim that could grant access.
+// the token. The claim argument is the default name of the claim that grants access.
 func (a Access) deny(id uint32, command, channel, claim string) Reply {
 	reason := "the channel's rule denies access to all clients"
 	switch a {
 	case ByToken:
-		reason = "the token does not grant access; check its " + claim + " claim"
+		reason = "the token does not grant access; check its permissions claim (" + claim + " by default)"
 	case ByApp:
 		reason = "subscribe to the channel first, so that the backend can authorize access"
 	}

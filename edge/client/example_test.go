@@ -180,7 +180,7 @@ func ExampleClient_Subscribe_private() {
 	case err != nil:
 		log.Fatal(err)
 	}
-	// Output: subscribing to this channel is not allowed: the token does not grant it
+	// Output: subscribing to channel "private.1" is not allowed: the token does not grant access; check its permissions claim (hw.sub by default)
 }
 
 // An oversized message fails its own call, and the connection stays open.

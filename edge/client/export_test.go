@@ -26,7 +26,7 @@ func ServeExamples() string {
 	}
 	f.onSubscribe = func(channel string) *clientv1.Error {
 		if strings.HasPrefix(channel, "private.") {
-			return &clientv1.Error{Code: 403, Message: "subscribing to this channel is not allowed: the token does not grant it"}
+			return &clientv1.Error{Code: 403, Message: `subscribing to channel "` + channel + `" is not allowed: the token does not grant access; check its permissions claim (hw.sub by default)`}
 		}
 		return nil
 	}

@@ -25,8 +25,8 @@ func TestInvalidValueFailsOneCommand(t *testing.T) {
 		`"subscribe":{"channel":"a","presence":"yes"}`:           "subscribe.presence must be true or false",
 		`"subscribe":"a"`:                                        "subscribe must be an object",
 		`"publish":{"channel":"a","tags":{"x":[1]}}`:             "tag x: the value must be a string, a number or a boolean",
-		`"publish":{"channel":"a","data_base64":"%"}`:            "data_base64 must be a string in padded base64",
-		`"publish":{"channel":"a","data_base64":5}`:              "publish.data_base64 must be a string in padded base64",
+		`"publish":{"channel":"a","data_base64":"%"}`:            "data_base64 must be a base64-encoded string with padding",
+		`"publish":{"channel":"a","data_base64":5}`:              "publish.data_base64 must be a base64-encoded string with padding",
 		`"history":{"channel":"a","limit":2.5}`:                  "history.limit must be a non-negative integer of at most 32 bits",
 		`"traceparent":{},"rpc":{"method":"a.b","data":{"x":1}}`: "traceparent must be a string",
 	} {

@@ -73,7 +73,7 @@ func TestMessageJSONRefuses(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		`{"commands":[{"publish":{},"send":{}}]}`: "commands[0].publish and commands[0].send cannot be combined",
+		`{"commands":[{"publish":{},"send":{}}]}`: `"commands[0].publish" and "commands[0].send" cannot be used together`,
 		`{"commands":[{"send":{"user":true}}]}`:   "commands[0].send.user: must be a string",
 		`{"commands":{}}`:                         "commands: must be an array",
 		`{"commands":[7]}`:                        "commands[0]: must be an object",

@@ -227,3 +227,12 @@ func isSubject(s string, most int) bool {
 	}
 	return len(tokens) <= most
 }
+
+// TestWildcardError verifies that the error explains why a pattern is not a channel name.
+func TestWildcardError(t *testing.T) {
+	for _, pattern := range []string{"*", "room.*", "room.>", "room.*.log"} {
+		if err := CheckChannel(pattern); err == nil || !strings.Contains(err.Error(), "must not contain wildcards") {
+			t.Errorf("%q: got %v, want an error about wildcards", pattern, err)
+		}
+	}
+}

@@ -335,7 +335,7 @@ func TestRefusals(t *testing.T) {
 		{publish, key, `{"tenant":"demo","channel":"none"}`, 404, "unknown channel", nil},
 		{publish, key, `{"tenant":"demo","channel":"none"}`, 404, "unknown channel", []string{"Content-Type", "text/plain;charset=UTF-8"}},
 		{publish, key, `{"tenant":"demo","data":1}`, 400, "channel is 0 bytes long", nil},
-		{url + "/v1/presence", reader, `{"channel":"ne ws"}`, 400, "must consist of dot-separated tokens of letters", nil},
+		{url + "/v1/presence", reader, `{"channel":"ne ws"}`, 400, "must consist of dot-separated segments of letters", nil},
 		{publish, key, `{"tenant":"demo","channel":"news","idempotency_key":"a b"}`, 400, "printable ASCII", nil},
 		{publish, key, `{"tenant":"demo","channel":"news","data":"` + strings.Repeat("x", 1<<20) + `"}`, 413, "too large", nil},
 		{publish, key, `{"data":"` + strings.Repeat("x", MaxRequestBytes) + `"}`, 413, "the limit is", nil},
