@@ -1,6 +1,9 @@
 package session
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // TestPaths verifies that a client's request path determines its available channels and its
 // limits.
@@ -30,5 +33,18 @@ func TestPaths(t *testing.T) {
 	s.transient = nil // as in an open session
 	if s.setIdentity(Identity{User: "ann"}); s.path() != "/ws/demo/x" {
 		t.Errorf("got path %q after a refresh, want that of the handshake", s.path())
+	}
+}
+
+// TestUnknownChannelOnPath verifies that the error for an unknown channel mentions the URL
+// path only if the client connected to one.
+func TestUnknownChannelOnPath(t *testing.T) {
+	settings := NewSettings(DefaultConfig(), func(string) (Rule, bool) { return Rule{}, false }, func() string { return "" })
+	for path, want := range map[string]bool{"": false, "/ws/demo/kiosk": true} {
+		s := New(settings, Handshake{Path: path})
+		s.setIdentity(Identity{User: "ann"})
+		if got := s.rejectUnknownChannel(1, "chat").Message.GetError().GetMessage(); strings.Contains(got, "URL path") != want {
+			t.Errorf("path %q: got %q; want a mention of the URL path: %v", path, got, want)
+		}
 	}
 }
