@@ -18,7 +18,7 @@ import (
 
 // auditLog records which actor made which change. It writes to the node's log and, if one
 // is configured, to the audit file. Each change produces a "begin" line before it is
-// attempted and an "end" line with its outcome. If the first line cannot be written, the
+// attempted and an "end" line with its outcome. If the "begin" line cannot be written, the
 // change is not made. A request that is denied access produces a single "refused" line.
 type auditLog struct {
 	// Immutable after openAudit.
@@ -36,9 +36,9 @@ type auditLog struct {
 }
 
 // These constants limit how many rejected requests are written to the audit log per second
-// and per hour. Such requests are cheap to send. Without a limit, they could fill the disk
-// or push the records of real changes out of the retained files. The number of skipped
-// rejections is reported in the next "refused" line.
+// and per hour. Such requests are cheap to send. Without a limit, an attacker could fill
+// the disk or push the records of real changes out of the retained files. The number of
+// skipped rejections is reported in the next "refused" line.
 const (
 	maxRefusals     = 20
 	maxHourRefusals = 1000
@@ -50,7 +50,8 @@ type window struct {
 	lines  int
 }
 
-// at returns w if it has the given number, and otherwise a new empty window.
+// at returns w if its number equals the given number. Otherwise, it returns a new, empty
+// window.
 func (w window) at(number int64) window {
 	if w.number == number {
 		return w
@@ -88,7 +89,7 @@ type auditLine struct {
 // openAudit opens the audit file for appending. If path is empty, only the node's log is
 // used.
 func openAudit(path string, limit int64, deps Deps) (*auditLog, error) {
-	again, _ := conditions.Of(deps.Conditions, deps.Logger) // only one-off events are logged, so nothing needs to be stopped
+	again, _ := conditions.Of(deps.Conditions, deps.Logger) // no cleanup is needed, because only one-off events are logged
 	a := &auditLog{path: path, limit: limit, log: deps.Logger, limitedLog: again, now: deps.Now}
 	if path == "" {
 		return a, nil
@@ -100,14 +101,15 @@ func openAudit(path string, limit int64, deps Deps) (*auditLog, error) {
 }
 
 // reopen opens the audit file. If the file is already open but log rotation has moved it,
-// reopen opens a new one. The caller must hold mu or have exclusive access to the auditLog.
+// reopen opens a new file at the original path. The caller must hold mu or have exclusive
+// access to the auditLog.
 func (a *auditLog) reopen() error {
 	if a.file != nil {
 		ours, err := a.file.Stat()
 		if now, there := os.Stat(a.path); err == nil && there == nil && os.SameFile(ours, now) {
 			return nil
 		}
-		_ = a.file.Close() // the file was rotated, and writes are unbuffered
+		_ = a.file.Close() // nothing can be lost, because writes are unbuffered
 		a.file = nil
 	}
 	file, err := os.OpenFile(a.path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
@@ -137,7 +139,7 @@ func (a *auditLog) begin(c *call) error { return a.write(a.line(c, "begin")) }
 func (a *auditLog) end(c *call, fail *api.Error) {
 	line := a.line(c, "end")
 	line.ForwardedTo, line.Outcome = c.sentTo, "done"
-	if fail == nil || c.actor.Role > access.None { // a join token must not let its holder fill the log with rejected input
+	if fail == nil || c.actor.Role > access.None { // omit the input of rejected joins, so that a join token holder cannot fill the log
 		line.Input = redact(c.detail)
 	}
 	if c.result != nil {
@@ -175,8 +177,8 @@ func (a *auditLog) refused(c *call, fail *api.Error) {
 	}
 }
 
-// warnRefused logs a rejected request and suppresses repeats from the same host. A node
-// with an invalid join token retries for as long as it runs.
+// warnRefused logs a rejected request and suppresses repeated messages for the same host.
+// Repeats are common, because a node with an invalid join token retries indefinitely.
 func (a *auditLog) warnRefused(line auditLine) {
 	host, _, _ := net.SplitHostPort(line.Remote)
 	a.limitedLog.Event(slog.LevelWarn, "admin: "+host+" "+line.Action+" "+line.Reason, "admin request refused", conditions.Detail("request", line.Request),
@@ -211,8 +213,9 @@ func (a *auditLog) line(c *call, event string) auditLine {
 	}
 }
 
-// secretParameter matches query parameters whose names suggest a secret. hawser has no such
-// parameters, but a caller may put a token in the URL by mistake.
+// secretParameter matches query parameters whose names suggest that they contain a secret.
+// The admin API does not define any such parameters, but a caller may put a token in the
+// URL by mistake.
 var secretParameter = regexp.MustCompile(`(?i)([^&=]*(?:token|secret|pass|key|auth)[^&=]*)=[^&]*`)
 
 // hideSecrets masks the query values that may be secrets.

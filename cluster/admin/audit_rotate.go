@@ -21,7 +21,7 @@ func (a *auditLog) rotate() error {
 	_ = a.file.Close() // Windows cannot rename an open file
 	a.file = nil
 	if err := a.shift(); err != nil {
-		a.log.Error("cannot rotate audit file, so it keeps growing; give hawser write access to its directory or rotate the file externally", "err", err)
+		a.log.Error("cannot rotate the audit file, so it will keep growing; give hawser write access to the file's directory, or rotate the file with an external tool", "err", err)
 	}
 	return a.reopen()
 }

@@ -25,14 +25,14 @@ type call struct {
 	s  *Server
 	op *operation
 	w  http.ResponseWriter
-	r  *http.Request // its context expires after Config.Timeout unless op.long is set
+	r  *http.Request // the request's context expires after Config.Timeout unless op.long is set
 
 	id         string // request ID, for logs
 	actor      access.Actor
 	detail     any    // request input for the audit log
 	sentTo     string // node that the request was forwarded to
-	wrote      bool   // the response has started, so an error can no longer be sent
-	auditBegun bool   // the caller is authorized and the "begin" audit line is written
+	wrote      bool   // whether the response has started, after which an error cannot be sent
+	auditBegun bool   // whether the caller was authorized and the "begin" audit line was written
 	result     *api.Outcome
 
 	// For reads and commands, these fields are set before op.serve is called.
@@ -83,8 +83,8 @@ func (c *call) awaitsJoinAuth() bool {
 	return c.op.role == access.None && c.actor.Role < access.Operator
 }
 
-// maxJoinBytes limits the request body of an operation that requires no role. A typical
-// join request is about 500 bytes long.
+// maxJoinBytes limits the size of the request body for operations that do not require a
+// role. A typical join request is about 500 bytes long.
 const maxJoinBytes = 64 << 10
 
 // enterJoin reserves one of the slots for concurrent joins. It reads the whole body first,
@@ -98,14 +98,14 @@ func (c *call) enterJoin() (leave func(), err error) {
 	return c.s.joins.enter()
 }
 
-// beginAudit writes the "begin" audit line unless it has already been written. No change
-// may be made until it succeeds.
+// beginAudit writes the "begin" audit line unless it has already been written. The caller
+// must not make any change until beginAudit succeeds.
 func (c *call) beginAudit() *api.Error {
 	if c.auditBegun {
 		return nil
 	}
 	if err := c.s.audit.begin(c); err != nil {
-		return api.Errorf(api.ReasonAuditFailed, "%s cannot write its audit file, so nothing was changed: %v; free up disk space, or point admin.audit_file at another disk and restart the node", c.s.cfg.NodeID, err)
+		return api.Errorf(api.ReasonAuditFailed, "%s cannot write to its audit file, so nothing was changed: %v; free up disk space, or set admin.audit_file to a path on another disk and restart the node", c.s.cfg.NodeID, err)
 	}
 	c.auditBegun = true
 	return nil
@@ -117,7 +117,7 @@ func (c *call) setDeadlines() (stop func()) {
 	if c.op.long {
 		_ = control.SetReadDeadline(time.Time{}) // test recorders do not support deadlines
 		_ = control.SetWriteDeadline(time.Time{})
-		return func() { _ = control.SetWriteDeadline(time.Now().Add(writeGrace)) } // an idle stream's last deadline has expired
+		return func() { _ = control.SetWriteDeadline(time.Now().Add(writeGrace)) } // the previous write deadline may have expired while the stream was idle
 	}
 	end := time.Now().Add(c.s.cfg.Timeout + c.wait())
 	_ = control.SetReadDeadline(end)
@@ -145,9 +145,9 @@ func (c *call) admit() *api.Error {
 	}
 	if actor.Role < c.op.role {
 		if actor.Role == access.None {
-			return api.Errorf(api.ReasonUnauthorized, "%s requires the %s role; send Authorization: Bearer <token>", c.op.id, c.op.role)
+			return api.Errorf(api.ReasonUnauthorized, "this operation requires the %s role; send the header Authorization: Bearer <token>", c.op.role)
 		}
-		return api.Errorf(api.ReasonForbidden, "%s has the %s role, but %s requires the %s role", actor.Name, actor.Role, c.op.id, c.op.role)
+		return api.Errorf(api.ReasonForbidden, "%s has the %s role, but this operation requires the %s role", actor.Name, actor.Role, c.op.role)
 	}
 	if err := c.op.checkQuery(c.r); err != nil {
 		return err
@@ -155,8 +155,9 @@ func (c *call) admit() *api.Error {
 	return c.checkMedia()
 }
 
-// checkMedia verifies that the body has the media type that the operation accepts. This
-// also blocks cross-site HTML forms, which cannot send either accepted type (Fetch §2.2.2).
+// checkMedia verifies that the body has the media type that the operation accepts. The
+// check also blocks cross-site HTML forms, which cannot send either of the accepted media
+// types (Fetch §2.2.2).
 func (c *call) checkMedia() *api.Error {
 	if c.r.Method == http.MethodGet || c.r.ContentLength == 0 {
 		return nil
@@ -329,7 +330,7 @@ func (c *call) ifMatch() (uint64, error) {
 	}
 	index, err := strconv.ParseUint(strings.Trim(strings.TrimPrefix(header, "W/"), `"`), 10, 64)
 	if err != nil || index == 0 {
-		return 0, api.Errorf(api.ReasonBadRequest, "If-Match is %q, but must be a modify_index", access.Clip(header))
+		return 0, api.Errorf(api.ReasonBadRequest, "If-Match is %q, but must be a modify_index value such as 17", access.Clip(header))
 	}
 	return index, nil
 }

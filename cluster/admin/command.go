@@ -118,8 +118,8 @@ func (c *call) outcome(cmd *clusterv1.Command, r *clusterv1.Result) (*api.Outcom
 }
 
 // ifMatchFailed reports whether a conflict was caused by the command's modify_index
-// condition. That is the case if the actual index differed from the expected index when the
-// request arrived, or if it differs now.
+// condition. The condition is considered the cause if the actual index differed from the
+// expected index when the request arrived, or if the two differ now.
 func (c *call) ifMatchFailed(cmd *clusterv1.Command) bool {
 	if cmd.GetIfModifyIndex() == 0 {
 		return false
@@ -158,7 +158,8 @@ func (c *call) idempotencyKey(actor string) ([]byte, error) {
 	return h.Sum(nil), nil
 }
 
-// maxIdempotencyKey leaves ample room for a UUID with a prefix.
+// maxIdempotencyKey is the maximum length of an Idempotency-Key header. It leaves ample
+// room for a UUID with a prefix.
 const maxIdempotencyKey = 255 // bytes
 
 // effectOf returns the difference between two rings.

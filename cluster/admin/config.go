@@ -13,9 +13,9 @@ import (
 
 // Default values for Config.
 const (
-	DefaultMaxBodyBytes    = 4 << 20   // a rebalance with 20,000 transfers takes 2 MB
-	DefaultMaxRestoreBytes = 256 << 20 // ample, at 200 bytes per node
-	DefaultMaxAuditBytes   = 64 << 20  // about 100,000 changes
+	DefaultMaxBodyBytes    = 4 << 20   // enough for a rebalance with 20,000 transfers, which is about 2 MB
+	DefaultMaxRestoreBytes = 256 << 20 // ample, because a snapshot needs about 200 bytes per node
+	DefaultMaxAuditBytes   = 64 << 20  // enough for about 100,000 changes
 	DefaultTimeout         = 15 * time.Second
 	DefaultMaxWait         = time.Minute // at or below the idle timeout of most proxies
 	DefaultMaxStreams      = 64
@@ -32,8 +32,8 @@ type Config struct {
 	Listen string
 	// Tokens lists the static bearer tokens. It is empty by default.
 	Tokens []access.Token
-	// TokensFile is the path of an optional file with more tokens. Each line has a name, a
-	// role and a SHA-256 hash. Reload rereads the file.
+	// TokensFile is the path of an optional file that contains additional tokens. Each line
+	// consists of a name, a role and a SHA-256 hash. Reload rereads the file.
 	TokensFile string
 	// Certificates assigns roles to client certificates. The first matching entry applies.
 	// It is empty by default.
@@ -66,8 +66,8 @@ type Config struct {
 	// snapshot transfers or the time that a long poll spends waiting. The default of 15s
 	// allows for an election and a retry.
 	Timeout time.Duration
-	// MaxWait limits the duration of a long poll. The default is 1m. A higher value saves
-	// requests, but proxies may close the connection.
+	// MaxWait limits the duration of a long poll. The default is 1m. A higher value reduces
+	// the number of requests, but proxies may close the idle connection.
 	MaxWait time.Duration
 	// MaxStreams limits the number of open event streams. The default is 64.
 	MaxStreams int
@@ -113,7 +113,7 @@ func (c Config) callers() access.Config {
 
 func (c Config) validateAccess() error {
 	if c.callers().Open() && !isLoopback(c.Listen) {
-		return fmt.Errorf("admin: Listen %q is not a loopback address and has no authentication; configure tokens or client certificates, or listen on 127.0.0.1", c.Listen)
+		return fmt.Errorf("admin: Listen %q is not a loopback address, and authentication is not configured; configure tokens or client certificates, or listen on 127.0.0.1", c.Listen)
 	}
 	if err := c.callers().Validate(); err != nil {
 		return err

@@ -51,7 +51,7 @@ func (c *call) setView(v *ring.View, info placement.ReadInfo, consistency placem
 }
 
 // statuses returns the failure detector's status of each node, keyed by node ID. The result
-// is empty if this node receives no heartbeats.
+// is empty if this node does not receive heartbeats.
 func (s *Server) statuses() map[string]health.Status {
 	if s.deps.Fleet == nil {
 		return nil
@@ -89,7 +89,7 @@ func recordedHealthReason(n *clusterv1.Node) string {
 	case n.GetHealthPermille() >= ring.HealthyPermille:
 		return ""
 	case n.GetState() != clusterv1.NodeState_NODE_STATE_ACTIVE:
-		return "its weight was reduced before its state changed to " + ring.StateName(n.GetState())
+		return "the node's weight was reduced before its state changed to " + ring.StateName(n.GetState())
 	}
 	return "reason for the last change to the node: " + cmp.Or(n.GetReason(), "none recorded")
 }

@@ -20,16 +20,16 @@ type Feed interface {
 	// View returns the current ring view. The view is empty, but not nil, until the first
 	// ring arrives.
 	View() *ring.View
-	// Changed returns a channel that is closed at the next change. Call it before View to
-	// avoid missing a change.
+	// Changed returns a channel that is closed the next time the ring changes. To avoid
+	// missing a change, call Changed before View.
 	Changed() <-chan struct{}
 }
 
 // Group is the Raft group as seen by one of its members.
 type Group interface {
 	// Propose commits a command to the Raft log. If the ring's rules reject the command,
-	// the Result reports that and the error is nil. Errors are the same as for
-	// placement.Group.
+	// the Result describes the rejection and the error is nil. Propose returns the same
+	// errors as placement.Group.
 	Propose(ctx context.Context, c *clusterv1.Command) (*clusterv1.Result, error)
 	// Read returns the state at the given consistency level. It returns the same errors as
 	// Propose.
@@ -39,8 +39,8 @@ type Group interface {
 }
 
 // Members manages the membership of the Raft group. Changes succeed only on the leader. If
-// prevIndex is not 0, a change is applied only if it matches the index of the current Raft
-// configuration.
+// prevIndex is not 0, a change is applied only if prevIndex matches the index of the
+// current Raft configuration.
 type Members interface {
 	// Servers returns the members and the index of the Raft configuration.
 	Servers() (servers []placement.Server, index uint64, err error)
@@ -64,8 +64,9 @@ type RaftNode interface {
 	// TransferLeadership transfers leadership to the voter with the given ID. If the ID is
 	// empty, a voter is chosen automatically.
 	TransferLeadership(ctx context.Context, to string) error
-	// HandOver makes another node the leader and returns its ID. It promotes that node to
-	// voter if necessary. A dry run only chooses the node. See placement.Group.HandOver.
+	// HandOver makes another node the leader and returns that node's ID. It first promotes
+	// the node to voter if necessary. In a dry run, it only chooses the node. See
+	// placement.Group.HandOver.
 	HandOver(ctx context.Context, dry bool) (leader string, err error)
 }
 
@@ -120,8 +121,8 @@ type Overview interface {
 
 // Servers manages the embedded NATS servers and the replicas of JetStream streams.
 type Servers interface {
-	// State returns this node's cached view of the servers and streams. It sends no
-	// request.
+	// State returns this node's cached view of the servers and streams. It does not send
+	// any requests.
 	State() *api.NATS
 	// Counts reports whether a node's NATS server still counts toward the JetStream quorum.
 	// The argument is a node ID or a NATS server ID.
@@ -131,7 +132,7 @@ type Servers interface {
 	// removed. If abandon is true, data that exists only on this server is discarded.
 	// Errors are of type *api.Error.
 	Free(ctx context.Context, node string, abandon, dry bool) error
-	// Expel takes the NATS server of a removed node out of JetStream. If ctx ends first,
+	// Expel removes the NATS server of a removed node from JetStream. If ctx ends first,
 	// Expel returns the reason for the delay, and this node keeps trying in the background.
 	Expel(ctx context.Context, node string, abandon bool) (pending string)
 }
@@ -151,18 +152,19 @@ type Tickets interface {
 type Deps struct {
 	// Feed provides this node's copy of the ring.
 	Feed Feed
-	// Voter returns this node's access to the Raft group, or nil while the node is not a
-	// member. A node can become a member at any time. If the field is nil, the node is
+	// Voter returns this node's interfaces to the Raft group, or nil while the node is not
+	// a member. A node can become a member at any time. If the field is nil, the node is
 	// never a member.
 	Voter func() *Voter
-	// Leader returns the leader to forward to while this node is outside the Raft group. If
-	// the field is nil, no leader is known.
+	// Leader returns the ID of the leader, to which requests are forwarded while this node
+	// is not a member of the Raft group. If the field is nil, the leader is considered
+	// unknown.
 	Leader func() (id string, ok bool)
 	// Fleet returns the failure detector's status of each node, from memory. It returns nil
-	// on a node that receives no heartbeats. The field may be nil.
+	// on a node that does not receive heartbeats. The field may be nil.
 	Fleet func() []health.Status
-	// Home returns the node that currently holds a session, or "" if that is unknown. The
-	// field may be nil.
+	// Home returns the ID of the node that a session is currently connected to, or "" if
+	// the node is unknown. The field may be nil.
 	Home func(ctx context.Context, tenant, session string) string
 	// Sessions serves the session operations. If it is nil, they are unsupported.
 	Sessions Sessions
@@ -181,8 +183,8 @@ type Deps struct {
 	// Tickets manages the shared TLS session ticket keys. It is nil if each node uses its
 	// own keys.
 	Tickets Tickets
-	// Servers manages the embedded NATS servers. If it is nil, responses contain no NATS
-	// status.
+	// Servers manages the embedded NATS servers. If it is nil, responses do not include the
+	// NATS status.
 	Servers Servers
 	// Restart drains and stops this node so that its supervisor restarts it. A dry run only
 	// checks whether a restart is possible. Errors are of type *api.Error. If the field is

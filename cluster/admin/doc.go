@@ -15,7 +15,7 @@
 //     If-Match and Idempotency-Key.
 //   - The actor is the caller, identified by a bearer token or a client certificate. Each
 //     actor has a role (see package access).
-//   - The audit log records who changed what. It has one line before each change and one
+//   - The audit log records who changed what. It contains one line before each change and one
 //     line after it.
 //
 // # Request handling
@@ -23,7 +23,7 @@
 // The server checks the origin and host, the actor's role, the query and the media type, in
 // that order. For a change, it then writes the first audit line. It executes the operation
 // locally or forwards it to the leader, and finally writes the second audit line and the
-// response. A join requires no role, so its first audit line is written only after its join
+// response. A join does not require a role, so its first audit line is written only after its join
 // token or certificate has been verified.
 //
 // A forwarded request carries the caller's bearer token, which the leader verifies again. A
@@ -60,14 +60,14 @@
 //	concurrent joins    64 (operators are exempt)  429 too_many_requests
 //	simulations         1 at a time                429 too_many_requests
 //	full journal scans  4 at a time                429 too_many_requests
-//	audited rejections  20/second, 1000/hour       the rest are counted in the "suppressed" field
+//	audited rejections  20/second, 1000/hour       the excess is counted in the "suppressed" field
 //	audit file          Config.MaxAuditBytes       the file is rotated; four old files are kept
 //
 // # Invariants
 //
 //   - All placement rules are in cluster/ring. A dry run applies the same rules to a copy
 //     of the state.
-//   - A request is forwarded at most once. The server keeps no cluster state of its own, so
+//   - A request is forwarded at most once. The server does not store any cluster state, so
 //     any node can accept any request.
 //   - No change is made unless it was first written to the audit log.
 //   - A secret is returned only once.

@@ -15,9 +15,10 @@ import (
 	"hawser/cluster/ring"
 )
 
-// events is a buffer of the most recent cluster events. Each event stream reads from it by
-// event number at its own pace, so there are no per-stream queues. A stream that falls
-// behind the buffer receives a reset event and continues with the oldest retained event.
+// events is a buffer of the most recent cluster events. Each event stream reads from the
+// buffer at its own pace, by event number, so streams do not need their own queues. If a
+// stream falls so far behind that its next event has been dropped, it receives a reset
+// event and continues with the oldest retained event.
 type events struct {
 	// Immutable after newEvents.
 	boot     string // identifies this process; event numbers are not valid across restarts
@@ -56,7 +57,7 @@ func (e *events) add(kind string, data any) {
 
 // since returns the events from event number n onward. It also returns a channel that is
 // closed when another event is added. If event n has been dropped, the list starts at the
-// oldest retained event and the lost result is true.
+// oldest retained event, and since returns lost == true.
 func (e *events) since(n uint64) (list []api.Event, next uint64, lost bool, added <-chan struct{}) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -68,8 +69,9 @@ func (e *events) since(n uint64) (list []api.Event, next uint64, lost bool, adde
 }
 
 // position returns the number n of the event that follows the given Last-Event-ID. If this
-// process did not issue that ID, the known result is false. In that case, n points to the
-// start of the most recent events, and the recent argument limits how many are included.
+// process did not issue that ID, position returns known == false. In that case, n is the
+// number of the first recent event to replay, and the argument named recent limits how many
+// events are replayed.
 func (e *events) position(last string, recent uint64) (n uint64, known bool) {
 	boot, number, _ := strings.Cut(last, "-")
 	e.mu.Lock()

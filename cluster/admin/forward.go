@@ -66,7 +66,7 @@ func (c *call) read() (any, error) {
 	return value, err
 }
 
-// leaderless reports whether e means that no leader could be reached.
+// leaderless reports whether e indicates that no leader could be reached.
 func leaderless(e *api.Error) bool {
 	switch e.Reason {
 	case api.ReasonNoLeader, api.ReasonLeaderChanged, api.ReasonForwardFailed, api.ReasonNotLeader:
@@ -110,10 +110,10 @@ func (c *call) forward() error {
 		return e
 	}
 	if leader == "" || leader == c.s.cfg.NodeID {
-		return api.Errorf(api.ReasonNoLeader, "%s has no leader; a majority of the voters must be up", c.s.cfg.NodeID)
+		return api.Errorf(api.ReasonNoLeader, "%s is not in contact with a leader; a majority of the voters must be running", c.s.cfg.NodeID)
 	}
 	if target == "" {
-		return api.Errorf(api.ReasonForwardFailed, "the leader %s has no admin_url; set cluster.admin_url on that node, or send the request to it directly", leader)
+		return api.Errorf(api.ReasonForwardFailed, "the leader %s has no admin URL; set cluster.admin_url on the leader, or send the request directly to the leader", leader)
 	}
 	c.sentTo = leader
 	return c.relay(leader, target)
@@ -159,8 +159,8 @@ func (c *call) relay(leader, target string) error {
 const leaderCheck = 100 * time.Millisecond
 
 // watchLeader cancels a forwarded read as soon as the leader changes, because the old
-// leader may be hung. It does not cancel writes, because some of them transfer leadership
-// themselves.
+// leader may be unresponsive. It does not cancel writes, because some writes cause the
+// leader change themselves.
 func (c *call) watchLeader(ctx context.Context, leader string, cancel context.CancelCauseFunc) (stop func()) {
 	if c.op.place != reading {
 		return func() {}
@@ -194,8 +194,8 @@ func (c *call) forwardError(leader string, err error) error {
 
 // forwardRequest builds a copy of the request for another node. The copy includes the
 // caller's bearer token, which the target node verifies independently. A client certificate
-// cannot be forwarded. If the caller used one, this node reports the caller's identity in
-// headers and authenticates with its own certificate.
+// cannot be forwarded. If the caller used a certificate, this node reports the caller's
+// identity in headers and authenticates with its own certificate.
 func (c *call) forwardRequest(target string) (*http.Request, error) {
 	u, err := url.Parse(target)
 	if err != nil {

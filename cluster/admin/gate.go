@@ -8,7 +8,7 @@ import (
 
 // Limits on the number of concurrent requests of each kind on one node. See gate.
 const (
-	maxJoins        = 64 // applies to callers below the operator role
+	maxJoins        = 64 // operators and admins are exempt from this limit
 	maxSimulations  = 1
 	maxJournalReads = 4 // each of these requests scans the whole journal
 )
@@ -25,7 +25,7 @@ type gate struct {
 func (g *gate) enter() (leave func(), err error) {
 	if g.open.Add(1) > g.limit {
 		g.open.Add(-1)
-		return nil, api.Errorf(api.ReasonTooManyRequests, "this node allows at most %d concurrent %s; retry later or use another node", g.limit, g.kind)
+		return nil, api.Errorf(api.ReasonTooManyRequests, "this node allows at most %d concurrent %s; retry later, or use another node", g.limit, g.kind)
 	}
 	return func() { g.open.Add(-1) }, nil
 }

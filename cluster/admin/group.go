@@ -28,11 +28,11 @@ func (c *call) groupError(err error) *api.Error {
 		e.Leader, e.LeaderURL = notLeader.Leader, c.s.deps.Feed.View().Node(notLeader.Leader).GetAdminUrl()
 		return e
 	case errors.Is(err, placement.ErrNoLeader):
-		return api.Errorf(api.ReasonNoLeader, "the cluster has no leader; a majority of the voters must be up")
+		return api.Errorf(api.ReasonNoLeader, "the cluster has no leader; a majority of the voters must be running")
 	case errors.Is(err, placement.ErrUnknownOutcome):
-		return api.Errorf(api.ReasonUnknownOutcome, "the leader was lost, so the command may or may not have been applied; retry with the same Idempotency-Key")
+		return api.Errorf(api.ReasonUnknownOutcome, "contact with the leader was lost, so the command may or may not have been applied; retry with the same Idempotency-Key")
 	case errors.Is(err, placement.ErrConflict):
-		return api.Errorf(api.ReasonPreconditionFailed, "the Raft configuration has changed; check hawser raft servers before you retry")
+		return api.Errorf(api.ReasonPreconditionFailed, "the Raft configuration has changed; run hawser raft servers to review it before you retry")
 	case errors.Is(err, placement.ErrBusy), errors.Is(err, placement.ErrClosed):
 		return api.Errorf(api.ReasonUnavailable, "%v", err)
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):

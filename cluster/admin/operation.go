@@ -16,8 +16,8 @@ const (
 	onLeader              // on the leader
 )
 
-// operation is one row of the route table. It holds everything that the router, the request
-// checks and the OpenAPI document need.
+// operation is one row of the route table. It contains all the information needed to route
+// a request, validate it and describe it in the OpenAPI document.
 type operation struct {
 	id         string // OpenAPI operationId, also the action in the audit log
 	method     string
@@ -28,13 +28,13 @@ type operation struct {
 	summary    string
 	query      []parameter
 	input      any    // zero value of the JSON request body, or nil
-	output     any    // zero value of the JSON response body, or nil if only media applies
+	output     any    // zero value of the JSON response body, or nil if the response is not JSON
 	media      string // media type of a non-JSON response
 	inputMedia string // media type of a non-JSON request body
-	command    bool   // goes through the Raft log; supports dry_run, If-Match and Idempotency-Key
-	dry        bool   // supports dry_run although it is not a command
-	long       bool   // exempt from Config.Timeout
-	audited    bool   // makes a change without involving the leader
+	command    bool   // whether the operation is a Raft command; commands support dry_run, If-Match and Idempotency-Key
+	dry        bool   // whether the operation supports dry_run although it is not a command
+	long       bool   // whether the operation is exempt from Config.Timeout
+	audited    bool   // whether the operation makes a change without involving the leader
 	serve      func(s *Server, c *call) (any, error)
 }
 
@@ -84,8 +84,8 @@ func operations() []operation {
 // checkQuery validates the query parameters. It rejects unknown parameters, so that a
 // misspelled dry_run cannot cause a real change.
 //
-// The command line matches the prefix "unknown parameter " to detect an older node, so do
-// not change it.
+// The hawser command matches the error prefix "unknown parameter " to detect an older node,
+// so do not change the prefix.
 func (o *operation) checkQuery(r *http.Request) *api.Error {
 	known := o.parameters()
 	values := r.URL.Query()

@@ -19,8 +19,8 @@ type Channels interface {
 	Channel(ctx context.Context, tenant, channel string) (*api.Channel, error)
 }
 
-// Messages reads and sends the publications of channels. Errors are handled as for
-// Channels.
+// Messages reads and sends the publications of channels. Its errors are handled in the same
+// way as those of Channels.
 type Messages interface {
 	// Newest returns up to limit of the most recent publications in a channel's history.
 	Newest(ctx context.Context, tenant, channel string, limit int) (*api.Messages, error)
@@ -32,7 +32,8 @@ type Messages interface {
 	Watch(ctx context.Context, tenant, channel string, show func(api.Message)) error
 }
 
-// Tracer traces clients and publications. Errors are handled as for Channels.
+// Tracer traces clients and publications. Its errors are handled in the same way as those
+// of Channels.
 type Tracer interface {
 	// Follow calls the show callback for each event that concerns the given user, session
 	// or channel on any node. It runs until ctx ends. The callback must not block.
@@ -57,21 +58,21 @@ var channelOperations = []operation{
 		query:   []parameter{{name: "limit", kind: "integer", text: "The maximum number of publications to return. The default is 20 and the maximum is 100."}},
 		output:  api.Messages{}, serve: (*Server).getMessages},
 	{id: "publish", method: http.MethodPost, path: "/v1/channels/{tenant}/{channel}/messages", role: access.Operator, place: here, tag: "channels", audited: true,
-		summary: "Publish a message to a channel as a backend.",
+		summary: "Publish a message to a channel, as a backend would.",
 		input:   api.PublishMessage{}, output: api.Published{}, serve: (*Server).publish},
 	{id: "watchMessages", method: http.MethodGet, path: "/v1/channels/{tenant}/{channel}/watch", role: access.Operator, place: here, tag: "channels", long: true,
 		summary: "Stream a channel's new publications as server-sent events. Each event contains a Message. At most 50 publications per second are sent.",
 		media:   "text/event-stream", serve: (*Server).watchMessages},
 	{id: "traceMessage", method: http.MethodGet, path: "/v1/channels/{tenant}/{channel}/trace", role: access.Viewer, place: here, tag: "channels",
-		summary: "Trace a publication in a channel's history. Returns when it was stored and how many connections it was queued for on each node.",
+		summary: "Trace a publication in a channel's history. Returns the time at which the publication was stored and, for each node, the number of connections that it was queued for.",
 		query: []parameter{
 			{name: "seq", kind: "integer", text: "The sequence number of the publication in its channel."},
-			{name: "message_id", kind: "string", text: "The publication's Nats-Msg-Id or idempotency key. This parameter is an alternative to seq. The lookup scans the channel's entire history."}},
+			{name: "message_id", kind: "string", text: "The publication's Nats-Msg-Id or idempotency key. This parameter is an alternative to \"seq\". The lookup scans the channel's entire history."}},
 		output: api.MessageTrace{}, serve: (*Server).traceMessage},
 	{id: "trace", method: http.MethodGet, path: "/v1/trace", role: access.Viewer, place: here, tag: "channels", long: true,
 		summary: "Stream the activity of a user, session or channel as server-sent events. The stream covers all nodes, and each event contains a TraceEvent. Payloads are not included.",
 		query: []parameter{paramTenant,
-			{name: "user", kind: "string", text: "The user to trace. Specify exactly one of user, session and channel."},
+			{name: "user", kind: "string", text: "The user to trace. Specify exactly one of the \"user\", \"session\" and \"channel\" parameters."},
 			{name: "session", kind: "string", text: "The ID of the session to trace."},
 			{name: "channel", kind: "string", text: "The channel to trace."}},
 		media: "text/event-stream", serve: (*Server).trace},
@@ -152,7 +153,7 @@ func (s *Server) publish(c *call) (any, error) {
 		return nil, err
 	}
 	if len(message.Data) == 0 {
-		return nil, api.Errorf(api.ReasonInvalid, "data is required and may be any JSON value")
+		return nil, api.Errorf(api.ReasonInvalid, "the \"data\" field is required; it may contain any JSON value")
 	}
 	return all.Publish(c.r.Context(), tenant, channel, hex.EncodeToString(key), message.Data)
 }
@@ -175,7 +176,7 @@ func (s *Server) traceMessage(c *call) (any, error) {
 	}
 	seq, id := c.number("seq"), c.param("message_id")
 	if (seq == 0) == (id == "") {
-		return nil, api.Errorf(api.ReasonBadRequest, "specify either seq (1 or greater) or message_id")
+		return nil, api.Errorf(api.ReasonBadRequest, "specify either the \"seq\" parameter (1 or greater) or the \"message_id\" parameter")
 	}
 	return s.deps.Tracer.Message(c.r.Context(), tenant, channel, seq, id)
 }
@@ -203,5 +204,5 @@ func checkTrace(q api.TraceQuery) error {
 	case q.Session != "" && q.User+q.Channel == "" && names.IsToken(q.Session):
 		return nil
 	}
-	return errors.New("specify exactly one of user, session and channel")
+	return errors.New("specify exactly one of \"user\", \"session\" and \"channel\"")
 }

@@ -28,7 +28,7 @@ var clusterOperations = []operation{
 		summary: "Get the links between clients, load balancers, nodes, NATS and backends. Queries every node.",
 		output:  api.Topology{}, serve: (*Server).getTopology},
 	{id: "freeze", method: http.MethodPost, path: "/v1/freeze", role: access.Operator, place: onLeader, tag: "cluster",
-		summary: "Freeze the ring. This suspends automatic evictions and health adjustments, but operators can still make changes.",
+		summary: "Freeze the ring. Freezing suspends automatic evictions and health adjustments, but operators can still make changes.",
 		input:   api.Note{}, output: api.Outcome{}, command: true, serve: (*Server).freeze},
 	{id: "unfreeze", method: http.MethodPost, path: "/v1/unfreeze", role: access.Operator, place: onLeader, tag: "cluster",
 		summary: "Unfreeze the ring, so that automatic evictions and health adjustments resume.", input: api.Note{}, output: api.Outcome{}, command: true, serve: (*Server).unfreeze},
@@ -36,7 +36,7 @@ var clusterOperations = []operation{
 		summary: "Replace the ring configuration. Changing points_per_weight_100 moves keys between all nodes, so preview the effect with dry_run=1.",
 		input:   api.RingConfig{}, output: api.Outcome{}, command: true, serve: (*Server).setRingConfig},
 	{id: "setHealthPolicy", method: http.MethodPut, path: "/v1/config/health", role: access.Admin, place: onLeader, tag: "cluster",
-		summary: "Replace the failure detection and health policy. A value of 0 selects the default.",
+		summary: "Replace the failure detection and health policy. A field that is set to 0 uses its default value.",
 		input:   api.HealthPolicy{}, output: api.Outcome{}, command: true, serve: (*Server).setHealthPolicy},
 	{id: "setCommandSet", method: http.MethodPut, path: "/v1/cluster/command-set", role: access.Admin, place: onLeader, tag: "cluster",
 		summary: "Enable a newer Raft command set after all nodes have been upgraded. This cannot be undone.",
@@ -44,7 +44,7 @@ var clusterOperations = []operation{
 	{id: "getTicketKeys", method: http.MethodGet, path: "/v1/tls/tickets", role: access.Viewer, place: reading, tag: "cluster",
 		summary: "List the shared TLS session ticket keys. The key material is not included.", output: api.TicketKeys{}, serve: (*Server).getTicketKeys},
 	{id: "rotateTicketKeys", method: http.MethodPost, path: "/v1/tls/tickets/rotate", role: access.Operator, place: onLeader, tag: "cluster",
-		summary: "Rotate the TLS session ticket key. The new key is used once all nodes have it, and existing tickets remain valid.",
+		summary: "Rotate the TLS session ticket key. The new key takes effect once all nodes have received it. Existing tickets remain valid.",
 		input:   api.Note{}, output: api.Outcome{}, command: true, serve: (*Server).rotateTicketKeys},
 	{id: "revokeTicketKeys", method: http.MethodPost, path: "/v1/tls/tickets/revoke", role: access.Operator, place: onLeader, tag: "cluster",
 		summary: "Replace all TLS session ticket keys, for example after a leak. Each client performs a full handshake on its next connection.",
@@ -86,8 +86,8 @@ func (s *Server) failureTolerance(nats *api.NATS) *int {
 }
 
 // spareNodes returns the number of nodes that can fail while at least one node still
-// accepts sessions. Nodes outside the ring are not counted. They may still vote and hold
-// replicas, but they cannot take over clients.
+// accepts sessions. Nodes outside the ring are not counted, because they cannot take over
+// clients, although they may still vote and store replicas.
 func spareNodes(v *ring.View) int {
 	serving := 0
 	for _, n := range v.State.GetNodes() {
@@ -175,7 +175,7 @@ func (s *Server) setCommandSet(c *call) (any, error) {
 	}
 	if set.CommandSet > ring.CommandSet {
 		// A voter that does not support the command set would halt. See ring.HaltError.
-		return nil, api.Errorf(api.ReasonUnsupported, "this node supports command set %d; upgrade every node before raising it to %d", ring.CommandSet, set.CommandSet)
+		return nil, api.Errorf(api.ReasonUnsupported, "this node supports only command set %d; upgrade every node before you enable command set %d", ring.CommandSet, set.CommandSet)
 	}
 	return c.command(&clusterv1.Command{Body: &clusterv1.Command_SetCommandSet{SetCommandSet: &clusterv1.SetCommandSet{CommandSet: set.CommandSet}}})
 }

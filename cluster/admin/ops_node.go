@@ -16,7 +16,7 @@ var nodeOperations = []operation{
 	{id: "listNodes", method: http.MethodGet, path: "/v1/nodes", role: access.Viewer, place: reading, tag: "nodes",
 		summary: "List all nodes with their latest heartbeat status.", output: api.Nodes{}, serve: (*Server).listNodes},
 	{id: "getNode", method: http.MethodGet, path: "/v1/nodes/{id}", role: access.Viewer, place: reading, tag: "nodes",
-		summary: "Get a node. Use the returned ETag in If-Match to make a change to the node conditional.", output: api.Node{}, serve: (*Server).getNode},
+		summary: "Get a node. To make a later change to the node conditional, send the returned ETag in the If-Match header.", output: api.Node{}, serve: (*Server).getNode},
 	{id: "setWeight", method: http.MethodPut, path: "/v1/nodes/{id}/weight", role: access.Operator, place: onLeader, tag: "nodes",
 		summary: "Set a node's weight. The weight affects new sessions; existing sessions move only during a drain or a rebalance.",
 		input:   api.SetWeight{}, output: api.Outcome{}, command: true, serve: (*Server).setNodeWeight},
@@ -35,7 +35,7 @@ var nodeOperations = []operation{
 		summary: "Drain and stop a node so that its supervisor restarts it. Fails if the node has no supervisor.",
 		input:   api.RestartNode{}, output: api.Outcome{}, serve: (*Server).restartNode},
 	{id: "removeNode", method: http.MethodPost, path: "/v1/nodes/{id}/remove", role: access.Admin, place: onLeader, tag: "nodes",
-		summary: "Remove a node and its pins from the ring, the Raft group and JetStream. Removing an active node requires force. The node needs a new join token to rejoin.",
+		summary: "Remove a node and its pins from the ring, the Raft group and JetStream. To remove an active node, set \"force\" to true. The node needs a new join token to rejoin.",
 		input:   api.RemoveNode{}, output: api.Outcome{}, command: true, serve: (*Server).removeNode},
 }
 
@@ -57,13 +57,13 @@ func (s *Server) getNode(c *call) (any, error) {
 	return s.nodeWithStatus(c.view, n, s.leader(), s.statuses()[n.GetId()]), nil
 }
 
-// node returns the record of the node named in the request path.
+// node returns the record of the node specified in the request path.
 func (c *call) node() (*clusterv1.Node, error) {
 	id := c.r.PathValue("id")
 	if n := c.view.Node(id); n != nil {
 		return n, nil
 	}
-	return nil, api.Errorf(api.ReasonNotFound, "node %q not found; see hawser node ls", access.Clip(id))
+	return nil, api.Errorf(api.ReasonNotFound, "node %q not found; run hawser node ls to list the nodes", access.Clip(id))
 }
 
 func (s *Server) setNodeWeight(c *call) (any, error) {
@@ -72,7 +72,7 @@ func (s *Server) setNodeWeight(c *call) (any, error) {
 		return nil, err
 	}
 	if input.Weight == nil {
-		return nil, api.Errorf(api.ReasonInvalid, "weight is required and must be between 0 and %d", ring.MaxWeight)
+		return nil, api.Errorf(api.ReasonInvalid, "the \"weight\" field is required and must be between 0 and %d", ring.MaxWeight)
 	}
 	return c.command(setWeight(c.r.PathValue("id"), *input.Weight))
 }
@@ -90,8 +90,8 @@ func (s *Server) startDrain(c *call) (any, error) {
 	cmd := &clusterv1.Command{}
 	drain := &clusterv1.Drain{Id: "d" + s.randomID(6)}
 	if n := c.view.Node(id); n.GetDrain() != nil {
-		// The command replaces the whole drain, so make it conditional to avoid overwriting
-		// a concurrent update.
+		// The command replaces all settings of the drain. Make the command conditional, so
+		// that it does not overwrite a concurrent update.
 		drain, cmd.IfModifyIndex = proto.CloneOf(n.GetDrain()), n.GetModifyIndex()
 	}
 	s.fillDrain(drain, input)
@@ -150,7 +150,8 @@ func (s *Server) getDrain(c *call) (any, error) {
 }
 
 // fillDrainProgress computes the progress of a drain from the node's heartbeat. Until the
-// node reports its pending moves, all of its sessions count as pending.
+// node reports how many sessions still have to move, all of its sessions are considered
+// pending.
 func (s *Server) fillDrainProgress(p *api.DrainProgress, n *clusterv1.Node, h *clusterv1.Heartbeat) {
 	p.Known, p.Pending, p.Done = true, uint64(h.GetMovesPending()), h.GetMovesDone()
 	if own := uint64(h.GetConnections()); p.Drain != nil && p.Pending > own {

@@ -10,8 +10,8 @@ import (
 
 var otherOperations = []operation{
 	{id: "getEvents", method: http.MethodGet, path: "/v1/events", role: access.Viewer, place: here, tag: "events", long: true,
-		summary: "Stream cluster events as server-sent events. The events report ring versions, node changes, freezes, rebalances, leader changes and health changes. Send Last-Event-ID to resume. A reset event means that events may have been missed.",
-		query:   []parameter{{name: "recent", kind: "integer", text: "The number of past events to send first, if the node still has them. Ignored if the node recognizes Last-Event-ID. The default is 0."}},
+		summary: "Stream cluster events as server-sent events. The events report ring versions, node changes, freezes, rebalances, leader changes and health changes. To resume a stream, send the Last-Event-ID header. A \"reset\" event indicates that some events may have been missed.",
+		query:   []parameter{{name: "recent", kind: "integer", text: "The number of past events to send first, if the node has retained them. This parameter is ignored if the node recognizes the Last-Event-ID header. The default is 0."}},
 		media:   "text/event-stream", serve: (*Server).getEvents},
 	{id: "getOpenAPI", method: http.MethodGet, path: "/v1/openapi.json", role: access.None, place: here, tag: "document",
 		summary: "Get the OpenAPI description of this API.", output: json.RawMessage{}, serve: (*Server).getOpenAPI},

@@ -41,7 +41,7 @@ var raftOperations = []operation{
 		summary: "Restore weights, pins, settings and join tokens from a snapshot. Cluster membership does not change.", inputMedia: mediaSnapshot, output: api.RaftDone{}, serve: (*Server).restoreSnapshot},
 }
 
-// voter returns this node's access to the Raft group, or an error if the node is not a
+// voter returns this node's interfaces to the Raft group, or an error if the node is not a
 // member.
 func (s *Server) voter() (*Voter, error) {
 	if v := s.deps.Voter(); v != nil {
@@ -142,7 +142,7 @@ func (c *call) changeMember(voter bool, do change) (any, error) {
 		return nil, err
 	}
 	if member.Index != 0 && member.Index != index {
-		return nil, api.Errorf(api.ReasonPreconditionFailed, "the Raft configuration is at index %d, not %d; check hawser raft servers before you retry", index, member.Index)
+		return nil, api.Errorf(api.ReasonPreconditionFailed, "the Raft configuration is at index %d, not %d; run hawser raft servers to review it before you retry", index, member.Index)
 	}
 	unchanged, err := c.checkMember(members, member.ID, voter)
 	if err != nil {
@@ -168,7 +168,7 @@ func raftDone(unchanged, dry bool) api.RaftDone {
 func (c *call) checkMember(members []placement.Server, id string, voter bool) (unchanged bool, err error) {
 	i := slices.IndexFunc(members, func(m placement.Server) bool { return m.ID == id })
 	if i < 0 && !voter {
-		return false, api.Errorf(api.ReasonNotFound, "%q is not a member of the Raft group; see hawser raft servers", access.Clip(id))
+		return false, api.Errorf(api.ReasonNotFound, "%q is not a member of the Raft group; run hawser raft servers to list the members", access.Clip(id))
 	}
 	if i < 0 && c.view.Node(id) == nil {
 		return false, api.Errorf(api.ReasonNotFound, "node %q not found; it must join the cluster first", access.Clip(id))
@@ -221,7 +221,7 @@ func checkTransfer(members []placement.Server, self, to string) error {
 		}
 	}
 	if to != "" {
-		return api.Errorf(api.ReasonNotFound, "%q is not a voter; see hawser raft servers", access.Clip(to))
+		return api.Errorf(api.ReasonNotFound, "%q is not a voter; run hawser raft servers to list the voters", access.Clip(to))
 	}
 	if !other {
 		return api.Errorf(api.ReasonConflict, "%s is the only voter, so no other node can become the leader", self)
@@ -262,7 +262,7 @@ func (s *Server) getSnapshot(c *call) (any, error) {
 	return nil, nil
 }
 
-// peers returns the addresses of the voters, for a joining node.
+// peers returns the addresses of the voters, to be sent to a joining node.
 func (c *call) peers(members []placement.Server) []api.Peer {
 	peers := []api.Peer{}
 	for _, m := range members {

@@ -20,7 +20,7 @@ var rebalanceOperations = []operation{
 	{id: "getRebalance", method: http.MethodGet, path: "/v1/rebalance", role: access.Viewer, place: reading, tag: "rebalance",
 		summary: "Get the current or most recent rebalance.", output: api.RebalanceStatus{}, serve: (*Server).getRebalance},
 	{id: "planRebalance", method: http.MethodPost, path: "/v1/rebalance/plan", role: access.Viewer, place: reading, tag: "rebalance",
-		summary: "Compute the fewest moves that bring every node within 5% of its weighted share. No sessions are moved.",
+		summary: "Plan a rebalance that brings every node within 5% of its weighted share while moving as few sessions as possible. This operation does not move any sessions.",
 		input:   api.StartRebalance{}, output: api.RebalancePlan{}, serve: (*Server).planRebalance},
 	{id: "startRebalance", method: http.MethodPost, path: "/v1/rebalance", role: access.Operator, place: onLeader, tag: "rebalance",
 		summary: "Start a rebalance, using the given plan or a newly computed plan. Clients that use an SDK move without interruption.",
@@ -131,8 +131,8 @@ func sessionsAfter(node api.PlanNode, transfers []*clusterv1.Transfer) uint64 {
 	return uint64(max(0, sessions))
 }
 
-// weightOf returns the health-adjusted weight of a node, or 0 if the node accepts no new
-// sessions.
+// weightOf returns the health-adjusted weight of a node, or 0 if the node does not accept
+// new sessions.
 func weightOf(n *clusterv1.Node) uint64 {
 	if !ring.Placeable(n) {
 		return 0
@@ -161,7 +161,7 @@ func (s *Server) startRebalance(c *call) (any, error) {
 		}
 		if transfers = ring.PlanRebalance(c.view, sessions); len(transfers) == 0 {
 			state := c.view.State
-			c.result = &api.Outcome{Outcome: "unchanged", Message: "every node is within 5 percent of its share", DryRun: c.dryRun(),
+			c.result = &api.Outcome{Outcome: "unchanged", Message: "every node is already within 5 percent of its target share", DryRun: c.dryRun(),
 				ModifyIndex: state.GetModifyIndex(), Version: state.GetVersion()}
 			return c.result, nil
 		}

@@ -23,8 +23,8 @@ var ringOperations = []operation{
 	{id: "getRing", method: http.MethodGet, path: "/v1/ring", role: access.Viewer, place: reading, tag: "ring",
 		summary: "Get the full ring state. Nodes also use this route when NATS is unavailable. With Accept: " + mediaProtobuf + ", the response is a hawser.cluster.v1.RingUpdate.",
 		query: []parameter{
-			{name: "from", kind: "integer", text: "The modify_index that the caller already has. The response includes the state field only if the ring is newer. The default is 0."},
-			{name: "wait", kind: "duration", text: "How long to wait for a newer state than the from parameter specifies, such as 30s. By default, the request does not wait. A waiting request is served from this node's own state, as with consistency=stale."},
+			{name: "from", kind: "integer", text: "The modify_index that the caller already has. The response includes the \"state\" field only if the ring is newer than this index. The default is 0."},
+			{name: "wait", kind: "duration", text: "How long to wait for a state that is newer than the index in the \"from\" parameter, such as 30s. By default, the request does not wait. A waiting request is served from this node's own state, as with consistency=stale."},
 		},
 		output: api.Ring{}, media: mediaProtobuf, serve: (*Server).getRing},
 	{id: "lookup", method: http.MethodGet, path: "/v1/ring/lookup", role: access.Viewer, place: reading, tag: "ring",
@@ -40,12 +40,13 @@ var ringOperations = []operation{
 	{id: "deletePin", method: http.MethodDelete, path: "/v1/pins", role: access.Operator, place: onLeader, tag: "ring",
 		summary: "Delete a pin.", query: []parameter{paramTenant, paramSession}, output: api.Outcome{}, command: true, serve: (*Server).deletePin},
 	{id: "explain", method: http.MethodGet, path: "/v1/explain", role: access.Viewer, place: reading, tag: "ring",
-		summary: "Explain a session's placement: the ring version, ring point, weight, health and alternative nodes.",
+		summary: "Explain why a session is placed on its node. The response includes the ring version, ring point, weight, health and alternative nodes.",
 		query:   []parameter{paramTenant, paramSession}, output: ring.Explanation{}, serve: (*Server).explain},
 }
 
 // getRing returns the ring, optionally after waiting for a change. A waiting request uses
-// this node's own copy and works without a leader, because nodes rely on it as a fallback.
+// this node's own copy of the ring and works without a leader, because other nodes rely on
+// such requests as a fallback.
 func (s *Server) getRing(c *call) (any, error) {
 	from := c.number("from")
 	if wait := c.wait(); wait > 0 {
@@ -60,14 +61,14 @@ func (s *Server) getRing(c *call) (any, error) {
 	return s.ringOf(c, from), nil
 }
 
-// wait returns the wait parameter, capped at Config.MaxWait.
+// wait returns the value of the "wait" query parameter, capped at Config.MaxWait.
 func (c *call) wait() time.Duration {
 	d, _ := parseWait(c.param("wait")) // validated by checkQuery
 	return min(d, c.s.cfg.MaxWait)
 }
 
-// waitFor blocks until the ring's modify index exceeds the from argument or the wait time
-// has passed.
+// waitFor blocks until the ring's modify index exceeds the given index or the given
+// duration has elapsed.
 func (s *Server) waitFor(c *call, from uint64, wait time.Duration) error {
 	if s.waits.Add(1) > int64(s.cfg.MaxWaits) {
 		s.waits.Add(-1)
@@ -132,7 +133,7 @@ func (s *Server) lookup(c *call) (any, error) {
 		n = int(min(c.number("n"), 100))
 	}
 	if n == 0 {
-		return nil, api.Errorf(api.ReasonBadRequest, "parameter n is 0, but must be between 1 and 100")
+		return nil, api.Errorf(api.ReasonBadRequest, "parameter \"n\" is 0, but must be between 1 and 100")
 	}
 	tenant, session, err := c.key()
 	if err != nil {
@@ -150,7 +151,7 @@ func (c *call) key() (tenant, session string, err error) {
 		return "", "", api.Errorf(api.ReasonInvalid, "%v", err)
 	}
 	if !names.IsToken(session) {
-		return "", "", api.Errorf(api.ReasonInvalid, "invalid session ID %q: must contain only letters, digits, _ and -", access.Clip(session))
+		return "", "", api.Errorf(api.ReasonInvalid, "invalid session ID %q: must contain only letters, digits, underscores and hyphens", access.Clip(session))
 	}
 	return tenant, session, nil
 }
@@ -161,7 +162,7 @@ func (s *Server) setPin(c *call) (any, error) {
 		return nil, err
 	}
 	if pin.Node == "" {
-		return nil, api.Errorf(api.ReasonInvalid, "node is required; use DELETE to remove a pin")
+		return nil, api.Errorf(api.ReasonInvalid, "the \"node\" field is required; to remove a pin, use the DELETE method")
 	}
 	return c.command(setPin(pin))
 }

@@ -18,11 +18,11 @@ var sessionOperations = []operation{
 			{name: "tenant", kind: "string", text: "Return only the sessions of this tenant."},
 			{name: "user", kind: "string", text: "Return only the sessions of this user."},
 			{name: "node", kind: "string", text: "Return only the sessions on this node. Other nodes are not queried."},
-			{name: "after", kind: "string", text: "The pagination cursor. Use the value of the next field from the previous page."},
+			{name: "after", kind: "string", text: "The pagination cursor. Use the value of the \"next\" field in the previous response."},
 			{name: "limit", kind: "integer", text: "The page size. The default is 100 and the maximum is 1000."}},
 		output: api.Sessions{}, serve: (*Server).listSessions},
 	{id: "getSession", method: http.MethodGet, path: "/v1/sessions/{tenant}/{id}", role: access.Viewer, place: here, tag: "sessions",
-		summary: "Get a connected session. For a disconnected session, use the autopsy route.", output: api.Session{}, serve: (*Server).getSession},
+		summary: "Get a connected session. For a disconnected session, use the autopsy endpoint instead.", output: api.Session{}, serve: (*Server).getSession},
 	{id: "kickSession", method: http.MethodPost, path: "/v1/sessions/{tenant}/{id}/kick", role: access.Operator, place: here, tag: "sessions", audited: true,
 		summary: "End a session. Its connection is closed with the cause \"kicked\". All nodes then refuse to resume the session until the resume window has passed.",
 		input:   api.Note{}, output: api.Kicked{}, serve: (*Server).kickSession},
@@ -73,13 +73,13 @@ func (c *call) session() (tenant, id string, err error) {
 		return "", "", api.Errorf(api.ReasonBadRequest, "%v", err)
 	}
 	if !names.IsToken(id) || len(id) > maxSessionID {
-		return "", "", api.Errorf(api.ReasonBadRequest, "invalid session ID %q: must contain only letters, digits, _ and -", access.Clip(id))
+		return "", "", api.Errorf(api.ReasonBadRequest, "invalid session ID %q: must contain only letters, digits, underscores and hyphens", access.Clip(id))
 	}
 	return tenant, id, nil
 }
 
-// maxSessionID is the maximum length of a session ID in bytes. Nodes generate IDs of 22
-// bytes.
+// maxSessionID is the maximum length of a session ID in bytes. The IDs that nodes generate
+// are 22 bytes long.
 const maxSessionID = 128
 
 func (s *Server) getSession(c *call) (any, error) {
@@ -138,7 +138,7 @@ func (s *Server) getLosses(c *call) (any, error) {
 		since, _ = parseWait(text) // validated by checkQuery
 	}
 	if since <= 0 {
-		return nil, api.Errorf(api.ReasonBadRequest, "parameter since is %v, but must be greater than 0", since)
+		return nil, api.Errorf(api.ReasonBadRequest, "parameter \"since\" is %v, but must be greater than 0", since)
 	}
 	leave, err := s.journalReads.enter()
 	if err != nil {

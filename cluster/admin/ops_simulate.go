@@ -18,8 +18,9 @@ const (
 	maxSimulatedPoints = ring.MaxPointsLimit
 )
 
-// simulate computes the effect of a list of changes. Any viewer can call it, so both its
-// concurrency and the size of its rings are limited.
+// simulate computes the effect of a list of changes. Because any viewer can request a
+// simulation, both the number of concurrent simulations and the size of the simulated rings
+// are limited.
 func (s *Server) simulate(c *call) (any, error) {
 	var input api.Simulate
 	if err := c.decode(&input); err != nil {
@@ -57,7 +58,7 @@ func checkSimulation(s *clusterv1.State, changes []api.Change) error {
 	}
 	points := maxPointsAfter(s, changes)
 	if total := points * len(changes); total > maxSimulatedPoints {
-		return api.Errorf(api.ReasonInvalid, "%d changes to a ring of up to %d points require %d points in total, but the limit is %d; simulate fewer changes at a time or use smaller weights", len(changes), points, total, maxSimulatedPoints)
+		return api.Errorf(api.ReasonInvalid, "the simulation is too large: %d changes to a ring of up to %d points require %d points in total, but the limit is %d; simulate fewer changes at a time, or use smaller weights", len(changes), points, total, maxSimulatedPoints)
 	}
 	return nil
 }
@@ -124,18 +125,18 @@ func commandOf(v *ring.View, change api.Change) (*clusterv1.Command, error) {
 		return &clusterv1.Command{Body: &clusterv1.Command_StartDrain{StartDrain: &clusterv1.StartDrain{Id: change.Node, Drain: &clusterv1.Drain{Id: "simulated"}}}}, nil
 	case "weight":
 		if change.Weight == nil {
-			return nil, api.Errorf(api.ReasonInvalid, "weight is required")
+			return nil, api.Errorf(api.ReasonInvalid, "the \"weight\" field is required")
 		}
 		return setWeight(change.Node, *change.Weight), nil
 	case "health":
 		return simulatedHealth(v, change)
 	case "config":
 		if change.Config == nil {
-			return nil, api.Errorf(api.ReasonInvalid, "config is required")
+			return nil, api.Errorf(api.ReasonInvalid, "the \"config\" field is required")
 		}
 		return setRingConfig(*change.Config), nil
 	}
-	return nil, api.Errorf(api.ReasonInvalid, "op is %q, but must be add, remove, weight, health, drain or config", access.Clip(change.Op))
+	return nil, api.Errorf(api.ReasonInvalid, "the \"op\" field is %q, but must be add, remove, weight, health, drain or config", access.Clip(change.Op))
 }
 
 func simulatedNode(v *ring.View, change api.Change) *clusterv1.Node {
@@ -149,7 +150,7 @@ func simulatedNode(v *ring.View, change api.Change) *clusterv1.Node {
 
 func simulatedHealth(v *ring.View, change api.Change) (*clusterv1.Command, error) {
 	if change.HealthPermille == nil {
-		return nil, api.Errorf(api.ReasonInvalid, "health_permille is required")
+		return nil, api.Errorf(api.ReasonInvalid, "the \"health_permille\" field is required")
 	}
 	n := v.Node(change.Node)
 	if n == nil {

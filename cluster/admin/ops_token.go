@@ -58,7 +58,7 @@ func (s *Server) createToken(c *call) (any, error) {
 		ttl = defaultTokenTTL
 	}
 	if ttl > maxTokenTTL {
-		return nil, api.Errorf(api.ReasonInvalid, "ttl_seconds is %d, but must be at most %d", input.TTLSeconds, int(maxTokenTTL/time.Second))
+		return nil, api.Errorf(api.ReasonInvalid, "the \"ttl_seconds\" field is %d, but must be at most %d", input.TTLSeconds, int(maxTokenTTL/time.Second))
 	}
 	uses := uint32(1)
 	if input.Uses != nil {
@@ -77,8 +77,8 @@ func (s *Server) createToken(c *call) (any, error) {
 }
 
 // checkCreated verifies that the new token was stored, so that an unusable secret is never
-// returned. When a request is retried, the Raft log returns the first result and keeps the
-// first token.
+// returned. If the request is a retry, the Raft group returns the result of the first
+// attempt and stores only the token from that attempt.
 func (c *call) checkCreated(token *clusterv1.JoinToken) error {
 	if c.dryRun() {
 		return nil
@@ -96,7 +96,7 @@ func (c *call) checkCreated(token *clusterv1.JoinToken) error {
 			return nil
 		}
 	}
-	return api.Errorf(api.ReasonConflict, "this request already created a token, and its secret cannot be shown again; delete that token and create a new one with a different Idempotency-Key")
+	return api.Errorf(api.ReasonConflict, "an earlier attempt of this request already created a token, and its secret cannot be shown again; delete that token, and create a new one with a different Idempotency-Key")
 }
 
 // newJoinToken generates a join token with a 256-bit secret.
@@ -130,7 +130,7 @@ func (s *Server) deleteToken(c *call) (any, error) {
 	return c.command(&clusterv1.Command{Body: &clusterv1.Command_DeleteJoinToken{DeleteJoinToken: &clusterv1.DeleteJoinToken{Id: c.r.PathValue("id")}}})
 }
 
-// join registers a node. If the node requests to be a voter, join also adds it to the Raft
+// join registers a node. If the node asks to be a voter, join also adds it to the Raft
 // group as a non-voter. The autopilot promotes the node once it has caught up. Both the
 // registration and the addition to the group are idempotent.
 func (s *Server) join(c *call) (any, error) {
@@ -169,7 +169,7 @@ func (s *Server) join(c *call) (any, error) {
 // command is applied.
 func (c *call) admitJoin(input *api.Join) (*clusterv1.JoinToken, error) {
 	if ours := c.s.cfg.PeerCluster; input.Cluster != "" && ours != "" && input.Cluster != ours {
-		return nil, api.Errorf(api.ReasonRefused, "node %s is configured for cluster %q, but this is cluster %q; correct cluster.name or cluster.join", access.Clip(input.Node.ID), access.Clip(input.Cluster), ours)
+		return nil, api.Errorf(api.ReasonRefused, "node %s is configured for cluster %q, but this is cluster %q; correct cluster.name or cluster.join on the joining node", access.Clip(input.Node.ID), access.Clip(input.Cluster), ours)
 	}
 	if input.Token == "" {
 		if c.actor.Role >= access.Operator || c.actor.Node != "" && c.actor.Node == input.Node.ID {
@@ -178,11 +178,11 @@ func (c *call) admitJoin(input *api.Join) (*clusterv1.JoinToken, error) {
 			}
 			return nil, checkTakeover(c.view.Node(input.Node.ID), input.Node) // the request was forwarded by another node
 		}
-		return nil, api.Errorf(api.ReasonUnauthorized, "joining requires a join token, the node's own certificate or the operator role; create a token with hawser token join")
+		return nil, api.Errorf(api.ReasonUnauthorized, "joining requires a join token, the node's own certificate or the operator role; create a token with hawser token join, and set it in HAWSER_CLUSTER_JOIN_TOKEN on the joining node")
 	}
 	token := c.joinToken(input.Token)
 	if token == nil {
-		return nil, api.Errorf(api.ReasonUnauthorized, "invalid join token: it was used up, has expired or was deleted; create a new one with hawser token join")
+		return nil, api.Errorf(api.ReasonUnauthorized, "invalid join token: the token has been used up, has expired or has been deleted; create a new token with hawser token join")
 	}
 	c.actor = access.Actor{Name: "join:" + token.GetId(), Role: access.None, Via: c.actor.Via}
 	if err := c.beginJoin(); err != nil {
@@ -194,8 +194,8 @@ func (c *call) admitJoin(input *api.Join) (*clusterv1.JoinToken, error) {
 	return token, checkTakeover(c.view.Node(input.Node.ID), input.Node)
 }
 
-// beginJoin calls beginAudit and returns the result as an error. It avoids converting a nil
-// *api.Error to a non-nil interface value.
+// beginJoin calls beginAudit and converts the result to the error type. It takes care not
+// to turn a nil *api.Error into a non-nil interface value.
 func (c *call) beginJoin() error {
 	if err := c.beginAudit(); err != nil {
 		return err
@@ -214,11 +214,11 @@ func checkTakeover(old *clusterv1.Node, asked api.JoinNode) error {
 	if old.GetPeerAddr() == asked.PeerAddr && old.GetAdminUrl() == asked.AdminURL {
 		return nil
 	}
-	return api.Errorf(api.ReasonConflict, "node %s is already a member at %s; to change its address, present its own certificate to the leader, join as an operator, or remove the node first", old.GetId(), old.GetPeerAddr())
+	return api.Errorf(api.ReasonConflict, "node %s is already a member at %s; to change its address, present the node's own certificate to the leader, join as an operator, or remove the node first", old.GetId(), old.GetPeerAddr())
 }
 
 // joinToken returns the unexpired token with the given secret, or nil if there is none. A
-// token with no uses left is still accepted when the request that used it is retried,
+// token that has been used up is still accepted for a retry of the request that used it,
 // because the first response may have been lost.
 func (c *call) joinToken(secret string) *clusterv1.JoinToken {
 	id, sum := tokenID(secret), sha256.Sum256([]byte(secret))
@@ -235,7 +235,7 @@ func (c *call) joinToken(secret string) *clusterv1.JoinToken {
 }
 
 // isRetry reports whether an identical request has already been applied. The join token is
-// one of the inputs to the idempotency key, so a match proves that the caller has the
+// one of the inputs to the idempotency key, so a match proves that the caller possesses the
 // token.
 func (c *call) isRetry(actor string) bool {
 	key, err := c.idempotencyKey(actor)
@@ -250,7 +250,7 @@ func (c *call) isRetry(actor string) bool {
 	return false
 }
 
-// addMember adds the joining node to the Raft group if the node requests to be a voter. The
+// addMember adds the joining node to the Raft group if the node asks to be a voter. The
 // node starts as a non-voter. addMember reports whether the node is now a member of the
 // group.
 func (c *call) addMember(v *Voter, input *api.Join) (bool, error) {

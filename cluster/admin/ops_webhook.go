@@ -45,7 +45,7 @@ func (s *Server) replayWebhook(c *call) (any, error) {
 	}
 	name := c.r.PathValue("id")
 	if !names.IsToken(name) {
-		return nil, api.Errorf(api.ReasonBadRequest, "invalid webhook name %q: must contain only letters, digits, _ and -", access.Clip(name))
+		return nil, api.Errorf(api.ReasonBadRequest, "invalid webhook name %q: must contain only letters, digits, underscores and hyphens", access.Clip(name))
 	}
 	return s.deps.Webhooks.Replay(c.r.Context(), name)
 }

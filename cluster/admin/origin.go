@@ -10,15 +10,16 @@ import (
 )
 
 // checkOrigin rejects cross-site browser requests. Browsers do not attach bearer tokens
-// automatically, but they do attach client certificates, and a loopback listener may
-// require no credentials at all.
+// automatically, but they do attach client certificates, and a loopback listener might not
+// require any credentials.
 //
-// Browsers send Origin with every request other than GET and HEAD (Fetch §3.1). They send
-// Sec-Fetch-Site with every request to a trustworthy URL.
+// Browsers send the Origin header with every request other than GET and HEAD (Fetch §3.1).
+// They send the Sec-Fetch-Site header with every request to a trustworthy URL.
 func (s *Server) checkOrigin(r *http.Request, open bool) *api.Error {
 	if open && !origin.LocalHost(r.Host) {
-		// Guard against DNS rebinding. A page whose host name resolves to 127.0.0.1 counts
-		// as same-origin, but the Host header still shows that name.
+		// Guard against DNS rebinding. If an attacker's host name resolves to 127.0.0.1,
+		// the browser treats the request as same-origin, but the Host header still contains
+		// the attacker's host name.
 		return api.Errorf(api.ReasonBadOrigin, "host %q is not a loopback address; use 127.0.0.1 or localhost, or configure admin tokens", access.Clip(r.Host))
 	}
 	page := r.Header.Get("Origin")

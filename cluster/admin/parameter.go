@@ -14,15 +14,15 @@ import (
 func (p parameter) check(values []string) *api.Error {
 	if len(values) == 0 {
 		if p.required {
-			return api.Errorf(api.ReasonBadRequest, "parameter %s is required: %s", p.name, p.text)
+			return api.Errorf(api.ReasonBadRequest, "parameter %q is required: %s", p.name, p.text)
 		}
 		return nil
 	}
 	if len(values) > 1 {
-		return api.Errorf(api.ReasonBadRequest, "parameter %s appears %d times, but may appear only once", p.name, len(values))
+		return api.Errorf(api.ReasonBadRequest, "parameter %q appears %d times, but may appear only once", p.name, len(values))
 	}
 	if values[0] == "" && p.required || !p.accepts(values[0]) {
-		return api.Errorf(api.ReasonBadRequest, "parameter %s is %q, but must be %s", p.name, access.Clip(values[0]), p.expected())
+		return api.Errorf(api.ReasonBadRequest, "parameter %q is %q, but must be %s", p.name, access.Clip(values[0]), p.expected())
 	}
 	return nil
 }

@@ -20,12 +20,12 @@ import (
 )
 
 // A node can be a member of three groups: the ring, the Raft group and the embedded
-// JetStream cluster. removeNode removes it in an order that loses no data if the removal is
-// interrupted. First the stream replicas move off its NATS server. Then the node is removed
-// from the ring, and finally it loses its Raft and JetStream votes.
+// JetStream cluster. removeNode orders its steps so that an interrupted removal does not
+// lose data. First, the stream replicas move off the node's NATS server. Then the node is
+// removed from the ring, and finally it loses its Raft and JetStream votes.
 
-// These timeouts limit the two waits of a removal request: first for the stream replicas to
-// move, and then for the NATS server to be removed.
+// These timeouts limit how long a removal request waits, first for the stream replicas to
+// move and then for the NATS server to be removed.
 const (
 	evacuateTimeout    = 8 * time.Second
 	natsRemovalTimeout = 4 * time.Second
@@ -64,17 +64,18 @@ func (s *Server) removeNode(c *call) (any, error) {
 	}
 	said := []string{"the node needs a new join token to rejoin"}
 	if err := s.removeVoter(c, id); err != nil {
-		said = append(said, fmt.Sprintf("it is still in the Raft group, and the autopilot will remove it: %v", err))
+		said = append(said, fmt.Sprintf("the node is still in the Raft group, and the autopilot will remove it: %v", err))
 	}
 	if pending := s.removeNATSServer(c.r.Context(), id, input.Abandon); pending != "" {
-		said = append(said, "its NATS server is still a member of JetStream, and the leader will remove it as soon as possible: "+pending)
+		said = append(said, "the node's NATS server is still a member of JetStream, and the leader will remove it as soon as possible: "+pending)
 	}
 	outcome.Message = strings.Join(said, "; ")
 	return outcome, nil
 }
 
-// removeLeader transfers leadership to another node and forwards the request there, because
-// a leader cannot complete its own removal. A dry run only checks that a successor exists.
+// removeLeader transfers leadership to another node and forwards the request to the new
+// leader, because a leader cannot complete its own removal. A dry run only checks that a
+// successor exists.
 func (s *Server) removeLeader(c *call, input api.RemoveNode) (relayed bool, err error) {
 	id, v := s.cfg.NodeID, s.voterIfLeader()
 	if v == nil {
@@ -106,13 +107,13 @@ func (s *Server) removeLeader(c *call, input api.RemoveNode) (relayed bool, err 
 // problem.
 func explainNoSuccessor(view *ring.View, leader string) string {
 	if slices.ContainsFunc(view.State.GetNodes(), func(n *clusterv1.Node) bool { return n.GetId() != leader && n.GetVoterEligible() }) {
-		return "all other eligible voters are stopped, leaving or unreachable; start one of them and check hawser raft servers"
+		return "all other eligible voters are stopped, leaving or unreachable; start one of them, and run hawser raft servers to check its health"
 	}
-	return "no other node is eligible to vote; restart one with cluster.voter set to true, or add a node using a join token that allows voting (hawser token join)"
+	return "no other node is eligible to vote; restart a node with cluster.voter set to true, or add a node using a join token that allows voting (hawser token join)"
 }
 
 // isDrained reports whether a draining node has no sessions left. Such a node can be
-// removed without force.
+// removed without the force option.
 func (s *Server) isDrained(n *clusterv1.Node) bool {
 	h := s.statuses()[n.GetId()].Heartbeat
 	return n.GetState() == clusterv1.NodeState_NODE_STATE_DRAINING && h.GetIncarnation() == n.GetIncarnation() && h != nil &&
@@ -120,7 +121,7 @@ func (s *Server) isDrained(n *clusterv1.Node) bool {
 }
 
 // checkRemoval verifies that the ring's rules and the Raft quorum allow the removal. It
-// changes nothing.
+// does not change any state.
 func (s *Server) checkRemoval(c *call, cmd *clusterv1.Command, id string) error {
 	_, result, err := c.apply(c.view.State, proto.CloneOf(cmd))
 	if err == nil {
@@ -194,7 +195,7 @@ func (s *Server) evacuateNATS(c *call, id string, abandon, dry bool) error {
 	return s.deps.Servers.Free(ctx, id, abandon, dry)
 }
 
-// removeNATSServer takes the NATS server of a removed node out of JetStream. If the removal
+// removeNATSServer removes the NATS server of a removed node from JetStream. If the removal
 // is still pending, it returns the reason.
 func (s *Server) removeNATSServer(ctx context.Context, id string, abandon bool) (pending string) {
 	if s.deps.Servers == nil {
@@ -218,7 +219,7 @@ func (s *Server) finishNATSRemoval(c *call, id string, abandon bool) *api.Outcom
 		return outcome
 	}
 	if pending := s.removeNATSServer(c.r.Context(), id, abandon); pending != "" {
-		outcome.Message = "its NATS server is still a member of JetStream: " + pending
+		outcome.Message = "the node's NATS server is still a member of JetStream: " + pending
 	}
 	c.result = outcome
 	return outcome

@@ -7,8 +7,8 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// restartNode restarts the node named in the request path. If that is another node, the
-// request is forwarded to its admin API.
+// restartNode restarts the node specified in the request path. If the path specifies
+// another node, the request is forwarded to that node's admin API.
 func (s *Server) restartNode(c *call) (any, error) {
 	body, err := io.ReadAll(c.r.Body)
 	if err != nil {
@@ -26,7 +26,7 @@ func (s *Server) restartNode(c *call) (any, error) {
 	}
 	if n.GetId() != s.cfg.NodeID {
 		if c.r.Header.Get(headerForwarded) != "" || n.GetAdminUrl() == "" {
-			return nil, api.Errorf(api.ReasonForwardFailed, "%s has no working admin_url; send the request to that node directly", n.GetId())
+			return nil, api.Errorf(api.ReasonForwardFailed, "%s does not have a working admin URL; send the request directly to that node", n.GetId())
 		}
 		c.r.Body, c.r.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
 		c.sentTo = n.GetId()

@@ -93,7 +93,7 @@ func (d Deps) withDefaults() Deps {
 }
 
 // Reload applies the Tokens, TokensFile, Certificates and PeerCluster fields of cfg and
-// ignores all others. If it fails, the previous credentials remain in effect.
+// ignores all other fields. If Reload fails, the previous credentials remain in effect.
 func (s *Server) Reload(cfg Config) error {
 	next := s.cfg
 	next.Tokens, next.TokensFile, next.Certificates, next.PeerCluster = cfg.Tokens, cfg.TokensFile, cfg.Certificates, cfg.PeerCluster
@@ -134,8 +134,8 @@ func (s *Server) routes() {
 
 // noRoute responds with 405 for an unsupported method and 404 for an unknown path.
 //
-// The command line matches the prefix "no such path " to detect an older node, so do not
-// change it.
+// The hawser command matches the error prefix "no such path " to detect an older node, so
+// do not change the prefix.
 func (s *Server) noRoute(w http.ResponseWriter, r *http.Request) {
 	c := s.newCall(&operation{id: "none"}, w, r)
 	if allowed := s.methodsOf(r); len(allowed) > 0 {
@@ -169,8 +169,8 @@ func (s *Server) leader() string {
 	return id
 }
 
-// voterIfLeader returns this node's access to the Raft group if the node is the leader, and
-// nil otherwise.
+// voterIfLeader returns this node's interfaces to the Raft group if the node is the leader,
+// and nil otherwise.
 func (s *Server) voterIfLeader() *Voter {
 	v := s.deps.Voter()
 	if v == nil || s.leader() != s.cfg.NodeID {

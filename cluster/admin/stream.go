@@ -17,8 +17,8 @@ const (
 	// keepAliveInterval is how often a stream sends an SSE comment to show that it is still
 	// open. Many proxies close connections that are idle for 60s.
 	keepAliveInterval = 15 * time.Second
-	// streamWriteTimeout limits each write. A caller that reads nothing for this long is
-	// disconnected.
+	// streamWriteTimeout limits the duration of each write. A caller that does not read any
+	// data for this long is disconnected.
 	streamWriteTimeout = 10 * time.Second
 )
 
@@ -99,7 +99,7 @@ func (st *stream) send(event api.Event) error {
 	return st.write(fmt.Sprintf("id: %s\nevent: %s\ndata: %s\n\n", event.ID, event.Kind, body))
 }
 
-// write sends text and flushes the response. An empty text only flushes.
+// write sends text and flushes the response. If text is empty, write only flushes.
 func (st *stream) write(text string) error {
 	_ = st.control.SetWriteDeadline(time.Now().Add(streamWriteTimeout)) // test recorders do not support deadlines
 	if _, err := io.WriteString(st.w, text); err != nil {
@@ -112,8 +112,8 @@ func (st *stream) write(text string) error {
 // Further events are dropped, and an "omitted" event reports their count.
 const maxLive = 512
 
-// omitted replaces the events that were dropped because the caller read too slowly. Its
-// fields are compatible with api.TraceEvent and api.Message.
+// omitted is the event that is sent in place of the events that were dropped because the
+// caller read too slowly. Its fields are compatible with api.TraceEvent and api.Message.
 type omitted struct {
 	What    string `json:"what"`
 	Omitted uint64 `json:"omitted"`

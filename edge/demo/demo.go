@@ -87,10 +87,10 @@ type Subjects struct {
 	// ID.
 	Session string `json:"session"`
 	// Server is the NATS URL to include in the example commands. It is empty if NATS uses
-	// the default URL or if visitors must not see it.
+	// the default URL or if the URL must be hidden from visitors.
 	Server string `json:"server,omitempty"`
-	// API is the base URL of the HTTP API. It is empty if the API is disabled or if
-	// visitors must not see it.
+	// API is the base URL of the HTTP API. It is empty if the API is disabled or if the URL
+	// must be hidden from visitors.
 	API string `json:"api,omitempty"`
 	// Key is the default API key of hawser dev. It is empty if the API does not accept that
 	// key.

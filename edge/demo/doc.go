@@ -1,8 +1,8 @@
 // Package demo serves the demo page, a small chat application that also displays the state
-// of its connection. The page uses the JavaScript SDK and needs no build step. The package
-// can also serve the SDK alone, for nodes on which the demo is disabled.
+// of its connection. The page uses the JavaScript SDK and does not require a build step.
+// The package can also serve the SDK alone, for nodes on which the demo is disabled.
 //
-// The handlers are stateless, start no goroutines and are safe for concurrent use. The
-// Content-Security-Policy prevents the page from contacting other hosts, except over
-// WebSocket.
+// The handlers are stateless and safe for concurrent use, and they do not start any
+// goroutines. The Content-Security-Policy prevents the page from contacting other hosts,
+// except over WebSocket.
 package demo

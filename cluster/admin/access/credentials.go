@@ -35,8 +35,8 @@ type Certificate struct {
 	Role Role
 }
 
-// readTokens reads a token file. Each line has a name, a role and a SHA-256 hash. Blank
-// lines and lines that start with # are ignored.
+// readTokens reads a token file. Each line consists of a name, a role and a SHA-256 hash.
+// Blank lines and lines that start with # are ignored.
 func readTokens(path string) ([]Token, error) {
 	text, err := textfile.Read(path)
 	if err != nil {

@@ -8,8 +8,8 @@ type Role uint8
 
 // The roles, from lowest to highest.
 const (
-	// None is the role of a caller without credentials. Operations that allow it perform
-	// their own authentication if they need any.
+	// None is the role of a caller without credentials. Operations that allow this role
+	// perform their own authentication if necessary.
 	None Role = iota
 	// Viewer can read everything except message payloads, join tokens and snapshots.
 	Viewer

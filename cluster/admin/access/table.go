@@ -30,11 +30,11 @@ type Actor struct {
 	Name string // name of the token, certificate or node; "local" if authentication is off
 	Role Role
 	Via  string // ID of the forwarding node, taken from its certificate
-	Node string // set if the caller is a node, whether direct or forwarded
+	Node string // ID of the calling node, if the original caller is a node
 }
 
-// SetForwardHeaders adds the actor's name and role to the headers of a forwarded request. It is used
-// for actors that have no bearer token.
+// SetForwardHeaders adds the actor's name and role to the headers of a forwarded request.
+// It is used for actors that did not present a bearer token.
 func (a Actor) SetForwardHeaders(h http.Header) {
 	h.Set(headerActor, a.Name)
 	h.Set(headerRole, a.Role.String())
@@ -148,7 +148,7 @@ func (a *Table) byToken(header string) (Actor, *api.Error) {
 		}
 	}
 	if found == 0 {
-		return Actor{}, api.Errorf(api.ReasonUnauthorized, "invalid admin token; check the token, and check that it is listed in this node's admin.tokens")
+		return Actor{}, api.Errorf(api.ReasonUnauthorized, "invalid admin token; check that the token is correct and is listed in this node's admin.tokens")
 	}
 	return caller, nil
 }

@@ -33,7 +33,7 @@ type Cluster struct {
 	troubles     map[string][]*clusterv1.Trouble
 	jitter       map[string]string // release jitter reported by each node
 	now          func() time.Time
-	loseResponse bool // the next command is applied, but its response is lost
+	loseResponse bool // whether to apply the next command but discard its response
 
 	clients clients // has its own mutex
 }

@@ -6,8 +6,8 @@
 // [Member] represents one node and provides the dependencies for its admin server.
 // [Cluster.Tick] simulates one second of drains and rebalances.
 //
-// There is no consensus, so every node sees a command immediately. Raft behavior is tested
-// in cluster/placement.
+// The package does not run a consensus protocol, so every node sees a command immediately.
+// Raft behavior is tested in cluster/placement.
 //
-// The package starts no goroutines. A Cluster is safe for concurrent use.
+// The package does not start any goroutines. A Cluster is safe for concurrent use.
 package admintest

@@ -36,7 +36,7 @@ func (m *Member) Busiest(context.Context, string, int) (*api.Channels, error) {
 }
 
 // Topology implements admin.Overview. Each node serves its own sessions. It also relays
-// clients to the next node, numbering 10% of its session count.
+// additional clients, equal to 10% of its session count, to the next node.
 func (m *Member) Topology(context.Context) (*api.Topology, error) {
 	t := &api.Topology{Parts: []api.Part{{ID: "clients", Kind: "clients", Name: "Clients", State: api.StateOK}}, Links: []api.Link{}}
 	statuses := m.Fleet()

@@ -6,8 +6,8 @@ import (
 )
 
 // Tick simulates one second of activity. Draining nodes move sessions to an active node at
-// their drain rate. An empty node leaves the cluster if its drain requests that. A running
-// rebalance also advances at its rate.
+// their drain rate. An empty node leaves the cluster if its drain has the leave option set.
+// A running rebalance also advances at its rate.
 func (c *Cluster) Tick() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -10,7 +10,7 @@ type Channel struct {
 	// Subject is the NATS subject on which backends publish to the channel.
 	Subject string `json:"subject"`
 	// Rule is the first matching channel rule on the responding node. It is absent if no
-	// rule matches, in which case clients get an unknown channel error.
+	// rule matches, in which case clients receive an "unknown channel" error.
 	Rule *ChannelRule `json:"rule,omitempty"`
 	// Subscribers is the number of subscribed connections on all nodes that responded.
 	Subscribers uint64 `json:"subscribers"`
@@ -22,8 +22,8 @@ type Channel struct {
 	// History describes the channel's stored publications. It is absent if the channel has
 	// no history or its JetStream stream is unavailable.
 	History *ChannelHistory `json:"history,omitempty"`
-	// Notes lists possible reasons why a client receives nothing, with the most likely
-	// reason first.
+	// Notes lists possible reasons why a client is not receiving publications, with the
+	// most likely reason first.
 	Notes []string `json:"notes"`
 }
 
@@ -69,10 +69,11 @@ type ChannelRule struct {
 	Slow string `json:"slow" enum:"disconnect,drop_oldest,conflate"`
 	// Presence is true if the channel tracks its members.
 	Presence bool `json:"presence"`
-	// HistoryMessages is the number of publications retained per channel, or 0 without
-	// history.
+	// HistoryMessages is the number of publications retained per channel, or 0 if the
+	// channel has no history.
 	HistoryMessages int `json:"history_messages"`
-	// HistorySeconds is the retention period in seconds, or 0 without history.
+	// HistorySeconds is the retention period in seconds, or 0 if the channel has no
+	// history.
 	HistorySeconds uint64 `json:"history_seconds"`
 }
 

@@ -6,8 +6,8 @@ type Checkup struct {
 	OK bool `json:"ok"`
 	// Findings lists the problems, with causes before their effects.
 	Findings []Finding `json:"findings"`
-	// Unsure lists inconclusive observations, which may or may not be problems. They do not
-	// affect OK.
+	// Unsure lists inconclusive observations, which may or may not be problems. These
+	// observations do not affect the "ok" field.
 	Unsure []Finding `json:"unsure,omitempty"`
 }
 

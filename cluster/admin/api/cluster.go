@@ -1,10 +1,12 @@
 package api
 
-// Source identifies the node that served a read and the freshness of its state.
+// Source identifies the node that served a read request and describes how fresh that node's
+// state is.
 type Source struct {
 	// Node is the ID of the node that served the read.
 	Node string `json:"node"`
-	// Consistency is stale, leader or linearizable.
+	// Consistency is the consistency level of the response: "stale", "leader" or
+	// "linearizable".
 	Consistency string `json:"consistency"`
 	// ModifyIndex is the modify index of the state, for use in If-Match.
 	ModifyIndex uint64 `json:"modify_index"`
@@ -37,9 +39,10 @@ type Cluster struct {
 	Nodes map[string]int `json:"nodes"`
 	// Sessions is the total number of sessions, according to the nodes' heartbeats.
 	Sessions uint64 `json:"sessions"`
-	// Survives is the number of nodes that can currently fail without an outage, regardless
-	// of which nodes they are. It accounts for the Raft voters, the NATS servers, every
-	// stream and the nodes that accept sessions. It is absent unless the leader responded.
+	// Survives is the number of nodes that can currently fail without causing an outage,
+	// regardless of which nodes they are. The number takes into account the Raft voters,
+	// the NATS servers, every stream and the nodes that accept sessions. It is absent
+	// unless the response came from the leader.
 	Survives *int `json:"survives,omitempty"`
 	// Zones reports whether the cluster would survive the loss of each zone, sorted by zone
 	// name. It is absent if no node has a zone, or if the responding node is not the
@@ -61,7 +64,7 @@ type RingConfig struct {
 	// MaxPoints limits the total number of ring points. The default is 1,000,000.
 	MaxPoints uint32 `json:"max_points"`
 	// BoundedLoadPercent limits a node's load as a percentage of its weighted share. A node
-	// above the limit gets no new sessions. The default is 125.
+	// that exceeds the limit is not assigned new sessions. The default is 125.
 	BoundedLoadPercent uint32 `json:"bounded_load_percent"`
 }
 
@@ -80,8 +83,8 @@ type HealthPolicy struct {
 	// health level changes, in thousandths. The default is 80.
 	DeadbandPermille uint32 `json:"deadband_permille"`
 	// FreezePermille is a limit on the fraction of nodes that are suspected of having
-	// failed, in thousandths. Above the limit, the leader freezes the ring instead of
-	// evicting those nodes. The default is 333.
+	// failed, in thousandths. If the limit is exceeded, the leader freezes the ring instead
+	// of evicting the suspected nodes. The default is 333.
 	FreezePermille uint32 `json:"freeze_permille"`
 	// Jitter controls whether heartbeat jitter affects a node's health. The default is
 	// true.
@@ -134,7 +137,8 @@ type Move struct {
 	From string `json:"from"`
 	// To is the destination node. It is empty if the ring becomes empty.
 	To string `json:"to"`
-	// Percent is the percentage of all keys that make this move.
+	// Percent is the percentage of all keys that move from the source node to the
+	// destination node.
 	Percent float64 `json:"percent"`
 }
 

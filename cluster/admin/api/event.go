@@ -7,8 +7,8 @@ import (
 
 // The event kinds. Each kind is also used as the SSE event name.
 const (
-	// EventReset means that earlier events may have been missed. The client should reload
-	// the cluster state.
+	// EventReset indicates that earlier events may have been missed. The client should
+	// reload the cluster state.
 	EventReset = "reset"
 	// EventRing reports the new ring version and hash after a placement change.
 	EventRing = "ring"
@@ -79,7 +79,7 @@ type HealthEvent struct {
 	// Node is the affected node. It is empty if the event concerns several nodes.
 	Node string `json:"node"`
 	// What is the type of the observation, such as "suspect", "refuted" or "down". The
-	// value "losses" means that many clients were lost in the same way.
+	// value "losses" indicates that many client connections were lost in the same way.
 	What string `json:"what"`
 	// Reason is a human-readable explanation.
 	Reason string `json:"reason,omitempty"`

@@ -15,10 +15,11 @@ type Losses struct {
 	// Groups lists the groups of similar losses, with the largest group first.
 	Groups []LossGroup `json:"groups"`
 	// Replaced counts, for each node, the connections that ended because the client resumed
-	// its session on a new connection. They are not included in Lost.
+	// its session on a new connection. These connections are not included in the "lost"
+	// field.
 	Replaced map[string]int `json:"replaced,omitempty"`
-	// Releases has one message for each release that currently causes jitter in client
-	// round-trip times. Only voters have this information.
+	// Releases contains one message for each release that currently causes jitter in client
+	// round-trip times. This information is available only on voters.
 	Releases []string `json:"releases,omitempty"`
 }
 
@@ -31,8 +32,8 @@ type LossGroup struct {
 	// Cause and EndedBy describe how the connections ended. See AutopsyEntry.
 	Cause   string `json:"cause"`
 	EndedBy string `json:"ended_by"`
-	// Network is the IP network that contains all clients in the group. It is absent if
-	// they came from different networks.
+	// Network is the IP network that contains all clients in the group. It is absent if the
+	// clients connected from different networks.
 	Network string `json:"network,omitempty"`
 	// Nodes is the number of connections lost on each node.
 	Nodes map[string]int `json:"nodes"`

@@ -9,7 +9,7 @@ type NATS struct {
 	// Leader is the node whose server is the JetStream leader. It is empty if there is no
 	// leader or NATS is external.
 	Leader string `json:"leader,omitempty"`
-	// Quorum is the number of servers that must be up. It is 0 if NATS is external.
+	// Quorum is the number of servers that must be running. It is 0 if NATS is external.
 	Quorum int `json:"quorum,omitempty"`
 	// Servers lists the servers that count toward the quorum, sorted by node.
 	Servers []NATSServer `json:"servers"`
@@ -23,8 +23,8 @@ type NATSServer struct {
 	Node string `json:"node"`
 	// Up is true if the server is responding.
 	Up bool `json:"up"`
-	// Member is false if the node has been removed from the ring. Its server still counts
-	// toward the quorum until the leader removes it.
+	// Member is false if the node has been removed from the ring. The node's server still
+	// counts toward the quorum until the leader removes the server.
 	Member bool `json:"member"`
 	// Reason explains why the server of a removed node still counts toward the quorum.
 	Reason string `json:"reason,omitempty"`
@@ -50,7 +50,7 @@ type NATSStream struct {
 
 // StreamCopy describes one replica of a JetStream stream.
 type StreamCopy struct {
-	// Server is the ID of the node that holds the replica, or the server name if NATS is
+	// Server is the ID of the node that stores the replica, or the server name if NATS is
 	// external.
 	Server string `json:"server"`
 	// Up is true if the server is up.

@@ -5,7 +5,8 @@ import "time"
 // Node describes a cluster member. It combines the node's record in the ring with the
 // status from its heartbeats.
 type Node struct {
-	// ID is the node's unique ID. It has 1 to 64 characters from [A-Za-z0-9_-].
+	// ID is the node's unique ID. It consists of 1 to 64 letters, digits, underscores and
+	// hyphens.
 	ID string `json:"id"`
 	// Incarnation identifies the current run of the node. It increases with each restart.
 	Incarnation uint64 `json:"incarnation"`
@@ -16,7 +17,7 @@ type Node struct {
 	// Reason explains why the node is in its current state.
 	Reason string `json:"reason,omitempty"`
 	// Weight is the node's relative capacity, from 0 to 10000. The nominal weight is 100. A
-	// node with weight 0 gets no new sessions.
+	// node with weight 0 is not assigned new sessions.
 	Weight uint32 `json:"weight"`
 	// HealthPermille is the health level that scales the node's weight: 0, 250, 500, 750 or
 	// 1000.
@@ -68,7 +69,7 @@ type NodeStatus struct {
 	Ready bool `json:"ready"`
 	// Version is the ring version that the node is using.
 	Version uint64 `json:"version"`
-	// Sessions is the number of sessions that the node holds.
+	// Sessions is the number of sessions on the node.
 	Sessions uint32 `json:"sessions"`
 	// Connections is the number of client connections on the node.
 	Connections uint32 `json:"connections"`
@@ -84,7 +85,8 @@ type NodeStatus struct {
 	// MovesDone is the number of sessions moved by the current drain, or by the final drain
 	// of a node that has left.
 	MovesDone uint64 `json:"moves_done"`
-	// Reports is true if the node reports its own problems. Older versions do not.
+	// Reports is true if the node reports its own problems. It is false for nodes that run
+	// an older version.
 	Reports bool `json:"reports"`
 	// Troubles lists the problems that the node reports.
 	Troubles []Trouble `json:"troubles,omitempty"`
@@ -120,7 +122,7 @@ type Drain struct {
 	// ID identifies the drain.
 	ID string `json:"id"`
 	// Rate is the number of sessions to move per second. If it is 0, the node moves 2% of
-	// its sessions or 50 sessions per second, whichever is greater.
+	// its sessions per second, but at least 50 sessions per second.
 	Rate uint32 `json:"rate"`
 	// Deadline is when the remaining clients are disconnected. It is absent if the drain
 	// has no deadline.
@@ -143,11 +145,12 @@ type DrainProgress struct {
 	Known bool `json:"known"`
 	// Pending is the number of sessions and relayed clients that have yet to move.
 	Pending uint64 `json:"pending"`
-	// Relayed is the number of pending clients that this node relays to other nodes. Either
-	// a load balancer still routes them to this node, or they have no other address.
+	// Relayed is the number of pending clients that this node relays to other nodes. A
+	// client is relayed if a load balancer still routes it to this node or if it has no
+	// other address to connect to.
 	Relayed uint64 `json:"relayed"`
 	// Waiting is the number of pending clients that were asked to move but are still
-	// connected. They are disconnected after cluster.move_within.
+	// connected. These clients are disconnected when cluster.move_within elapses.
 	Waiting uint64 `json:"waiting,omitempty"`
 	// Done is the number of sessions that have left the node during this drain.
 	Done uint64 `json:"done"`
@@ -156,8 +159,8 @@ type DrainProgress struct {
 	// Rate is the effective drain rate, in sessions per second.
 	Rate uint32 `json:"rate"`
 	// ETASeconds is the estimated time until the node has no sessions, based on the rate
-	// and the deadline. Once every client has been asked to move, it is the time until the
-	// last client is disconnected. The estimate excludes relayed clients.
+	// and the deadline. Once every client has been asked to move, the value is the time
+	// until the last client is disconnected. The estimate excludes relayed clients.
 	ETASeconds uint64 `json:"eta_seconds"`
 	// Source identifies the responding node.
 	Source Source `json:"source"`
@@ -174,9 +177,9 @@ type SetWeight struct {
 // is already draining, omitted fields keep their current values.
 type StartDrain struct {
 	// Rate is the number of sessions to move per second. If it is 0 (the default), the node
-	// moves 2% of its sessions or 50 sessions per second, whichever is greater.
+	// moves 2% of its sessions per second, but at least 50 sessions per second.
 	Rate *uint32 `json:"rate,omitempty"`
-	// TimeoutSeconds is the time from now after which the remaining clients are
+	// TimeoutSeconds is the number of seconds to wait before the remaining clients are
 	// disconnected. If it is 0 (the default), the drain has no deadline.
 	TimeoutSeconds *uint32 `json:"timeout_seconds,omitempty"`
 	// Leave makes the node leave the cluster once it is empty. The default is false.
@@ -187,7 +190,7 @@ type StartDrain struct {
 
 // RestartNode is a request to stop a node so that its supervisor restarts it.
 type RestartNode struct {
-	// Incarnation, if set, must match the node's current incarnation. This prevents a
+	// Incarnation, if set, must match the node's current incarnation. The check prevents a
 	// repeated request from restarting the node twice.
 	Incarnation uint64 `json:"incarnation,omitempty"`
 	// Reason is a free-text explanation for the audit log.
@@ -198,8 +201,8 @@ type RestartNode struct {
 type RemoveNode struct {
 	// Force allows an active node to be removed.
 	Force bool `json:"force,omitempty"`
-	// Abandon allows the removal even if the node's NATS server holds the only copy of a
-	// stream or of its latest publications. That data is lost.
+	// Abandon allows the removal even if the node's NATS server stores the only copy of a
+	// stream or of its latest publications. In that case, the data is lost.
 	Abandon bool `json:"abandon,omitempty"`
 	// Reason is a free-text explanation for the audit log.
 	Reason string `json:"reason,omitempty"`

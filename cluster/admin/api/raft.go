@@ -23,7 +23,7 @@ type RaftServers struct {
 	// Index is the index of the Raft configuration. Pass it in a membership change to make
 	// that change conditional.
 	Index uint64 `json:"index"`
-	// Quorum is the number of voters that must be up.
+	// Quorum is the number of voters that must be running.
 	Quorum int `json:"quorum"`
 	// Source identifies the responding node.
 	Source Source `json:"source"`
@@ -93,7 +93,7 @@ type Join struct {
 	// Token is a join token. It may be omitted by an operator or by a node that presents
 	// its own certificate.
 	Token string `json:"token,omitempty"`
-	// Voter requests membership in the Raft group. The join token must allow it.
+	// Voter requests membership in the Raft group. The join token must allow voting.
 	Voter bool `json:"voter,omitempty"`
 	// Cluster is the joining node's cluster.name. If it is set and differs from this
 	// cluster's name, the join is rejected, because the other nodes would refuse the node's
@@ -103,7 +103,8 @@ type Join struct {
 
 // JoinNode describes a node that is joining the cluster.
 type JoinNode struct {
-	// ID is the node's unique ID. It has 1 to 64 characters from [A-Za-z0-9_-].
+	// ID is the node's unique ID. It consists of 1 to 64 letters, digits, underscores and
+	// hyphens.
 	ID string `json:"id"`
 	// Incarnation identifies the current run of the node. It increases with each restart.
 	Incarnation uint64 `json:"incarnation"`
@@ -138,7 +139,8 @@ type Joined struct {
 	Version uint64 `json:"version"`
 	// Leader is the ID of the leader.
 	Leader string `json:"leader"`
-	// Member is true if the node is now in the Raft group. The leader then connects to it.
+	// Member is true if the node is now in the Raft group. In that case, the leader will
+	// connect to the node.
 	Member bool `json:"member"`
 	// Voters lists the voters that the node can contact.
 	Voters []Peer `json:"voters"`

@@ -36,7 +36,7 @@ const (
 
 // ReasonInfo describes one error reason.
 type ReasonInfo struct {
-	// Reason is the value of the error's reason field.
+	// Reason is the value of the "reason" field in the error response.
 	Reason Reason
 	// Status is the HTTP status.
 	Status int
@@ -51,29 +51,29 @@ type ReasonInfo struct {
 // manual are generated from it.
 var Reasons = []ReasonInfo{
 	{ReasonBadRequest, 400, false, "The request is malformed. Correct the path, query or JSON body as described in the message."},
-	{ReasonInvalid, 400, false, "A value is missing or out of range. The message names the value and the accepted range."},
+	{ReasonInvalid, 400, false, "A value is missing or out of range. The message identifies the value and states the accepted range."},
 	{ReasonUnauthorized, 401, false, "Credentials are missing or invalid. Send a bearer token or a client certificate. A join requires a join token that has not expired or been used up."},
-	{ReasonForbidden, 403, false, "The caller's role is insufficient. The message names the required role."},
+	{ReasonForbidden, 403, false, "The caller's role is insufficient. The message states the required role."},
 	{ReasonBadOrigin, 403, false, "The request came from another site or has an unexpected Host header. Open the console at the node's own admin address."},
-	{ReasonRefused, 403, false, "The request is intended for another cluster, or the join token does not allow it. See the message for details."},
+	{ReasonRefused, 403, false, "The request is intended for another cluster, or the join token does not permit the request. See the message for details."},
 	{ReasonNotFound, 404, false, "The path or the requested resource does not exist."},
 	{ReasonMethodNotAllowed, 405, false, "The path does not support this method. Use a method from the Allow header."},
-	{ReasonNotAcceptable, 406, false, "The requested response format is not supported. Accept application/json or the operation's documented media type."},
+	{ReasonNotAcceptable, 406, false, "The requested response format is not supported. Set the Accept header to application/json or the operation's documented media type."},
 	{ReasonConflict, 409, false, "The request conflicts with the current state, or another machine uses this node ID. Check the state before you retry."},
-	{ReasonPreconditionFailed, 412, false, "The resource has changed since you read the index given in the request. Read it again before you retry."},
+	{ReasonPreconditionFailed, 412, false, "The resource has changed since the index specified in the request. Read the resource again before you retry."},
 	{ReasonTooLarge, 413, false, "The request body exceeds the limit stated in the message."},
 	{ReasonMediaType, 415, false, "The request body has the wrong media type. Send Content-Type: application/json or the operation's documented media type."},
 	{ReasonNotLeader, 421, true, "The request was forwarded to a node that is no longer the leader. Retry on any node."},
-	{ReasonTooManyStreams, 429, true, "This node has reached its limit of event streams or long polls. Close one or use another node."},
+	{ReasonTooManyStreams, 429, true, "This node has reached its limit of event streams or long polls. Close a stream or poll, or use another node."},
 	{ReasonTooManyRequests, 429, true, "This node has reached its concurrency limit for this kind of request. Retry after the delay in Retry-After, or use another node."},
 	{ReasonInternal, 500, false, "An internal error occurred. Report it as a bug and include the request ID."},
-	{ReasonUnsupported, 501, false, "This node does not provide the feature, or not all voters support the command. In the latter case, upgrade all nodes and then raise the command set."},
+	{ReasonUnsupported, 501, false, "This node does not provide the feature, or some voters do not support the command. In the latter case, upgrade all nodes and then enable the newer command set."},
 	{ReasonForwardFailed, 502, true, "This node could not reach the leader. A change may or may not have been applied. Retry with the same Idempotency-Key."},
-	{ReasonNoLeader, 503, true, "The cluster has no leader. A majority of the voters must be up. Until then, the ring cannot change, but reads with consistency=stale still work."},
+	{ReasonNoLeader, 503, true, "The cluster has no leader. A majority of the voters must be running. Until a leader is elected, the ring cannot change, but reads with consistency=stale still work."},
 	{ReasonLeaderChanged, 503, true, "The leader changed during the request. Retry with the same Idempotency-Key."},
 	{ReasonUnavailable, 503, true, "This node cannot serve the request right now. It may be shutting down or waiting for the ring, or the request may have timed out."},
 	{ReasonAuditFailed, 503, true, "The audit file cannot be written, so nothing was changed. Free up disk space or correct admin.audit_file."},
-	{ReasonUnknownOutcome, 504, true, "The leader was lost or the request timed out, so the command may or may not have been applied. Retry with the same Idempotency-Key."},
+	{ReasonUnknownOutcome, 504, true, "Contact with the leader was lost or the request timed out, so the command may or may not have been applied. Retry with the same Idempotency-Key."},
 }
 
 // Info returns the entry for r in Reasons. For an unknown reason, it returns the entry for

@@ -10,14 +10,16 @@ type Transfer struct {
 	To string `json:"to"`
 	// Sessions is the number of sessions to move.
 	Sessions uint32 `json:"sessions"`
-	// Moved is the number of sessions that have arrived, according to the latest report.
+	// Moved is the number of sessions that have arrived at the destination node, according
+	// to the latest report.
 	Moved uint32 `json:"moved"`
 }
 
 // Rebalance describes an operation that moves sessions until each node has its weighted
 // share.
 type Rebalance struct {
-	// ID identifies the rebalance. It can be passed to pause, resume and cancel.
+	// ID identifies the rebalance. It can be passed to the pause, resume and cancel
+	// operations.
 	ID string `json:"id"`
 	// State is the current state of the rebalance.
 	State string `json:"state" enum:"running,paused,cancelled,done"`
@@ -67,16 +69,16 @@ type StartRebalance struct {
 	Transfers []Transfer `json:"transfers,omitempty"`
 }
 
-// RebalancePlan describes the moves that a rebalance would make.
+// RebalancePlan describes the sessions that a rebalance would move.
 type RebalancePlan struct {
-	// Transfers lists the fewest moves that bring every node within 5% of its share. It is
-	// empty if the cluster is already balanced.
+	// Transfers lists the transfers that bring every node within 5% of its share while
+	// moving as few sessions as possible. It is empty if the cluster is already balanced.
 	Transfers []Transfer `json:"transfers"`
 	// Sessions is the total number of sessions to move.
 	Sessions uint64 `json:"sessions"`
 	// Rate is the number of sessions to move per second.
 	Rate uint32 `json:"rate"`
-	// ETASeconds is the estimated duration at that rate.
+	// ETASeconds is the estimated duration of the rebalance, in seconds.
 	ETASeconds uint64 `json:"eta_seconds"`
 	// Nodes lists each node's session count before and after the rebalance.
 	Nodes []PlanNode `json:"nodes"`

@@ -35,7 +35,7 @@ type RingState struct {
 	Frozen bool `json:"frozen"`
 	// FrozenReason is the reason for the freeze.
 	FrozenReason string `json:"frozen_reason,omitempty"`
-	// Nodes is sorted by ID. The entries have no heartbeat status.
+	// Nodes is sorted by ID. The entries do not include the heartbeat status.
 	Nodes []Node `json:"nodes"`
 	// Pins lists the pinned sessions in sorted order.
 	Pins []Pin `json:"pins"`
@@ -73,23 +73,24 @@ type Lookup struct {
 // Simulate is a request to preview ring changes. The changes are applied in order to a copy
 // of the state.
 type Simulate struct {
-	// Changes has at most 100 entries. The number of changes multiplied by the largest
-	// resulting number of ring points must not exceed 4,000,000.
+	// Changes may contain at most 100 entries. The number of changes multiplied by the
+	// largest resulting number of ring points must not exceed 4,000,000.
 	Changes []Change `json:"changes"`
 }
 
 // Change is one step of a simulation.
 type Change struct {
-	// Op is add, remove, weight, health, drain or config.
+	// Op is the type of the change: "add", "remove", "weight", "health", "drain" or
+	// "config".
 	Op string `json:"op" enum:"add,remove,weight,health,drain,config"`
-	// Node is the node to change. It is required for every op except "config".
+	// Node is the node to change. It is required for every type of change except "config".
 	Node string `json:"node,omitempty"`
-	// Weight is the new weight for the "weight" and "add" ops. For "add", it defaults to
+	// Weight is the new weight for a "weight" or "add" change. For "add", it defaults to
 	// the node's previous weight, or to 100 for a new node.
 	Weight *uint32 `json:"weight,omitempty"`
-	// HealthPermille is the new health level for the "health" op.
+	// HealthPermille is the new health level for a "health" change.
 	HealthPermille *uint32 `json:"health_permille,omitempty"`
-	// Config is the new ring configuration for the "config" op.
+	// Config is the new ring configuration for a "config" change.
 	Config *RingConfig `json:"config,omitempty"`
 }
 

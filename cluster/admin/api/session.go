@@ -9,18 +9,18 @@ type Session struct {
 	Session string `json:"session"`
 	// User is the session's user ID. It is absent for an anonymous session.
 	User string `json:"user,omitempty"`
-	// Node is the node that holds the session's connection.
+	// Node is the node that the session is connected to.
 	Node string `json:"node"`
 	// Generation is the number of connections that the session has had.
 	Generation uint64 `json:"generation"`
 	// Opened is when the current connection was opened.
 	Opened time.Time `json:"opened"`
-	// Protocol is json or proto.
+	// Protocol is the client's wire protocol: "json" or "proto".
 	Protocol string `json:"protocol"`
 	// Moving is true if the client has been asked to move to another node.
 	Moving bool `json:"moving"`
 	// State describes the current connection. It is present only when a single session is
-	// requested, and older nodes do not report it.
+	// requested. Older nodes do not report this field.
 	State *SessionState `json:"state,omitempty"`
 }
 
@@ -62,14 +62,14 @@ type Sessions struct {
 
 // Kicked is the result of kicking a session.
 type Kicked struct {
-	// Node is the node that held the session's connection. It is absent if the session was
+	// Node is the node that the session was connected to. It is absent if the session was
 	// not connected.
 	Node string `json:"node,omitempty"`
 	// Refusing lists the nodes that will refuse to resume the session during the resume
 	// window.
 	Refusing []string `json:"refusing"`
-	// Unanswered lists the nodes that did not respond in time. They may still resume the
-	// session, so repeat the kick.
+	// Unanswered lists the nodes that did not respond in time. These nodes may still allow
+	// the session to resume, so repeat the request if the list is not empty.
 	Unanswered []string `json:"unanswered,omitempty"`
 }
 
@@ -91,7 +91,7 @@ type Autopsy struct {
 type AutopsyEntry struct {
 	// Time is the time of the event, according to the node that recorded it.
 	Time time.Time `json:"time"`
-	// Event is opened, resumed, moved (resumed on another node) or closed.
+	// Event is "opened", "resumed", "moved" (resumed on another node) or "closed".
 	Event string `json:"event"`
 	// Node and Incarnation identify the process that held the connection. Conn is the
 	// connection's number within that process.
@@ -114,8 +114,8 @@ type AutopsyEntry struct {
 	// reported.
 	Remote string `json:"remote,omitempty"`
 	Client string `json:"client,omitempty"`
-	// By is the node that recorded the end of the connection. It is set if the node that
-	// held the connection had failed.
+	// By is the node that recorded the end of the connection. It is set only if the
+	// connection's own node had failed.
 	By string `json:"by,omitempty"`
 	// Text is a human-readable description of the entry.
 	Text string `json:"text"`
@@ -123,26 +123,27 @@ type AutopsyEntry struct {
 
 // Audit is the result of checking that the session journal accounts for every connection.
 type Audit struct {
-	// Exact is true if the journal is consistent. Every connection must have exactly one
-	// opening record. It must either still be open or have exactly one closing record with
-	// one cause. No connection may be open on a failed node.
+	// Exact is true if the journal is consistent. In a consistent journal, every connection
+	// has exactly one record of its start. Each connection either is still open or has
+	// exactly one record of its end, with one cause. No connection is open on a failed
+	// node.
 	Exact bool `json:"exact"`
-	// Opened is the number of connections that were opened. It equals the sum of Closed,
-	// Open and Forgotten.
+	// Opened is the number of connections that were opened. It equals the sum of the
+	// "closed", "open" and "forgotten" fields.
 	Opened uint64 `json:"opened"`
 	// Closed is the number of connections that have ended, each with one cause.
 	Closed uint64 `json:"closed"`
 	// Open is the number of connections that are currently open.
 	Open uint64 `json:"open"`
-	// Forgotten is the number of connections whose end could not be recorded. They were
-	// open when their node failed, but their opening records had already expired from the
-	// journal.
+	// Forgotten is the number of connections whose end could not be recorded. These
+	// connections were open when their node failed, but the records of their start had
+	// already expired from the journal.
 	Forgotten uint64 `json:"forgotten"`
 	// Causes counts the closed connections by cause, within the journal's retention period.
 	Causes map[string]uint64 `json:"causes"`
 	// Problems lists the inconsistencies that were found.
 	Problems []string `json:"problems,omitempty"`
-	// Accounts has the totals for each incarnation of each node.
+	// Accounts contains the connection totals for each incarnation of each node.
 	Accounts []Account `json:"accounts"`
 }
 
@@ -152,8 +153,8 @@ type Account struct {
 	Node        string `json:"node"`
 	Incarnation uint64 `json:"incarnation"`
 	// State is "open" while the node writes to the account. It is "fenced" while other
-	// nodes record the end of that node's connections, and "sealed" when the account is
-	// complete.
+	// nodes are recording the end of the node's connections, and "sealed" once the account
+	// is complete.
 	State string `json:"state"`
 	// Alive is true if this incarnation is still in the ring.
 	Alive bool `json:"alive"`

@@ -5,7 +5,7 @@ import "time"
 // The possible uses of a TLS session ticket key.
 const (
 	TicketSeals = "seals" // encrypts new tickets and decrypts its own tickets
-	TicketNext  = "next"  // will encrypt new tickets once all nodes have it
+	TicketNext  = "next"  // will encrypt new tickets once all nodes have received the key
 	TicketOpens = "opens" // only decrypts tickets that it encrypted earlier
 )
 

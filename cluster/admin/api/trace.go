@@ -27,8 +27,8 @@ type TraceEvent struct {
 	// Seq is the publication's sequence number, if the channel has history.
 	Seq uint64 `json:"seq,omitempty"`
 	// Reached is the number of connections for which the publication was queued. Missed is
-	// the number of connections that did not get it because they were too slow or were
-	// closing.
+	// the number of connections that did not receive the publication because they were too
+	// slow or were closing.
 	Reached int `json:"reached,omitempty"`
 	Missed  int `json:"missed,omitempty"`
 	// Detail is additional human-readable information.
@@ -71,8 +71,8 @@ type MessageNode struct {
 	// Subscribers is the current number of subscribed connections on the node.
 	Subscribers uint64 `json:"subscribers"`
 	// Reached is the number of connections for which the publication was queued. Missed is
-	// the number of connections that did not get it because they were too slow or were
-	// closing. Both are set only in the "delivered" state.
+	// the number of connections that did not receive the publication because they were too
+	// slow or were closing. Both fields are set only in the "delivered" state.
 	Reached int `json:"reached"`
 	Missed  int `json:"missed"`
 	// Filtered is the number of connections whose subscription filter did not match the

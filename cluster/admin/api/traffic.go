@@ -52,7 +52,7 @@ type TrafficStep struct {
 	NATSMessages uint64 `json:"nats_messages,omitempty"`
 	// HookCalls is the number of hook requests sent to the backend.
 	HookCalls uint64 `json:"hook_calls,omitempty"`
-	// HookErrors is the number of hook requests that got no valid response.
+	// HookErrors is the number of hook requests that did not receive a valid response.
 	HookErrors uint64 `json:"hook_errors,omitempty"`
 }
 
@@ -64,7 +64,7 @@ type Topology struct {
 	// connection.
 	Links []Link `json:"links"`
 	// Omitted is the number of relay links between nodes that were left out. Only the 100
-	// largest are included.
+	// largest relay links are included.
 	Omitted int `json:"omitted,omitempty"`
 	// Unanswered lists the nodes that did not respond in time. Their links are not
 	// included.
@@ -79,7 +79,7 @@ type Part struct {
 	Kind string `json:"kind" enum:"clients,balancer,node,nats,application"`
 	// Name is the display name.
 	Name string `json:"name"`
-	// State is ok, warning or failed.
+	// State is "ok", "warning" or "failed".
 	State string `json:"state" enum:"ok,warning,failed"`
 	// Count is the number of client connections on the component.
 	Count uint64 `json:"count,omitempty"`
@@ -95,7 +95,7 @@ type Link struct {
 	// Kind is the type of traffic: "clients" (direct or relayed client connections),
 	// "messages", or "questions" (requests about nodes and clients).
 	Kind string `json:"kind" enum:"clients,messages,questions"`
-	// State is ok, warning or failed.
+	// State is "ok", "warning" or "failed".
 	State string `json:"state" enum:"ok,warning,failed"`
 	// Count is the number of client connections that use the link.
 	Count uint64 `json:"count,omitempty"`

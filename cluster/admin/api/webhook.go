@@ -4,7 +4,7 @@ import "time"
 
 // Webhooks lists the webhooks in configuration order.
 type Webhooks struct {
-	// Webhooks has one entry for each configured webhook.
+	// Webhooks contains one entry for each configured webhook.
 	Webhooks []Webhook `json:"webhooks"`
 }
 
@@ -28,11 +28,12 @@ type Webhook struct {
 	Down string `json:"down,omitempty"`
 	// DownSince is when the requests began to fail.
 	DownSince *time.Time `json:"down_since,omitempty"`
-	// Failing names the users whose events the receiver rejects, and gives the reason. It
-	// is absent if there are none, or if the receiver is down.
+	// Failing lists the users whose events the receiver rejects, along with the reason. It
+	// is absent if there are no such users or if the receiver is down.
 	Failing string `json:"failing,omitempty"`
-	// Backlogs is the number of failing sessions, users and tenants that have further
-	// events in the journal. Those events are not included in Waiting.
+	// Backlogs is the number of sessions, users and tenants whose deliveries are failing
+	// and that have more events waiting in the journal. Those events are not included in
+	// the "waiting" field.
 	Backlogs int `json:"backlogs,omitempty"`
 	// Dead is the number of events whose delivery was abandoned. A replay resends them.
 	Dead int `json:"dead"`

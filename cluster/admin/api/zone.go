@@ -14,8 +14,8 @@ type Zone struct {
 	// Nodes lists the IDs of the zone's nodes in sorted order.
 	Nodes []string `json:"nodes"`
 	// Loss is "survived" if the Raft voters, the JetStream servers and every stream would
-	// keep a majority without this zone. Nodes that are currently down are also counted as
-	// lost.
+	// retain a majority without this zone. The prediction assumes that nodes that are
+	// currently down remain down.
 	Loss string `json:"loss" enum:"survived,not_survived,unknown"`
 	// Reasons explains why the cluster would not survive the loss, or why the result is
 	// unknown.

@@ -57,9 +57,9 @@ func (s State) checkCluster(all *findings) {
 	case c.Leader == "":
 		all.add(wholeCluster, "lost-quorum", "%s has no leader because it is isolated or the quorum is lost; all findings reflect only this node's view", c.Source.Node)
 	case c.Source.Consistency == "stale":
-		all.add(wholeCluster, "lost-quorum", "%s got no response from the leader %s; all findings reflect only this node's view", c.Source.Node, c.Leader)
+		all.add(wholeCluster, "lost-quorum", "%s did not receive a response from the leader %s; all findings reflect only this node's view", c.Source.Node, c.Leader)
 	case c.Survives != nil && *c.Survives == 0 && len(s.Nodes.Nodes) > 2:
-		all.add(wholeCluster, "what-survives", "the cluster cannot tolerate a node failure; losing one more node would stop history or ring changes")
+		all.add(wholeCluster, "what-survives", "the cluster cannot tolerate a node failure; losing one more node would make history unavailable or prevent ring changes")
 	}
 	if c.Frozen {
 		all.add(wholeCluster, "frozen-ring", "the ring is frozen: %s", cmp.Or(c.FrozenReason, "no reason given"))
@@ -77,7 +77,7 @@ func (s State) checkStreams(all *findings) {
 		case !server.Member:
 			all.add(server.Node, "remove-a-node", "the node was removed, but its NATS server is still a member of JetStream: %s", cmp.Or(server.Reason, "removal is pending"))
 		case !server.Up:
-			all.add(server.Node, "what-survives", "the embedded NATS server is not responding")
+			all.add(server.Node, "what-survives", "the embedded NATS server is not responding; if the node is running, check that it can reach the other nodes' NATS servers and uses the same NATS credentials")
 		}
 	}
 	for _, stream := range nats.Streams {
@@ -168,9 +168,16 @@ func (s State) checkNode(n api.Node, all *findings) {
 		add("a-node-was-evicted", "the node is down: %s", cmp.Or(n.Reason, "no reason given"))
 		return
 	case "draining":
-		add("a-drain-does-not-end", "the node is draining and accepts no new sessions: %s", cmp.Or(n.Reason, "no reason given"))
+		reason := cmp.Or(n.Reason, "no reason given")
+		if st := n.Status; st != nil && st.Sessions == 0 && st.Connections == 0 && st.MovesPending == 0 {
+			add("a-drain-does-not-end", "the node has finished draining (%s); restart it, or run hawser node undrain %s", reason, n.ID)
+		} else {
+			add("a-drain-does-not-end", "the node is draining and does not accept new sessions: %s", reason)
+		}
+	case "left":
+		add("a-node-is-not-ready", "the node has stopped and has not rejoined the cluster; start it and check its log, or run hawser node remove %s if it is no longer needed", n.ID)
 	default:
-		add("remove-a-node", "the node is in the %s state and accepts no sessions", n.State)
+		add("remove-a-node", "the node is in the %q state and does not accept sessions", n.State)
 	}
 	for _, v := range s.Voters.Servers {
 		if v.ID == n.ID && v.Voter && !v.Healthy && s.Cluster.Leader != "" {
@@ -178,13 +185,13 @@ func (s State) checkNode(n api.Node, all *findings) {
 		}
 	}
 	if n.HealthPermille < 1000 {
-		add("a-node-is-unwell", "the node is unhealthy, so its weight is reduced to %d%%: %s", n.HealthPermille/10, cmp.Or(n.HealthReason, n.Reason, "the leader reported no reason"))
+		add("a-node-is-unwell", "the node is unhealthy, so its weight is reduced to %d%%: %s", n.HealthPermille/10, cmp.Or(n.HealthReason, n.Reason, "the leader did not report a reason"))
 	}
 	status := n.Status
 	switch {
 	case status == nil && s.Cluster.Leader == "":
 	case status == nil || time.Duration(status.HeartbeatAgeMS)*time.Millisecond > heartbeatLate:
-		add("nats-loss", "%s receives no heartbeats from this node; the node, NATS or the network between them has failed", s.Nodes.Source.Node)
+		add("nats-loss", "%s is not receiving heartbeats from this node; the node, NATS or the network between them has failed", s.Nodes.Source.Node)
 		return
 	case status.Suspect != "":
 		add("a-node-does-not-answer", "the node is suspected of having failed: %s", status.Suspect)

@@ -29,3 +29,19 @@ func TestFindings(t *testing.T) {
 		t.Errorf("got %s, want %s", strings.Join(got, ", "), want)
 	}
 }
+
+// TestInactiveNodes verifies that the findings distinguish a running drain, a finished
+// drain and a stopped node.
+func TestInactiveNodes(t *testing.T) {
+	for want, n := range map[string]api.Node{
+		"a-drain-does-not-end: the node is draining":           {State: "draining", Status: &api.NodeStatus{Ready: true, Sessions: 1}},
+		"a-drain-does-not-end: the node has finished draining": {State: "draining", Status: &api.NodeStatus{Ready: true}},
+		"a-node-is-not-ready: the node has stopped":            {State: "left", Status: &api.NodeStatus{Ready: true}},
+	} {
+		n.ID, n.HealthPermille, n.Status.Reports = "n2", 1000, true
+		s := State{Cluster: &api.Cluster{Leader: "n1"}, Nodes: &api.Nodes{Nodes: []api.Node{n}}, Voters: new(api.RaftServers)}
+		if all := s.Findings(); len(all) != 1 || !strings.HasPrefix(all[0].Runbook+": "+all[0].What, want) {
+			t.Errorf("got %+v, want %s", all, want)
+		}
+	}
+}

@@ -7,8 +7,8 @@ import (
 )
 
 // UnsureRunbook is the runbook anchor for inconclusive observations. The admin API lists
-// these in api.NodeStatus.Unsure, so that older versions of the command line do not treat
-// them as problems.
+// these observations in api.NodeStatus.Unsure, so that older versions of the hawser command
+// do not treat them as problems.
 const UnsureRunbook = "the-doctor-is-unsure"
 
 // Unsure returns the inconclusive observations about running nodes.
@@ -17,7 +17,7 @@ func (s State) Unsure() (all []api.Finding) {
 		if n.Status == nil || n.State == "down" || n.State == "left" {
 			continue
 		}
-		for _, t := range slices.Concat(n.Status.Unsure, n.Status.Troubles) { // an older leader lists them under Troubles
+		for _, t := range slices.Concat(n.Status.Unsure, n.Status.Troubles) { // an older leader lists inconclusive observations under Troubles
 			if t.Runbook == UnsureRunbook {
 				all = append(all, api.Finding{Where: n.ID, What: t.What, Runbook: t.Runbook})
 			}
@@ -37,7 +37,7 @@ func (s State) findMissingServers() (all []api.Finding) {
 	for _, n := range s.Nodes.Nodes {
 		if n.State == "active" && !slices.ContainsFunc(nats.Servers, func(server api.NATSServer) bool { return server.Node == n.ID }) {
 			all = append(all, api.Finding{Where: n.ID, Runbook: UnsureRunbook,
-				What: "the node's NATS server is not a member of JetStream; if a node with this ID was recently removed, NATS may ignore it for up to five minutes"})
+				What: "the node's NATS server is not a member of JetStream; if a node with this ID was recently removed, NATS may ignore the server for up to five minutes"})
 		}
 	}
 	return all

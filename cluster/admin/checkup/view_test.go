@@ -12,7 +12,7 @@ func TestFindingsNameTheObserver(t *testing.T) {
 	for _, tt := range []struct{ leader, consistency, want string }{
 		{"", "stale", "n1 has no leader"},
 		{"n3", "stale", "n1 got no response from the leader n3"},
-		{"n1", "leader", "n1 receives no heartbeats from this node"},
+		{"n1", "leader", "n1 is not receiving heartbeats from this node"},
 	} {
 		source := api.Source{Node: "n1", Consistency: tt.consistency}
 		all := State{

@@ -16,8 +16,8 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 var assets embed.FS
 
 // Handler returns a handler that serves the console at / along with its assets. Other paths
-// return 404. The handler requires no token, because the files contain no secrets. It is
-// safe for concurrent use.
+// return 404. The handler does not require a token, because the files do not contain any
+// secrets. It is safe for concurrent use.
 func Handler() http.Handler {
 	files := page.Load(assets, "assets")
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -31,7 +31,7 @@ func Handler() http.Handler {
 }
 
 // Runbook returns a handler that serves the runbook's Markdown text, so that the console
-// can display the section for a finding. It requires no token.
+// can display the section for a finding. The handler does not require a token.
 func Runbook(text string) http.Handler {
 	f := page.NewFile("runbook.md", []byte(text))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { f.Serve(w, r, policy) })

@@ -4,15 +4,16 @@
 //
 // The console consists of static files with no build step and no dependencies. Each tab is
 // a section of assets/index.html, backed by JavaScript modules in the same directory. The
-// package starts no goroutines.
+// package does not start any goroutines.
 //
 // # Security
 //
-// The files contain no secrets. All data and actions go through the admin API with the
-// operator's own token, which the browser keeps until the tab is closed. The
+// The files do not contain any secrets. All data and actions go through the admin API with
+// the operator's own token, which the browser stores until the tab is closed. The
 // Content-Security-Policy allows the page to load only its own files and to connect only to
 // its own origin.
 //
 // Data is always inserted as text, never as HTML. Invisible and bidirectional control
-// characters are shown as escapes, so that one user ID cannot impersonate another.
+// characters are shown as escape sequences, so that one user ID cannot be made to look like
+// another.
 package console

@@ -74,8 +74,8 @@ func (c Config) AdminURL(listener string) string {
 }
 
 // NATSHost returns the host that the embedded NATS server advertises to applications if
-// nats.listen binds to all interfaces. This is the host of cluster.advertise. An empty
-// result leaves the choice to NATS.
+// nats.listen binds to all interfaces. The host is taken from cluster.advertise. If the
+// result is empty, NATS chooses the host itself.
 func (c Config) NATSHost() string {
 	if host, _, err := net.SplitHostPort(c.NATS.Listen); err != nil || !isAnyHost(host) {
 		return ""
@@ -109,7 +109,7 @@ func (c Config) NATSRoute() string {
 // APIAccess returns the local base URL of the backend API, given the address that the API
 // listens on. It also returns DevAppKey if the API accepts that key. Both results are empty
 // if the API is disabled. They are also empty if edge.listen is public, because the demo
-// page must not reveal them to visitors.
+// page must not reveal the URL or the key to visitors.
 func (c Config) APIAccess(at string) (base, key string) {
 	host, port, err := net.SplitHostPort(at)
 	if err != nil || !IsLocal(c.Edge.Listen) {
@@ -128,9 +128,10 @@ func (c Config) APIAccess(at string) (base, key string) {
 	return scheme + net.JoinHostPort(host, port), key
 }
 
-// NATSServer removes the credentials from the given NATS URL, for use with the nats command
-// on this machine. It returns "" if the URL is that command's default. It also returns ""
-// if edge.listen is public, because the demo page must not reveal the URL to visitors.
+// NATSServer returns the given NATS URL without its credentials, for use with the nats
+// command on this machine. It returns "" if that command uses the same URL by default. It
+// also returns "" if edge.listen is public, because the demo page must not reveal the URL
+// to visitors.
 func (c Config) NATSServer(at string) string {
 	if !IsLocal(c.Edge.Listen) {
 		return ""

@@ -9,26 +9,26 @@ import (
 
 // Applications holds the keys of the applications section.
 type Applications struct {
-	// Listen is the address of the backend API, such as 127.0.0.1:8060. The API serves both
-	// HTTP and gRPC. An empty address disables the API. The command hawser dev enables it
-	// by default.
+	// Listen is the address of the backend API, such as 127.0.0.1:8060. The API supports
+	// both HTTP and gRPC. An empty address disables the API. The "hawser dev" command
+	// enables the API by default.
 	Listen string `yaml:"listen"`
 	// Keys are the API keys that backends may use. Each entry has the form
 	// NAME:TENANT:SCOPES:HASH. TENANT may be * for all tenants. SCOPES is one or more of
-	// publish, read and users, joined by +. HASH is the hex-encoded SHA-256 hash of the
-	// key. Generate a key with hawser token app.
+	// "publish", "read" and "users", separated by plus signs. HASH is the hex-encoded
+	// SHA-256 hash of the key. Generate a key with "hawser token app".
 	Keys []string `yaml:"keys" reload:"live"`
-	// KeysFile is a file with additional API keys, one per line. The node rereads it on
-	// SIGHUP.
+	// KeysFile is a file that contains additional API keys, one per line. The node rereads
+	// the file on SIGHUP.
 	KeysFile string `yaml:"keys_file" reload:"live"`
-	// MaxCalls is the maximum number of API calls in progress on this node. Default 512.
-	// Further calls get status 503. The calls of one API key for one tenant can use up to
-	// three quarters of the limit. The number of authenticated connections is limited to
-	// four times this value, and so is the number of unauthenticated connections. Each
-	// request can use up to 2MiB of memory.
+	// MaxCalls is the maximum number of concurrent API calls on this node. Default 512.
+	// Additional calls are rejected with status 503. A single API key can use up to three
+	// quarters of this capacity for any one tenant. Authenticated and unauthenticated
+	// connections are each limited to four times this value. Each request can use up to
+	// 2MiB of memory.
 	MaxCalls int `yaml:"max_calls" range:"1..65536"`
-	// TLSCertFile is the PEM certificate chain for the API. If it is empty, the API serves
-	// HTTP and gRPC without TLS.
+	// TLSCertFile is the PEM certificate chain for the API. If this setting is empty, the
+	// API accepts HTTP and gRPC requests without TLS.
 	TLSCertFile string `yaml:"tls_cert_file"`
 	// TLSKeyFile is the PEM private key for tls_cert_file.
 	TLSKeyFile string `yaml:"tls_key_file"`

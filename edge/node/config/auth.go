@@ -13,45 +13,47 @@ import (
 type Auth struct {
 	// HMACSecret is the shared secret for verifying HS256 tokens. It must be at least 32
 	// bytes long (RFC 7518 §3.2). HS384 tokens require a secret of at least 48 bytes, and
-	// HS512 tokens require at least 64 bytes. Generate a secret with hawser token keygen.
+	// HS512 tokens require at least 64 bytes. Generate a secret with "hawser token keygen".
 	HMACSecret Secret `yaml:"hmac_secret" reload:"live"`
 	// HMACPrevious is the previous value of hmac_secret during a rotation. Tokens signed
 	// with the previous secret remain valid until you remove this setting.
 	HMACPrevious Secret `yaml:"hmac_previous" reload:"live"`
 	// PublicKeys are PEM files that contain the public keys for verifying tokens. Use RSA
 	// keys for the RS and PS algorithms (RS256 to PS512), EC keys for ES256 to ES512, and
-	// Ed25519 keys for EdDSA. Each entry has the form FILE, or KID=FILE if the tokens carry
-	// a key ID. If jwks_url is also set, every entry needs a key ID.
+	// Ed25519 keys for EdDSA. Each entry has the form FILE, or KID=FILE if the tokens
+	// include a key ID. If jwks_url is also set, every entry must specify a key ID.
 	PublicKeys []string `yaml:"public_keys" reload:"live"`
 	// JWKSURL is the URL at which an identity provider publishes its signing keys (RFC
-	// 7517). It must use https, except on loopback. You can find it as jwks_uri in the
-	// provider's /.well-known/openid-configuration document.
+	// 7517). The URL must use HTTPS unless its host is a loopback address. You can find the
+	// URL in the jwks_uri field of the provider's /.well-known/openid-configuration
+	// document.
 	JWKSURL string `yaml:"jwks_url"`
-	// JWKSRefresh is the interval between fetches of jwks_url. Default 15m. A token with an
-	// unknown key ID triggers an early fetch, at most once every 30s on each node.
+	// JWKSRefresh is how often the node fetches the signing keys from jwks_url. Default
+	// 15m. A token with an unknown key ID causes the node to fetch the keys early, but not
+	// more than once every 30s.
 	JWKSRefresh time.Duration `yaml:"jwks_refresh" range:"30s..24h"`
-	// JWKSTimeout is the timeout for one fetch of jwks_url. Default 5s. A client whose
-	// token has an unknown key ID waits for the fetch, but no longer than
-	// edge.connect_timeout.
+	// JWKSTimeout is the timeout for each request to jwks_url. Default 5s. If a client's
+	// token has an unknown key ID, the client waits for that request to complete, but no
+	// longer than edge.connect_timeout.
 	JWKSTimeout time.Duration `yaml:"jwks_timeout" range:"100ms..1m"`
-	// Audience is the list of accepted values for a token's aud claim. Use the name of your
-	// API, or the ID that the identity provider assigned to your application. If a token
-	// has no aud claim, its client_id or azp claim is checked instead. Cognito access
-	// tokens depend on this fallback. If the list is empty, aud must name the tenant, in
-	// the form NAME or hawser:NAME. If the list is not empty, the token may name its tenant
-	// in the tenant claim instead.
+	// Audience is the list of accepted values for a token's "aud" claim. Use the name of
+	// your API, or the ID that the identity provider assigned to your application. If a
+	// token has no "aud" claim, its "client_id" or "azp" claim is checked instead. Amazon
+	// Cognito access tokens rely on this fallback. If the list is empty, the "aud" claim
+	// must specify the tenant, in the form NAME or hawser:NAME. If the list is not empty,
+	// the token may specify its tenant in the "tenant" claim instead.
 	Audience []string `yaml:"audience" reload:"live"`
-	// Issuer is the list of accepted values for a token's iss claim. If the list is empty,
-	// any issuer is accepted.
+	// Issuer is the list of accepted values for a token's "iss" claim. If the list is
+	// empty, any issuer is accepted.
 	Issuer []string `yaml:"issuer" reload:"live"`
 	// Tenant is a fixed tenant for all tokens. Use it if the identity provider has no
-	// concept of tenants. If it is empty, each token must name its tenant.
+	// concept of tenants. If this setting is empty, each token must specify its tenant.
 	Tenant string `yaml:"tenant" reload:"live"`
 	// TenantClaim is the claim that contains the token's tenant or list of tenants.
-	// Examples are tid for Entra, https://example.org/tenant for Auth0, and
-	// app_metadata.tenant for a nested claim. Choose a claim that users cannot set
-	// themselves. If this setting is empty, the node uses the claim named "tenant" or the
-	// aud claim.
+	// Examples are "tid" for Microsoft Entra, "https://example.org/tenant" for Auth0, and
+	// "app_metadata.tenant" for a nested claim. Choose a claim that users cannot set
+	// themselves. If this setting is empty, the node uses the "tenant" claim or the "aud"
+	// claim.
 	TenantClaim string `yaml:"tenant_claim" reload:"live"`
 	// PermissionsClaim is the claim that grants access to channels. Default hw. The name
 	// uses the same syntax as tenant_claim. The claim's value looks like {"sub":
@@ -66,28 +68,31 @@ type Auth struct {
 	// first message or in a header, so edge.max_message_bytes and edge.max_header_bytes
 	// also limit its size.
 	MaxTokenBytes Size `yaml:"max_token_bytes" range:"256B..1MiB" reload:"live"`
-	// Leeway is the clock skew that is tolerated when checking the exp, nbf and iat claims.
-	// Default 30s.
+	// Leeway is the clock skew that is tolerated when checking the "exp", "nbf" and "iat"
+	// claims. Default 30s.
 	Leeway time.Duration `yaml:"leeway" range:"0s..5m" reload:"live"`
-	// PublicClaims are the token claims that other clients may see, such as name and
-	// picture. They appear in presence lists. If the channel rule enables sender, they are
-	// also attached to the user's publications. The limit is 1KiB per token. Claims that do
-	// not fit are omitted and counted in a metric.
+	// PublicClaims are the token claims that other clients may see, such as "name" and
+	// "picture". These claims appear in presence lists. If the channel rule sets sender:
+	// true, they are also attached to the user's publications. Their total size is limited
+	// to 1KiB per token. Claims that do not fit are omitted, and a metric records the
+	// omission.
 	PublicClaims []string `yaml:"public_claims" reload:"live"`
 	// AppClaims are the token claims that are passed to the backend but never to other
-	// clients. For example, a claim named role is sent in the NATS header Hw-Claim-role, in
-	// gRPC metadata, and in the app_claims field of hooks, webhooks and events. The limit
-	// is 1KiB per token, the same as for public_claims.
+	// clients. For example, a claim named "role" is sent in the NATS header Hw-Claim-role,
+	// in gRPC metadata, and in the app_claims field of hooks, webhooks and events. As with
+	// public_claims, the total size of these claims is limited to 1KiB per token.
 	AppClaims []string `yaml:"app_claims" reload:"live"`
-	// AllowAnonymous allows clients to connect without a token. Default false. It is
-	// enabled in hawser dev. If a client does send a token, the token must be valid.
+	// AllowAnonymous allows clients to connect without a token. Default false. The "hawser
+	// dev" command enables this setting. If a client does send a token, the token must be
+	// valid.
 	AllowAnonymous bool `yaml:"allow_anonymous" reload:"live"`
 	// ResumeSecret is the secret for signing resume tokens. It must be at least 32 bytes
-	// long and identical on all nodes. If it is empty, the node generates a random secret.
-	// Sessions can then be resumed only on the same node, and only until it restarts.
+	// long and identical on all nodes. If this setting is empty, the node generates a
+	// random secret. Sessions can then be resumed only on the same node, and only until
+	// that node restarts.
 	ResumeSecret Secret `yaml:"resume_secret"`
-	// ResumeWindow is how long a session can be resumed after a disconnect. Default 2m.
-	// With 0s, sessions cannot be resumed.
+	// ResumeWindow is how long a session can be resumed after a disconnect. Default 2m. A
+	// value of 0s disables session resumption.
 	ResumeWindow time.Duration `yaml:"resume_window" range:"0s..24h"`
 	// MaxSessionsPerUser is the maximum number of concurrent sessions per user across the
 	// cluster. Default 0. A value of 0 means no limit. When a user exceeds the limit, the

@@ -4,9 +4,9 @@ import "time"
 
 // ChannelRule grants access to the channels that match a pattern.
 type ChannelRule struct {
-	// Pattern selects the channels that the rule applies to. Like a NATS subject, it
-	// consists of dot-separated tokens. A * matches exactly one token, and a final >
-	// matches one or more tokens. Required.
+	// Pattern selects the channels that the rule applies to. Like a NATS subject, a pattern
+	// consists of dot-separated segments. The wildcard "*" matches exactly one segment, and
+	// a final ">" matches one or more segments. Required.
 	Pattern string `yaml:"pattern" accepts:"pattern"`
 	// Subscribe controls which clients may subscribe. With "allow", every connected client
 	// may subscribe. With "token", the client's token must grant access to the channel.
@@ -14,19 +14,22 @@ type ChannelRule struct {
 	// subscribe. Required.
 	Subscribe Access `yaml:"subscribe" enum:"allow,token,app,refuse"`
 	// Publish controls which clients may publish. Default refuse. The values are the same
-	// as for subscribe. With "app", the publish hook must approve each publication, but
-	// publish_to still determines where the publication goes. Backends can always publish.
+	// as for the subscribe key. With "app", the publish hook must approve each publication,
+	// but publish_to still determines where the publication is sent. Backends can always
+	// publish.
 	Publish Access `yaml:"publish,omitempty" enum:"allow,token,app,refuse"`
 	// PublishTo is the destination of client publications. Default app. With "channel", a
-	// publication goes to all subscribers, as in a chat room. With "app", it goes to the
-	// NATS subject hw.in.TENANT.CHANNEL and fails if that subject has no subscriber. With
-	// "hook", only the publish hook receives it. The value "hook" requires publish: app.
+	// publication is delivered to all subscribers, as in a chat room. With "app", it is
+	// sent to the NATS subject hw.in.TENANT.CHANNEL, and publishing fails if that subject
+	// has no subscriber. With "hook", only the publish hook receives the publication. The
+	// value "hook" requires publish: app.
 	PublishTo Target `yaml:"publish_to,omitempty" enum:"app,channel,hook"`
 	// Slow is the policy for a slow client whose send queue reaches edge.outbox_bytes.
 	// Default disconnect. With "disconnect", the connection is closed with code 4413. With
 	// "drop_oldest", the oldest queued publications are dropped. With "conflate", only the
-	// newest publication of each channel is kept. The last two policies lose publications,
-	// so use them only for data that newer publications soon replace.
+	// newest publication of each channel is kept. The last two policies discard
+	// publications, so use them only for data that is quickly superseded by newer
+	// publications.
 	Slow SlowPolicy `yaml:"slow,omitempty" enum:"disconnect,drop_oldest,conflate"`
 	// WhenDegraded selects how the node handles commands while it cannot deliver
 	// publications, for example because NATS is unavailable. Default serve. With "serve",
@@ -38,21 +41,21 @@ type ChannelRule struct {
 	// publications are delivered at most once and are not retained. With "history", they
 	// are stored in a JetStream stream, so a reconnecting client either receives the
 	// publications that it missed or is notified of the gap. Backends publish to
-	// hw.fire.TENANT.CHANNEL for the first class and to hw.pub.TENANT.CHANNEL for the
-	// second. The patterns of two history rules may overlap only if the later pattern, such
-	// as ">", includes all of the earlier one. The two rules then share one stream, and
-	// only the later rule may configure its retention (history_messages and the five keys
-	// after it). Changing the pattern of a history rule requires a restart, after which the
-	// history is empty.
+	// hw.fire.TENANT.CHANNEL if the class is "fire", and to hw.pub.TENANT.CHANNEL if it is
+	// "history". The patterns of two history rules may overlap only if the later pattern is
+	// the more general one, as when "room.*" is followed by ">". The two rules then share
+	// one stream, and only the later rule may set the retention keys (history_messages and
+	// the five keys after it). Changing the pattern of a history rule requires a restart,
+	// after which the history is empty.
 	Class Class `yaml:"class,omitempty" enum:"fire,history" reload:"restart"`
 	// Presence enables tracking of each channel's members. Default false. Clients that are
 	// allowed to subscribe can list the members and receive join and leave events. Backends
 	// can list the members with a NATS request to hw.presence.TENANT.CHANNEL.
 	Presence bool `yaml:"presence,omitempty"`
 	// Sender adds the publisher's verified user ID and the claims in auth.public_claims to
-	// each client publication. Default false. It applies to rules with publish_to: channel.
-	// A backend that publishes on behalf of a client can set the sender in the Hw-User and
-	// Hw-Claims headers.
+	// each client publication. Default false. This setting applies only to rules with
+	// publish_to: channel. A backend that publishes on behalf of a client can specify the
+	// sender in the Hw-User and Hw-Claims headers.
 	Sender bool `yaml:"sender,omitempty"`
 	// Tags allows clients to attach tags to their publications. Default false. Subscribers
 	// can filter publications by tag. Backends can always set tags, either in the Hw-Tags
@@ -64,23 +67,25 @@ type ChannelRule struct {
 	// for text or a number.
 	Data DataForm `yaml:"data,omitempty" enum:"auto,bytes"`
 	// HistoryMessages is the number of publications retained for each channel. Default 256.
-	// This key and the next five apply only to rules with class: history. If the pattern of
-	// a later history rule, such as ">", includes this rule's pattern, the two rules share
-	// one stream. In that case, set these six keys on the later rule or remove the later
-	// rule.
+	// This key and the five keys after it apply only to rules with class: history. If a
+	// later history rule has a more general pattern, such as ">", that matches all of this
+	// rule's channels, the two rules share one stream. In that case, either set these six
+	// keys on the later rule or remove the later rule.
 	HistoryMessages int `yaml:"history_messages,omitempty" range:"1..100000" reload:"restart"`
 	// HistoryAge is the retention period of a publication. Default 24h. Set it to at least
 	// auth.resume_window. Otherwise, missed publications may expire before a client
 	// reconnects.
 	HistoryAge time.Duration `yaml:"history_age,omitempty" range:"2m..720h" reload:"restart"`
 	// HistoryBytes is the maximum total size of the history of all channels that match this
-	// rule. Default 256MiB. At the limit, the oldest publications are removed.
+	// rule. Default 256MiB. When the history reaches this size, the oldest publications are
+	// removed.
 	HistoryBytes Size `yaml:"history_bytes,omitempty" range:"64KiB..1PiB" reload:"restart"`
 	// HistoryChannels is the maximum number of channels that can have history under this
-	// rule. Default 1000000. At the limit, clients can publish only to channels that
-	// already have history, but backends can still publish to any channel. Enforcement lags
-	// by about 100 ms, so a burst of new channels can exceed the limit. Each channel uses
-	// about 0.7 KB of memory on every NATS server that holds the stream.
+	// rule. Default 1000000. When the limit is reached, clients can publish only to
+	// channels that already have history, but backends can still publish to any channel.
+	// The limit is enforced with a delay of about 100 ms, so a burst of new channels can
+	// exceed it. Each channel uses about 0.7 KB of memory on every NATS server that stores
+	// the stream.
 	HistoryChannels int `yaml:"history_channels,omitempty" range:"1..100000000" reload:"restart"`
 	// Replicas is the number of NATS servers that store the history stream. A value of 0
 	// selects 3 replicas in a NATS cluster, or fewer while the cluster has fewer than three
@@ -95,24 +100,24 @@ type ChannelRule struct {
 // PathRule allows clients to connect to URL paths below /ws/TENANT/. It applies to the
 // paths that match its pattern.
 type PathRule struct {
-	// Path is a pattern for the part of the URL after the tenant, such as kiosk/*. It
-	// consists of slash-separated segments. A * matches exactly one segment, and a final >
-	// matches one or more segments. Required.
+	// Path is a pattern for the part of the URL after the tenant, such as kiosk/*. The
+	// pattern consists of slash-separated segments. The wildcard "*" matches exactly one
+	// segment, and a final ">" matches one or more segments. Required.
 	Path string `yaml:"path" accepts:"pattern"`
 	// Channels restricts the clients on this path to channels that match one of the listed
 	// patterns. The channel rules still control access. An empty list means no restriction.
 	Channels []string `yaml:"channels,omitempty"`
-	// MaxChannels overrides edge.max_channels for the clients on this path. A value of 0
-	// means no override.
+	// MaxChannels overrides edge.max_channels for the clients on this path. If the value is
+	// 0, edge.max_channels applies.
 	MaxChannels int `yaml:"max_channels,omitempty" range:"0..10000"`
-	// RateMessages overrides edge.rate_messages for the clients on this path. A value of 0
-	// means no override.
+	// RateMessages overrides edge.rate_messages for the clients on this path. If the value
+	// is 0, edge.rate_messages applies.
 	RateMessages int `yaml:"rate_messages,omitempty" range:"0..1000000"`
-	// RateBurst overrides edge.rate_burst for the clients on this path. A value of 0 means
-	// no override.
+	// RateBurst overrides edge.rate_burst for the clients on this path. If the value is 0,
+	// edge.rate_burst applies.
 	RateBurst int `yaml:"rate_burst,omitempty" range:"0..1000000"`
-	// RateBytes overrides edge.rate_bytes for the clients on this path. A value of 0 means
-	// no override.
+	// RateBytes overrides edge.rate_bytes for the clients on this path. If the value is 0,
+	// edge.rate_bytes applies.
 	RateBytes Size `yaml:"rate_bytes,omitempty" range:"0B..1GiB"`
 }
 
@@ -157,8 +162,8 @@ type DataForm string
 
 // Values of DataForm.
 const (
-	AutoData  DataForm = "auto"  // JSON and text unchanged, anything else as bytes
-	BytesData DataForm = "bytes" // always as bytes
+	AutoData  DataForm = "auto"  // send JSON and text unchanged, and anything else as bytes
+	BytesData DataForm = "bytes" // send every payload as bytes
 )
 
 // SlowPolicy selects what happens when a client reads publications too slowly.
@@ -177,7 +182,7 @@ type Access string
 // Values of Access.
 const (
 	Allow   Access = "allow"  // every connected client
-	ByToken Access = "token"  // clients whose token grants the channel
+	ByToken Access = "token"  // clients whose token grants access to the channel
 	ByApp   Access = "app"    // clients that a hook approves
 	Refuse  Access = "refuse" // no client
 )

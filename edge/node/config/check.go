@@ -21,7 +21,7 @@ import (
 )
 
 // channelPatternSyntax is the validation error for a malformed channel pattern.
-const channelPatternSyntax = `must consist of dot-separated tokens of letters, digits, underscores and hyphens; "*" matches one token and a final ">" matches the rest`
+const channelPatternSyntax = `must consist of dot-separated segments of letters, digits, underscores and hyphens; "*" matches one segment, and a final ">" matches all remaining segments`
 
 // maxReleaseBytes limits the length of node.release, which is sent in every heartbeat.
 const maxReleaseBytes = 64
@@ -50,20 +50,20 @@ func (k *checker) edge(e Edge) {
 	k.networks("edge.proxy_protocol_from", e.ProxyProtocolFrom)
 	k.networks("edge.forwarded_from", e.ForwardedFrom)
 	if e.BalancerTimeout > 0 && e.BalancerTimeout <= e.PingInterval+e.PongTimeout {
-		k.fail("edge.balancer_timeout", e.BalancerTimeout, "must be greater than edge.ping_interval (%s) plus edge.pong_timeout (%s), or the load balancer closes idle connections before the node can check them",
+		k.fail("edge.balancer_timeout", e.BalancerTimeout, "must be greater than edge.ping_interval (%s) plus edge.pong_timeout (%s); otherwise the load balancer closes idle connections before the node can ping them",
 			textfile.Duration(e.PingInterval), textfile.Duration(e.PongTimeout))
 	}
 	if e.MaxFrameBytes > e.MaxMessageBytes {
 		k.fail("edge.max_frame_bytes", e.MaxFrameBytes, "must not exceed edge.max_message_bytes (%s), because a frame is part of a message", e.MaxMessageBytes)
 	}
 	if e.OutboxBytes < e.MaxMessageBytes {
-		k.fail("edge.outbox_bytes", e.OutboxBytes, "must be at least edge.max_message_bytes (%s), or a single message can disconnect its subscribers", e.MaxMessageBytes)
+		k.fail("edge.outbox_bytes", e.OutboxBytes, "must be at least edge.max_message_bytes (%s); otherwise a single large message could cause its subscribers to be disconnected", e.MaxMessageBytes)
 	}
 	if e.OutboxTotalBytes < e.OutboxBytes {
-		k.fail("edge.outbox_total_bytes", e.OutboxTotalBytes, "must be at least edge.outbox_bytes (%s), or a single client can exhaust the node's limit", e.OutboxBytes)
+		k.fail("edge.outbox_total_bytes", e.OutboxTotalBytes, "must be at least edge.outbox_bytes (%s); otherwise a single client could use all of the node's send queue space", e.OutboxBytes)
 	}
 	if e.HotTotalBytes < e.HotBytes {
-		k.fail("edge.hot_total_bytes", e.HotTotalBytes, "must be at least edge.hot_bytes (%s), so that one channel's cache fits", e.HotBytes)
+		k.fail("edge.hot_total_bytes", e.HotTotalBytes, "must be at least edge.hot_bytes (%s), so that there is room for the history cache of at least one channel", e.HotBytes)
 	}
 	if e.Engine == "poll" && e.TLSCertFile != "" {
 		k.fail("edge.engine", e.Engine, "must be auto or goroutine when edge.tls_cert_file is set, because the poll engine does not support TLS")
@@ -73,7 +73,7 @@ func (k *checker) edge(e Edge) {
 	}
 	k.together("edge.tls_cert_file", e.TLSCertFile, "edge.tls_key_file", e.TLSKeyFile)
 	if e.HTTP2 == "on" && e.TLSCertFile == "" {
-		k.fail("edge.http2", e.HTTP2, "requires edge.tls_cert_file, because browsers use HTTP/2 only over TLS; if a load balancer terminates TLS, enable HTTP/2 there")
+		k.fail("edge.http2", e.HTTP2, "requires edge.tls_cert_file, because browsers use HTTP/2 only over TLS; if a load balancer terminates TLS, enable HTTP/2 on the load balancer instead")
 	}
 	if e.HTTP3 == "on" && e.TLSCertFile == "" {
 		k.fail("edge.http3", e.HTTP3, "requires edge.tls_cert_file, because TLS is built into QUIC")
@@ -117,7 +117,7 @@ func (k *checker) auth(a Auth) {
 		k.fail("auth.public_keys", a.PublicKeys, "must list at most %d files", maxPublicKeys)
 	}
 	if a.JWKSURL != "" && !isKeySetURL(a.JWKSURL) {
-		k.fail("auth.jwks_url", a.JWKSURL, "must be an https:// URL, so that the keys cannot be altered in transit; http:// is allowed only on loopback")
+		k.fail("auth.jwks_url", a.JWKSURL, "must be an https:// URL, so that the keys cannot be altered in transit; http:// is allowed only for loopback addresses")
 	}
 	k.tenant(a)
 	for _, alg := range a.Algorithms {
@@ -155,7 +155,7 @@ func isKeySetURL(s string) bool {
 
 func (k *checker) secret(path string, s Secret) {
 	if s != "" && len(s) < minSecretBytes {
-		k.fail(path, s, "must be at least %d bytes long, but has %d; generate a secret with hawser token keygen", minSecretBytes, len(s))
+		k.fail(path, s, "must be at least %d bytes long, but is only %d; generate a secret with hawser token keygen", minSecretBytes, len(s))
 	}
 }
 
@@ -168,7 +168,7 @@ func (k *checker) channels(rules []ChannelRule) {
 		k.tags(reflect.ValueOf(rule.resolve().withRetentionDefaults()), path(""))
 		k.history(rule, path)
 		if j := slices.IndexFunc(rules[:i], func(r ChannelRule) bool { return r.Pattern == rule.Pattern || r.Pattern == ">" }); j >= 0 {
-			k.fail(path("pattern"), rule.Pattern, "must come before rule %d (%s), which already matches the same channels", j+1, rules[j].Pattern)
+			k.fail(path("pattern"), rule.Pattern, "must come before channels[%d] (%s), which already matches the same channels", j, rules[j].Pattern)
 		}
 	}
 }
@@ -178,7 +178,7 @@ func (k *checker) paths(c Config) {
 	for i, rule := range c.Paths {
 		path := func(name string) string { return fmt.Sprintf("paths[%d].%s", i, name) }
 		if err := names.CheckPathPattern(rule.Path); err != nil {
-			k.fail(path("path"), rule.Path, `must consist of slash-separated segments, such as kiosk/*; "*" matches one segment and a final ">" matches the rest`)
+			k.fail(path("path"), rule.Path, `must consist of slash-separated segments, such as kiosk/*; "*" matches one segment, and a final ">" matches all remaining segments`)
 		}
 		for _, pattern := range rule.Channels {
 			if err := names.CheckPattern(pattern); err != nil {
@@ -186,7 +186,7 @@ func (k *checker) paths(c Config) {
 			}
 		}
 		if j := slices.IndexFunc(c.Paths[:i], func(before PathRule) bool { return names.CoversPath(before.Path, rule.Path) }); j >= 0 {
-			k.fail(path("path"), rule.Path, "must come before path %d (%s), which already matches the same paths", j+1, c.Paths[j].Path)
+			k.fail(path("path"), rule.Path, "must come before paths[%d] (%s), which already matches the same paths", j, c.Paths[j].Path)
 		}
 		k.tags(reflect.ValueOf(rule), path(""))
 	}
@@ -198,12 +198,12 @@ func (k *checker) paths(c Config) {
 func (k *checker) history(rule ChannelRule, path func(string) string) {
 	if rule.Class == History {
 		if rule.Slow != "" && rule.Slow != Disconnect {
-			k.fail(path("slow"), rule.Slow, "must be disconnect for class history, which never drops publications; a disconnected client recovers them when it reconnects")
+			k.fail(path("slow"), rule.Slow, "must be \"disconnect\" if the class is \"history\", because history channels must not drop publications; a disconnected client recovers missed publications when it reconnects")
 		}
 		return
 	}
 	if rule.retention() != (ChannelRule{}) {
-		k.fail(path("class"), rule.Class, "must be history, because the rule has retention settings")
+		k.fail(path("class"), rule.Class, "must be \"history\", because the rule has retention settings")
 	}
 }
 
@@ -232,7 +232,8 @@ func (k *checker) streams(c Config) {
 	}
 }
 
-// maxPrefixBytes limits the length of nats.prefix, which starts every subject.
+// maxPrefixBytes limits the length of nats.prefix, which is the first token of every
+// subject.
 const maxPrefixBytes = 32
 
 func (k *checker) nats(n NATS) {
@@ -297,7 +298,7 @@ func (k *checker) natsEmbedded(n NATS) {
 	}
 	for _, l := range []listenAddress{{"nats.listen", n.Listen}, {"nats.cluster_listen", n.ClusterListen}} {
 		if l.address != "" && !IsLocal(l.address) && n.User == "" && n.Token == "" {
-			k.fail(l.key, l.address, "must be a loopback address unless nats.user and nats.password, or nats.token, are set; any program that can connect has access to every tenant")
+			k.fail(l.key, l.address, "must be a loopback address unless credentials are set (nats.user and nats.password, or nats.token), because any program that can connect has access to every tenant")
 		}
 	}
 }
@@ -317,8 +318,9 @@ func (k *checker) natsCluster(n NATS) {
 		k.fail("nats.routes", n.Routes, "requires nats.cluster_listen")
 	}
 	if n.URL == "" && n.JetStream && n.ClusterListen != "" && len(n.Routes) == 0 {
-		// nats-server also rejects this, but its error does not name the hawser key.
-		k.fail("nats.routes", "", "must list the cluster_listen address of at least one other node, because clustered streams need replicas; that node does not have to be running yet")
+		// nats-server also rejects this configuration, but its error does not mention the
+		// hawser key.
+		k.fail("nats.routes", "", "must list the cluster_listen address of at least one other node, because clustered streams require replicas; the other node does not have to be running yet")
 	}
 	k.together("nats.cluster_name", n.ClusterName, "nats.cluster_listen", n.ClusterListen)
 	for _, route := range n.Routes {

@@ -25,7 +25,7 @@ func (k *checker) cluster(c Cluster) {
 			k.fail("cluster.advertise", c.Advertise, "must be the host:port at which other nodes can reach this node")
 		}
 	} else if host, _, err := net.SplitHostPort(c.Listen); err == nil && isAnyHost(host) {
-		k.fail("cluster.advertise", c.Advertise, "must be set to a host:port, because cluster.listen (%s) has no host that other nodes could connect to", c.Listen)
+		k.fail("cluster.advertise", c.Advertise, "must be set to a host:port address, because cluster.listen (%s) does not specify a host that other nodes can connect to", c.Listen)
 	}
 	k.url("cluster.public_url", c.PublicURL, "ws", "wss")
 	k.url("cluster.admin_url", c.AdminURL, "http", "https")
@@ -63,7 +63,7 @@ func (k *checker) url(key, value string, schemes ...string) {
 // nodes.
 func (k *checker) resumable(c Config) {
 	if c.Edge.TLSTickets == ClusterTickets && c.Auth.ResumeSecret == "" {
-		k.fail("auth.resume_secret", c.Auth.ResumeSecret, "must be set to the same secret on every node when edge.tls_tickets is cluster, because it protects the ticket keys; generate a secret with hawser token keygen")
+		k.fail("auth.resume_secret", c.Auth.ResumeSecret, "must be set to the same secret on every node when edge.tls_tickets is \"cluster\", because the secret protects the ticket keys; generate a secret with hawser token keygen")
 	}
 	if len(c.Cluster.Join) > 0 && c.Auth.ResumeSecret == "" && c.Auth.ResumeWindow > 0 {
 		k.fail("auth.resume_secret", c.Auth.ResumeSecret, "must be set to the same secret on every node, so that sessions can resume on any node; generate a secret with hawser token keygen")

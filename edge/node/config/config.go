@@ -19,28 +19,29 @@ import (
 // the environment and flags.
 //
 // The field comments in the files listed in sectionSources are the user documentation of
-// the keys. `hawser config default`, `hawser config doc` and `--help` print them (see
-// fieldDocs); flag help uses only the first sentence. The yaml tag is the key's name. The
-// range and enum tags define the values that Validate accepts, and reload:"live" marks a
-// key that SIGHUP reloads.
+// the keys. `hawser config default`, `hawser config doc` and `--help` print these comments
+// (see fieldDocs); flag help uses only the first sentence. The yaml tag specifies the key's
+// name. The range and enum tags define the values that Validate accepts, and reload:"live"
+// marks a key that is reloaded on SIGHUP.
 type Config struct {
 	// Node configures the process: its name, data directory, logging and shutdown.
 	Node Node `yaml:"node"`
 	// Edge configures the client listener and the limits that apply to clients.
 	Edge Edge `yaml:"edge"`
 	// Auth configures how client tokens are verified. This is the only required section,
-	// because a node refuses to start if its configuration allows no client to connect.
+	// because a node refuses to start if its configuration does not allow any client to
+	// connect.
 	Auth Auth `yaml:"auth"`
-	// Channels defines the channel rules, which control which channels clients may
-	// subscribe and publish to. The first rule with a matching pattern applies. If no rule
-	// matches, the channel does not exist (error 404). In HAWSER_CHANNELS or --channels,
-	// write the list on one line: [{pattern: "chat.*", subscribe: allow, publish: allow,
-	// publish_to: channel}].
+	// Channels defines the channel rules, which control the channels that clients may
+	// subscribe to and publish to. The first rule with a matching pattern applies. If no
+	// rule matches, the channel does not exist (error 404). In HAWSER_CHANNELS or
+	// --channels, write the list on one line: [{pattern: "chat.*", subscribe: allow,
+	// publish: allow, publish_to: channel}].
 	Channels []ChannelRule `yaml:"channels" reload:"live"`
 	// Paths defines additional URL paths below /ws/TENANT, each with its own restrictions
-	// for clients. The first matching entry applies. A request for a path that matches no
-	// entry gets status 404. The client's path is passed to the backend. In HAWSER_PATHS or
-	// --paths, write the list on one line.
+	// for clients. The first matching entry applies. If a path does not match any entry,
+	// the request is rejected with status 404. The path that a client connected to is
+	// passed to the backend. In HAWSER_PATHS or --paths, write the list on one line.
 	Paths []PathRule `yaml:"paths"`
 	// NATS configures the message broker, which is either embedded in the node or an
 	// external NATS cluster.
@@ -65,34 +66,34 @@ type Config struct {
 	// approve connections. It can also approve subscriptions and publications if the
 	// channel rule sets subscribe or publish to "app". See deploy/manual/apps/hooks.md.
 	Hooks Hooks `yaml:"hooks"`
-	// Routes forwards client RPCs to gRPC services. The first matching route applies.
-	// Methods that match no route go to the NATS subject hw.rpc.TENANT.METHOD. In
-	// HAWSER_ROUTES or --routes, write the list on one line. See
+	// Routes forwards client RPCs to gRPC services. The first matching route applies. If a
+	// method does not match any route, the call is sent to the NATS subject
+	// hw.rpc.TENANT.METHOD. In HAWSER_ROUTES or --routes, write the list on one line. See
 	// deploy/manual/apps/grpc-services.md.
 	Routes []Route `yaml:"routes" reload:"live"`
 
-	// Telemetry holds the settings from the OTEL_ environment variables. It has no
-	// configuration keys.
+	// Telemetry holds the settings from the OTEL_ environment variables. These settings
+	// cannot be specified with configuration keys.
 	Telemetry otlp.Config `yaml:"-"`
 }
 
 // Node holds the keys of the node section.
 type Node struct {
 	// ID is the node's name in NATS subjects, logs and metrics. It must be unique in the
-	// cluster and may contain letters, digits, underscores and hyphens. If it is empty, the
-	// node reuses the name stored in data_dir, so do not copy that directory to another
-	// machine. If no name is stored yet, the node uses the host name and replaces
+	// cluster and may contain letters, digits, underscores and hyphens. If this setting is
+	// empty, the node reuses the name stored in data_dir, so do not copy that directory to
+	// another machine. If no name is stored yet, the node uses the host name and replaces
 	// unsupported characters with hyphens.
 	ID string `yaml:"id"`
 	// DataDir is the directory for the node's cluster state and the embedded NATS server's
 	// streams. Default ./hawser-data. A relative path is resolved from the working
 	// directory. Only one node can use a directory at a time.
 	DataDir string `yaml:"data_dir"`
-	// Release is a label for the software release that this node runs. If it is empty, the
-	// hawser version is used. The cluster compares client response times across releases.
-	// If one release is slower than the others, the cluster reports it and sends fewer
-	// clients to its nodes. Set a label such as v0.2.0-kernel-6.18 if your releases also
-	// change software other than hawser.
+	// Release is a label for the software release that this node runs. If this setting is
+	// empty, the hawser version is used. The cluster compares client response times across
+	// releases. If one release is slower than the others, the cluster reports the problem
+	// and sends fewer clients to the nodes that run that release. Set a label such as
+	// v0.2.0-kernel-6.18 if your releases also change software other than hawser.
 	Release string `yaml:"release"`
 	// LogLevel is the minimum level of log messages. Default info. At the info level, the
 	// node logs only events that require action or help to reconstruct an incident. At the
@@ -102,20 +103,21 @@ type Node struct {
 	// read in a terminal.
 	LogFormat string `yaml:"log_format" enum:"json,text"`
 	// DrainTimeout is the time limit for a graceful shutdown. Default 30s. Within this
-	// time, the node asks its clients to reconnect to other nodes, and then it closes their
-	// connections. A longer timeout spreads out the reconnects. Keep the value below the
-	// time after which your supervisor kills the process.
+	// time, the node asks its clients to reconnect to other nodes and then closes their
+	// connections. A longer timeout spreads the reconnections over a longer period. Keep
+	// the value shorter than the time that your process supervisor waits before it kills
+	// the process.
 	DrainTimeout time.Duration `yaml:"drain_timeout" range:"0s..1h" reload:"live"`
 	// DrainRate is the number of connections per second that a node moves or closes during
-	// shutdown. If the value is 0, the node moves 2% of its sessions or 50 sessions per
-	// second, whichever is greater. If the value is 0 and the sessions cannot move to
+	// shutdown. If the value is 0, the node moves 2% of its sessions per second, but at
+	// least 50 sessions per second. If the value is 0 and the sessions cannot move to
 	// another node, the node closes 200 connections per second. The node raises the rate if
 	// necessary to finish within drain_timeout.
 	DrainRate int `yaml:"drain_rate" range:"0..1000000" reload:"live"`
 	// Supervised declares that a supervisor restarts the process whenever it exits. Default
-	// false. The command hawser cluster restart works only on supervised nodes. Enable this
-	// setting if you use a container restart policy. You do not need it under systemd,
-	// which the node detects automatically.
+	// false. The "hawser cluster restart" command works only on supervised nodes. Enable
+	// this setting if you use a container restart policy. The setting is unnecessary under
+	// systemd, which the node detects automatically.
 	Supervised bool `yaml:"supervised"`
 }
 
@@ -128,39 +130,41 @@ type Cluster struct {
 	// relayed clients. Default 127.0.0.1:8070. Port 0 selects a free port. A non-loopback
 	// address requires tls_cert_file.
 	Listen string `yaml:"listen"`
-	// Advertise is the host:port at which other nodes can reach cluster.listen. If it is
-	// empty, cluster.listen is used and must include a host.
+	// Advertise is the host:port at which other nodes can reach cluster.listen. If this
+	// setting is empty, cluster.listen is used and must include a host.
 	Advertise string `yaml:"advertise"`
 	// PublicURL is the URL at which clients can reach this node directly, such as
-	// wss://node-1.example.org. If it is empty, the URL is derived from edge.listen. The
-	// derived URL is not used for clients that connected through a proxy, or if edge.listen
-	// has no host. In those cases, a client that is moved reconnects to its original URL.
+	// wss://node-1.example.org. If this setting is empty, the URL is derived from
+	// edge.listen. The derived URL is not used if the client connected through a proxy or
+	// if edge.listen does not specify a host. In those cases, a client that is asked to
+	// move reconnects to its original URL.
 	PublicURL string `yaml:"public_url"`
 	// AdminURL is the URL at which other nodes and the hawser command can reach
-	// admin.listen, such as https://10.0.0.1:8090. If it is empty, the URL is derived from
-	// admin.listen.
+	// admin.listen, such as https://10.0.0.1:8090. If this setting is empty, the URL is
+	// derived from admin.listen.
 	AdminURL string `yaml:"admin_url"`
 	// BootstrapExpect is the number of new nodes that bootstrap the cluster together.
 	// Default 1. Set the same number on each of these nodes, and list all of them in
-	// cluster.join. With 0, the node only joins an existing cluster. A value of 1 is
-	// treated as 0 if cluster.join is set. This key is ignored once the node belongs to a
-	// cluster.
+	// cluster.join. If the value is 0, the node never creates a cluster and can only join
+	// an existing one. A value of 1 is treated as 0 if cluster.join is set. This key is
+	// ignored once the node belongs to a cluster.
 	BootstrapExpect int `yaml:"bootstrap_expect" range:"0..5"`
 	// Voters is the number of voting nodes in the Raft group, which replicates the
-	// placement ring. Default 3. Three voters tolerate one failure. Five tolerate two
-	// failures but commit changes more slowly. If the cluster has fewer nodes than this, it
-	// uses the largest possible odd number of voters. Use the same value on all nodes.
+	// placement ring. Default 3. A cluster with three voters tolerates one failure. A
+	// cluster with five voters tolerates two failures but commits changes more slowly. If
+	// the cluster has fewer nodes than this value, it uses the largest possible odd number
+	// of voters. Use the same value on all nodes.
 	Voters int `yaml:"voters" range:"1..5"`
 	// LeaderTimeout is how long voters wait without contact from the leader before they
-	// start an election. Default 500ms. The default suits nodes in one region and replaces
-	// a failed leader within 1.8s. Use 1s or more across regions. Use the same value on all
-	// nodes.
+	// start an election. Default 500ms. The default is suitable for nodes in a single
+	// region, where a failed leader is then replaced within 1.8s. Use 1s or more if the
+	// cluster spans regions. Use the same value on all nodes.
 	LeaderTimeout time.Duration `yaml:"leader_timeout" range:"100ms..10s"`
-	// Join is a list of admin URLs of cluster members, such as http://10.0.0.1:8090. If it
-	// is empty, the node bootstraps a single-node cluster.
+	// Join is a list of admin URLs of cluster members, such as http://10.0.0.1:8090. If the
+	// list is empty, the node bootstraps a single-node cluster.
 	Join []string `yaml:"join"`
 	// JoinToken is the token that authorizes this node to join the cluster. Generate it
-	// with hawser token join. Nodes that bootstrap a cluster through bootstrap_expect do
+	// with "hawser token join". Nodes that bootstrap a cluster through bootstrap_expect do
 	// not need a token.
 	JoinToken Secret `yaml:"join_token"`
 	// Voter allows this node to become a voter. Default true. Disable it on short-lived
@@ -171,21 +175,22 @@ type Cluster struct {
 	// also spread across zones.
 	Zone string `yaml:"zone"`
 	// Weight is the node's initial relative share of sessions. Default 100. A weight of 100
-	// is a normal share. The value applies only when the node first joins. Change it later
-	// with hawser node weight.
+	// represents a normal share. The value applies only when the node first joins the
+	// cluster. To change the weight later, use "hawser node weight".
 	Weight int `yaml:"weight" range:"0..10000"`
 	// Placement selects how the node handles new clients while it is draining, has weight
-	// 0, or holds more than its share of sessions. Default relay. With "relay", the node
+	// 0, or has more than its share of sessions. Default relay. With "relay", the node
 	// forwards the client's traffic to a node with spare capacity. With "redirect", it
-	// sends the client to such a node with status 307 or close code 4307. Redirects work
-	// only if clients can reach every node. With "accept", the node serves the client
-	// anyway.
+	// redirects the client to a node with spare capacity, using status 307 or close code
+	// 4307. Redirects work only if clients can reach every node. With "accept", the node
+	// accepts the client anyway.
 	Placement string `yaml:"placement" enum:"relay,redirect,accept"`
-	// MoveWithin is how long a client has to move to another node during a drain or
-	// rebalance. Default 10s. After that, its connection is closed with code 4307.
+	// MoveWithin is the time limit for a client to move to another node during a drain or
+	// rebalance. Default 10s. If the client has not moved by then, its connection is closed
+	// with code 4307.
 	MoveWithin time.Duration `yaml:"move_within" range:"1s..5m" reload:"live"`
 	// TLSCAFile is the PEM certificate of the CA that signs all node certificates. Create
-	// it with hawser cert ca.
+	// it with "hawser cert ca".
 	TLSCAFile string `yaml:"tls_ca_file"`
 	// TLSCertFile is this node's PEM certificate. Its subject alternative names must
 	// include the URI hawser://NAME/NODE.
@@ -204,27 +209,29 @@ type Journal struct {
 	// nats.jetstream is false.
 	Mode string `yaml:"mode" enum:"require,prefer,off"`
 	// Wait is the maximum time that a new connection waits for its journal record to be
-	// written. Default 1s. A write normally takes a few milliseconds. With a longer wait,
-	// fewer records are lost if the node crashes while NATS is slow.
+	// written. Default 1s. A write normally takes a few milliseconds. A longer wait reduces
+	// the number of records that are lost if the node crashes while NATS is slow.
 	Wait time.Duration `yaml:"wait" range:"10ms..30s"`
 	// Age is the retention period of journal records. Default 168h. Set it to at least the
-	// lifetime of your longest connections. If a node crashes, the cluster cannot record
-	// the end of a connection whose opening record has expired.
+	// lifetime of your longest connections. After a node crashes, the cluster can record
+	// the end of a connection only if the record of the connection's start is still in the
+	// journal.
 	Age time.Duration `yaml:"age" range:"2m..8760h"`
-	// Bytes is the maximum size of the journal. Default 256MiB. The default size holds
-	// about two million connections. At the limit, the oldest records are removed. After a
-	// node crashes, the cluster reads all of that node's records. This can take more than
-	// 10s if the journal is larger than the default.
+	// Bytes is the maximum size of the journal. Default 256MiB. The default size is enough
+	// for the records of about two million connections. When the journal is full, the
+	// oldest records are removed. After a node crashes, the cluster reads all of that
+	// node's records. Reading them can take more than 10s if the journal is larger than the
+	// default.
 	Bytes Size `yaml:"bytes" range:"1MiB..1TiB"`
 	// Replicas is the number of NATS servers that store the journal. A value of 0 selects 3
 	// replicas if the NATS cluster has at least three servers, and 1 replica otherwise.
 	Replicas int `yaml:"replicas" range:"0..5"`
 	// Queue is the maximum number of new connections that can wait for a journal write.
-	// Default 65536. If journal.mode is "prefer", further connections are accepted without
-	// a record. Otherwise, they get status 503.
+	// Default 65536. If journal.mode is "prefer", additional connections are accepted
+	// without being recorded. Otherwise, they are rejected with status 503.
 	Queue int `yaml:"queue" range:"1..16777216"`
-	// Events enables session events for backends. Default true. They are published on the
-	// NATS subjects hw.event.TENANT.session.opened, .moved and .closed.
+	// Events enables session events for backends. Default true. The events are published on
+	// the NATS subjects hw.event.TENANT.session.opened, .moved and .closed.
 	Events bool `yaml:"events"`
 	// EventRate is the maximum number of session events that this node publishes per
 	// second. Default 5000. Excess events are dropped and counted in a metric, but are
@@ -246,32 +253,33 @@ type Admin struct {
 	// available only if admin.tokens or admin.certificates is set.
 	Listen string `yaml:"listen"`
 	// Tokens are the bearer tokens that operators use for the admin API. Each entry has the
-	// form NAME:ROLE:HASH. ROLE is viewer, operator or admin. HASH is the hex-encoded
-	// SHA-256 hash of the token. Generate a token with hawser token admin. If admin.listen
-	// is a loopback address and no tokens or certificates are configured, every local
-	// program has the admin role. If it is any other address, adding the first token
-	// requires a restart.
+	// form NAME:ROLE:HASH. ROLE is "viewer", "operator" or "admin". HASH is the hex-encoded
+	// SHA-256 hash of the token. Generate a token with "hawser token admin". If
+	// admin.listen is a loopback address and no tokens or certificates are configured,
+	// every local program has the admin role. If admin.listen is any other address, adding
+	// the first token requires a restart.
 	Tokens []string `yaml:"tokens" reload:"live"`
 	// Certificates maps client certificates to roles, so that operators do not need a
 	// token. Each entry has the form KIND:VALUE:ROLE, such as CN:ann:operator. KIND is CN,
 	// OU, DNS, EMAIL or URI. The first entry that matches the certificate applies. Create a
-	// certificate with hawser cert client.
+	// certificate with "hawser cert client".
 	Certificates []string `yaml:"certificates" reload:"live"`
 	// AuditFile is the path of the audit log, which records every change made through the
-	// admin API as JSON lines. If it is empty, the node uses audit.jsonl in node.data_dir.
+	// admin API. Each record is one line of JSON. If this setting is empty, the node uses
+	// audit.jsonl in node.data_dir.
 	AuditFile string `yaml:"audit_file"`
 	// AuditBytes is the size at which the audit log is rotated. Default 64MiB. The default
-	// size holds about 100,000 changes. Four old files are kept.
+	// size is enough for about 100,000 changes. The node retains four rotated files.
 	AuditBytes Size `yaml:"audit_bytes" range:"64KiB..1TiB"`
-	// TLSCertFile is the PEM certificate chain for serving HTTPS on admin.listen. If it is
-	// empty, the node serves plain HTTP.
+	// TLSCertFile is the PEM certificate chain for serving HTTPS on admin.listen. If this
+	// setting is empty, the node serves plain HTTP.
 	TLSCertFile string `yaml:"tls_cert_file"`
 	// TLSKeyFile is the PEM private key for tls_cert_file.
 	TLSKeyFile string `yaml:"tls_key_file"`
-	// TLSClientCAFile is a PEM file with the CAs that sign operators' client certificates.
-	// The node reloads the file when the file is replaced. If this setting is empty,
-	// clients are not asked for a certificate. The certificates of other nodes are verified
-	// with cluster.tls_ca_file instead.
+	// TLSClientCAFile is a PEM file that contains the CAs that sign operators' client
+	// certificates. The node reloads the file whenever it is replaced. If this setting is
+	// empty, clients are not asked for a certificate. The certificates of other nodes are
+	// verified with cluster.tls_ca_file instead.
 	TLSClientCAFile string `yaml:"tls_client_ca_file"`
 	// Pprof enables Go profiles at /debug/pprof. Default false. Profiles can expose memory
 	// contents to any program that can reach admin.listen.
@@ -281,8 +289,9 @@ type Admin struct {
 // Guarded reports whether the admin API requires a token or a client certificate.
 func (a Admin) Guarded() bool { return len(a.Tokens) > 0 || len(a.Certificates) > 0 }
 
-// Default returns the configuration of `hawser serve` before any source is applied. It does
-// not pass validation until the auth section has a key or allows anonymous clients.
+// Default returns the configuration of `hawser serve` before any source is applied. The
+// result does not pass validation until the auth section specifies a key or allows
+// anonymous clients.
 func Default() Config {
 	return Config{
 		Node: Node{
@@ -355,8 +364,8 @@ func Default() Config {
 func Dev() Config {
 	c := Default()
 	c.Node.LogFormat = "text"
-	// All nodes run in one process, so a silent leader usually means that the machine is
-	// busy. A long timeout avoids needless elections.
+	// All nodes run in one process, so an unresponsive leader usually indicates only that
+	// the machine is busy. A long timeout avoids needless elections.
 	c.Cluster.LeaderTimeout = 5 * time.Second
 	c.Edge.Demo = true
 	c.Edge.Origins = []string{weborigin.Local, "file://"}

@@ -35,7 +35,7 @@ func decode(n *yaml.Node, v reflect.Value) error {
 		return fmt.Errorf("expected a single value, found %s", kindName(n))
 	}
 	if n.Tag == "!!null" {
-		return errors.New(`missing value: set a value, write "" for an empty value, or remove the key`)
+		return errors.New(`missing value: specify a value, use "" for an empty value, or remove the key`)
 	}
 	return decodeText(n.Value, v)
 }
@@ -77,6 +77,16 @@ type lineError struct {
 func (e *lineError) Error() string { return e.err.Error() }
 func (e *lineError) Unwrap() error { return e.err }
 
+// itemError is an error in one item of a list of mappings. It records the item's index, so
+// that the loader can report a key such as channels[0].
+type itemError struct {
+	index int
+	err   error
+}
+
+func (e *itemError) Error() string { return e.err.Error() }
+func (e *itemError) Unwrap() error { return e.err }
+
 // wrapValue prefixes err with the invalid text.
 func wrapValue(text string, err error) error {
 	if err != nil {
@@ -101,7 +111,7 @@ func decodeList(n *yaml.Node, v reflect.Value) error {
 	default:
 		return fmt.Errorf("expected a list such as [a, b], found %s", kindName(n))
 	}
-	v.SetZero() // nil when empty, as in Default
+	v.SetZero() // an empty list is nil, to match Default
 	for _, item := range items {
 		v.Set(reflect.Append(v, reflect.ValueOf(item).Convert(v.Type().Elem())))
 	}
@@ -132,11 +142,11 @@ func decodeItems[T any](n *yaml.Node, v reflect.Value, what, example string, dec
 	if n.Kind != yaml.SequenceNode {
 		return fmt.Errorf("expected a list of %ss, found %s", what, kindName(n))
 	}
-	var items []T // nil when empty, as in Default
+	var items []T // an empty list is nil, to match Default
 	for i, item := range n.Content {
 		var one T
 		if err := decodeOne(deref(item), &one); err != nil {
-			return fmt.Errorf("%s %d: %w", what, i+1, err)
+			return &itemError{i, err}
 		}
 		items = append(items, one)
 	}
@@ -146,7 +156,7 @@ func decodeItems[T any](n *yaml.Node, v reflect.Value, what, example string, dec
 
 func decodeRule(n *yaml.Node, rule *ChannelRule) error {
 	if n.Kind != yaml.MappingNode {
-		return fmt.Errorf("expected a mapping with pattern and subscribe, found %s", kindName(n))
+		return fmt.Errorf("expected a mapping with the keys \"pattern\" and \"subscribe\", found %s", kindName(n))
 	}
 	*rule = ChannelRule{Publish: Refuse}
 	if err := decodeFields(n, reflect.ValueOf(rule).Elem()); err != nil {
@@ -160,7 +170,7 @@ func decodeRule(n *yaml.Node, rule *ChannelRule) error {
 
 func decodePath(n *yaml.Node, rule *PathRule) error {
 	if n.Kind != yaml.MappingNode {
-		return fmt.Errorf("expected a mapping with path, found %s", kindName(n))
+		return fmt.Errorf("expected a mapping with the key \"path\", found %s", kindName(n))
 	}
 	return decodeFields(n, reflect.ValueOf(rule).Elem())
 }

@@ -11,81 +11,85 @@ type Edge struct {
 	// Listen is the address that clients connect to. Default 127.0.0.1:8080. Use :8080 to
 	// listen on all interfaces. Port 0 selects a free port.
 	Listen string `yaml:"listen"`
-	// Engine selects how the node reads client sockets. Default auto. The poll engine uses
-	// one epoll loop per CPU and needs far less memory, but it supports only plain TCP on
-	// Linux. The goroutine engine uses one goroutine per connection. It supports TLS and
-	// runs on any operating system. With "auto", the node uses the poll engine whenever
-	// possible.
+	// Engine selects how the node reads client sockets. Default auto. The "poll" engine
+	// uses one epoll loop per CPU and requires far less memory, but it supports only
+	// unencrypted TCP on Linux. The "goroutine" engine uses one goroutine per connection.
+	// It supports TLS and runs on any operating system. With "auto", the node uses the
+	// "poll" engine whenever possible.
 	Engine string `yaml:"engine" enum:"auto,poll,goroutine"`
 	// Origins are the origins of the web pages that may connect, such as
 	// https://app.example.org. The pattern https://*.example.org allows subdomains. If the
 	// list is empty, only pages from the same host may connect. The entry "loopback" allows
 	// pages that are served from any port on the visitor's own machine. The entry "file://"
 	// allows Electron and Cordova apps. The entry "*" allows every site. The entry "null"
-	// has the same effect, because any site can embed a sandboxed frame. These two entries
-	// are unsafe if a cookie identifies the user. Clients that send no Origin header, such
-	// as non-browser programs, are always allowed.
+	// also allows every site, because any site can embed a sandboxed frame. Both "*" and
+	// "null" are unsafe if users are identified by a cookie. Clients that do not send an
+	// Origin header, such as non-browser programs, are always allowed.
 	Origins []string `yaml:"origins" reload:"live"`
-	// StreamSecret selects whether commands for an event stream (SSE) must carry the
+	// StreamSecret selects whether commands for an event stream (SSE) must include the
 	// stream's secret. Default optional. The SDKs fall back to event streams when WebSocket
 	// is unavailable. With "optional", the node also accepts the SDKs of release 1f2dc874,
 	// which identify a stream only by its URL. Anyone who can read a proxy's access log can
 	// impersonate the users of those SDKs. Switch to "required" once the metric
 	// hawser_edge_stream_commands_total{kind="name"} stops increasing.
 	StreamSecret string `yaml:"stream_secret" enum:"optional,required"`
-	// HeaderTimeout is the time limit for a client to send its HTTP request. Default 5s. A
-	// client that takes longer gets status 408. The limit protects against slowloris
-	// attacks.
+	// HeaderTimeout is the time limit for a client to send its HTTP request. Default 5s. If
+	// a client takes longer, the node responds with status 408. The limit protects against
+	// slowloris attacks.
 	HeaderTimeout time.Duration `yaml:"header_timeout" range:"100ms..1m"`
 	// MaxHeaderBytes is the maximum size of an HTTP request line and its headers. Default
-	// 24KiB. A larger request gets status 431. Tokens in headers and the site's cookies
-	// count toward the limit.
+	// 24KiB. Larger requests are rejected with status 431. Cookies and tokens that are sent
+	// in headers count toward the limit.
 	MaxHeaderBytes Size `yaml:"max_header_bytes" range:"1KiB..1MiB"`
 	// ConnectTimeout is the time limit for a client to complete the connect command after
 	// the WebSocket upgrade. Default 10s. If the client takes longer, its connection is
 	// closed with code 4440.
 	ConnectTimeout time.Duration `yaml:"connect_timeout" range:"1s..5m"`
 	// PingInterval is how long a connection can be idle before the server sends a ping.
-	// Default 25s. A shorter interval drains phone batteries. With a longer interval, load
-	// balancers and NAT gateways may close idle connections, because their idle timeout is
-	// often 60s.
+	// Default 25s. A shorter interval uses more battery power on mobile devices. With a
+	// longer interval, load balancers and NAT gateways may close idle connections, because
+	// their idle timeout is often 60s.
 	PingInterval time.Duration `yaml:"ping_interval" range:"100ms..10m"`
-	// PongTimeout is how long the server waits for a response to a ping. Default 10s. After
-	// that, the server closes the connection with code 4408. A shorter timeout detects dead
-	// connections sooner, and a longer one tolerates brief losses of mobile signal. The
-	// value must be less than ping_interval.
+	// PongTimeout is how long the server waits for a response to a ping. Default 10s. If no
+	// response arrives in time, the server closes the connection with code 4408. A shorter
+	// timeout detects dead connections sooner, and a longer timeout tolerates brief losses
+	// of mobile signal. The value must be less than ping_interval.
 	PongTimeout time.Duration `yaml:"pong_timeout" range:"50ms..5m"`
 	// CloseTimeout is how long the server waits for the close handshake before it closes
-	// the TCP connection. Default 5s. This includes the time to send any remaining data.
+	// the TCP connection. Default 5s. The timeout includes the time needed to send any
+	// remaining data.
 	CloseTimeout time.Duration `yaml:"close_timeout" range:"100ms..1m"`
 	// MaxMessageBytes is the maximum size of a client message, including all of its
-	// fragments. Default 64KiB. A larger message closes the connection with code 1009.
+	// fragments. Default 64KiB. If a client sends a larger message, its connection is
+	// closed with code 1009.
 	MaxMessageBytes Size `yaml:"max_message_bytes" range:"128B..64MiB"`
 	// MaxFrameBytes is the maximum size of a single WebSocket frame from a client. It
-	// cannot exceed max_message_bytes. A value of 0 sets it to max_message_bytes.
+	// cannot exceed max_message_bytes. If the value is 0, max_message_bytes is used.
 	MaxFrameBytes Size `yaml:"max_frame_bytes" range:"0B..64MiB"`
 	// Compression enables permessage-deflate (RFC 7692) for clients that support it.
-	// Default off. It greatly reduces the size of long JSON messages. Each publication is
-	// compressed once for all subscribers that use the same protocol.
+	// Default off. Compression greatly reduces the size of long JSON messages. Each
+	// publication is compressed only once for all subscribers that use the same protocol.
 	Compression string `yaml:"compression" enum:"off,on"`
 	// CompressionMinBytes is the minimum size at which a message is compressed. Default
-	// 512B. Compressing shorter messages saves few bytes.
+	// 512B. Compressing shorter messages saves very little space.
 	CompressionMinBytes Size `yaml:"compression_min_bytes" range:"0B..64MiB"`
 	// MaxConnections is the maximum number of client connections on this node. Default
-	// 100000. Further clients get status 503. Each connection uses one file descriptor, so
-	// the open file limit (ulimit -n) also caps the number of connections. With 0, only the
-	// open file limit applies. The node reserves a quarter of its file descriptors, but no
-	// more than 1000, for NATS, the admin API and files.
+	// 100000. Additional clients are rejected with status 503. Each connection uses one
+	// file descriptor, so the open file limit (ulimit -n) also caps the number of
+	// connections. If the value is 0, only the open file limit applies. The node reserves a
+	// quarter of its file descriptors, up to a maximum of 1000, for NATS, the admin API and
+	// files.
 	MaxConnections int `yaml:"max_connections" range:"0..10000000" reload:"live"`
-	// MaxConnectionsPerIP is the maximum number of connections from one IP address. Further
-	// connections get status 429. A value of 0 means no limit. Offices and mobile carriers
-	// can put thousands of users behind one address. If you use a load balancer, list it in
-	// proxy_protocol_from or forwarded_from. Otherwise, all clients appear to come from the
-	// load balancer's address.
+	// MaxConnectionsPerIP is the maximum number of connections from one IP address.
+	// Additional connections are rejected with status 429. A value of 0 means no limit.
+	// Offices and mobile carriers can put thousands of users behind one address. If you use
+	// a load balancer, list its address in proxy_protocol_from or forwarded_from.
+	// Otherwise, all clients appear to come from the load balancer's address.
 	MaxConnectionsPerIP int `yaml:"max_connections_per_ip" range:"0..10000000" reload:"live"`
 	// AcceptRate is the maximum number of new connections per second on this node. Default
-	// 2000. Excess connections get status 503 with a Retry-After header. A value of 0 means
-	// no limit. The limit keeps a reconnect storm from starving established connections.
+	// 2000. Excess connections are rejected with status 503 and a Retry-After header. A
+	// value of 0 means no limit. The limit prevents a reconnect storm from slowing down
+	// established connections.
 	AcceptRate int `yaml:"accept_rate" range:"0..1000000" reload:"live"`
 	// AcceptBurst is the number of new connections allowed in a burst before accept_rate
 	// applies. Default 2000.
@@ -104,17 +108,18 @@ type Edge struct {
 	// BalancerTimeout is the idle timeout of the load balancer in front of the node.
 	// Default 0s. A value of 0s means no timeout. Any other value must be greater than
 	// ping_interval plus pong_timeout. Otherwise, the load balancer would close idle
-	// connections before the node could check them.
+	// connections before the node could ping them.
 	BalancerTimeout time.Duration `yaml:"balancer_timeout" range:"0s..24h"`
 	// BalancerListen is the address, such as :8091, at which load balancers query the
 	// node's health and weight. An empty address disables this listener. The listener
-	// serves HAProxy agent checks, HTTP and gRPC health checks, and xDS for Envoy and gRPC
-	// clients. It requires no token and exposes no secrets. Open the port to your load
-	// balancers in the firewall, and generate their configuration with hawser front.
+	// supports HAProxy agent checks, HTTP and gRPC health checks, and xDS for Envoy and
+	// gRPC clients. It does not require a token or expose any secrets. Allow your load
+	// balancers to reach this port through the firewall, and generate their configuration
+	// with "hawser front".
 	BalancerListen string `yaml:"balancer_listen"`
 	// RateMessages is the maximum number of commands per second on one connection. Default
-	// 100. A value of 0 means no limit. Excess commands get error 429. If a client keeps
-	// exceeding the limit, its connection is closed with code 4429.
+	// 100. A value of 0 means no limit. Excess commands fail with error 429. If a client
+	// keeps exceeding the limit, its connection is closed with code 4429.
 	RateMessages int `yaml:"rate_messages" range:"0..1000000"`
 	// RateBurst is the number of commands allowed in a burst before rate_messages applies.
 	// Default 200. Leave room for reconnecting clients, which subscribe to all of their
@@ -122,43 +127,44 @@ type Edge struct {
 	RateBurst int `yaml:"rate_burst" range:"1..1000000"`
 	// RateBytes is the maximum number of bytes per second that one connection may send.
 	// Default 1MiB. A value of 0 means no limit. A client may send up to twice this number
-	// of bytes in one burst. Excess commands get error 429, as with rate_messages.
+	// of bytes in one burst. As with rate_messages, excess commands fail with error 429.
 	RateBytes Size `yaml:"rate_bytes" range:"0B..1GiB"`
 	// OutboxBytes is the maximum size of the send queue of one connection. Default 256KiB.
-	// At the limit, the node applies the channel rule's policy for slow clients (the key
-	// slow). By default, it closes the connection with code 4413. A larger queue tolerates
-	// slower clients and uses memory only while they lag. The value must be at least
-	// max_message_bytes.
+	// When the queue is full, the node applies the policy in the channel rule's "slow" key.
+	// The default policy closes the connection with code 4413. A larger queue tolerates
+	// slower clients and uses memory only while a client is lagging. The value must be at
+	// least max_message_bytes.
 	OutboxBytes Size `yaml:"outbox_bytes" range:"4KiB..1GiB"`
 	// OutboxTotalBytes is the maximum total size of all send queues on this node. Default
-	// 256MiB. At the limit, the node applies the policy for slow clients to the clients
-	// with the longest queues. The policy either drops publications or closes the
-	// connection with code 4413. A message counts once for each queue that holds it but is
-	// stored only once, so actual memory use is lower.
+	// 256MiB. When the limit is reached, the node applies the slow-client policy to the
+	// clients with the longest queues. The policy either drops publications or closes the
+	// connection with code 4413. A message that is in several queues counts toward the
+	// limit several times but is stored only once, so actual memory use is lower.
 	OutboxTotalBytes Size `yaml:"outbox_total_bytes" range:"4KiB..1TiB"`
 	// RecoveryBytes is the extra send queue space for a client that is recovering missed
 	// publications. Default 1MiB. This space is added to outbox_bytes. If the missed
-	// publications do not fit, the reply to the subscribe command has its recovered field
-	// set to false.
+	// publications do not fit, the "recovered" field in the reply to the subscribe command
+	// is false.
 	RecoveryBytes Size `yaml:"recovery_bytes" range:"0B..1GiB"`
 	// RecoveryMessages is the maximum number of missed publications that the node reads
-	// from JetStream to recover one subscription. Default 1000. If the recovery would need
-	// more, the reply to the subscribe command has its recovered field set to false. The
-	// limit does not apply to recovery from the node's in-memory history cache.
+	// from JetStream to recover one subscription. Default 1000. If recovery would require
+	// reading more publications, the "recovered" field in the reply to the subscribe
+	// command is false. The limit does not apply to recovery from the node's in-memory
+	// history cache.
 	RecoveryMessages int `yaml:"recovery_messages" range:"1..1000000"`
 	// HotBytes is the size of the in-memory history cache of one channel. Default 1MiB. The
 	// cache holds up to one minute of recent publications for reconnecting clients.
 	// Publications that are not in the cache are read from NATS.
 	HotBytes Size `yaml:"hot_bytes" range:"0B..1GiB"`
 	// HotTotalBytes is the total size of the history caches of all channels. Default 64MiB.
-	// At the limit, the node discards the cache of the channel that has been idle the
-	// longest. The value must be at least hot_bytes.
+	// When the caches reach this size, the node discards the cache of the channel that has
+	// been idle the longest. The value must be at least hot_bytes.
 	HotTotalBytes Size `yaml:"hot_total_bytes" range:"0B..1TiB"`
 	// MaxChannels is the maximum number of subscriptions on one connection. Default 128.
-	// Further subscribe commands get error 429.
+	// Additional subscribe commands fail with error 429.
 	MaxChannels int `yaml:"max_channels" range:"1..10000"`
 	// MaxRPCInFlight is the maximum combined number of pending RPCs and history requests on
-	// one connection. Default 16. Further requests get error 429.
+	// one connection. Default 16. Additional requests fail with error 429.
 	MaxRPCInFlight int `yaml:"max_rpc_in_flight" range:"1..10000"`
 	// Shards is the number of groups that connections are divided into for parallel
 	// fan-out. A value of 0 means one group per CPU (GOMAXPROCS).
@@ -166,13 +172,13 @@ type Edge struct {
 	// PresenceGrace is how long a client remains in presence lists after its connection is
 	// lost. Default 5s. If the client reconnects within this time, no leave event is sent.
 	PresenceGrace time.Duration `yaml:"presence_grace" range:"0s..1h"`
-	// Demo enables the demo page at /. Default false. It is enabled in hawser dev.
-	// Regardless of this setting, the node serves the JavaScript SDK at /hawser.js and its
-	// npm package at /hawser.tgz.
+	// Demo enables the demo page at /. Default false. The "hawser dev" command enables this
+	// setting. Whether or not the demo page is enabled, the node serves the JavaScript SDK
+	// at /hawser.js and its npm package at /hawser.tgz.
 	Demo bool `yaml:"demo"`
-	// TLSCertFile is the PEM certificate chain for serving wss:// directly. If it is empty,
-	// the node serves plain ws://, which is suitable behind a load balancer that terminates
-	// TLS.
+	// TLSCertFile is the PEM certificate chain for serving wss:// directly. If this setting
+	// is empty, the node serves plain ws://, which is suitable behind a load balancer that
+	// terminates TLS.
 	TLSCertFile string `yaml:"tls_cert_file"`
 	// TLSKeyFile is the PEM private key for tls_cert_file.
 	TLSKeyFile string `yaml:"tls_key_file"`
@@ -187,14 +193,15 @@ type Edge struct {
 	// TLSTickets selects the nodes on which a client can resume a TLS session to avoid a
 	// full handshake. Default node. With "node", a session ticket is valid only on the node
 	// that issued it. With "cluster", the ticket is valid on every node, and the leader
-	// rotates the ticket keys. To use "cluster", set it on all nodes and give them the same
-	// auth.resume_secret. Shared tickets take effect once every node runs a release that
-	// supports them. After that, nodes cannot be downgraded to an older release.
+	// rotates the ticket keys. To use "cluster", set this value and the same
+	// auth.resume_secret on all nodes. Shared tickets take effect once every node runs a
+	// release that supports them. After that, nodes cannot be downgraded to an older
+	// release.
 	TLSTickets TLSTickets `yaml:"tls_tickets" enum:"node,cluster"`
-	// EBPF selects whether the node uses eBPF to find out why client TCP connections
-	// failed. Default auto. The results appear in hawser session autopsy. They include
-	// failures that occur after the node has closed the socket. With "auto", eBPF is used
-	// on Linux 5.14 or later if the process has CAP_BPF and CAP_PERFMON.
+	// EBPF selects whether the node uses eBPF to determine why client TCP connections
+	// failed. Default auto. The results appear in the output of "hawser session autopsy".
+	// They include failures that occur after the node has closed the socket. With "auto",
+	// eBPF is used on Linux 5.14 or later if the process has CAP_BPF and CAP_PERFMON.
 	EBPF string `yaml:"ebpf" enum:"auto,off"`
 }
 

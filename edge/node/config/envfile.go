@@ -32,7 +32,7 @@ func parseEnvFile(text string) []assignment {
 // envParser holds the unparsed remainder of an environment file.
 type envParser struct {
 	rest string
-	line int // line number at the start of rest
+	line int // line number of the first byte of the rest field
 }
 
 // next consumes one byte. It returns 0 at the end of the input.
@@ -85,8 +85,8 @@ func (p *envParser) value() string {
 	}
 }
 
-// readQuoted consumes a double-quoted string. A backslash is kept if the next character
-// needs no escaping.
+// readQuoted consumes a double-quoted string. A backslash is preserved if the character
+// after it does not need to be escaped.
 func (p *envParser) readQuoted(b *strings.Builder) {
 	for p.rest != "" {
 		c := p.next()

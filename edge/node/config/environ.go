@@ -62,9 +62,9 @@ func isForeign(entry string, byEnv map[string]Key) bool {
 }
 
 // detectTypo reports whether an unknown variable was probably meant as a setting. It also
-// returns the name of that setting, or "" if the name is unclear. A variable counts as a
-// typo if it is close to a known name, starts with a section name, or is a known name with
-// the section left out. Other variables, such as HAWSER_VERSION or HAWSER_URL, are assumed
+// returns the name of that setting, or "" if the name is unclear. A variable is considered
+// a typo if it is similar to a known name, starts with a section name, or is a known name
+// without its section. Other variables, such as HAWSER_VERSION or HAWSER_URL, are assumed
 // to belong to a container image, a platform or an application.
 func detectTypo(entry string, byEnv map[string]Key) (meant string, typo bool) {
 	if !isForeign(entry, byEnv) {
@@ -106,10 +106,10 @@ func EnvironWarnings(environ []string) []string {
 }
 
 // EnvFile returns the path of node.env, the environment file in the same directory as the
-// configuration file. That file holds the settings that differ between nodes, in the format
-// of systemd's EnvironmentFile=. The systemd unit hawser.service passes its variables to
-// the process. hawser also reads the file itself, so that the settings apply to reloads and
-// to commands that are run from a shell.
+// configuration file. The node.env file contains the settings that differ between nodes, in
+// the format of systemd's EnvironmentFile=. The systemd unit hawser.service passes the
+// file's variables to the process. hawser also reads the file itself, so that the settings
+// apply to reloads and to commands that are run from a shell.
 func EnvFile(config string) string {
 	if config == "" {
 		return ""
@@ -143,7 +143,7 @@ func (l *loader) addEnvFile(path string) {
 	case errors.Is(err, fs.ErrNotExist):
 		return
 	case errors.Is(err, fs.ErrPermission):
-		l.warn(path + ": permission denied; its settings may be missing, and changes to it require a restart")
+		l.warn(path + ": permission denied; the settings in this file may not be applied, and changes to the file require a restart")
 		return
 	case err != nil:
 		l.fail(origin{layer: layerEnvFile}, "%w", err)

@@ -111,8 +111,8 @@ func isWorldReadable(path string) bool {
 		runtime.GOOS != "windows" && !strings.HasPrefix(absolute(path), "/run/secrets/")
 }
 
-// CheckFiles reads the files that c refers to. It returns an error that names the key of
-// the first unusable file.
+// CheckFiles reads the files that c refers to. If a file is unusable, the error identifies
+// its configuration key.
 func (c Config) CheckFiles() error {
 	if _, err := c.Verifier(); err != nil {
 		return err

@@ -32,19 +32,19 @@ type Hooks struct {
 	// the connect hook.
 	Headers []string `yaml:"headers"`
 	// RPC is a list of patterns, such as shop.*, that select the RPC methods to send to the
-	// rpc hook. All other methods go to services on NATS.
+	// "rpc" hook. Calls to all other methods are sent to services on NATS.
 	RPC []string `yaml:"rpc"`
 	// Timeout is the time limit for the backend's response. Default 3s. It must be less
 	// than edge.connect_timeout.
 	Timeout time.Duration `yaml:"timeout" range:"10ms..1m"`
 	// MaxInFlight is the maximum number of concurrent hook requests from this node. Default
-	// 1000. Further requests wait in a queue. A single session, user or tenant can use only
-	// part of the limit.
+	// 1000. Additional requests wait in a queue. Each session, user and tenant is limited
+	// to a share of this capacity.
 	MaxInFlight int `yaml:"max_in_flight" range:"1..100000"`
 	// Outage is the policy that applies while the hook endpoint is unavailable. Default
-	// refuse. With "refuse", clients get an error and should retry. With "allow", clients
-	// with a valid token can connect, and connected clients can subscribe and publish. An
-	// invalid response does not count as an outage.
+	// refuse. With "refuse", clients receive an error and should retry. With "allow",
+	// clients with a valid token can connect, and connected clients can subscribe and
+	// publish. An invalid response from the endpoint is not treated as an outage.
 	Outage string `yaml:"outage" enum:"refuse,allow"`
 }
 
@@ -63,13 +63,13 @@ func (k *checker) hooks(c Config) {
 	h := c.Hooks
 	for i, r := range c.Channels {
 		if r.PublishTo == ToHook && r.Publish != ByApp {
-			k.fail(fmt.Sprintf("channels[%d].publish_to", i), r.PublishTo, "requires publish: app; otherwise the publish hook is never called")
+			k.fail(fmt.Sprintf("channels[%d].publish_to", i), r.PublishTo, "requires \"publish: app\"; otherwise the publish hook is never called")
 		}
 	}
 	if h.URL == "" {
 		for i, r := range c.Channels {
 			if r.Subscribe == ByApp || r.Publish == ByApp {
-				k.fail("hooks.url", "", "required because channels[%d] sets subscribe or publish to app", i)
+				k.fail("hooks.url", "", "required because channels[%d] sets \"subscribe\" or \"publish\" to \"app\"", i)
 				break
 			}
 		}
@@ -93,14 +93,14 @@ func (k *checker) hooks(c Config) {
 		}
 	}
 	if h.Timeout >= c.Edge.ConnectTimeout {
-		k.fail("hooks.timeout", h.Timeout, "must be less than edge.connect_timeout (%s), or clients are disconnected before the backend responds", textfile.Duration(c.Edge.ConnectTimeout))
+		k.fail("hooks.timeout", h.Timeout, "must be less than edge.connect_timeout (%s); otherwise clients could be disconnected before the backend responds", textfile.Duration(c.Edge.ConnectTimeout))
 	}
 	if len(h.Headers) > maxHookHeaders {
 		k.fail("hooks.headers", h.Headers[maxHookHeaders], "must list at most %d headers", maxHookHeaders)
 	}
 	for _, name := range h.Headers {
 		if http.CanonicalHeaderKey(name) == "Authorization" {
-			k.fail("hooks.headers", name, "must not include Authorization, because the node verifies that token itself and sends the user ID to the backend")
+			k.fail("hooks.headers", name, "must not include Authorization, because the node verifies the token in that header itself and sends the user ID to the backend")
 		} else if strings.HasPrefix(http.CanonicalHeaderKey(name), "Hw-") {
 			k.fail("hooks.headers", name, "must not include headers that start with Hw-, because the node sets those headers and a client could forge them")
 		} else if !isHeaderName(name) {

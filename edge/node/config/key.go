@@ -46,7 +46,8 @@ func (k Key) slot() string {
 	return k.Path
 }
 
-// IsBool reports whether the key is a boolean, whose flag needs no value.
+// IsBool reports whether the key is a boolean. The flag for a boolean key does not require
+// a value.
 func (k Key) IsBool() bool { return k.Type == typeBool }
 
 // IsList reports whether the key accepts a comma-separated list.

@@ -40,12 +40,12 @@ type Sources struct {
 	Environ []string          // os.Environ(); only HAWSER_* and OTEL_* are read
 	Flags   map[string]string // raw flag values by Key.Path
 	Warn    func(string)      // receives warnings; may be nil
-	Foreign bool              // the configuration is for other machines, so secret files are not read and values are only parsed
+	Foreign bool              // if true, the configuration is for other machines, so Load only parses values and does not read secret files
 }
 
-// Load merges the sources and validates the result. The error has one line for each unknown
-// key or invalid value. Each line names the source of the setting: a file and line number,
-// a variable or a flag. An empty environment variable is treated as unset.
+// Load merges the sources and validates the result. The error contains one line for each
+// unknown key or invalid value. Each line identifies the source of the setting: a file and
+// line number, a variable or a flag. An empty environment variable is treated as unset.
 func Load(s Sources) (Config, error) {
 	l := newLoader(s.Base)
 	l.foreign = s.Foreign
@@ -103,7 +103,7 @@ func (o origin) prefix() string {
 	return ""
 }
 
-// setting is the value that one source gives one key.
+// setting is the value of one key in one source.
 type setting struct {
 	key   Key
 	value *yaml.Node
@@ -119,7 +119,8 @@ func (s setting) at(line int) origin {
 	return s.origin
 }
 
-// empty reports whether the value is "". For a _file key, that means no file.
+// empty reports whether the value is "". An empty _file key indicates that there is no file
+// to read.
 func (s setting) empty() bool {
 	return s.value.Kind == yaml.ScalarNode && s.value.Value == ""
 }
@@ -135,7 +136,7 @@ type loader struct {
 	problems []problem
 	otel     []string  // OpenTelemetry variables; the last duplicate wins
 	foreign  bool      // see Sources.Foreign
-	missing  []problem // missing files, which do not suppress validation errors
+	missing  []problem // errors for missing files, kept separately so that validation still runs
 	warn     func(string)
 }
 
@@ -169,8 +170,8 @@ func (l *loader) err() error {
 	return errors.Join(all...)
 }
 
-// invisibleHint describes any invisible character on the line that has a problem. Such a
-// character is the likely cause, but the user cannot see it.
+// invisibleHint describes any invisible character on the line at which an error was found.
+// Such a character is the likely cause of the error, but the user cannot see it.
 func (l *loader) invisibleHint(at origin) string {
 	if at.layer != layerFile || at.line < 1 || at.line > len(l.lines) {
 		return ""
@@ -287,7 +288,8 @@ func (f *fileLoader) addSetting(key Key, line int, value *yaml.Node) {
 }
 
 // suggestPath returns a "did you mean" hint for an unknown key. It tries similar keys in
-// the same section, then the same name in other sections, then any similar key.
+// the same section, then the same name in other sections, then the name without its first
+// word (origins for allowed_origins), and finally any similar key.
 func (f *fileLoader) suggestPath(section, name string) string {
 	var siblings []string
 	for _, k := range f.keys {
@@ -302,6 +304,9 @@ func (f *fileLoader) suggestPath(section, name string) string {
 		if k.name() == name {
 			return spell.DidYouMean(k.Path, []string{k.Path})
 		}
+	}
+	if _, rest, ok := strings.Cut(name, "_"); ok && slices.Contains(siblings, rest) {
+		return spell.DidYouMean(section+"."+rest, []string{section + "." + rest})
 	}
 	return spell.DidYouMean(section+"."+name, paths(f.keys))
 }
@@ -347,7 +352,11 @@ func (l *loader) apply(base Config) Config {
 		if err := l.set(s, field); err != nil {
 			var below *lineError
 			errors.As(err, &below)
-			l.fail(s.at(cmp.Or(below, &lineError{}).line), "%s: %w", s.key.Path, err)
+			path := s.key.Path
+			if item := new(itemError); errors.As(err, &item) {
+				path = fmt.Sprintf("%s[%d]", path, item.index)
+			}
+			l.fail(s.at(cmp.Or(below, &lineError{}).line), "%s: %w", path, err)
 			continue
 		}
 		l.findFiles(s, field)

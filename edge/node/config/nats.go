@@ -5,9 +5,9 @@ import "time"
 // NATS holds the keys of the nats section.
 type NATS struct {
 	// URL is the address of an external NATS cluster, such as nats://a:4222,nats://b:4222.
-	// All nodes must use the same NATS cluster. If it is empty, the node runs an embedded
-	// NATS server. Embedded servers on several nodes also need cluster_name, cluster_listen
-	// and routes.
+	// All nodes must use the same NATS cluster. If this setting is empty, the node runs an
+	// embedded NATS server. To connect the embedded servers of several nodes, also set
+	// cluster_name, cluster_listen and routes.
 	URL string `yaml:"url"`
 	// Listen is the address at which the embedded server accepts NATS connections from
 	// backends. Default 127.0.0.1:4222. Any connected program can publish to every tenant.
@@ -26,8 +26,8 @@ type NATS struct {
 	// Token is an authentication token for the external cluster or the embedded server. Use
 	// it instead of a user name and password.
 	Token Secret `yaml:"token"`
-	// TLSCAFile is a PEM file with the CAs that sign the external cluster's certificates.
-	// If it is empty, the system's CAs are used.
+	// TLSCAFile is a PEM file that contains the CAs that sign the external cluster's
+	// certificates. If this setting is empty, the system's CAs are used.
 	TLSCAFile string `yaml:"tls_ca_file"`
 	// TLSCertFile is this node's PEM client certificate, if the external cluster requires
 	// one.
@@ -38,40 +38,40 @@ type NATS struct {
 	// JetStream runs in a different domain from the servers in nats.url, which is common
 	// with leaf nodes. The NATS user then needs permission for $JS.DOMAIN.API.>.
 	JetStreamDomain string `yaml:"jetstream_domain"`
-	// Prefix is the first token of every NATS subject that hawser uses. Default hw. Two
-	// hawser clusters that share a NATS cluster need different prefixes.
+	// Prefix is the first token of every NATS subject that hawser uses. Default hw. If two
+	// hawser clusters share a NATS cluster, they must use different prefixes.
 	Prefix string `yaml:"prefix"`
 	// RPCTimeout is how long a client's RPC waits for a response from a NATS service.
-	// Default 5s. After that, the client gets error 504.
+	// Default 5s. If no response arrives in time, the call fails with error 504.
 	RPCTimeout time.Duration `yaml:"rpc_timeout" range:"100ms..5m"`
 	// InterestLinger is how long a node keeps its NATS subscription to a channel after the
 	// channel's last subscriber leaves. Default 10s. The delay avoids resubscribing on
-	// every page reload and keeps recent history cached for reconnecting clients. With 0s,
-	// the node unsubscribes immediately.
+	// every page reload and keeps recent history cached for reconnecting clients. If the
+	// value is 0s, the node unsubscribes immediately.
 	InterestLinger time.Duration `yaml:"interest_linger" range:"0s..10m"`
 	// DataConnections is the number of NATS connections that receive publications. Default
-	// 2. Each channel always uses the same connection. More connections can use more CPU
-	// cores.
+	// 2. Each channel always uses the same connection. Additional connections allow the
+	// node to use more CPU cores.
 	DataConnections int `yaml:"data_connections" range:"1..64"`
 	// MaxRequests is the maximum number of pending RPCs from all clients of this node.
-	// Default 4096. Further RPCs get error 503.
+	// Default 4096. Additional RPCs fail with error 503.
 	MaxRequests int `yaml:"max_requests" range:"1..1048576"`
 	// PublishQueue is the maximum number of client publications queued for NATS. Default
-	// 8192. Further publications get error 503.
+	// 8192. When the queue is full, publishing fails with error 503.
 	PublishQueue int `yaml:"publish_queue" range:"1..16777216"`
 	// PublishQueueBytes is the maximum total size of the client publications queued for
 	// NATS. Default 16MiB.
 	PublishQueueBytes Size `yaml:"publish_queue_bytes" range:"64KiB..1GiB"`
 	// MaxSubscriptions is the maximum number of distinct channels that the clients of this
 	// node can subscribe to. Default 1048576. Each channel uses about 1KiB of memory.
-	// Further subscriptions get error 503.
+	// Subscriptions to additional channels fail with error 503.
 	MaxSubscriptions int `yaml:"max_subscriptions" range:"1..268435456"`
 	// HistoryRate is the maximum number of history reads that this node starts per second.
 	// Default 2000. The limit protects NATS when many clients reconnect at the same time.
 	// Excess reads are queued in order.
 	HistoryRate int `yaml:"history_rate" range:"1..1048576"`
-	// HistoryQueue is the maximum number of queued history reads. Default 16384. Further
-	// reads get error 503.
+	// HistoryQueue is the maximum number of queued history reads. Default 16384. When the
+	// queue is full, history reads fail with error 503.
 	HistoryQueue int `yaml:"history_queue" range:"1..16777216"`
 	// JetStream enables JetStream in the embedded server. Default true. History and the
 	// session journal require it.
@@ -84,11 +84,11 @@ type NATS struct {
 	MaxStore Size `yaml:"max_store" range:"0B..1PiB"`
 	// SyncInterval is the interval at which the embedded server flushes streams to disk.
 	// Default 2m. An acknowledged publication can be lost if all of its replicas lose power
-	// within this time. With 0s, each publication is flushed before it is acknowledged,
-	// which reduces throughput.
+	// within this time. If the value is 0s, each publication is flushed before it is
+	// acknowledged, which reduces throughput.
 	SyncInterval time.Duration `yaml:"sync_interval" range:"0s..10m"`
 	// ClusterName is the name of the NATS cluster that the embedded server joins. Use the
-	// same name on all nodes. If it is empty, the server runs standalone.
+	// same name on all nodes. If this setting is empty, the server runs standalone.
 	ClusterName string `yaml:"cluster_name"`
 	// ClusterListen is the address, such as 10.0.0.1:6222, at which the embedded server
 	// accepts connections from other NATS servers.

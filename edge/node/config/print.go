@@ -81,7 +81,8 @@ func (k Key) yamlDefault() string {
 	return k.Default
 }
 
-// itemDefaults holds an item with default values for each list of mappings.
+// itemDefaults maps each key that takes a list of mappings to an item that contains the
+// default values.
 var itemDefaults = map[string]any{
 	"channels": ChannelRule{}.resolve().withRetentionDefaults(),
 	"paths":    PathRule{},

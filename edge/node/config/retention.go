@@ -21,13 +21,11 @@ func (k *checker) sharedStreams(c Config) {
 			if host := findStreamOwner(rules, i); host > 0 {
 				key, own, shared := findRetentionDifference(a, rules[host])
 				k.fail(fmt.Sprintf("channels[%d].%s", i, key), own,
-					"must be %v, as in channels[%d]. The pattern %q of that rule includes %q, so both rules use one stream and have the same retention. "+
-						"Move the retention settings to channels[%[2]d], or remove that rule, or change its pattern so that it excludes %[4]q",
+					"must be %v, as in channels[%d]. The pattern %q of that rule includes %q, so both rules share one stream and must have the same retention. Move the retention settings to channels[%[2]d], or change the pattern of that rule so that it excludes %[4]q",
 					format(reflect.ValueOf(shared)), host, rules[host].Pattern, a.Pattern)
 			} else {
 				k.fail(fmt.Sprintf("channels[%d].pattern", i), a.Pattern,
-					"must not overlap the pattern %q of channels[%d]. Two history rules may overlap only if the later pattern includes the earlier one "+
-						"and no rule between them matches any of its channels. Change one of the patterns or the order of the rules", b.Pattern, j)
+					"must not overlap the pattern %q of channels[%d]. Two history rules may overlap only if the later pattern includes the earlier pattern and no rule between them matches any of the same channels. Change one of the patterns, or reorder the rules", b.Pattern, j)
 			}
 			break
 		}

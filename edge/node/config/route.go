@@ -21,15 +21,15 @@ type Route struct {
 	// Required.
 	RPC string `yaml:"rpc"`
 	// GRPC is the URL of the service, such as grpc://127.0.0.1:9000/shop.v1.Shop. Use
-	// grpcs:// for TLS. The last part of the method name that the client calls selects the
-	// gRPC method. Clients may write that part as GetOrder, getOrder or get_order. If the
-	// URL ends in a method name such as /GetOrder, all calls go to that method. The host
+	// grpcs:// for TLS. The last segment of the client's method name selects the gRPC
+	// method. Clients may write that segment as GetOrder, getOrder or get_order. If the URL
+	// ends in a method name such as /GetOrder, all calls are sent to that method. The host
 	// name may resolve to several addresses.
 	GRPC string `yaml:"grpc,omitempty"`
 	// NATS is a NATS subject, such as billing.quote, that receives the calls instead of a
-	// gRPC service. A final * is replaced by the last part of the method name that the
-	// client calls. The node needs permission to publish to the subject. The keys
-	// descriptor_file, token and timeout do not apply to such a route.
+	// gRPC service. A final "*" is replaced by the last segment of the client's method
+	// name. The node needs permission to publish to the subject. The "descriptor_file",
+	// "token" and "timeout" keys do not apply to a route to NATS.
 	NATS string `yaml:"nats,omitempty"`
 	// DescriptorFile is a file that contains the service's schema. Generate it with protoc
 	// --include_imports --descriptor_set_out. The node rereads the file on SIGHUP. If this
@@ -42,11 +42,11 @@ type Route struct {
 	// timeout.
 	Timeout time.Duration `yaml:"timeout,omitempty" range:"10ms..5m"`
 	// MaxInFlight is the maximum number of concurrent calls from this node, including
-	// streaming RPCs. Default 1000. Further calls get error 503. One user can use up to 50%
-	// of the limit, and one tenant can use up to 90%. For a route to NATS, this key has no
-	// default, and only nats.max_requests applies unless you set it.
+	// streaming RPCs. Default 1000. Additional calls fail with error 503. A single user can
+	// use up to 50% of this capacity, and a single tenant can use up to 90%. For a route to
+	// NATS, this key has no default; if you do not set it, only nats.max_requests applies.
 	MaxInFlight int `yaml:"max_in_flight,omitempty" range:"1..1000000"`
-	// Authenticates makes this route the login call for clients that have no user ID.
+	// Authenticates makes this route the login call for clients that do not have a user ID.
 	// Default false. These clients must call the route within edge.connect_timeout and
 	// before any other command. If the call fails, the connection is closed with code 4001,
 	// or with code 1013 if a retry may succeed. A gRPC service can set the user ID in the
@@ -63,7 +63,7 @@ func (r Route) resolve() Route {
 
 func decodeRoute(n *yaml.Node, r *Route) error {
 	if n.Kind != yaml.MappingNode {
-		return fmt.Errorf("expected a mapping with rpc and grpc, found %s", kindName(n))
+		return fmt.Errorf("expected a mapping with the keys \"rpc\" and \"grpc\", found %s", kindName(n))
 	}
 	return decodeFields(n, reflect.ValueOf(r).Elem())
 }
@@ -83,7 +83,7 @@ func (k *checker) routes(c Config) {
 			k.fail(path("rpc"), r.RPC, "must be a method such as shop.order, or a pattern such as shop.*")
 		}
 		if j := slices.IndexFunc(all[:i], func(before Route) bool { return names.Covers(before.RPC, r.RPC) }); j >= 0 {
-			k.fail(path("rpc"), r.RPC, "must come before route %d (%s), which already matches the same methods", j+1, all[j].RPC)
+			k.fail(path("rpc"), r.RPC, "must come before routes[%d] (%s), which already matches the same methods", j, all[j].RPC)
 		}
 		if r.NATS != "" {
 			k.routeSubject(r, path, c.NATS.Prefix)
@@ -98,20 +98,21 @@ func (k *checker) routes(c Config) {
 // internal subjects.
 func (k *checker) routeSubject(r Route, path func(string) string, prefix string) {
 	if r.GRPC != "" {
-		k.fail(path("nats"), r.NATS, "cannot be combined with grpc; a route has only one destination")
+		k.fail(path("nats"), r.NATS, "cannot be combined with \"grpc\", because a route can have only one destination")
 	}
 	first, _, _ := strings.Cut(r.NATS, ".")
 	if err := route.CheckSubject(r.NATS); err != nil || first == prefix || strings.HasPrefix(first, "_") {
-		k.fail(path("nats"), r.NATS, "must be an application subject such as billing.quote or billing.*, outside nats.prefix and not starting with _")
+		k.fail(path("nats"), r.NATS, "must be an application subject such as billing.quote or billing.*, and must not start with nats.prefix or an underscore")
 	}
 }
 
-// routeWarnings returns warnings about routes that shadow a hook or lack TLS. It also warns
-// about authenticating routes if clients without a token cannot connect.
+// routeWarnings returns warnings about routes that shadow a hook or do not use TLS. It also
+// warns if a route authenticates clients but clients without a token are not allowed to
+// connect.
 func (c Config) routeWarnings() (all []string) {
 	for _, pattern := range c.Hooks.RPC {
 		if i := slices.IndexFunc(c.Routes, func(r Route) bool { return names.Covers(r.RPC, pattern) }); i >= 0 {
-			all = append(all, fmt.Sprintf("hooks.rpc %s: route %d (%s) matches the same methods and takes precedence, so the hook is never called", pattern, i+1, c.Routes[i].RPC))
+			all = append(all, fmt.Sprintf("hooks.rpc %s: routes[%d] (%s) matches the same methods and takes precedence, so the hook is never called", pattern, i, c.Routes[i].RPC))
 		}
 	}
 	for _, r := range c.Routes {

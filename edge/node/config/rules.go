@@ -56,7 +56,7 @@ func findStreamOwner(rules []ChannelRule, i int) int {
 type reservation struct {
 	key        string // configuration key of the limit
 	limit, sum Size
-	of         []string // keys that contribute to sum
+	of         []string // configuration keys whose sizes add up to the sum field
 }
 
 // reservations returns the reservations that exceed the embedded server's limits. NATS

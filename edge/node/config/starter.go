@@ -18,12 +18,12 @@ var Starter string
 
 // Names of the files that `hawser config starter` writes next to the configuration file.
 const (
-	StarterSecret = "secret"  // signs client tokens
-	StarterAPIKey = "api-key" // the bearer token for the API; nodes do not read it
+	StarterSecret = "secret"  // secret for signing client tokens
+	StarterAPIKey = "api-key" // bearer token for the API; used by backends, not by nodes
 )
 
-// StarterWithKey returns Starter with the hash of an API key that is valid for all tenants
-// and scopes.
+// StarterWithKey returns Starter with the hash of the given API key added. The key is valid
+// for all tenants and scopes.
 func StarterWithKey(bearer string) string {
 	key := appapi.Key{Name: "starter", Tenant: appapi.AnyTenant, Scopes: appapi.Scopes, Hash: sha256.Sum256([]byte(bearer))}
 	return strings.Replace(Starter, "keys: []", "keys: ["+strconv.Quote(key.String())+"]", 1)

@@ -91,9 +91,15 @@ func (s Secret) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 func (s Secret) LogValue() slog.Value { return slog.StringValue(s.String()) }
 
 func parseDuration(text string) (time.Duration, error) {
-	d, err := time.ParseDuration(strings.TrimSpace(text))
-	if err != nil {
-		return 0, fmt.Errorf("must be a duration with a unit, such as 10s, 250ms or 2m")
+	text = strings.TrimSpace(text)
+	d, err := time.ParseDuration(text)
+	if err == nil {
+		return d, nil
 	}
-	return d, nil
+	if number, ok := strings.CutSuffix(text, "d"); ok {
+		if days, err := strconv.ParseUint(number, 10, 16); err == nil {
+			return 0, fmt.Errorf("days are not supported as a unit; use %dh instead", days*24)
+		}
+	}
+	return 0, errors.New("must be a duration with a unit, such as 250ms, 10s, 2m or 24h")
 }

@@ -2,11 +2,15 @@ package config
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"net"
+	"net/url"
 	"slices"
 	"strings"
 
+	"hawser/cluster/peer"
 	weborigin "hawser/proto/origin"
 	"hawser/proto/textfile"
 )
@@ -16,26 +20,29 @@ import (
 func (c Config) Warnings() []string {
 	var all []string
 	if len(c.Channels) == 0 {
-		all = append(all, "channels: no rules are defined, so no channel exists")
+		all = append(all, "channels: no rules are defined, so clients cannot use any channels")
 	}
 	if c.Auth.AllowAnonymous && !IsLocal(c.Edge.Listen) {
 		all = append(all, "auth.allow_anonymous: anyone who can reach "+c.Edge.Listen+" can connect")
 	}
 	hasCookie := slices.ContainsFunc(c.Hooks.Headers, func(name string) bool { return strings.EqualFold(name, "Cookie") })
 	if slices.Contains(c.Edge.Origins, "null") && (hasCookie || c.Auth.AllowAnonymous) {
-		all = append(all, "edge.origins null: any site can connect from a sandboxed frame, with the visitor's cookies or anonymously; serve your pages over HTTP and list their origins")
+		all = append(all, "edge.origins null: any site can use a sandboxed frame to connect, either anonymously or with the visitor's cookies; serve your pages over HTTP and list their origins instead")
 	}
 	if c.Edge.TLSCertFile == "" && !IsLocal(c.Edge.Listen) {
 		all = append(all, "edge.listen "+c.Edge.Listen+" does not use TLS: tokens are sent unencrypted unless a load balancer terminates TLS")
 	}
 	for _, l := range []listenAddress{{"nats.listen", c.NATS.Listen}, {"nats.cluster_listen", c.NATS.ClusterListen}} {
 		if c.NATS.URL == "" && l.address != "" && !IsLocal(l.address) {
-			all = append(all, l.key+" "+l.address+" does not use TLS, which the embedded server does not support: its password and all messages are sent unencrypted; "+
-				"keep it on a private network behind a firewall, or set nats.url to a NATS cluster with TLS")
+			all = append(all, l.key+" "+l.address+" does not use TLS: the NATS password and all messages are sent unencrypted, because the embedded server does not support TLS; "+
+				"keep the port on a private network behind a firewall, or set nats.url to a NATS cluster that uses TLS")
 		}
 	}
 	if !c.Admin.Guarded() && !IsLocal(c.Admin.Listen) {
 		all = append(all, "admin.tokens: no tokens are configured, so the admin API is disabled on "+c.Admin.Listen+"; generate a token with hawser token admin")
+	}
+	if slices.ContainsFunc(c.Admin.Tokens, hasPlaceholderHash) {
+		all = append(all, "admin.tokens: an entry still contains the all-zero example hash, which does not match any token; generate a token with hawser token admin")
 	}
 	if c.Admin.Guarded() && c.Admin.TLSCertFile == "" && !IsLocal(c.Admin.Listen) {
 		all = append(all, "admin.listen "+c.Admin.Listen+" does not use TLS: admin tokens are sent unencrypted; set admin.tls_cert_file and admin.tls_key_file")
@@ -51,13 +58,37 @@ func (c Config) Warnings() []string {
 		networks []string
 	}{{"edge.proxy_protocol_from", c.Edge.ProxyProtocolFrom}, {"edge.forwarded_from", c.Edge.ForwardedFrom}} {
 		if i := slices.IndexFunc(trusted.networks, isEverywhere); i >= 0 {
-			all = append(all, trusted.key+" "+trusted.networks[i]+": trusts every address, so any client can forge its IP address; list only your proxies")
+			all = append(all, trusted.key+" "+trusted.networks[i]+": every address is trusted, so any client can forge its IP address; list only the addresses of your proxies")
 		}
 	}
 	if c.Admin.Pprof && !IsLocal(c.Admin.Listen) {
 		all = append(all, "admin.pprof: anyone who can reach "+c.Admin.Listen+" can read this process's memory")
 	}
-	return slices.Concat(all, c.Auth.warnings(), c.webhookWarnings(), c.hookWarnings(), c.routeWarnings(), c.balancerWarnings(), c.conflictWarnings(), c.limitWarnings())
+	return slices.Concat(all, c.Auth.warnings(), c.certificateWarnings(), c.webhookWarnings(), c.hookWarnings(), c.routeWarnings(), c.balancerWarnings(), c.conflictWarnings(), c.limitWarnings())
+}
+
+// hasPlaceholderHash reports whether an admin.tokens entry contains the all-zero hash from
+// the sample configuration.
+func hasPlaceholderHash(entry string) bool {
+	return strings.HasSuffix(entry, ":"+strings.Repeat("0", hex.EncodedLen(sha256.Size)))
+}
+
+// certificateWarnings warns if the node certificate was issued for a different node or
+// cluster. It ignores unreadable files, which CheckFiles reports.
+func (c Config) certificateWarnings() []string {
+	if c.Cluster.TLSCertFile == "" {
+		return nil
+	}
+	pair, err := textfile.KeyPair(c.Cluster.TLSCertFile, c.Cluster.TLSKeyFile)
+	if err != nil {
+		return nil
+	}
+	want := peer.Identity{Cluster: c.Cluster.Name, Node: c.Resolve().Node.ID}.String()
+	if slices.ContainsFunc(pair.Leaf.URIs, func(u *url.URL) bool { return u.String() == want }) {
+		return nil
+	}
+	return []string{fmt.Sprintf("cluster.tls_cert_file %s: the certificate was not issued for this node (%s), so the node will not start; use this node's own certificate, or correct node.id or cluster.name",
+		c.Cluster.TLSCertFile, want)}
 }
 
 func isEverywhere(network string) bool {
@@ -69,23 +100,23 @@ func isEverywhere(network string) bool {
 // use the host of each node's peer address, because the placement ring stores no other
 // address. Host names are not resolved.
 func (c Config) balancerWarnings() (all []string) {
-	peer, _, _ := net.SplitHostPort(cmp.Or(c.Cluster.Advertise, c.Cluster.Listen))
-	if c.Edge.BalancerListen == "" || isLoopback(peer) {
+	advertised, _, _ := net.SplitHostPort(cmp.Or(c.Cluster.Advertise, c.Cluster.Listen))
+	if c.Edge.BalancerListen == "" || isLoopback(advertised) {
 		return nil
 	}
 	listeners := []listenAddress{{"edge.listen", c.Edge.Listen}}
 	if !IsLocal(c.Applications.Listen) { // a loopback API listener is not advertised to load balancers
 		listeners = append(listeners, listenAddress{"applications.listen", c.Applications.Listen})
 	}
-	bound, _, _ := net.SplitHostPort(c.Cluster.Listen) // differs from peer behind NAT
+	bound, _, _ := net.SplitHostPort(c.Cluster.Listen) // differs from the advertised host if the node is behind NAT
 	for _, l := range listeners {
 		host, port, _ := net.SplitHostPort(l.address)
 		if isAnyHost(host) || host == bound {
 			continue
 		}
-		if own, other := net.ParseIP(host), net.ParseIP(peer); isLoopback(host) || own != nil && other != nil && !own.Equal(other) {
-			all = append(all, fmt.Sprintf("%s %s: xDS and hawser front direct load balancers to %s, based on this node's cluster address; listen on that address or on :%s",
-				l.key, l.address, net.JoinHostPort(peer, port), port))
+		if own, other := net.ParseIP(host), net.ParseIP(advertised); isLoopback(host) || own != nil && other != nil && !own.Equal(other) {
+			all = append(all, fmt.Sprintf("%s %s: load balancers configured by xDS or hawser front will connect to %s, which is derived from this node's cluster address; listen on that address or on :%s",
+				l.key, l.address, net.JoinHostPort(advertised, port), port))
 		}
 	}
 	return all
@@ -95,7 +126,7 @@ func (c Config) balancerWarnings() (all []string) {
 func (a Auth) warnings() []string {
 	var all []string
 	if a.JWKSURL != "" && len(a.Audience) == 0 && len(a.Issuer) == 0 {
-		all = append(all, "auth.audience and auth.issuer are both empty: a token that the identity provider issued for another application is accepted if its aud matches a tenant name")
+		all = append(all, "auth.audience and auth.issuer are both empty: a token that the identity provider issued for another application is accepted if its \"aud\" claim matches a tenant name")
 	}
 	for _, secret := range []struct {
 		key   string
@@ -108,7 +139,7 @@ func (a Auth) warnings() []string {
 	return all
 }
 
-// conflictWarnings returns warnings about settings that defeat other settings.
+// conflictWarnings returns warnings about settings that conflict with each other.
 func (c Config) conflictWarnings() []string {
 	var all []string
 	add := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
@@ -121,7 +152,7 @@ func (c Config) conflictWarnings() []string {
 		}
 	}
 	if c.isSecurePage() && strings.HasPrefix(c.Cluster.PublicURL, "ws://") {
-		add("cluster.public_url %s: edge.origins includes https:// pages, which browsers do not allow to open ws:// connections, so moving these clients disconnects them; use a wss:// URL, such as the load balancer's", c.Cluster.PublicURL)
+		add("cluster.public_url %s: the https:// pages in edge.origins cannot open ws:// connections, so their clients are disconnected when they are moved; use a wss:// URL, such as the load balancer's URL", c.Cluster.PublicURL)
 	}
 	if c.NATS.ClusterName != "" { // on a standalone server this is an error; see checker.streams
 		for _, r := range c.reservations() {
@@ -155,14 +186,14 @@ func (c Config) limitWarnings() (all []string) {
 	e := c.Edge
 	back := (Size(e.MaxChannels*commandBytes)/KiB + 1) * KiB
 	if e.RateBytes > 0 && 2*e.RateBytes < back {
-		all = append(all, fmt.Sprintf("edge.rate_bytes %s: a reconnecting client with edge.max_channels (%d) subscriptions sends about %s, which exceeds the two-second burst allowance; the excess commands get error 429",
+		all = append(all, fmt.Sprintf("edge.rate_bytes %s: a reconnecting client with edge.max_channels (%d) subscriptions sends about %s, which exceeds the two-second burst allowance; the excess commands fail with error 429",
 			e.RateBytes, e.MaxChannels, back))
 	}
 	if e.RateBytes > 0 && 2*e.RateBytes < e.MaxMessageBytes {
-		all = append(all, fmt.Sprintf("edge.rate_bytes %s: a message of edge.max_message_bytes (%s) exceeds the two-second burst allowance and is accepted only after a pause", e.RateBytes, e.MaxMessageBytes))
+		all = append(all, fmt.Sprintf("edge.rate_bytes %s: a message as large as edge.max_message_bytes (%s) exceeds the two-second burst allowance and is accepted only if the client has been idle", e.RateBytes, e.MaxMessageBytes))
 	}
 	if c.NATS.URL == "" && e.MaxMessageBytes > natsPayload {
-		all = append(all, fmt.Sprintf("edge.max_message_bytes %s: the embedded NATS server accepts messages up to %s, so larger publications get error 413", e.MaxMessageBytes, natsPayload))
+		all = append(all, fmt.Sprintf("edge.max_message_bytes %s: the embedded NATS server accepts messages up to %s, so larger publications fail with error 413", e.MaxMessageBytes, natsPayload))
 	}
 	return append(all, c.subjectWarning()...)
 }
@@ -184,6 +215,6 @@ func (c Config) subjectWarning() []string {
 	if len(mixed) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("channels %s: an earlier rule gives some of these channels a different class, so backends must publish to %s.pub for channels with history and to %s.fire for the others; with nats.url, publications on the wrong subject are not delivered",
+	return []string{fmt.Sprintf("channels %s: an earlier rule assigns a different class to some of these channels. Backends must publish to %s.pub for channels with history and to %s.fire for all other channels, because an external NATS cluster does not deliver publications sent to the wrong subject",
 		strings.Join(mixed, ", "), c.NATS.Prefix, c.NATS.Prefix)}
 }

@@ -15,13 +15,14 @@ func TestWarnings(t *testing.T) {
 		"edge.listen :8080 does not use TLS":                 func(c *Config) { c.Edge.Listen = ":8080" },
 		"nats.listen :4222 does not use TLS":                 func(c *Config) { c.NATS.Listen = ":4222" },
 		"nats.cluster_listen 10.0.0.1:6222 does not use TLS": func(c *Config) { c.NATS.ClusterListen = "10.0.0.1:6222" },
+		"admin.tokens: an entry still contains the all-zero": func(c *Config) { c.Admin.Tokens = []string{"ops:admin:" + strings.Repeat("0", 64)} },
 		"admin.tokens: no tokens":                            func(c *Config) { c.Admin.Listen = ":8090" },
 		"admin.listen :8090 does not use TLS: admin tokens":  func(c *Config) { c.Admin.Listen, c.Admin.Tokens = ":8090", []string{"a"} },
 		"admin.pprof: anyone who can reach :8090": func(c *Config) {
 			c.Admin.Listen, c.Admin.Tokens, c.Admin.TLSCertFile, c.Admin.Pprof = ":8090", []string{"a"}, "c", true
 		},
-		"edge.forwarded_from 0.0.0.0/0: trusts every":  func(c *Config) { c.Edge.ForwardedFrom = []string{"10.0.0.1", "0.0.0.0/0"} },
-		"edge.proxy_protocol_from ::/0: trusts every":  func(c *Config) { c.Edge.ProxyProtocolFrom = []string{"::/0"} },
+		"edge.forwarded_from 0.0.0.0/0: every address": func(c *Config) { c.Edge.ForwardedFrom = []string{"10.0.0.1", "0.0.0.0/0"} },
+		"edge.proxy_protocol_from ::/0: every address": func(c *Config) { c.Edge.ProxyProtocolFrom = []string{"::/0"} },
 		"auth.audience and auth.issuer are both empty": func(c *Config) { c.Auth.JWKSURL = "https://id.example/keys" },
 		"auth.hmac_secret: contains a line break":      func(c *Config) { c.Auth.HMACSecret += "\nx" },
 		"auth.max_token_bytes 16KiB: a token of this size exceeds edge.max_message_bytes (16KiB)": func(c *Config) {

@@ -19,20 +19,20 @@ import (
 
 // Webhook configures an HTTP endpoint that receives events.
 type Webhook struct {
-	// Name identifies the webhook in logs and in the hawser webhook command. It may contain
-	// letters, digits, underscores and hyphens. Delivery progress is stored under this
-	// name, so renaming the webhook resets its progress. Required.
+	// Name identifies the webhook in logs and in the "hawser webhook" command. It may
+	// contain letters, digits, underscores and hyphens. Delivery progress is stored under
+	// this name, so renaming the webhook resets its progress. Required.
 	Name string `yaml:"name"`
 	// URL is the address that events are posted to. Use https unless the network is
 	// private. Redirects are not followed. Required.
 	URL string `yaml:"url"`
 	// Secrets are the secrets for signing each request according to the Standard Webhooks
 	// specification. Each secret consists of the prefix whsec_ and the base64 encoding of
-	// 24 to 64 bytes. Generate a secret with hawser token webhook. A request carries one
+	// 24 to 64 bytes. Generate a secret with "hawser token webhook". A request includes one
 	// signature per secret, so you can rotate secrets without downtime.
 	Secrets []Secret `yaml:"secrets,omitempty"`
-	// SecretsFile is a file with additional secrets, one per line. The node rereads it on
-	// SIGHUP.
+	// SecretsFile is a file that contains additional secrets, one per line. The node
+	// rereads the file on SIGHUP.
 	SecretsFile string `yaml:"secrets_file,omitempty"`
 	// Events are the event types to send, such as session.closed. An empty list selects all
 	// types.
@@ -40,20 +40,21 @@ type Webhook struct {
 	// Tenants are the tenants whose events are sent. An empty list selects all tenants.
 	Tenants []string `yaml:"tenants,omitempty"`
 	// Channels are patterns that select the channels for which channel.occupied and
-	// channel.vacated events are sent. An empty list selects no channels. A new pattern
-	// applies only to subscriptions that start after you add it.
+	// channel.vacated events are sent. If the list is empty, these events are not sent. A
+	// new pattern applies only to subscriptions that start after you add it.
 	Channels []string `yaml:"channels,omitempty"`
-	// Batch is the maximum number of events in one request. Default 1. With 1, the request
-	// body is the event itself. With a higher value, the body is always a JSON array.
+	// Batch is the maximum number of events in one request. Default 1. If the value is 1,
+	// the request body is the event itself. If the value is higher, the body is always a
+	// JSON array.
 	Batch int `yaml:"batch,omitempty" range:"1..100"`
-	// Concurrency is the maximum number of concurrent requests. Default 8. A single user or
-	// tenant can use only part of the limit. The events of one session are always sent in
-	// order.
+	// Concurrency is the maximum number of concurrent requests. Default 8. Each user and
+	// each tenant is limited to a share of this capacity. The events of one session are
+	// always sent in order.
 	Concurrency int `yaml:"concurrency,omitempty" range:"1..64"`
 	// Timeout is the time limit for one request. Default 15s.
 	Timeout time.Duration `yaml:"timeout,omitempty" range:"1s..1m"`
 	// GiveUp is the age at which the node stops retrying an event and marks it as a dead
-	// letter. Default 72h. You can resend dead letters with hawser webhook replay for as
+	// letter. Default 72h. You can resend dead letters with "hawser webhook replay" for as
 	// long as they remain in the journal (see journal.age).
 	GiveUp time.Duration `yaml:"give_up,omitempty" range:"1m..8760h"`
 }
@@ -75,7 +76,7 @@ func resolveWebhooks(all []Webhook) []Webhook {
 
 func decodeWebhook(n *yaml.Node, w *Webhook) error {
 	if n.Kind != yaml.MappingNode {
-		return fmt.Errorf("expected a mapping with name, url and secrets, found %s", kindName(n))
+		return fmt.Errorf("expected a mapping with the keys \"name\", \"url\" and \"secrets\", found %s", kindName(n))
 	}
 	return decodeFields(n, reflect.ValueOf(w).Elem())
 }
@@ -100,7 +101,7 @@ func (k *checker) webhooks(c Config) {
 			k.fail(path("name"), w.Name, "must consist of 1 to %d letters, digits, underscores and hyphens", maxWebhookName)
 		}
 		if j := slices.IndexFunc(c.Webhooks[:i], func(other Webhook) bool { return other.Name == w.Name }); j >= 0 {
-			k.fail(path("name"), w.Name, "name is already used by webhook %d", j+1)
+			k.fail(path("name"), w.Name, "name is already used by webhooks[%d]", j)
 		}
 		if u, err := url.Parse(w.URL); err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" {
 			k.fail(path("url"), w.URL, "must be an https:// or http:// URL with a host, such as https://app.example.org/hawser")
@@ -117,7 +118,7 @@ func (k *checker) webhooks(c Config) {
 			}
 		}
 		if len(w.Channels) == 0 && (slices.Contains(w.Events, webhook.ChannelOccupied) || slices.Contains(w.Events, webhook.ChannelVacated)) {
-			k.fail(path("channels"), "", "must list at least one pattern, because events includes channel events")
+			k.fail(path("channels"), "", "must list at least one pattern, because the \"events\" key includes channel events")
 		}
 		for _, pattern := range w.Channels {
 			if err := names.CheckPattern(pattern); err != nil {

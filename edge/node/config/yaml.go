@@ -59,11 +59,11 @@ func findInvisible(line string) string {
 	for _, r := range code {
 		switch {
 		case r == '\u00a0':
-			return "has a no-break space (U+00A0): replace it with an ordinary space"
+			return "contains a no-break space (U+00A0); replace it with an ordinary space"
 		case r != ' ' && unicode.Is(unicode.Zs, r):
-			return fmt.Sprintf("has an unusual space (%U): replace it with an ordinary space", r)
+			return fmt.Sprintf("contains an unusual space character (%U); replace it with an ordinary space", r)
 		case unicode.Is(unicode.Cf, r):
-			return fmt.Sprintf("has an invisible character (%U): delete it", r)
+			return fmt.Sprintf("contains an invisible character (%U); delete it", r)
 		}
 	}
 	return ""
