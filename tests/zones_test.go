@@ -49,7 +49,7 @@ func TestZoneLoss(t *testing.T) {
 	t.Parallel()
 	const zones = "aabbc"
 	c := startZones(t, zones, "")
-	awaitZoneLoss(c, "not survived for zone a")
+	awaitZoneLoss(c, "would not survive the loss of zone a")
 	testkit.Eventually(t, "doctor names zone a", func() bool {
 		report, err := c.Admin().Checkup(t.Context())
 		return err == nil && slices.ContainsFunc(report.Findings, func(f api.Finding) bool { return strings.Contains(f.What, "loss of zone a") })
@@ -61,17 +61,17 @@ func TestZoneLoss(t *testing.T) {
 
 	c.Add(2)
 	began := time.Now()
-	awaitZoneLoss(c, "survived")
+	awaitZoneLoss(c, "would survive")
 	t.Logf("the replicas were spread %v after the nodes joined", time.Since(began).Round(time.Second))
 	w.AwaitNews(p)
 	w.CheckUndisturbed()
 
-	for _, zone := range awaitZoneLoss(c, "survived").Zones {
+	for _, zone := range awaitZoneLoss(c, "would survive").Zones {
 		var lost []*harness.Node
 		for _, id := range zone.Nodes {
 			lost = append(lost, c.Node(id))
 		}
-		awaitZoneLoss(c, "survived")
+		awaitZoneLoss(c, "would survive")
 		began := time.Now()
 		for _, n := range lost {
 			n.Signal(syscall.SIGSTOP)
@@ -111,7 +111,7 @@ func awaitHistory(t *testing.T, n *harness.Node, channel string) {
 func TestHistoryOutageKeepsNodesReady(t *testing.T) {
 	t.Parallel()
 	c := startZones(t, "aaa", strings.Replace(mixed, "class: history", "class: history, replicas: 1", 1))
-	holder := c.Node(awaitZoneLoss(c, "not survived for zone a").NATS.Streams[0].Leader)
+	holder := c.Node(awaitZoneLoss(c, "would not survive the loss of zone a").NATS.Streams[0].Leader)
 	others := harness.Without(c.Live(), holder)
 	l := listen(t, others[0].Process, client.Proto, "news")
 	began := time.Now()

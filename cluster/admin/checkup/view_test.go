@@ -11,7 +11,7 @@ import (
 func TestFindingsNameTheObserver(t *testing.T) {
 	for _, tt := range []struct{ leader, consistency, want string }{
 		{"", "stale", "n1 has no leader"},
-		{"n3", "stale", "n1 got no response from the leader n3"},
+		{"n3", "stale", "n1 did not receive a response from the leader n3"},
 		{"n1", "leader", "n1 is not receiving heartbeats from this node"},
 	} {
 		source := api.Source{Node: "n1", Consistency: tt.consistency}

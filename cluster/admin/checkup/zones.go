@@ -48,9 +48,9 @@ func ZoneLoss(zones []api.Zone) string {
 	case len(zones) == 0:
 		return ""
 	case len(fatal) > 0:
-		return "not survived for zone " + strings.Join(fatal, ", ")
+		return "would not survive the loss of zone " + strings.Join(fatal, " or ")
 	case slices.ContainsFunc(zones, func(z api.Zone) bool { return z.Loss != api.ZoneLossSurvived }):
 		return "unknown"
 	}
-	return "survived"
+	return "would survive"
 }

@@ -16,10 +16,10 @@ func TestZoneFindings(t *testing.T) {
 		want    []string
 	}{
 		"no zones": {},
-		"one zone": {zones: []api.Zone{fatal}, summary: "not survived for zone a"},
-		"survived": {zones: []api.Zone{survived, survived}, summary: "survived"},
+		"one zone": {zones: []api.Zone{fatal}, summary: "would not survive the loss of zone a"},
+		"survived": {zones: []api.Zone{survived, survived}, summary: "would survive"},
 		"unknown":  {zones: []api.Zone{survived, unknown}, summary: "unknown"},
-		"not survived": {zones: []api.Zone{fatal, survived, unknown}, summary: "not survived for zone a",
+		"not survived": {zones: []api.Zone{fatal, survived, unknown}, summary: "would not survive the loss of zone a",
 			want: []string{"the cluster would not survive the loss of zone a: 1; 2; 3; 4; and 2 more"}},
 	} {
 		all := new(findings)

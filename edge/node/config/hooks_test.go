@@ -14,7 +14,7 @@ func TestHooks(t *testing.T) {
 		"cookie login without a key":           {func(c *Config) { c.Auth.HMACSecret = "" }, ""},
 		"gRPC":                                 {func(c *Config) { c.Hooks.URL = "grpc://127.0.0.1:9000" }, ""},
 		"a rule without application":           {func(c *Config) { c.Hooks = Default().Hooks }, "hooks.url"},
-		"publish_to a hook that is not called": {func(c *Config) { c.Channels[0].Publish, c.Channels[0].PublishTo = Allow, ToHook }, "requires publish: app"},
+		"publish_to a hook that is not called": {func(c *Config) { c.Channels[0].Publish, c.Channels[0].PublishTo = Allow, ToHook }, `requires "publish: app"`},
 		"a header with a bracket":              {func(c *Config) { c.Hooks.Headers = []string{"[Cookie"} }, "must be a header name"},
 		"no scheme":                            {func(c *Config) { c.Hooks.URL = "app.example.org/hawser" }, "hooks.url"},
 		"slower than a connect":                {func(c *Config) { c.Hooks.Timeout = 10 * time.Second }, "less than edge.connect_timeout (10s)"},

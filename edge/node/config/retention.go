@@ -21,7 +21,7 @@ func (k *checker) sharedStreams(c Config) {
 			if host := findStreamOwner(rules, i); host > 0 {
 				key, own, shared := findRetentionDifference(a, rules[host])
 				k.fail(fmt.Sprintf("channels[%d].%s", i, key), own,
-					"must be %v, as in channels[%d]. The pattern %q of that rule includes %q, so both rules share one stream and must have the same retention. Move the retention settings to channels[%[2]d], or change the pattern of that rule so that it excludes %[4]q",
+					"must be %v, as in channels[%d]. The pattern %q of that rule includes %q, so both rules share one stream and must have the same retention. Move the retention settings to channels[%[2]d], or remove or narrow that rule",
 					format(reflect.ValueOf(shared)), host, rules[host].Pattern, a.Pattern)
 			} else {
 				k.fail(fmt.Sprintf("channels[%d].pattern", i), a.Pattern,

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"hawser/cluster/peer"
 )
 
 func TestWarnings(t *testing.T) {
@@ -32,12 +34,12 @@ func TestWarnings(t *testing.T) {
 			c.Channels, c.Auth.ResumeWindow = []ChannelRule{history}, time.Hour
 			c.Channels[0].HistoryAge = 5 * time.Minute
 		},
-		"cluster.public_url ws://10.0.0.1:8080: edge.origins includes https://": func(c *Config) {
+		"cluster.public_url ws://10.0.0.1:8080: the https:// pages in edge.origins": func(c *Config) {
 			c.Cluster.PublicURL, c.Edge.Origins = "ws://10.0.0.1:8080", []string{"http://localhost", "https://*.example.org"}
 		},
 		"edge.origins null: any site":                      func(c *Config) { c.Edge.Origins, c.Hooks.Headers = []string{"null"}, []string{"Cookie"} },
 		"hooks.url http://10.0.0.1/hooks does not use TLS": func(c *Config) { c.Hooks.URL = "http://10.0.0.1/hooks" },
-		"hooks.rpc shop.cart: route 1 (shop.*) matches the same": func(c *Config) {
+		"hooks.rpc shop.cart: routes[0] (shop.*) matches the same": func(c *Config) {
 			c.Hooks.RPC, c.Routes = []string{"shop.cart", "cart.*"}, []Route{{RPC: "shop.*", NATS: "shop.*"}}
 		},
 		"edge.origins *: hooks.headers includes Cookie":                                func(c *Config) { c.Edge.Origins, c.Hooks.Headers = []string{"*"}, []string{"cookie"} },
@@ -66,9 +68,9 @@ func TestBalancerWarnings(t *testing.T) {
 		{":8070", "n1.example.org:8070", "10.0.0.1:8080", "", ""},
 		{":8070", "[fd00::1]:8070", "[fd00:0::1]:8080", "", ""},
 		{"127.0.0.1:8070", "", "127.0.0.2:8080", "", ""},
-		{"10.0.0.1:8070", "", "10.1.0.1:8080", "", "edge.listen 10.1.0.1:8080: xDS and hawser front direct load balancers to 10.0.0.1:8080,"},
-		{":8070", "n1.example.org:8070", "localhost:8080", "", "edge.listen localhost:8080: xDS and hawser front direct load balancers to n1.example.org:8080,"},
-		{":8070", "[fd00::1]:8070", ":8080", "10.1.0.1:8060", "applications.listen 10.1.0.1:8060: xDS and hawser front direct load balancers to [fd00::1]:8060,"},
+		{"10.0.0.1:8070", "", "10.1.0.1:8080", "", "edge.listen 10.1.0.1:8080: load balancers configured by xDS or hawser front will connect to 10.0.0.1:8080,"},
+		{":8070", "n1.example.org:8070", "localhost:8080", "", "edge.listen localhost:8080: load balancers configured by xDS or hawser front will connect to n1.example.org:8080,"},
+		{":8070", "[fd00::1]:8070", ":8080", "10.1.0.1:8060", "applications.listen 10.1.0.1:8060: load balancers configured by xDS or hawser front will connect to [fd00::1]:8060,"},
 	} {
 		c := good()
 		c.Cluster.Listen, c.Cluster.Advertise, c.Edge.Listen, c.Applications.Listen = tt.peer, tt.advertise, tt.edge, tt.applications
@@ -111,6 +113,28 @@ func TestReservations(t *testing.T) {
 		change(&c)
 		if err := c.Validate(); err != nil {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+// TestCertificateWarnings verifies that another node's certificate causes a warning.
+func TestCertificateWarnings(t *testing.T) {
+	ca, err := peer.NewCA("test", time.Now(), time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	pair, err := ca.IssueNode(peer.Identity{Cluster: "hawser", Node: "node-1"}, nil, time.Now(), time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := Default()
+	if c.Cluster.TLSCertFile, c.Cluster.TLSKeyFile, err = pair.WriteFiles(t.TempDir(), "node-1"); err != nil {
+		t.Fatal(err)
+	}
+	for id, want := range map[string]bool{"node-1": false, "node-4": true} {
+		c.Node.ID = id
+		if got := strings.Join(c.Warnings(), "\n"); strings.Contains(got, "not issued for this node (hawser://hawser/"+id+")") != want {
+			t.Errorf("%s: got %q, want a certificate warning: %t", id, got, want)
 		}
 	}
 }

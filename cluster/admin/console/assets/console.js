@@ -123,7 +123,7 @@ function showVoters(group) {
     put(row.children[2], s.healthy ? "yes" : "no");
     row.children[3].firstChild.hidden = s.leader || !s.voter;
   });
-  put($("quorum"), `${group.quorum} of ${group.servers.filter((s) => s.voter).length} voters must be up to make changes.`);
+  put($("quorum"), `${group.quorum} of ${group.servers.filter((s) => s.voter).length} voters must be running for the cluster to accept changes.`);
 }
 
 /** Runs a change and says how it went. */

@@ -21,7 +21,7 @@ const charts = {
   trouble: chart({ id: "trouble", title: "Rejections and drops per second", note: "Connections rejected during the handshake or authentication, and publications dropped because clients read too slowly", format: rate }),
   publications: chart({ id: "publications", title: "Publications per second", note: "Publications accepted by the application API, and publications received from NATS (counted once per node with a subscriber)", format: rate }),
   api: chart({ id: "api", title: "API calls per second", note: "Total and failed calls to the application API over HTTP, gRPC and NATS", format: rate }),
-  hooks: chart({ id: "hooks", title: "Hook calls per second", note: "Hook requests sent to the backend, and requests that got no valid response", format: rate }),
+  hooks: chart({ id: "hooks", title: "Hook calls per second", note: "Hook requests sent to the backend, and requests that did not receive a valid response", format: rate }),
 };
 
 /** The causes with which a connection attempt is rejected after its handshake. */
