@@ -15,20 +15,20 @@
 # Configures the process: its name, data directory, logging and shutdown.
 node:
   # The node's name in NATS subjects, logs and metrics. It must be unique in the cluster
-  # and may contain letters, digits, underscores and hyphens. If it is empty, the node
-  # reuses the name stored in data_dir, so do not copy that directory to another
-  # machine. If no name is stored yet, the node uses the host name and replaces
+  # and may contain letters, digits, underscores and hyphens. If this setting is empty,
+  # the node reuses the name stored in data_dir, so do not copy that directory to
+  # another machine. If no name is stored yet, the node uses the host name and replaces
   # unsupported characters with hyphens.
   id: ""
   # The directory for the node's cluster state and the embedded NATS server's streams.
   # Default ./hawser-data. A relative path is resolved from the working directory. Only
   # one node can use a directory at a time.
   data_dir: ./hawser-data
-  # A label for the software release that this node runs. If it is empty, the hawser
-  # version is used. The cluster compares client response times across releases. If one
-  # release is slower than the others, the cluster reports it and sends fewer clients to
-  # its nodes. Set a label such as v0.2.0-kernel-6.18 if your releases also change
-  # software other than hawser.
+  # A label for the software release that this node runs. If this setting is empty, the
+  # hawser version is used. The cluster compares client response times across releases.
+  # If one release is slower than the others, the cluster reports the problem and sends
+  # fewer clients to the nodes that run that release. Set a label such as
+  # v0.2.0-kernel-6.18 if your releases also change software other than hawser.
   release: ""
   # The minimum level of log messages. Default info. At the info level, the node logs
   # only events that require action or help to reconstruct an incident. At the debug
@@ -39,20 +39,21 @@ node:
   # terminal. Accepts json or text.
   log_format: json
   # The time limit for a graceful shutdown. Default 30s. Within this time, the node asks
-  # its clients to reconnect to other nodes, and then it closes their connections. A
-  # longer timeout spreads out the reconnects. Keep the value below the time after which
-  # your supervisor kills the process. Accepts 0s to 1h. (live)
+  # its clients to reconnect to other nodes and then closes their connections. A longer
+  # timeout spreads the reconnections over a longer period. Keep the value shorter than
+  # the time that your process supervisor waits before it kills the process. Accepts 0s
+  # to 1h. (live)
   drain_timeout: 30s
   # The number of connections per second that a node moves or closes during shutdown. If
-  # the value is 0, the node moves 2% of its sessions or 50 sessions per second,
-  # whichever is greater. If the value is 0 and the sessions cannot move to another
-  # node, the node closes 200 connections per second. The node raises the rate if
-  # necessary to finish within drain_timeout. Accepts 0 to 1000000. (live)
+  # the value is 0, the node moves 2% of its sessions per second, but at least 50
+  # sessions per second. If the value is 0 and the sessions cannot move to another node,
+  # the node closes 200 connections per second. The node raises the rate if necessary to
+  # finish within drain_timeout. Accepts 0 to 1000000. (live)
   drain_rate: 0
   # Declares that a supervisor restarts the process whenever it exits. Default false.
-  # The command hawser cluster restart works only on supervised nodes. Enable this
-  # setting if you use a container restart policy. You do not need it under systemd,
-  # which the node detects automatically.
+  # The "hawser cluster restart" command works only on supervised nodes. Enable this
+  # setting if you use a container restart policy. The setting is unnecessary under
+  # systemd, which the node detects automatically.
   supervised: false
 
 # Configures the client listener and the limits that apply to clients.
@@ -60,22 +61,22 @@ edge:
   # The address that clients connect to. Default 127.0.0.1:8080. Use :8080 to listen on
   # all interfaces. Port 0 selects a free port.
   listen: 127.0.0.1:8080
-  # Selects how the node reads client sockets. Default auto. The poll engine uses one
-  # epoll loop per CPU and needs far less memory, but it supports only plain TCP on
-  # Linux. The goroutine engine uses one goroutine per connection. It supports TLS and
-  # runs on any operating system. With "auto", the node uses the poll engine whenever
-  # possible. Accepts auto, poll or goroutine.
+  # Selects how the node reads client sockets. Default auto. The "poll" engine uses one
+  # epoll loop per CPU and requires far less memory, but it supports only unencrypted
+  # TCP on Linux. The "goroutine" engine uses one goroutine per connection. It supports
+  # TLS and runs on any operating system. With "auto", the node uses the "poll" engine
+  # whenever possible. Accepts auto, poll or goroutine.
   engine: auto
   # The origins of the web pages that may connect, such as https://app.example.org. The
   # pattern https://*.example.org allows subdomains. If the list is empty, only pages
   # from the same host may connect. The entry "loopback" allows pages that are served
   # from any port on the visitor's own machine. The entry "file://" allows Electron and
-  # Cordova apps. The entry "*" allows every site. The entry "null" has the same effect,
-  # because any site can embed a sandboxed frame. These two entries are unsafe if a
-  # cookie identifies the user. Clients that send no Origin header, such as non-browser
-  # programs, are always allowed. (live)
+  # Cordova apps. The entry "*" allows every site. The entry "null" also allows every
+  # site, because any site can embed a sandboxed frame. Both "*" and "null" are unsafe
+  # if users are identified by a cookie. Clients that do not send an Origin header, such
+  # as non-browser programs, are always allowed. (live)
   origins: []
-  # Selects whether commands for an event stream (SSE) must carry the stream's secret.
+  # Selects whether commands for an event stream (SSE) must include the stream's secret.
   # Default optional. The SDKs fall back to event streams when WebSocket is unavailable.
   # With "optional", the node also accepts the SDKs of release 1f2dc874, which identify
   # a stream only by its URL. Anyone who can read a proxy's access log can impersonate
@@ -83,61 +84,65 @@ edge:
   # hawser_edge_stream_commands_total{kind="name"} stops increasing. Accepts optional or
   # required.
   stream_secret: optional
-  # The time limit for a client to send its HTTP request. Default 5s. A client that
-  # takes longer gets status 408. The limit protects against slowloris attacks. Accepts
-  # 100ms to 1m.
+  # The time limit for a client to send its HTTP request. Default 5s. If a client takes
+  # longer, the node responds with status 408. The limit protects against slowloris
+  # attacks. Accepts 100ms to 1m.
   header_timeout: 5s
-  # The maximum size of an HTTP request line and its headers. Default 24KiB. A larger
-  # request gets status 431. Tokens in headers and the site's cookies count toward the
-  # limit. Accepts 1KiB to 1MiB.
+  # The maximum size of an HTTP request line and its headers. Default 24KiB. Larger
+  # requests are rejected with status 431. Cookies and tokens that are sent in headers
+  # count toward the limit. Accepts 1KiB to 1MiB.
   max_header_bytes: 24KiB
   # The time limit for a client to complete the connect command after the WebSocket
   # upgrade. Default 10s. If the client takes longer, its connection is closed with code
   # 4440. Accepts 1s to 5m.
   connect_timeout: 10s
   # How long a connection can be idle before the server sends a ping. Default 25s. A
-  # shorter interval drains phone batteries. With a longer interval, load balancers and
-  # NAT gateways may close idle connections, because their idle timeout is often 60s.
-  # Accepts 100ms to 10m.
+  # shorter interval uses more battery power on mobile devices. With a longer interval,
+  # load balancers and NAT gateways may close idle connections, because their idle
+  # timeout is often 60s. Accepts 100ms to 10m.
   ping_interval: 25s
-  # How long the server waits for a response to a ping. Default 10s. After that, the
-  # server closes the connection with code 4408. A shorter timeout detects dead
-  # connections sooner, and a longer one tolerates brief losses of mobile signal. The
-  # value must be less than ping_interval. Accepts 50ms to 5m.
+  # How long the server waits for a response to a ping. Default 10s. If no response
+  # arrives in time, the server closes the connection with code 4408. A shorter timeout
+  # detects dead connections sooner, and a longer timeout tolerates brief losses of
+  # mobile signal. The value must be less than ping_interval. Accepts 50ms to 5m.
   pong_timeout: 10s
   # How long the server waits for the close handshake before it closes the TCP
-  # connection. Default 5s. This includes the time to send any remaining data. Accepts
-  # 100ms to 1m.
+  # connection. Default 5s. The timeout includes the time needed to send any remaining
+  # data. Accepts 100ms to 1m.
   close_timeout: 5s
   # The maximum size of a client message, including all of its fragments. Default 64KiB.
-  # A larger message closes the connection with code 1009. Accepts 128B to 64MiB.
+  # If a client sends a larger message, its connection is closed with code 1009. Accepts
+  # 128B to 64MiB.
   max_message_bytes: 64KiB
   # The maximum size of a single WebSocket frame from a client. It cannot exceed
-  # max_message_bytes. A value of 0 sets it to max_message_bytes. Accepts 0B to 64MiB.
+  # max_message_bytes. If the value is 0, max_message_bytes is used. Accepts 0B to
+  # 64MiB.
   max_frame_bytes: 0B
-  # Enables permessage-deflate (RFC 7692) for clients that support it. Default off. It
-  # greatly reduces the size of long JSON messages. Each publication is compressed once
-  # for all subscribers that use the same protocol. Accepts off or on.
+  # Enables permessage-deflate (RFC 7692) for clients that support it. Default off.
+  # Compression greatly reduces the size of long JSON messages. Each publication is
+  # compressed only once for all subscribers that use the same protocol. Accepts off or
+  # on.
   compression: "off"
   # The minimum size at which a message is compressed. Default 512B. Compressing shorter
-  # messages saves few bytes. Accepts 0B to 64MiB.
+  # messages saves very little space. Accepts 0B to 64MiB.
   compression_min_bytes: 512B
-  # The maximum number of client connections on this node. Default 100000. Further
-  # clients get status 503. Each connection uses one file descriptor, so the open file
-  # limit (ulimit -n) also caps the number of connections. With 0, only the open file
-  # limit applies. The node reserves a quarter of its file descriptors, but no more than
-  # 1000, for NATS, the admin API and files. Accepts 0 to 10000000. (live)
+  # The maximum number of client connections on this node. Default 100000. Additional
+  # clients are rejected with status 503. Each connection uses one file descriptor, so
+  # the open file limit (ulimit -n) also caps the number of connections. If the value is
+  # 0, only the open file limit applies. The node reserves a quarter of its file
+  # descriptors, up to a maximum of 1000, for NATS, the admin API and files. Accepts 0
+  # to 10000000. (live)
   max_connections: 100000
-  # The maximum number of connections from one IP address. Further connections get
-  # status 429. A value of 0 means no limit. Offices and mobile carriers can put
-  # thousands of users behind one address. If you use a load balancer, list it in
-  # proxy_protocol_from or forwarded_from. Otherwise, all clients appear to come from
-  # the load balancer's address. Accepts 0 to 10000000. (live)
+  # The maximum number of connections from one IP address. Additional connections are
+  # rejected with status 429. A value of 0 means no limit. Offices and mobile carriers
+  # can put thousands of users behind one address. If you use a load balancer, list its
+  # address in proxy_protocol_from or forwarded_from. Otherwise, all clients appear to
+  # come from the load balancer's address. Accepts 0 to 10000000. (live)
   max_connections_per_ip: 0
   # The maximum number of new connections per second on this node. Default 2000. Excess
-  # connections get status 503 with a Retry-After header. A value of 0 means no limit.
-  # The limit keeps a reconnect storm from starving established connections. Accepts 0
-  # to 1000000. (live)
+  # connections are rejected with status 503 and a Retry-After header. A value of 0
+  # means no limit. The limit prevents a reconnect storm from slowing down established
+  # connections. Accepts 0 to 1000000. (live)
   accept_rate: 2000
   # The number of new connections allowed in a burst before accept_rate applies. Default
   # 2000. Accepts 1 to 1000000. (live)
@@ -156,17 +161,17 @@ edge:
   # The idle timeout of the load balancer in front of the node. Default 0s. A value of
   # 0s means no timeout. Any other value must be greater than ping_interval plus
   # pong_timeout. Otherwise, the load balancer would close idle connections before the
-  # node could check them. Accepts 0s to 24h.
+  # node could ping them. Accepts 0s to 24h.
   balancer_timeout: 0s
   # The address, such as :8091, at which load balancers query the node's health and
-  # weight. An empty address disables this listener. The listener serves HAProxy agent
-  # checks, HTTP and gRPC health checks, and xDS for Envoy and gRPC clients. It requires
-  # no token and exposes no secrets. Open the port to your load balancers in the
-  # firewall, and generate their configuration with hawser front.
+  # weight. An empty address disables this listener. The listener supports HAProxy agent
+  # checks, HTTP and gRPC health checks, and xDS for Envoy and gRPC clients. It does not
+  # require a token or expose any secrets. Allow your load balancers to reach this port
+  # through the firewall, and generate their configuration with "hawser front".
   balancer_listen: ""
   # The maximum number of commands per second on one connection. Default 100. A value of
-  # 0 means no limit. Excess commands get error 429. If a client keeps exceeding the
-  # limit, its connection is closed with code 4429. Accepts 0 to 1000000.
+  # 0 means no limit. Excess commands fail with error 429. If a client keeps exceeding
+  # the limit, its connection is closed with code 4429. Accepts 0 to 1000000.
   rate_messages: 100
   # The number of commands allowed in a burst before rate_messages applies. Default 200.
   # Leave room for reconnecting clients, which subscribe to all of their channels in one
@@ -174,43 +179,45 @@ edge:
   rate_burst: 200
   # The maximum number of bytes per second that one connection may send. Default 1MiB. A
   # value of 0 means no limit. A client may send up to twice this number of bytes in one
-  # burst. Excess commands get error 429, as with rate_messages. Accepts 0B to 1GiB.
+  # burst. As with rate_messages, excess commands fail with error 429. Accepts 0B to
+  # 1GiB.
   rate_bytes: 1MiB
-  # The maximum size of the send queue of one connection. Default 256KiB. At the limit,
-  # the node applies the channel rule's policy for slow clients (the key slow). By
-  # default, it closes the connection with code 4413. A larger queue tolerates slower
-  # clients and uses memory only while they lag. The value must be at least
+  # The maximum size of the send queue of one connection. Default 256KiB. When the queue
+  # is full, the node applies the policy in the channel rule's "slow" key. The default
+  # policy closes the connection with code 4413. A larger queue tolerates slower clients
+  # and uses memory only while a client is lagging. The value must be at least
   # max_message_bytes. Accepts 4KiB to 1GiB.
   outbox_bytes: 256KiB
-  # The maximum total size of all send queues on this node. Default 256MiB. At the
-  # limit, the node applies the policy for slow clients to the clients with the longest
-  # queues. The policy either drops publications or closes the connection with code
-  # 4413. A message counts once for each queue that holds it but is stored only once, so
-  # actual memory use is lower. Accepts 4KiB to 1TiB.
+  # The maximum total size of all send queues on this node. Default 256MiB. When the
+  # limit is reached, the node applies the slow-client policy to the clients with the
+  # longest queues. The policy either drops publications or closes the connection with
+  # code 4413. A message that is in several queues counts toward the limit several times
+  # but is stored only once, so actual memory use is lower. Accepts 4KiB to 1TiB.
   outbox_total_bytes: 256MiB
   # The extra send queue space for a client that is recovering missed publications.
   # Default 1MiB. This space is added to outbox_bytes. If the missed publications do not
-  # fit, the reply to the subscribe command has its recovered field set to false.
-  # Accepts 0B to 1GiB.
+  # fit, the "recovered" field in the reply to the subscribe command is false. Accepts
+  # 0B to 1GiB.
   recovery_bytes: 1MiB
   # The maximum number of missed publications that the node reads from JetStream to
-  # recover one subscription. Default 1000. If the recovery would need more, the reply
-  # to the subscribe command has its recovered field set to false. The limit does not
-  # apply to recovery from the node's in-memory history cache. Accepts 1 to 1000000.
+  # recover one subscription. Default 1000. If recovery would require reading more
+  # publications, the "recovered" field in the reply to the subscribe command is false.
+  # The limit does not apply to recovery from the node's in-memory history cache.
+  # Accepts 1 to 1000000.
   recovery_messages: 1000
   # The size of the in-memory history cache of one channel. Default 1MiB. The cache
   # holds up to one minute of recent publications for reconnecting clients. Publications
   # that are not in the cache are read from NATS. Accepts 0B to 1GiB.
   hot_bytes: 1MiB
-  # The total size of the history caches of all channels. Default 64MiB. At the limit,
-  # the node discards the cache of the channel that has been idle the longest. The value
-  # must be at least hot_bytes. Accepts 0B to 1TiB.
+  # The total size of the history caches of all channels. Default 64MiB. When the caches
+  # reach this size, the node discards the cache of the channel that has been idle the
+  # longest. The value must be at least hot_bytes. Accepts 0B to 1TiB.
   hot_total_bytes: 64MiB
-  # The maximum number of subscriptions on one connection. Default 128. Further
-  # subscribe commands get error 429. Accepts 1 to 10000.
+  # The maximum number of subscriptions on one connection. Default 128. Additional
+  # subscribe commands fail with error 429. Accepts 1 to 10000.
   max_channels: 128
   # The maximum combined number of pending RPCs and history requests on one connection.
-  # Default 16. Further requests get error 429. Accepts 1 to 10000.
+  # Default 16. Additional requests fail with error 429. Accepts 1 to 10000.
   max_rpc_in_flight: 16
   # The number of groups that connections are divided into for parallel fan-out. A value
   # of 0 means one group per CPU (GOMAXPROCS). Accepts 0 to 1024.
@@ -219,12 +226,13 @@ edge:
   # 5s. If the client reconnects within this time, no leave event is sent. Accepts 0s to
   # 1h.
   presence_grace: 5s
-  # Enables the demo page at /. Default false. It is enabled in hawser dev. Regardless
-  # of this setting, the node serves the JavaScript SDK at /hawser.js and its npm
-  # package at /hawser.tgz.
+  # Enables the demo page at /. Default false. The "hawser dev" command enables this
+  # setting. Whether or not the demo page is enabled, the node serves the JavaScript SDK
+  # at /hawser.js and its npm package at /hawser.tgz.
   demo: false
-  # The PEM certificate chain for serving wss:// directly. If it is empty, the node
-  # serves plain ws://, which is suitable behind a load balancer that terminates TLS.
+  # The PEM certificate chain for serving wss:// directly. If this setting is empty, the
+  # node serves plain ws://, which is suitable behind a load balancer that terminates
+  # TLS.
   tls_cert_file: ""
   # The PEM private key for tls_cert_file.
   tls_key_file: ""
@@ -240,23 +248,24 @@ edge:
   # Selects the nodes on which a client can resume a TLS session to avoid a full
   # handshake. Default node. With "node", a session ticket is valid only on the node
   # that issued it. With "cluster", the ticket is valid on every node, and the leader
-  # rotates the ticket keys. To use "cluster", set it on all nodes and give them the
-  # same auth.resume_secret. Shared tickets take effect once every node runs a release
-  # that supports them. After that, nodes cannot be downgraded to an older release.
-  # Accepts node or cluster.
+  # rotates the ticket keys. To use "cluster", set this value and the same
+  # auth.resume_secret on all nodes. Shared tickets take effect once every node runs a
+  # release that supports them. After that, nodes cannot be downgraded to an older
+  # release. Accepts node or cluster.
   tls_tickets: node
-  # Selects whether the node uses eBPF to find out why client TCP connections failed.
-  # Default auto. The results appear in hawser session autopsy. They include failures
-  # that occur after the node has closed the socket. With "auto", eBPF is used on Linux
-  # 5.14 or later if the process has CAP_BPF and CAP_PERFMON. Accepts auto or off.
+  # Selects whether the node uses eBPF to determine why client TCP connections failed.
+  # Default auto. The results appear in the output of "hawser session autopsy". They
+  # include failures that occur after the node has closed the socket. With "auto", eBPF
+  # is used on Linux 5.14 or later if the process has CAP_BPF and CAP_PERFMON. Accepts
+  # auto or off.
   ebpf: auto
 
 # Configures how client tokens are verified. This is the only required section, because
-# a node refuses to start if its configuration allows no client to connect.
+# a node refuses to start if its configuration does not allow any client to connect.
 auth:
   # The shared secret for verifying HS256 tokens. It must be at least 32 bytes long (RFC
   # 7518 §3.2). HS384 tokens require a secret of at least 48 bytes, and HS512 tokens
-  # require at least 64 bytes. Generate a secret with hawser token keygen. (live)
+  # require at least 64 bytes. Generate a secret with "hawser token keygen". (live)
   hmac_secret: ""
   # The path of a file that contains hmac_secret. Leading and trailing white space is
   # ignored. (live)
@@ -269,37 +278,39 @@ auth:
   hmac_previous_file: ""
   # PEM files that contain the public keys for verifying tokens. Use RSA keys for the RS
   # and PS algorithms (RS256 to PS512), EC keys for ES256 to ES512, and Ed25519 keys for
-  # EdDSA. Each entry has the form FILE, or KID=FILE if the tokens carry a key ID. If
-  # jwks_url is also set, every entry needs a key ID. (live)
+  # EdDSA. Each entry has the form FILE, or KID=FILE if the tokens include a key ID. If
+  # jwks_url is also set, every entry must specify a key ID. (live)
   public_keys: []
-  # The URL at which an identity provider publishes its signing keys (RFC 7517). It must
-  # use https, except on loopback. You can find it as jwks_uri in the provider's
-  # /.well-known/openid-configuration document.
+  # The URL at which an identity provider publishes its signing keys (RFC 7517). The URL
+  # must use HTTPS unless its host is a loopback address. You can find the URL in the
+  # jwks_uri field of the provider's /.well-known/openid-configuration document.
   jwks_url: ""
-  # The interval between fetches of jwks_url. Default 15m. A token with an unknown key
-  # ID triggers an early fetch, at most once every 30s on each node. Accepts 30s to 24h.
+  # How often the node fetches the signing keys from jwks_url. Default 15m. A token with
+  # an unknown key ID causes the node to fetch the keys early, but not more than once
+  # every 30s. Accepts 30s to 24h.
   jwks_refresh: 15m
-  # The timeout for one fetch of jwks_url. Default 5s. A client whose token has an
-  # unknown key ID waits for the fetch, but no longer than edge.connect_timeout. Accepts
-  # 100ms to 1m.
+  # The timeout for each request to jwks_url. Default 5s. If a client's token has an
+  # unknown key ID, the client waits for that request to complete, but no longer than
+  # edge.connect_timeout. Accepts 100ms to 1m.
   jwks_timeout: 5s
-  # The list of accepted values for a token's aud claim. Use the name of your API, or
+  # The list of accepted values for a token's "aud" claim. Use the name of your API, or
   # the ID that the identity provider assigned to your application. If a token has no
-  # aud claim, its client_id or azp claim is checked instead. Cognito access tokens
-  # depend on this fallback. If the list is empty, aud must name the tenant, in the form
-  # NAME or hawser:NAME. If the list is not empty, the token may name its tenant in the
-  # tenant claim instead. (live)
+  # "aud" claim, its "client_id" or "azp" claim is checked instead. Amazon Cognito
+  # access tokens rely on this fallback. If the list is empty, the "aud" claim must
+  # specify the tenant, in the form NAME or hawser:NAME. If the list is not empty, the
+  # token may specify its tenant in the "tenant" claim instead. (live)
   audience: []
-  # The list of accepted values for a token's iss claim. If the list is empty, any
+  # The list of accepted values for a token's "iss" claim. If the list is empty, any
   # issuer is accepted. (live)
   issuer: []
   # A fixed tenant for all tokens. Use it if the identity provider has no concept of
-  # tenants. If it is empty, each token must name its tenant. (live)
+  # tenants. If this setting is empty, each token must specify its tenant. (live)
   tenant: ""
-  # The claim that contains the token's tenant or list of tenants. Examples are tid for
-  # Entra, https://example.org/tenant for Auth0, and app_metadata.tenant for a nested
-  # claim. Choose a claim that users cannot set themselves. If this setting is empty,
-  # the node uses the claim named "tenant" or the aud claim. (live)
+  # The claim that contains the token's tenant or list of tenants. Examples are "tid"
+  # for Microsoft Entra, "https://example.org/tenant" for Auth0, and
+  # "app_metadata.tenant" for a nested claim. Choose a claim that users cannot set
+  # themselves. If this setting is empty, the node uses the "tenant" claim or the "aud"
+  # claim. (live)
   tenant_claim: ""
   # The claim that grants access to channels. Default hw. The name uses the same syntax
   # as tenant_claim. The claim's value looks like {"sub": ["room.*"], "pub":
@@ -314,65 +325,67 @@ auth:
   # a header, so edge.max_message_bytes and edge.max_header_bytes also limit its size.
   # Accepts 256B to 1MiB. (live)
   max_token_bytes: 16KiB
-  # The clock skew that is tolerated when checking the exp, nbf and iat claims. Default
-  # 30s. Accepts 0s to 5m. (live)
+  # The clock skew that is tolerated when checking the "exp", "nbf" and "iat" claims.
+  # Default 30s. Accepts 0s to 5m. (live)
   leeway: 30s
-  # The token claims that other clients may see, such as name and picture. They appear
-  # in presence lists. If the channel rule enables sender, they are also attached to the
-  # user's publications. The limit is 1KiB per token. Claims that do not fit are omitted
-  # and counted in a metric. (live)
+  # The token claims that other clients may see, such as "name" and "picture". These
+  # claims appear in presence lists. If the channel rule sets sender: true, they are
+  # also attached to the user's publications. Their total size is limited to 1KiB per
+  # token. Claims that do not fit are omitted, and a metric records the omission. (live)
   public_claims: []
   # The token claims that are passed to the backend but never to other clients. For
-  # example, a claim named role is sent in the NATS header Hw-Claim-role, in gRPC
-  # metadata, and in the app_claims field of hooks, webhooks and events. The limit is
-  # 1KiB per token, the same as for public_claims. (live)
+  # example, a claim named "role" is sent in the NATS header Hw-Claim-role, in gRPC
+  # metadata, and in the app_claims field of hooks, webhooks and events. As with
+  # public_claims, the total size of these claims is limited to 1KiB per token. (live)
   app_claims: []
-  # Allows clients to connect without a token. Default false. It is enabled in hawser
-  # dev. If a client does send a token, the token must be valid. (live)
+  # Allows clients to connect without a token. Default false. The "hawser dev" command
+  # enables this setting. If a client does send a token, the token must be valid. (live)
   allow_anonymous: false
   # The secret for signing resume tokens. It must be at least 32 bytes long and
-  # identical on all nodes. If it is empty, the node generates a random secret. Sessions
-  # can then be resumed only on the same node, and only until it restarts.
+  # identical on all nodes. If this setting is empty, the node generates a random
+  # secret. Sessions can then be resumed only on the same node, and only until that node
+  # restarts.
   resume_secret: ""
   # The path of a file that contains resume_secret. Leading and trailing white space is
   # ignored.
   resume_secret_file: ""
-  # How long a session can be resumed after a disconnect. Default 2m. With 0s, sessions
-  # cannot be resumed. Accepts 0s to 24h.
+  # How long a session can be resumed after a disconnect. Default 2m. A value of 0s
+  # disables session resumption. Accepts 0s to 24h.
   resume_window: 2m
   # The maximum number of concurrent sessions per user across the cluster. Default 0. A
   # value of 0 means no limit. When a user exceeds the limit, the user's oldest session
   # is closed with code 4430. Use the same value on all nodes. Accepts 0 to 1000000.
   max_sessions_per_user: 0
 
-# Defines the channel rules, which control which channels clients may subscribe and
-# publish to. The first rule with a matching pattern applies. If no rule matches, the
-# channel does not exist (error 404). In HAWSER_CHANNELS or --channels, write the list
-# on one line: [{pattern: "chat.*", subscribe: allow, publish: allow, publish_to:
+# Defines the channel rules, which control the channels that clients may subscribe to
+# and publish to. The first rule with a matching pattern applies. If no rule matches,
+# the channel does not exist (error 404). In HAWSER_CHANNELS or --channels, write the
+# list on one line: [{pattern: "chat.*", subscribe: allow, publish: allow, publish_to:
 # channel}].
 channels:
-  # pattern: Selects the channels that the rule applies to. Like a NATS subject, it
-  # consists of dot-separated tokens. A * matches exactly one token, and a final >
-  # matches one or more tokens. Required. Accepts pattern. (live)
+  # pattern: Selects the channels that the rule applies to. Like a NATS subject, a
+  # pattern consists of dot-separated segments. The wildcard "*" matches exactly one
+  # segment, and a final ">" matches one or more segments. Required. Accepts pattern.
+  # (live)
   # subscribe: Controls which clients may subscribe. With "allow", every connected
   # client may subscribe. With "token", the client's token must grant access to the
   # channel. With "app", the subscribe hook must approve the request. With "refuse", no
   # client may subscribe. Required. Accepts allow, token, app or refuse. (live)
   # publish: Controls which clients may publish. Default refuse. The values are the same
-  # as for subscribe. With "app", the publish hook must approve each publication, but
-  # publish_to still determines where the publication goes. Backends can always publish.
-  # Accepts allow, token, app or refuse. (live)
+  # as for the subscribe key. With "app", the publish hook must approve each
+  # publication, but publish_to still determines where the publication is sent. Backends
+  # can always publish. Accepts allow, token, app or refuse. (live)
   # publish_to: The destination of client publications. Default app. With "channel", a
-  # publication goes to all subscribers, as in a chat room. With "app", it goes to the
-  # NATS subject hw.in.TENANT.CHANNEL and fails if that subject has no subscriber. With
-  # "hook", only the publish hook receives it. The value "hook" requires publish: app.
-  # Accepts app, channel or hook. (live)
+  # publication is delivered to all subscribers, as in a chat room. With "app", it is
+  # sent to the NATS subject hw.in.TENANT.CHANNEL, and publishing fails if that subject
+  # has no subscriber. With "hook", only the publish hook receives the publication. The
+  # value "hook" requires publish: app. Accepts app, channel or hook. (live)
   # slow: The policy for a slow client whose send queue reaches edge.outbox_bytes.
   # Default disconnect. With "disconnect", the connection is closed with code 4413. With
   # "drop_oldest", the oldest queued publications are dropped. With "conflate", only the
-  # newest publication of each channel is kept. The last two policies lose publications,
-  # so use them only for data that newer publications soon replace. Accepts disconnect,
-  # drop_oldest or conflate. (live)
+  # newest publication of each channel is kept. The last two policies discard
+  # publications, so use them only for data that is quickly superseded by newer
+  # publications. Accepts disconnect, drop_oldest or conflate. (live)
   # when_degraded: Selects how the node handles commands while it cannot deliver
   # publications, for example because NATS is unavailable. Default serve. With "serve",
   # the node attempts each command and responds from memory if it can. With "refuse", it
@@ -382,20 +395,20 @@ channels:
   # publications are delivered at most once and are not retained. With "history", they
   # are stored in a JetStream stream, so a reconnecting client either receives the
   # publications that it missed or is notified of the gap. Backends publish to
-  # hw.fire.TENANT.CHANNEL for the first class and to hw.pub.TENANT.CHANNEL for the
-  # second. The patterns of two history rules may overlap only if the later pattern,
-  # such as ">", includes all of the earlier one. The two rules then share one stream,
-  # and only the later rule may configure its retention (history_messages and the five
-  # keys after it). Changing the pattern of a history rule requires a restart, after
-  # which the history is empty. Accepts fire or history.
+  # hw.fire.TENANT.CHANNEL if the class is "fire", and to hw.pub.TENANT.CHANNEL if it is
+  # "history". The patterns of two history rules may overlap only if the later pattern
+  # is the more general one, as when "room.*" is followed by ">". The two rules then
+  # share one stream, and only the later rule may set the retention keys
+  # (history_messages and the five keys after it). Changing the pattern of a history
+  # rule requires a restart, after which the history is empty. Accepts fire or history.
   # presence: Enables tracking of each channel's members. Default false. Clients that
   # are allowed to subscribe can list the members and receive join and leave events.
   # Backends can list the members with a NATS request to hw.presence.TENANT.CHANNEL.
   # (live)
   # sender: Adds the publisher's verified user ID and the claims in auth.public_claims
-  # to each client publication. Default false. It applies to rules with publish_to:
-  # channel. A backend that publishes on behalf of a client can set the sender in the
-  # Hw-User and Hw-Claims headers. (live)
+  # to each client publication. Default false. This setting applies only to rules with
+  # publish_to: channel. A backend that publishes on behalf of a client can specify the
+  # sender in the Hw-User and Hw-Claims headers. (live)
   # tags: Allows clients to attach tags to their publications. Default false.
   # Subscribers can filter publications by tag. Backends can always set tags, either in
   # the Hw-Tags header or in an API request. (live)
@@ -404,22 +417,22 @@ channels:
   # text, and anything else as bytes. Choose "bytes" for binary payloads that could be
   # mistaken for text or a number. Accepts auto or bytes. (live)
   # history_messages: The number of publications retained for each channel. Default 256.
-  # This key and the next five apply only to rules with class: history. If the pattern
-  # of a later history rule, such as ">", includes this rule's pattern, the two rules
-  # share one stream. In that case, set these six keys on the later rule or remove the
-  # later rule. Accepts 1 to 100000.
+  # This key and the five keys after it apply only to rules with class: history. If a
+  # later history rule has a more general pattern, such as ">", that matches all of this
+  # rule's channels, the two rules share one stream. In that case, either set these six
+  # keys on the later rule or remove the later rule. Accepts 1 to 100000.
   # history_age: The retention period of a publication. Default 24h. Set it to at least
   # auth.resume_window. Otherwise, missed publications may expire before a client
   # reconnects. Accepts 2m to 720h.
   # history_bytes: The maximum total size of the history of all channels that match this
-  # rule. Default 256MiB. At the limit, the oldest publications are removed. Accepts
-  # 64KiB to 1PiB.
+  # rule. Default 256MiB. When the history reaches this size, the oldest publications
+  # are removed. Accepts 64KiB to 1PiB.
   # history_channels: The maximum number of channels that can have history under this
-  # rule. Default 1000000. At the limit, clients can publish only to channels that
-  # already have history, but backends can still publish to any channel. Enforcement
-  # lags by about 100 ms, so a burst of new channels can exceed the limit. Each channel
-  # uses about 0.7 KB of memory on every NATS server that holds the stream. Accepts 1 to
-  # 100000000.
+  # rule. Default 1000000. When the limit is reached, clients can publish only to
+  # channels that already have history, but backends can still publish to any channel.
+  # The limit is enforced with a delay of about 100 ms, so a burst of new channels can
+  # exceed it. Each channel uses about 0.7 KB of memory on every NATS server that stores
+  # the stream. Accepts 1 to 100000000.
   # replicas: The number of NATS servers that store the history stream. A value of 0
   # selects 3 replicas in a NATS cluster, or fewer while the cluster has fewer than
   # three servers. Accepts 0 to 5.
@@ -431,33 +444,33 @@ channels:
     publish: refuse
 
 # Defines additional URL paths below /ws/TENANT, each with its own restrictions for
-# clients. The first matching entry applies. A request for a path that matches no entry
-# gets status 404. The client's path is passed to the backend. In HAWSER_PATHS or
-# --paths, write the list on one line.
+# clients. The first matching entry applies. If a path does not match any entry, the
+# request is rejected with status 404. The path that a client connected to is passed to
+# the backend. In HAWSER_PATHS or --paths, write the list on one line.
 paths:
-  # path: A pattern for the part of the URL after the tenant, such as kiosk/*. It
-  # consists of slash-separated segments. A * matches exactly one segment, and a final >
-  # matches one or more segments. Required. Accepts pattern.
+  # path: A pattern for the part of the URL after the tenant, such as kiosk/*. The
+  # pattern consists of slash-separated segments. The wildcard "*" matches exactly one
+  # segment, and a final ">" matches one or more segments. Required. Accepts pattern.
   # channels: Restricts the clients on this path to channels that match one of the
   # listed patterns. The channel rules still control access. An empty list means no
   # restriction.
-  # max_channels: Overrides edge.max_channels for the clients on this path. A value of 0
-  # means no override. Accepts 0 to 10000.
-  # rate_messages: Overrides edge.rate_messages for the clients on this path. A value of
-  # 0 means no override. Accepts 0 to 1000000.
-  # rate_burst: Overrides edge.rate_burst for the clients on this path. A value of 0
-  # means no override. Accepts 0 to 1000000.
-  # rate_bytes: Overrides edge.rate_bytes for the clients on this path. A value of 0
-  # means no override. Accepts 0B to 1GiB.
+  # max_channels: Overrides edge.max_channels for the clients on this path. If the value
+  # is 0, edge.max_channels applies. Accepts 0 to 10000.
+  # rate_messages: Overrides edge.rate_messages for the clients on this path. If the
+  # value is 0, edge.rate_messages applies. Accepts 0 to 1000000.
+  # rate_burst: Overrides edge.rate_burst for the clients on this path. If the value is
+  # 0, edge.rate_burst applies. Accepts 0 to 1000000.
+  # rate_bytes: Overrides edge.rate_bytes for the clients on this path. If the value is
+  # 0, edge.rate_bytes applies. Accepts 0B to 1GiB.
   []
 
 # Configures the message broker, which is either embedded in the node or an external
 # NATS cluster.
 nats:
   # The address of an external NATS cluster, such as nats://a:4222,nats://b:4222. All
-  # nodes must use the same NATS cluster. If it is empty, the node runs an embedded NATS
-  # server. Embedded servers on several nodes also need cluster_name, cluster_listen and
-  # routes.
+  # nodes must use the same NATS cluster. If this setting is empty, the node runs an
+  # embedded NATS server. To connect the embedded servers of several nodes, also set
+  # cluster_name, cluster_listen and routes.
   url: ""
   # The address at which the embedded server accepts NATS connections from backends.
   # Default 127.0.0.1:4222. Any connected program can publish to every tenant. A
@@ -480,8 +493,8 @@ nats:
   token: ""
   # The path of a file that contains token. Leading and trailing white space is ignored.
   token_file: ""
-  # A PEM file with the CAs that sign the external cluster's certificates. If it is
-  # empty, the system's CAs are used.
+  # A PEM file that contains the CAs that sign the external cluster's certificates. If
+  # this setting is empty, the system's CAs are used.
   tls_ca_file: ""
   # This node's PEM client certificate, if the external cluster requires one.
   tls_cert_file: ""
@@ -491,40 +504,40 @@ nats:
   # different domain from the servers in nats.url, which is common with leaf nodes. The
   # NATS user then needs permission for $JS.DOMAIN.API.>.
   jetstream_domain: ""
-  # The first token of every NATS subject that hawser uses. Default hw. Two hawser
-  # clusters that share a NATS cluster need different prefixes.
+  # The first token of every NATS subject that hawser uses. Default hw. If two hawser
+  # clusters share a NATS cluster, they must use different prefixes.
   prefix: hw
-  # How long a client's RPC waits for a response from a NATS service. Default 5s. After
-  # that, the client gets error 504. Accepts 100ms to 5m.
+  # How long a client's RPC waits for a response from a NATS service. Default 5s. If no
+  # response arrives in time, the call fails with error 504. Accepts 100ms to 5m.
   rpc_timeout: 5s
   # How long a node keeps its NATS subscription to a channel after the channel's last
   # subscriber leaves. Default 10s. The delay avoids resubscribing on every page reload
-  # and keeps recent history cached for reconnecting clients. With 0s, the node
-  # unsubscribes immediately. Accepts 0s to 10m.
+  # and keeps recent history cached for reconnecting clients. If the value is 0s, the
+  # node unsubscribes immediately. Accepts 0s to 10m.
   interest_linger: 10s
   # The number of NATS connections that receive publications. Default 2. Each channel
-  # always uses the same connection. More connections can use more CPU cores. Accepts 1
-  # to 64.
+  # always uses the same connection. Additional connections allow the node to use more
+  # CPU cores. Accepts 1 to 64.
   data_connections: 2
   # The maximum number of pending RPCs from all clients of this node. Default 4096.
-  # Further RPCs get error 503. Accepts 1 to 1048576.
+  # Additional RPCs fail with error 503. Accepts 1 to 1048576.
   max_requests: 4096
-  # The maximum number of client publications queued for NATS. Default 8192. Further
-  # publications get error 503. Accepts 1 to 16777216.
+  # The maximum number of client publications queued for NATS. Default 8192. When the
+  # queue is full, publishing fails with error 503. Accepts 1 to 16777216.
   publish_queue: 8192
   # The maximum total size of the client publications queued for NATS. Default 16MiB.
   # Accepts 64KiB to 1GiB.
   publish_queue_bytes: 16MiB
   # The maximum number of distinct channels that the clients of this node can subscribe
-  # to. Default 1048576. Each channel uses about 1KiB of memory. Further subscriptions
-  # get error 503. Accepts 1 to 268435456.
+  # to. Default 1048576. Each channel uses about 1KiB of memory. Subscriptions to
+  # additional channels fail with error 503. Accepts 1 to 268435456.
   max_subscriptions: 1048576
   # The maximum number of history reads that this node starts per second. Default 2000.
   # The limit protects NATS when many clients reconnect at the same time. Excess reads
   # are queued in order. Accepts 1 to 1048576.
   history_rate: 2000
-  # The maximum number of queued history reads. Default 16384. Further reads get error
-  # 503. Accepts 1 to 16777216.
+  # The maximum number of queued history reads. Default 16384. When the queue is full,
+  # history reads fail with error 503. Accepts 1 to 16777216.
   history_queue: 16384
   # Enables JetStream in the embedded server. Default true. History and the session
   # journal require it.
@@ -539,11 +552,11 @@ nats:
   max_store: 10GiB
   # The interval at which the embedded server flushes streams to disk. Default 2m. An
   # acknowledged publication can be lost if all of its replicas lose power within this
-  # time. With 0s, each publication is flushed before it is acknowledged, which reduces
-  # throughput. Accepts 0s to 10m.
+  # time. If the value is 0s, each publication is flushed before it is acknowledged,
+  # which reduces throughput. Accepts 0s to 10m.
   sync_interval: 2m
   # The name of the NATS cluster that the embedded server joins. Use the same name on
-  # all nodes. If it is empty, the server runs standalone.
+  # all nodes. If this setting is empty, the server runs standalone.
   cluster_name: ""
   # The address, such as 10.0.0.1:6222, at which the embedded server accepts connections
   # from other NATS servers.
@@ -568,38 +581,41 @@ cluster:
   # clients. Default 127.0.0.1:8070. Port 0 selects a free port. A non-loopback address
   # requires tls_cert_file.
   listen: 127.0.0.1:8070
-  # The host:port at which other nodes can reach cluster.listen. If it is empty,
-  # cluster.listen is used and must include a host.
+  # The host:port at which other nodes can reach cluster.listen. If this setting is
+  # empty, cluster.listen is used and must include a host.
   advertise: ""
   # The URL at which clients can reach this node directly, such as
-  # wss://node-1.example.org. If it is empty, the URL is derived from edge.listen. The
-  # derived URL is not used for clients that connected through a proxy, or if
-  # edge.listen has no host. In those cases, a client that is moved reconnects to its
-  # original URL.
+  # wss://node-1.example.org. If this setting is empty, the URL is derived from
+  # edge.listen. The derived URL is not used if the client connected through a proxy or
+  # if edge.listen does not specify a host. In those cases, a client that is asked to
+  # move reconnects to its original URL.
   public_url: ""
   # The URL at which other nodes and the hawser command can reach admin.listen, such as
-  # https://10.0.0.1:8090. If it is empty, the URL is derived from admin.listen.
+  # https://10.0.0.1:8090. If this setting is empty, the URL is derived from
+  # admin.listen.
   admin_url: ""
   # The number of new nodes that bootstrap the cluster together. Default 1. Set the same
-  # number on each of these nodes, and list all of them in cluster.join. With 0, the
-  # node only joins an existing cluster. A value of 1 is treated as 0 if cluster.join is
-  # set. This key is ignored once the node belongs to a cluster. Accepts 0 to 5.
+  # number on each of these nodes, and list all of them in cluster.join. If the value is
+  # 0, the node never creates a cluster and can only join an existing one. A value of 1
+  # is treated as 0 if cluster.join is set. This key is ignored once the node belongs to
+  # a cluster. Accepts 0 to 5.
   bootstrap_expect: 1
   # The number of voting nodes in the Raft group, which replicates the placement ring.
-  # Default 3. Three voters tolerate one failure. Five tolerate two failures but commit
-  # changes more slowly. If the cluster has fewer nodes than this, it uses the largest
-  # possible odd number of voters. Use the same value on all nodes. Accepts 1 to 5.
+  # Default 3. A cluster with three voters tolerates one failure. A cluster with five
+  # voters tolerates two failures but commits changes more slowly. If the cluster has
+  # fewer nodes than this value, it uses the largest possible odd number of voters. Use
+  # the same value on all nodes. Accepts 1 to 5.
   voters: 3
   # How long voters wait without contact from the leader before they start an election.
-  # Default 500ms. The default suits nodes in one region and replaces a failed leader
-  # within 1.8s. Use 1s or more across regions. Use the same value on all nodes. Accepts
-  # 100ms to 10s.
+  # Default 500ms. The default is suitable for nodes in a single region, where a failed
+  # leader is then replaced within 1.8s. Use 1s or more if the cluster spans regions.
+  # Use the same value on all nodes. Accepts 100ms to 10s.
   leader_timeout: 500ms
-  # A list of admin URLs of cluster members, such as http://10.0.0.1:8090. If it is
-  # empty, the node bootstraps a single-node cluster.
+  # A list of admin URLs of cluster members, such as http://10.0.0.1:8090. If the list
+  # is empty, the node bootstraps a single-node cluster.
   join: []
-  # The token that authorizes this node to join the cluster. Generate it with hawser
-  # token join. Nodes that bootstrap a cluster through bootstrap_expect do not need a
+  # The token that authorizes this node to join the cluster. Generate it with "hawser
+  # token join". Nodes that bootstrap a cluster through bootstrap_expect do not need a
   # token.
   join_token: ""
   # The path of a file that contains join_token. Leading and trailing white space is
@@ -612,22 +628,23 @@ cluster:
   # Voters are spread across zones. If NATS is embedded, stream replicas are also spread
   # across zones.
   zone: ""
-  # The node's initial relative share of sessions. Default 100. A weight of 100 is a
-  # normal share. The value applies only when the node first joins. Change it later with
-  # hawser node weight. Accepts 0 to 10000.
+  # The node's initial relative share of sessions. Default 100. A weight of 100
+  # represents a normal share. The value applies only when the node first joins the
+  # cluster. To change the weight later, use "hawser node weight". Accepts 0 to 10000.
   weight: 100
-  # Selects how the node handles new clients while it is draining, has weight 0, or
-  # holds more than its share of sessions. Default relay. With "relay", the node
-  # forwards the client's traffic to a node with spare capacity. With "redirect", it
-  # sends the client to such a node with status 307 or close code 4307. Redirects work
-  # only if clients can reach every node. With "accept", the node serves the client
-  # anyway. Accepts relay, redirect or accept.
+  # Selects how the node handles new clients while it is draining, has weight 0, or has
+  # more than its share of sessions. Default relay. With "relay", the node forwards the
+  # client's traffic to a node with spare capacity. With "redirect", it redirects the
+  # client to a node with spare capacity, using status 307 or close code 4307. Redirects
+  # work only if clients can reach every node. With "accept", the node accepts the
+  # client anyway. Accepts relay, redirect or accept.
   placement: relay
-  # How long a client has to move to another node during a drain or rebalance. Default
-  # 10s. After that, its connection is closed with code 4307. Accepts 1s to 5m. (live)
+  # The time limit for a client to move to another node during a drain or rebalance.
+  # Default 10s. If the client has not moved by then, its connection is closed with code
+  # 4307. Accepts 1s to 5m. (live)
   move_within: 10s
   # The PEM certificate of the CA that signs all node certificates. Create it with
-  # hawser cert ca.
+  # "hawser cert ca".
   tls_ca_file: ""
   # This node's PEM certificate. Its subject alternative names must include the URI
   # hawser://NAME/NODE.
@@ -646,28 +663,31 @@ journal:
   # nats.jetstream is false. Accepts require, prefer or off.
   mode: prefer
   # The maximum time that a new connection waits for its journal record to be written.
-  # Default 1s. A write normally takes a few milliseconds. With a longer wait, fewer
-  # records are lost if the node crashes while NATS is slow. Accepts 10ms to 30s.
+  # Default 1s. A write normally takes a few milliseconds. A longer wait reduces the
+  # number of records that are lost if the node crashes while NATS is slow. Accepts 10ms
+  # to 30s.
   wait: 1s
   # The retention period of journal records. Default 168h. Set it to at least the
-  # lifetime of your longest connections. If a node crashes, the cluster cannot record
-  # the end of a connection whose opening record has expired. Accepts 2m to 8760h.
+  # lifetime of your longest connections. After a node crashes, the cluster can record
+  # the end of a connection only if the record of the connection's start is still in the
+  # journal. Accepts 2m to 8760h.
   age: 168h
-  # The maximum size of the journal. Default 256MiB. The default size holds about two
-  # million connections. At the limit, the oldest records are removed. After a node
-  # crashes, the cluster reads all of that node's records. This can take more than 10s
-  # if the journal is larger than the default. Accepts 1MiB to 1TiB.
+  # The maximum size of the journal. Default 256MiB. The default size is enough for the
+  # records of about two million connections. When the journal is full, the oldest
+  # records are removed. After a node crashes, the cluster reads all of that node's
+  # records. Reading them can take more than 10s if the journal is larger than the
+  # default. Accepts 1MiB to 1TiB.
   bytes: 256MiB
   # The number of NATS servers that store the journal. A value of 0 selects 3 replicas
   # if the NATS cluster has at least three servers, and 1 replica otherwise. Accepts 0
   # to 5.
   replicas: 0
   # The maximum number of new connections that can wait for a journal write. Default
-  # 65536. If journal.mode is "prefer", further connections are accepted without a
-  # record. Otherwise, they get status 503. Accepts 1 to 16777216.
+  # 65536. If journal.mode is "prefer", additional connections are accepted without
+  # being recorded. Otherwise, they are rejected with status 503. Accepts 1 to 16777216.
   queue: 65536
-  # Enables session events for backends. Default true. They are published on the NATS
-  # subjects hw.event.TENANT.session.opened, .moved and .closed.
+  # Enables session events for backends. Default true. The events are published on the
+  # NATS subjects hw.event.TENANT.session.opened, .moved and .closed.
   events: true
   # The maximum number of session events that this node publishes per second. Default
   # 5000. Excess events are dropped and counted in a metric, but are still recorded in
@@ -682,31 +702,33 @@ admin:
   # available only if admin.tokens or admin.certificates is set.
   listen: 127.0.0.1:8090
   # The bearer tokens that operators use for the admin API. Each entry has the form
-  # NAME:ROLE:HASH. ROLE is viewer, operator or admin. HASH is the hex-encoded SHA-256
-  # hash of the token. Generate a token with hawser token admin. If admin.listen is a
-  # loopback address and no tokens or certificates are configured, every local program
-  # has the admin role. If it is any other address, adding the first token requires a
-  # restart. (live)
+  # NAME:ROLE:HASH. ROLE is "viewer", "operator" or "admin". HASH is the hex-encoded
+  # SHA-256 hash of the token. Generate a token with "hawser token admin". If
+  # admin.listen is a loopback address and no tokens or certificates are configured,
+  # every local program has the admin role. If admin.listen is any other address, adding
+  # the first token requires a restart. (live)
   tokens: []
   # Maps client certificates to roles, so that operators do not need a token. Each entry
   # has the form KIND:VALUE:ROLE, such as CN:ann:operator. KIND is CN, OU, DNS, EMAIL or
   # URI. The first entry that matches the certificate applies. Create a certificate with
-  # hawser cert client. (live)
+  # "hawser cert client". (live)
   certificates: []
-  # The path of the audit log, which records every change made through the admin API as
-  # JSON lines. If it is empty, the node uses audit.jsonl in node.data_dir.
+  # The path of the audit log, which records every change made through the admin API.
+  # Each record is one line of JSON. If this setting is empty, the node uses audit.jsonl
+  # in node.data_dir.
   audit_file: ""
-  # The size at which the audit log is rotated. Default 64MiB. The default size holds
-  # about 100,000 changes. Four old files are kept. Accepts 64KiB to 1TiB.
+  # The size at which the audit log is rotated. Default 64MiB. The default size is
+  # enough for about 100,000 changes. The node retains four rotated files. Accepts 64KiB
+  # to 1TiB.
   audit_bytes: 64MiB
-  # The PEM certificate chain for serving HTTPS on admin.listen. If it is empty, the
-  # node serves plain HTTP.
+  # The PEM certificate chain for serving HTTPS on admin.listen. If this setting is
+  # empty, the node serves plain HTTP.
   tls_cert_file: ""
   # The PEM private key for tls_cert_file.
   tls_key_file: ""
-  # A PEM file with the CAs that sign operators' client certificates. The node reloads
-  # the file when the file is replaced. If this setting is empty, clients are not asked
-  # for a certificate. The certificates of other nodes are verified with
+  # A PEM file that contains the CAs that sign operators' client certificates. The node
+  # reloads the file whenever it is replaced. If this setting is empty, clients are not
+  # asked for a certificate. The certificates of other nodes are verified with
   # cluster.tls_ca_file instead.
   tls_client_ca_file: ""
   # Enables Go profiles at /debug/pprof. Default false. Profiles can expose memory
@@ -715,25 +737,26 @@ admin:
 
 # Configures the HTTP and gRPC API for backends that do not connect to NATS.
 applications:
-  # The address of the backend API, such as 127.0.0.1:8060. The API serves both HTTP and
-  # gRPC. An empty address disables the API. The command hawser dev enables it by
-  # default.
+  # The address of the backend API, such as 127.0.0.1:8060. The API supports both HTTP
+  # and gRPC. An empty address disables the API. The "hawser dev" command enables the
+  # API by default.
   listen: ""
   # The API keys that backends may use. Each entry has the form NAME:TENANT:SCOPES:HASH.
-  # TENANT may be * for all tenants. SCOPES is one or more of publish, read and users,
-  # joined by +. HASH is the hex-encoded SHA-256 hash of the key. Generate a key with
-  # hawser token app. (live)
+  # TENANT may be * for all tenants. SCOPES is one or more of "publish", "read" and
+  # "users", separated by plus signs. HASH is the hex-encoded SHA-256 hash of the key.
+  # Generate a key with "hawser token app". (live)
   keys: []
-  # A file with additional API keys, one per line. The node rereads it on SIGHUP. (live)
+  # A file that contains additional API keys, one per line. The node rereads the file on
+  # SIGHUP. (live)
   keys_file: ""
-  # The maximum number of API calls in progress on this node. Default 512. Further calls
-  # get status 503. The calls of one API key for one tenant can use up to three quarters
-  # of the limit. The number of authenticated connections is limited to four times this
-  # value, and so is the number of unauthenticated connections. Each request can use up
-  # to 2MiB of memory. Accepts 1 to 65536.
+  # The maximum number of concurrent API calls on this node. Default 512. Additional
+  # calls are rejected with status 503. A single API key can use up to three quarters of
+  # this capacity for any one tenant. Authenticated and unauthenticated connections are
+  # each limited to four times this value. Each request can use up to 2MiB of memory.
+  # Accepts 1 to 65536.
   max_calls: 512
-  # The PEM certificate chain for the API. If it is empty, the API serves HTTP and gRPC
-  # without TLS.
+  # The PEM certificate chain for the API. If this setting is empty, the API accepts
+  # HTTP and gRPC requests without TLS.
   tls_cert_file: ""
   # The PEM private key for tls_cert_file.
   tls_key_file: ""
@@ -742,33 +765,33 @@ applications:
 # session journal. In HAWSER_WEBHOOKS or --webhooks, write the list on one line. See
 # deploy/manual/apps/webhooks.md.
 webhooks:
-  # name: Identifies the webhook in logs and in the hawser webhook command. It may
+  # name: Identifies the webhook in logs and in the "hawser webhook" command. It may
   # contain letters, digits, underscores and hyphens. Delivery progress is stored under
   # this name, so renaming the webhook resets its progress. Required. (live)
   # url: The address that events are posted to. Use https unless the network is private.
   # Redirects are not followed. Required. (live)
   # secrets: The secrets for signing each request according to the Standard Webhooks
   # specification. Each secret consists of the prefix whsec_ and the base64 encoding of
-  # 24 to 64 bytes. Generate a secret with hawser token webhook. A request carries one
-  # signature per secret, so you can rotate secrets without downtime. (live)
-  # secrets_file: A file with additional secrets, one per line. The node rereads it on
-  # SIGHUP. (live)
+  # 24 to 64 bytes. Generate a secret with "hawser token webhook". A request includes
+  # one signature per secret, so you can rotate secrets without downtime. (live)
+  # secrets_file: A file that contains additional secrets, one per line. The node
+  # rereads the file on SIGHUP. (live)
   # events: The event types to send, such as session.closed. An empty list selects all
   # types. (live)
   # tenants: The tenants whose events are sent. An empty list selects all tenants.
   # (live)
   # channels: Patterns that select the channels for which channel.occupied and
-  # channel.vacated events are sent. An empty list selects no channels. A new pattern
-  # applies only to subscriptions that start after you add it. (live)
-  # batch: The maximum number of events in one request. Default 1. With 1, the request
-  # body is the event itself. With a higher value, the body is always a JSON array.
-  # Accepts 1 to 100. (live)
-  # concurrency: The maximum number of concurrent requests. Default 8. A single user or
-  # tenant can use only part of the limit. The events of one session are always sent in
-  # order. Accepts 1 to 64. (live)
+  # channel.vacated events are sent. If the list is empty, these events are not sent. A
+  # new pattern applies only to subscriptions that start after you add it. (live)
+  # batch: The maximum number of events in one request. Default 1. If the value is 1,
+  # the request body is the event itself. If the value is higher, the body is always a
+  # JSON array. Accepts 1 to 100. (live)
+  # concurrency: The maximum number of concurrent requests. Default 8. Each user and
+  # each tenant is limited to a share of this capacity. The events of one session are
+  # always sent in order. Accepts 1 to 64. (live)
   # timeout: The time limit for one request. Default 15s. Accepts 1s to 1m. (live)
   # give_up: The age at which the node stops retrying an event and marks it as a dead
-  # letter. Default 72h. You can resend dead letters with hawser webhook replay for as
+  # letter. Default 72h. You can resend dead letters with "hawser webhook replay" for as
   # long as they remain in the journal (see journal.age). Accepts 1m to 8760h. (live)
   []
 
@@ -794,37 +817,38 @@ hooks:
   # The names of the handshake headers, such as Cookie, that are forwarded to the
   # connect hook.
   headers: []
-  # A list of patterns, such as shop.*, that select the RPC methods to send to the rpc
-  # hook. All other methods go to services on NATS.
+  # A list of patterns, such as shop.*, that select the RPC methods to send to the "rpc"
+  # hook. Calls to all other methods are sent to services on NATS.
   rpc: []
   # The time limit for the backend's response. Default 3s. It must be less than
   # edge.connect_timeout. Accepts 10ms to 1m.
   timeout: 3s
-  # The maximum number of concurrent hook requests from this node. Default 1000. Further
-  # requests wait in a queue. A single session, user or tenant can use only part of the
-  # limit. Accepts 1 to 100000.
+  # The maximum number of concurrent hook requests from this node. Default 1000.
+  # Additional requests wait in a queue. Each session, user and tenant is limited to a
+  # share of this capacity. Accepts 1 to 100000.
   max_in_flight: 1000
   # The policy that applies while the hook endpoint is unavailable. Default refuse. With
-  # "refuse", clients get an error and should retry. With "allow", clients with a valid
-  # token can connect, and connected clients can subscribe and publish. An invalid
-  # response does not count as an outage. Accepts refuse or allow.
+  # "refuse", clients receive an error and should retry. With "allow", clients with a
+  # valid token can connect, and connected clients can subscribe and publish. An invalid
+  # response from the endpoint is not treated as an outage. Accepts refuse or allow.
   outage: refuse
 
-# Forwards client RPCs to gRPC services. The first matching route applies. Methods that
-# match no route go to the NATS subject hw.rpc.TENANT.METHOD. In HAWSER_ROUTES or
-# --routes, write the list on one line. See deploy/manual/apps/grpc-services.md.
+# Forwards client RPCs to gRPC services. The first matching route applies. If a method
+# does not match any route, the call is sent to the NATS subject hw.rpc.TENANT.METHOD.
+# In HAWSER_ROUTES or --routes, write the list on one line. See
+# deploy/manual/apps/grpc-services.md.
 routes:
   # rpc: The method that clients call, such as shop.order, or a pattern such as shop.*.
   # Required. (live)
   # grpc: The URL of the service, such as grpc://127.0.0.1:9000/shop.v1.Shop. Use
-  # grpcs:// for TLS. The last part of the method name that the client calls selects the
-  # gRPC method. Clients may write that part as GetOrder, getOrder or get_order. If the
-  # URL ends in a method name such as /GetOrder, all calls go to that method. The host
-  # name may resolve to several addresses. (live)
+  # grpcs:// for TLS. The last segment of the client's method name selects the gRPC
+  # method. Clients may write that segment as GetOrder, getOrder or get_order. If the
+  # URL ends in a method name such as /GetOrder, all calls are sent to that method. The
+  # host name may resolve to several addresses. (live)
   # nats: A NATS subject, such as billing.quote, that receives the calls instead of a
-  # gRPC service. A final * is replaced by the last part of the method name that the
-  # client calls. The node needs permission to publish to the subject. The keys
-  # descriptor_file, token and timeout do not apply to such a route. (live)
+  # gRPC service. A final "*" is replaced by the last segment of the client's method
+  # name. The node needs permission to publish to the subject. The "descriptor_file",
+  # "token" and "timeout" keys do not apply to a route to NATS. (live)
   # descriptor_file: A file that contains the service's schema. Generate it with protoc
   # --include_imports --descriptor_set_out. The node rereads the file on SIGHUP. If this
   # key is empty, the node loads the schema through gRPC reflection. (live)
@@ -833,12 +857,12 @@ routes:
   # timeout: The time limit for a unary call. Default 5s. Streaming RPCs have no
   # timeout. Accepts 10ms to 5m. (live)
   # max_in_flight: The maximum number of concurrent calls from this node, including
-  # streaming RPCs. Default 1000. Further calls get error 503. One user can use up to
-  # 50% of the limit, and one tenant can use up to 90%. For a route to NATS, this key
-  # has no default, and only nats.max_requests applies unless you set it. Accepts 1 to
-  # 1000000. (live)
-  # authenticates: Makes this route the login call for clients that have no user ID.
-  # Default false. These clients must call the route within edge.connect_timeout and
+  # streaming RPCs. Default 1000. Additional calls fail with error 503. A single user
+  # can use up to 50% of this capacity, and a single tenant can use up to 90%. For a
+  # route to NATS, this key has no default; if you do not set it, only nats.max_requests
+  # applies. Accepts 1 to 1000000. (live)
+  # authenticates: Makes this route the login call for clients that do not have a user
+  # ID. Default false. These clients must call the route within edge.connect_timeout and
   # before any other command. If the call fails, the connection is closed with code
   # 4001, or with code 1013 if a retry may succeed. A gRPC service can set the user ID
   # in the hw-user metadata of its response. To let clients connect without a token,
