@@ -1,7 +1,7 @@
 // Package cluster contains the packages that join hawser nodes into a cluster. It has
 // no code of its own. DESIGN.md in this directory explains how the packages work together.
 //
-// Three packages hold the decision logic and perform no I/O:
+// Three packages contain the decision logic and do not perform any I/O:
 //
 //   - ring defines the replicated state and computes the placement ring from that state.
 //   - home decides which node serves a session, and when a session moves.

@@ -8,8 +8,9 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// maxClockTrip is the longest heartbeat round trip that is used to compare clocks. The
-// round-trip time is the uncertainty of the comparison.
+// maxClockTrip is the longest heartbeat round-trip time that is accepted for comparing
+// clocks. The limit exists because the comparison is only as precise as the round-trip
+// time.
 const maxClockTrip = time.Second
 
 // clockOffset is the offset of this node's clock from the leader's clock, measured with a
@@ -17,11 +18,12 @@ const maxClockTrip = time.Second
 // nodes and distributes the median as the reference.
 type clockOffset struct {
 	ahead time.Duration // how far this node's clock is ahead of the leader's
-	of    string        // ID of that leader; empty before the first acknowledgment
+	of    string        // ID of the leader whose clock was compared; empty before the first acknowledgment
 }
 
-// compareClock updates the clock offset from an acknowledgment. trip is the round-trip
-// time, and middle is the local time halfway through the round trip.
+// compareClock updates the clock offset from an acknowledgment. The trip parameter is the
+// round-trip time, and the middle parameter is the local time halfway through the round
+// trip.
 func (c *Monitor) compareClock(ack *clusterv1.HeartbeatAck, middle time.Time, trip time.Duration) {
 	if ack.GetTimeUs() == 0 || trip > maxClockTrip {
 		return
@@ -37,8 +39,8 @@ func (c *Monitor) compareClock(ack *clusterv1.HeartbeatAck, middle time.Time, tr
 
 // medianClockOffset returns how far the median of all clocks is ahead of the leader's
 // clock, in microseconds. It returns nil if the offset is unknown. For an even number of
-// nodes, it averages the two middle values. In a two-node cluster, neither clock is
-// therefore assumed to be correct.
+// nodes, it averages the two middle values, so in a two-node cluster neither clock is
+// assumed to be correct.
 func (c *Monitor) medianClockOffset(fleet []health.Status) *int64 {
 	var all []int64
 	for _, s := range fleet {

@@ -24,13 +24,14 @@ type Config struct {
 	NodeID string
 	// EchoInterval is the interval between echoes after a slow round trip. While latency is
 	// normal, the interval is seven times as long (see health.Echoes). The default of 30ms
-	// gives 666 samples per 20-second window. The jitter detector needs 500 samples, so it
-	// does not work with an interval above 40ms.
+	// yields 666 samples per 20-second window. The jitter detector requires 500 samples, so
+	// it does not work with an interval above 40ms.
 	//
-	// Zero disables echoes. A node that is alone in its cluster never sends echoes.
+	// Zero disables echoes. A node that is alone in its cluster does not send echoes.
 	EchoInterval time.Duration
-	// ProbeInterval is the interval between probes of each successor. It must not exceed
-	// 2s, or results would expire before the next probe. The default is 1s.
+	// ProbeInterval is the interval between probes of each successor node. It must not
+	// exceed 2s, because a probe's result would otherwise expire before the next probe. The
+	// default is 1s.
 	ProbeInterval time.Duration
 	// ProbeTimeout is the timeout of a probe. It must not exceed ProbeInterval. The default
 	// is 500ms.

@@ -28,7 +28,8 @@ type Prober interface {
 	Probe(ctx context.Context, node, addr string) (answer *clusterv1.Probe, rtt time.Duration, err error)
 }
 
-// Placement is this node's member of the Raft group. Only Propose may block.
+// Placement is this node's interface to the Raft group. Propose is the only method that may
+// block.
 type Placement interface {
 	// IsLeader reports whether this node is the leader.
 	IsLeader() bool
@@ -47,7 +48,7 @@ type Deps struct {
 	Prober Prober
 	// View returns this node's current ring. It never returns nil.
 	View func() *ring.View
-	// Placement returns this node's Raft member, or nil if the node is not a voter. The
+	// Placement returns this node's Raft instance, or nil if the node is not a voter. The
 	// result may change at any time. If the function is nil, the node is never a voter.
 	Placement func() Placement
 	// Self returns a new heartbeat with the cluster ID, node ID, incarnation and node
@@ -55,10 +56,10 @@ type Deps struct {
 	// sequence number, ring version, ring hash, probe results and round-trip times.
 	Self func() *clusterv1.Heartbeat
 	// Register registers this node again after an eviction. It must use a higher
-	// incarnation, which Self must report from then on. It may register the node with a
-	// health of 250 so that the load ramps up slowly. Register may block until ctx is done.
-	// It is retried if it fails. If Register is nil, the node stays evicted until it is
-	// restarted.
+	// incarnation number, which the Self function must report from then on. It may register
+	// the node with a health of 250 so that the load ramps up slowly. Register may block
+	// until ctx is done, and it is retried if it fails. If Register is nil, the node stays
+	// evicted until it is restarted.
 	Register func(ctx context.Context) error
 	// OnEvicted is called if the ring marks this node as DOWN while the node is running.
 	// The node's sessions are then placed elsewhere. OnEvicted is called once per
@@ -71,8 +72,8 @@ type Deps struct {
 	OnBehind func(ack *clusterv1.HeartbeatAck)
 	// OnLoads is called with each load report from the leader.
 	OnLoads func(l *clusterv1.Loads)
-	// OnClock is called after a heartbeat is acknowledged. The ahead parameter is the
-	// offset of this node's clock from the median of all nodes' clocks.
+	// OnClock is called after a heartbeat is acknowledged. Its argument is how far this
+	// node's clock is ahead of the median of all nodes' clocks.
 	OnClock func(ahead time.Duration)
 	// Now returns the wall-clock time that is compared with the clocks of other nodes. The
 	// default is time.Now.
@@ -82,7 +83,7 @@ type Deps struct {
 	// Rand provides the jitter for heartbeats and retries. The default is a randomly seeded
 	// generator. The Monitor serializes access to it.
 	Rand *rand.Rand
-	// Logger receives events and errors. If it is nil, they are discarded.
+	// Logger receives events and errors. If Logger is nil, nothing is logged.
 	Logger *slog.Logger
 	// Conditions, if set, is a shared log that is used instead of Logger.
 	Conditions *conditions.Log

@@ -10,7 +10,7 @@
 //     request. The leader's acknowledgment contains the leader's ring version.
 //   - Echo: a message that a node sends to itself through NATS to measure the round-trip
 //     time. A node normally sends about 5 echoes per second. After a slow round trip, it
-//     temporarily sends 33 per second. Heartbeats carry the results to the jitter detector.
+//     temporarily sends 33 per second. Heartbeats carry the timings to the jitter detector.
 //   - Successors: the nodes that follow a node in ID order. Each node probes its successors
 //     every second.
 //   - Vote: a voter's response to a Confirm request, based on three probes sent 300 ms
@@ -43,7 +43,7 @@
 // # Limits
 //
 //	resource                   limit          behavior at the limit
-//	round trips per heartbeat  maxRoundTrips  later samples are dropped; counted in Stats.EchoesDropped
+//	samples per heartbeat      maxRoundTrips  further echo samples are dropped; counted in Stats.EchoesDropped
 //	concurrent votes           maxVotes       no response, so the leader retries; counted in Stats.VotesRefused
 //	concurrent confirmations   16             further suspects wait (see cluster/health)
 //
@@ -57,5 +57,5 @@
 // leader freezes the ring instead of evicting them. A node does not register again if
 // another process has taken over its ID.
 //
-// This package does not place or move sessions, and it stores nothing on disk.
+// This package does not place or move sessions, and it does not write to disk.
 package detector

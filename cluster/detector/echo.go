@@ -8,8 +8,8 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// echoLoop sends echoes until Close is called. It sends none if this node is alone in the
-// cluster or the health policy disables jitter detection.
+// echoLoop sends echoes until Close is called. It does not send any while this node is
+// alone in the cluster or the health policy disables jitter detection.
 func (c *Monitor) echoLoop() {
 	if c.cfg.EchoInterval == 0 {
 		return

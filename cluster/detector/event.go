@@ -16,7 +16,7 @@ const (
 	Suspect   = Kind(health.Suspected) // a node's heartbeats are missing
 	Refuted   = Kind(health.Refuted)   // a suspected node turned out to be alive
 	Duplicate = Kind(health.Duplicate) // two processes use the same node ID
-	Jitters   = Kind(health.Jitters)   // a release increases the round-trip times of clients
+	Jitters   = Kind(health.Jitters)   // a release is increasing the round-trip times of clients
 	Steady    = Kind(health.Steady)    // a release is no longer slower than the others
 	Down      = Kind("down")           // a node was evicted
 	Health    = Kind("health")         // a node's health changed
@@ -36,8 +36,8 @@ type Event struct {
 	Reason string    `json:"reason,omitempty"`
 }
 
-// levels maps event kinds to log levels. Kinds that are not listed are logged at Info.
-// Suspect is one of them, because the failure is not confirmed yet.
+// levels maps event kinds to log levels. Kinds that are not listed are logged at the Info
+// level. That includes Suspect, because the failure has not been confirmed yet.
 var levels = map[Kind]slog.Level{
 	Duplicate: slog.LevelError,
 	Jitters:   slog.LevelWarn,
@@ -50,8 +50,8 @@ var levels = map[Kind]slog.Level{
 // emit logs an event and calls OnEvent. The caller must not hold c.mu.
 func (c *Monitor) emit(k Kind, node, reason string) {
 	level := levels[k]
-	if level == slog.LevelInfo && k != Steady && c.log.Held() { // Steady is always logged, because it ends a warning
-		level = slog.LevelDebug // nodes are briefly slow during startup
+	if level == slog.LevelInfo && k != Steady && c.log.Held() { // Steady events are always logged, because they resolve an earlier warning
+		level = slog.LevelDebug // it is normal for nodes to be briefly slow during startup
 	}
 	c.log.Log(level, "cluster event", "event", string(k), "node", node, "reason", reason)
 	if c.deps.OnEvent != nil {

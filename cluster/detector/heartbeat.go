@@ -12,10 +12,10 @@ import (
 
 // Size limits of a heartbeat.
 const (
-	maxRoundTrips = 64 // see feed.proto; the default EchoInterval produces 33 round trips per second
+	maxRoundTrips = 64 // number of round-trip samples (see feed.proto); the default EchoInterval produces 33 per second
 	maxPeers      = 64
 	maxTroubles   = 16
-	maxGroups     = 64 // client groups whose round trips are compared
+	maxGroups     = 64 // number of client groups whose round-trip times are compared
 	maxRelease    = 64 // length of the release name, in bytes
 )
 
@@ -56,7 +56,7 @@ func (c *Monitor) sendHeartbeat(b *clusterv1.Heartbeat, next time.Time) {
 	clock, sent := c.deps.Now(), time.Now()
 	answer, err := c.deps.Gossip.Ask(ctx, "hb."+c.cfg.NodeID, data)
 	if err != nil {
-		return // a missing leader or NATS connection is logged elsewhere
+		return // the lack of a leader or of a NATS connection is logged elsewhere
 	}
 	ack := new(clusterv1.HeartbeatAck)
 	if err := proto.Unmarshal(answer, ack); err != nil {
@@ -102,8 +102,8 @@ func (c *Monitor) handleHeartbeat(subject string, data []byte, reply func([]byte
 	} else {
 		c.count.ignored.Add(1)
 	}
-	// Acknowledge ignored heartbeats too, so that an evicted or unknown node fetches the
-	// new ring.
+	// Acknowledge ignored heartbeats too, so that an evicted or unknown node learns that it
+	// must fetch the new ring.
 	if p := c.deps.Placement(); p != nil && p.IsLeader() {
 		c.acknowledge(state, reply)
 	}

@@ -20,10 +20,10 @@ type Monitor struct {
 	cfg   Config
 	deps  Deps
 	log   *conditions.Log
-	stop  func()    // releases the resources of the log field
+	stop  func()    // releases the logger's resources
 	nonce uint64    // distinguishes this process's echoes from those of another process with the same ID
 	start time.Time // reference time for the timestamps in echoes
-	stops []func()  // functions that stop the subscriptions common to all nodes
+	stops []func()  // functions that stop the subscriptions that every node uses
 
 	// ctx is canceled by Close, which stops all goroutines.
 	ctx           context.Context
@@ -37,7 +37,7 @@ type Monitor struct {
 	proposalFailure *conditions.Condition // active if this node is the leader and its commands are failing
 	rejoinFailure   *conditions.Condition // active if this node was evicted and cannot register again
 
-	ownIncarnation atomic.Uint64 // incarnation in the last heartbeat; 0 before the first
+	ownIncarnation atomic.Uint64 // incarnation number in the last heartbeat; 0 before the first heartbeat
 	count          counters
 
 	mu           sync.Mutex
@@ -45,7 +45,7 @@ type Monitor struct {
 	detector     *health.Detector // nil unless this node is a voter
 	echoes       health.Echoes
 	peers        []*clusterv1.PeerSeen
-	leader       string // leader named in the last acknowledgment
+	leader       string // the leader that sent the last acknowledgment
 	leaderAt     time.Time
 	clock        clockOffset
 	medianOffset *int64 // latest result of medianClockOffset on the leader
@@ -115,13 +115,13 @@ func (c *Monitor) stopListening() {
 }
 
 // Close stops the Monitor and waits for its goroutines to exit. Close also stops the
-// heartbeats, so the node should leave the ring first. ctx limits the wait in case the
-// Prober or Placement blocks.
+// heartbeats, so the node should leave the ring first. If the Prober or Placement blocks,
+// Close stops waiting when ctx is done.
 func (c *Monitor) Close(ctx context.Context) error {
 	c.stopListening()
 	c.stop()
 	c.mu.Lock()
-	c.closed = true // prevents new tasks
+	c.closed = true // prevents new tasks from starting
 	c.mu.Unlock()
 	c.cancel(errClosed)
 	done := make(chan struct{})
@@ -168,7 +168,7 @@ func (c *Monitor) Blocked() string {
 	return c.detector.BlockedReason()
 }
 
-// leaderLife is how long the leader named in an acknowledgment is assumed to remain the
+// leaderLife is how long the node that acknowledged a heartbeat is assumed to remain the
 // leader.
 const leaderLife = 5 * time.Second
 

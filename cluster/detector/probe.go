@@ -51,7 +51,7 @@ func (c *Monitor) probeSuccessors() {
 	c.peers = seen
 }
 
-// recordProbe passes a probe result to the health detector, if this node has one.
+// recordProbe passes a probe result to the health detector, if this node is running one.
 func (c *Monitor) recordProbe(p health.Probe) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -60,11 +60,11 @@ func (c *Monitor) recordProbe(p health.Probe) {
 	}
 }
 
-// probe sends one probe. A response from a later incarnation counts as success, because the
-// node is alive.
+// probe sends one probe. A response from a later incarnation counts as a success, because
+// it shows that the node is alive.
 //
-// The local node is always considered reachable and is never probed. Otherwise a busy voter
-// whose own heartbeats arrive late would keep a connection open to itself.
+// The local node is always considered reachable and is never probed. Otherwise, a busy
+// voter whose own heartbeats arrive late would keep a connection open to itself.
 func (c *Monitor) probe(ctx context.Context, t target, timeout time.Duration) (result health.Probe, rtt time.Duration) {
 	result = health.Probe{By: c.cfg.NodeID, Node: t.node, Incarnation: t.incarnation}
 	if t.node == c.cfg.NodeID {
@@ -88,8 +88,8 @@ func isRefused(err error) bool {
 	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET)
 }
 
-// successors returns the n running nodes that follow self in ID order, wrapping around at
-// the end. Every node is therefore probed by n other nodes.
+// successors returns the n running nodes that follow the node self in ID order, wrapping
+// around at the end. Every node is therefore probed by n other nodes.
 func successors(v *ring.View, self string, n int) []target {
 	var others []*clusterv1.Node
 	for _, r := range v.State.GetNodes() {

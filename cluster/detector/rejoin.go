@@ -7,9 +7,9 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Backoff before an evicted node registers again. The delay doubles with each eviction that
-// follows the previous one within rejoinWindow, because every eviction of a flapping node
-// moves sessions.
+// Backoff before an evicted node registers again. The delay doubles whenever the node is
+// evicted again within rejoinWindow, because every eviction of a flapping node forces
+// sessions to move.
 const (
 	minRejoinDelay = time.Second
 	maxRejoinDelay = 5 * time.Minute
@@ -22,7 +22,7 @@ const (
 // incarnation may come from this process's own recent registration.
 const replacedAfter = 5 * time.Second
 
-// selfWatch holds watchLoop's state for this node's own record.
+// selfWatch is the state that watchLoop uses to monitor this node's own record.
 type selfWatch struct {
 	evicted  uint64    // incarnation for which OnEvicted was called
 	later    time.Time // when a later incarnation first appeared in the ring; zero if there is none
@@ -66,7 +66,7 @@ func (c *Monitor) watchReplaced(w *selfWatch, theirs, own uint64, now time.Time)
 		return
 	}
 	w.replaced = true
-	c.emit(Replaced, c.cfg.NodeID, fmt.Sprintf("the ring has incarnation %d of this node, but this process is incarnation %d: another process uses the same node ID or data directory; stop one of them", theirs, own))
+	c.emit(Replaced, c.cfg.NodeID, fmt.Sprintf("the ring has incarnation %d of this node, but this process is incarnation %d: another process uses the same node ID or data directory; stop one of the two processes", theirs, own))
 	if c.deps.OnReplaced != nil {
 		c.deps.OnReplaced(theirs)
 	}

@@ -9,16 +9,16 @@ type counters struct {
 	evictions, proposalsFailed      atomic.Uint64
 }
 
-// Stats holds the counters of a Monitor, accumulated since Open.
+// Stats contains the counters of a Monitor, accumulated since Open.
 type Stats struct {
 	HeartbeatsSent     uint64 // heartbeats sent by this node
 	HeartbeatsAcked    uint64 // heartbeats that a leader acknowledged
 	HeartbeatsReceived uint64 // heartbeats that this voter accepted from any node
 	HeartbeatsIgnored  uint64 // heartbeats that were malformed or came from another cluster, a non-member or a duplicate process
-	EchoesDropped      uint64 // round trips dropped because a heartbeat was full
+	EchoesDropped      uint64 // round-trip time samples dropped because they did not fit in a heartbeat
 	Votes              uint64 // votes cast by this voter
-	VotesRefused       uint64 // vote requests dropped because of maxVotes
-	Evictions          uint64 // nodes that this node evicted as the leader
+	VotesRefused       uint64 // vote requests dropped because maxVotes votes were already in progress
+	Evictions          uint64 // nodes that this node evicted while it was the leader
 	ProposalsFailed    uint64 // commands that failed while this node was the leader
 }
 

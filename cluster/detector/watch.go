@@ -19,7 +19,7 @@ const tick = 200 * time.Millisecond
 // proposeTimeout is the timeout for one command.
 const proposeTimeout = 3 * time.Second
 
-// role holds watchLoop's state between ticks.
+// role is the state that watchLoop retains between ticks.
 type role struct {
 	voter   bool
 	stops   []func() // functions that stop the voter's subscriptions
@@ -157,7 +157,7 @@ func (c *Monitor) proposeHealth(p Placement, e health.SetHealth) {
 	})
 }
 
-// refund gives the budget for a failed health change back to the health detector.
+// refund returns the budget spent on a failed health change to the health detector.
 func (c *Monitor) refund(e health.SetHealth) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -180,9 +180,9 @@ func (c *Monitor) proposeFrozen(p Placement, e health.SetFrozen) {
 	})
 }
 
-// proposeOne proposes a command in the background and passes the result to the done
-// callback. If another proposal is in progress, the result is errBusy. The health detector
-// then requests the change again later.
+// proposeOne proposes a command in the background and passes the result to the callback
+// named done. If another proposal is in progress, the result is errBusy, and the health
+// detector requests the change again later.
 func (c *Monitor) proposeOne(p Placement, command *clusterv1.Command, done func(failed error)) {
 	c.mu.Lock()
 	busy := c.proposing
@@ -201,8 +201,8 @@ func (c *Monitor) proposeOne(p Placement, command *clusterv1.Command, done func(
 	})
 }
 
-// propose proposes an automatic command. It returns nil if the command was applied or had
-// nothing to change.
+// propose proposes an automatic command. It returns nil if the command was applied or if no
+// change was necessary.
 func (c *Monitor) propose(p Placement, command *clusterv1.Command) error {
 	ctx, cancel := context.WithTimeout(c.ctx, proposeTimeout)
 	defer cancel()

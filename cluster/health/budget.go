@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-// Limits on how much weight health scoring may remove. The limits make load shift
-// gradually, so that there is time to see whether the other nodes can handle it. The values
-// are estimates and are not based on measurements.
+// Limits on how much weight health scoring may remove from the ring. They ensure that load
+// shifts gradually, so that there is time to see whether the other nodes can handle the
+// extra load. The values are estimates and are not based on measurements.
 const (
 	budgetWindow = time.Minute
-	budgetShare  = 0.20 // fraction of the total effective weight per budgetWindow
-	shedShare    = 3    // at most 1/shedShare of the nodes may be reduced, but one node is always allowed
+	budgetShare  = 0.20 // fraction of the total effective weight that may be removed per budgetWindow
+	shedShare    = 3    // at most 1/shedShare of the nodes (but at least one node) may have a reduced weight
 )
 
 // Candidate describes a node's current health in the ring and its target health.
@@ -46,10 +46,10 @@ type reduction struct {
 	amount uint64
 }
 
-// Plan selects the health changes to apply now. All increases are selected. Reductions are
-// then added, starting with the worst score, until they reach the rate limit or the limit
-// on the number of reduced nodes. The last node with any weight is never reduced. The
-// candidates may be in any order.
+// Plan selects the health changes to apply now. It selects all increases. It then adds
+// reductions, starting with the node that has the worst score, until it reaches the rate
+// limit or the limit on the number of nodes with a reduced weight. Plan never reduces the
+// weight of the last node that has any weight. The candidates may be in any order.
 func (b *Budget) Plan(now time.Time, candidates []Candidate) []Change {
 	b.spent = slices.DeleteFunc(b.spent, func(s reduction) bool { return now.Sub(s.at) > budgetWindow })
 	sorted := slices.SortedFunc(slices.Values(candidates), func(x, y Candidate) int {
@@ -83,7 +83,7 @@ func (b *Budget) Plan(now time.Time, candidates []Candidate) []Change {
 	return changes
 }
 
-// Refund gives back the budget that Plan spent at the given time. Call it if the planned
+// Refund restores the budget that Plan spent at the given time. Call Refund if the planned
 // changes were not applied.
 func (b *Budget) Refund(at time.Time) {
 	b.spent = slices.DeleteFunc(b.spent, func(s reduction) bool { return s.at.Equal(at) })
@@ -100,7 +100,7 @@ func (b *Budget) maxReduced(n int) int {
 
 // allowance tracks the budget during one call to Plan.
 type allowance struct {
-	limit, spent uint64 // within the current budgetWindow
+	limit, spent uint64 // weight that may be removed, and has been removed, in the current budgetWindow
 	total        uint64 // total effective weight after the reductions so far
 }
 
@@ -126,8 +126,8 @@ func (p *allowance) reduce(c Candidate) (health uint32) {
 	for health > c.Target {
 		next := health - min(stepSize, health-c.Target)
 		step := c.effective(health) - c.effective(next)
-		// The first step in a window is always allowed, because in a small cluster even a
-		// single step exceeds the budget.
+		// The first reduction in a window is always allowed, because in a small cluster
+		// even a reduction by one level exceeds the budget.
 		if p.spent > 0 && p.spent+step > p.limit {
 			break
 		}

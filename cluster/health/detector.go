@@ -20,7 +20,7 @@ const (
 	maxConfirmations = 16              // maximum number of concurrent confirmations
 )
 
-// TickInput holds the inputs to Detector.Tick.
+// TickInput contains the inputs to Detector.Tick.
 type TickInput struct {
 	VoterStatus
 	Record []*clusterv1.Node // records of all cluster members
@@ -46,8 +46,8 @@ type Detector struct {
 	leading    bool      // whether this voter was the leader at the last Tick
 }
 
-// NewDetector returns a Detector with no nodes. It requests no evictions during the first
-// SettleTime.
+// NewDetector returns a Detector that is not monitoring any nodes yet. The Detector does
+// not request evictions until SettleTime has elapsed.
 func NewDetector(now time.Time) *Detector {
 	return &Detector{members: make(map[string]*member), releases: NewReleases(now), gate: NewGate(now), policy: DefaultPolicy()}
 }
@@ -84,7 +84,7 @@ func (d *Detector) RecordHeartbeat(now time.Time, b *clusterv1.Heartbeat) bool {
 
 // isDuplicate reports whether b comes from a second process with the same ID and
 // incarnation. Each process numbers its heartbeats, so a sequence number that does not
-// increase reveals a duplicate.
+// increase indicates a duplicate process.
 func (m *member) isDuplicate(b *clusterv1.Heartbeat) bool {
 	return m.beat != nil && b.GetIncarnation() == m.beat.GetIncarnation() && b.GetSeq() <= m.beat.GetSeq()
 }
@@ -131,7 +131,7 @@ func (d *Detector) RecordProbe(now time.Time, p Probe) {
 		m.probing = false
 	}
 	if p.Refused && m.suspicion.Missed(now, d.policy.Heartbeat) > 0 {
-		d.markSuspect(now, m, "the peer port refuses connections and a heartbeat is late")
+		d.markSuspect(now, m, "the node's cluster port (cluster.listen) refuses connections, so its process has probably stopped")
 	}
 }
 
@@ -144,8 +144,8 @@ func (d *Detector) RecordProbe(now time.Time, p Probe) {
 // trigger a freeze:
 //
 //   - Nodes whose heartbeats have only just stopped. Nodes that fail together become
-//     suspect up to one heartbeat interval apart, and the first of them must not be treated
-//     as an isolated failure.
+//     suspect up to one heartbeat interval apart, and the first node to become suspect must
+//     not be treated as an isolated failure.
 //   - Nodes that may have been evicted just before this voter started monitoring.
 func (d *Detector) MayEvict(now time.Time, node string, incarnation uint64) bool {
 	m := d.members[node]
@@ -165,9 +165,9 @@ func (d *Detector) MayEvict(now time.Time, node string, incarnation uint64) bool
 }
 
 // mayHaveBeenEvicted reports whether a node may have been evicted without this voter
-// noticing. That is possible if the node registered again within the last FreezeWindow,
-// before this voter had settled (see SettleTime). The node's record does not show whether
-// an eviction preceded that registration.
+// noticing. That is possible if the node registered again within the last FreezeWindow, but
+// before this voter had been monitoring for SettleTime. The node's record does not show
+// whether an eviction preceded that registration.
 func (d *Detector) mayHaveBeenEvicted(now time.Time, r *clusterv1.Node) bool {
 	since := time.UnixMilli(r.GetStateSinceMs())
 	return r.GetIncarnation() > 1 && now.Sub(since) < FreezeWindow && since.Before(d.gate.lastDisturbed.Add(SettleTime))
@@ -188,8 +188,7 @@ func (d *Detector) RecordOutcome(now time.Time, node string, incarnation uint64,
 }
 
 // Tick advances the detector and returns the effects that the caller must execute. It must
-// be called several times per second. It returns no effects unless this voter is the
-// leader.
+// be called several times per second. It returns effects only if this voter is the leader.
 func (d *Detector) Tick(now time.Time, s TickInput) []Effect {
 	d.policy = s.Policy
 	d.syncMembers(now, s.Record)
@@ -290,8 +289,8 @@ func (d *Detector) leaderEffects(now time.Time, s TickInput) []Effect {
 }
 
 // tooManySuspects reports whether more nodes are suspected of failure than may be evicted.
-// The nodes in the maybe list count as suspected. Nodes whose failure an operator has
-// acknowledged do not count (see isAcknowledged).
+// The nodes listed in the parameter named maybe are counted as suspected. Nodes whose
+// failure an operator has acknowledged are not counted (see isAcknowledged).
 func (d *Detector) tooManySuspects(maybe []string) (why string, yes bool) {
 	suspects := maybe
 	for id, m := range d.members {
@@ -307,14 +306,14 @@ func (d *Detector) tooManySuspects(maybe []string) (why string, yes bool) {
 
 // isAcknowledged reports whether an operator has acknowledged the failure of m. It returns
 // true if the ring was still frozen after m had been suspect for FreezeWindow. The leader
-// never unfreezes the ring while any node is suspect. So if the ring is no longer frozen,
-// an operator must have unfrozen it to let the failed nodes be evicted.
+// never unfreezes the ring while any node is suspect, so if the ring is no longer frozen,
+// an operator must have unfrozen it to allow the failed nodes to be evicted.
 func (d *Detector) isAcknowledged(m *member) bool {
 	return d.lastFrozen.Sub(m.suspectAt) > FreezeWindow
 }
 
-// unfreezeIfStable lifts an automatic freeze once no node is suspect and there has been no
-// new suspicion for FreezeWindow.
+// unfreezeIfStable lifts an automatic freeze once no node is suspect and no node has become
+// suspect within the last FreezeWindow.
 func (d *Detector) unfreezeIfStable(now time.Time, s TickInput) []Effect {
 	if !strings.HasPrefix(s.Frozen, AutoReason) || !d.verdict.Evict || !d.verdict.Calm {
 		return nil
@@ -400,11 +399,12 @@ func (d *Detector) planHealthChanges(now time.Time) []Effect {
 	return []Effect{set}
 }
 
-// Refund gives back the budget that was spent on e. Call it if e could not be applied.
+// Refund restores the budget that was spent on e. Call Refund if e could not be applied.
 func (d *Detector) Refund(e SetHealth) { d.budget.Refund(e.At) }
 
-// HasFreshHeartbeat reports whether a node has sent a heartbeat and has not missed one
-// since. Only the given incarnation and later incarnations count.
+// HasFreshHeartbeat reports whether a node has sent a heartbeat and has not missed any
+// heartbeats since. Heartbeats from incarnations earlier than the given incarnation are
+// ignored.
 func (d *Detector) HasFreshHeartbeat(now time.Time, node string, incarnation uint64) bool {
 	m := d.members[node]
 	return m != nil && m.beat != nil && m.beat.GetIncarnation() >= incarnation && m.suspicion.Missed(now, d.policy.Heartbeat) < 1

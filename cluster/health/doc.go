@@ -1,46 +1,49 @@
 // Package health evaluates nodes based on the heartbeats and probes that the Raft voters
 // observe. It makes two kinds of decisions. Health scoring gradually and reversibly reduces
-// the weight of an unhealthy node. Failure detection quickly marks a silent node as
+// the weight of an unhealthy node. Failure detection quickly marks an unresponsive node as
 // suspect, so that the voters can confirm the failure and evict the node.
 //
 // # Terms
 //
-//   - Raw score: a node's health at one instant, from 0 to 1. The node's score is
-//     the moving average of its raw scores.
+//   - Raw score: a node's health at one instant, from 0 to 1. The node's score is the
+//     moving average of its raw scores.
 //   - Level: the health value stored in the placement ring, which is 0, 250, 500, 750 or
 //     1000 permille.
 //   - Deadband: the margin by which a score must cross the boundary between two levels
 //     before the level changes.
-//   - Dwell time: the minimum time at a level before the level can rise. This time
-//     doubles if the level flaps.
+//   - Dwell time: the minimum time that a node must spend at a level before the level can
+//     rise. This time doubles if the level flaps.
 //   - Suspect: a node that has missed heartbeats and may have failed.
-//   - Disturbance: a period in which this voter was paused or disconnected from NATS, and
-//     so could not receive heartbeats.
-//   - Window: 20 seconds of round-trip times, in four steps of 5 seconds. The jitter
-//     detector compares each window with a baseline that it learns from normal windows.
+//   - Disturbance: a period in which this voter was paused or disconnected from NATS and
+//     therefore could not receive heartbeats.
+//   - Window: the round-trip times measured over 20 seconds, in four steps of 5 seconds.
+//     The jitter detector compares each window with a baseline that it learns from normal
+//     windows.
 //   - Cap: the highest health that the jitter detector allows for a node.
-//   - Retry: raising a cap without new evidence, so that the node gets clients and can be
-//     measured again.
+//   - Retry: raising a cap without new evidence, so that the node receives clients and can
+//     be measured again.
 //   - Release: the hawser version that a node runs, or a release name set by the operator.
-//   - Outlier: a round trip that is slow enough to make a window abnormal if it recurs.
+//   - Outlier: a round-trip time that is long enough to make a window abnormal if it
+//     recurs.
 //
 // # Structure
 //
-// Score, Steps, Suspicion, Gate, Jitter, Releases and Budget each implement one rule.
-// Detector combines them. It receives heartbeats, probe results and vote results, and its
-// Tick method returns effects for the caller to execute. Echoes runs on every node and
-// controls how often that node measures its round-trip time through NATS.
+// Score, Steps, Suspicion, Gate, Jitter, Releases and Budget each implement one rule, and
+// Detector combines these rules. A Detector receives heartbeats, probe results and vote
+// results, and its Tick method returns effects for the caller to execute. Echoes runs on
+// every node and controls how often that node measures its round-trip time through NATS.
 //
 // # Safety rules
 //
-// This package never evicts a node. It requests a confirmation, and cluster/detector
-// collects the votes. No confirmation is requested while the voter's own problems could
-// explain the missing heartbeats (see Gate). Health scoring reduces the weight of at most a
-// third of the nodes, and never affects the last node that accepts sessions.
+// This package does not evict nodes itself. It only requests confirmation of a failure, and
+// cluster/detector collects the votes. It does not request confirmation while the voter's
+// own problems could explain the missing heartbeats (see Gate). Health scoring reduces the
+// weight of at most a third of the nodes, and it never affects the last node that accepts
+// sessions.
 //
 // # Concurrency
 //
-// The package has no goroutines, locks, randomness or I/O. The caller passes in the current
-// time, which must never decrease. A Detector is not safe for concurrent use, so
+// The package does not use goroutines, locks, randomness or I/O. The caller passes in the
+// current time, which must never decrease. A Detector is not safe for concurrent use, so
 // cluster/detector guards it with a mutex.
 package health

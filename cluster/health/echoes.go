@@ -16,32 +16,34 @@ const (
 	// usualShare is the weight of one sample in the moving average of round-trip times. The
 	// average adapts over minutes, so a short burst barely changes it.
 	usualShare = 1.0 / 4096
-	// lateShare is the factor that converts a timer's delay into the expected round-trip
-	// delay. It is above 1 because an echo has to wait for a CPU more than once.
+	// lateShare is the factor that converts a timer's delay into the expected delay of an
+	// echo's round trip. It is greater than 1 because an echo has to wait for a CPU more
+	// than once.
 	lateShare = 2
 )
 
 // Echoes controls how often a node measures its round-trip time through NATS. It also
-// prepares the samples for the node's heartbeats. While latency is normal, the node
-// measures rarely and reports each measurement several times, so every window has the same
-// number of samples. After an outlier, the node measures at the full rate for a while.
+// prepares the samples for the node's heartbeats. While latency is normal, the node takes
+// measurements infrequently and reports each measurement several times, so that every
+// window contains the same number of samples. After an outlier, the node measures at the
+// full rate for a while.
 //
 // CPU load delays echoes even on a healthy node, and it delays timers by a similar amount.
-// Echoes therefore subtracts the largest timer delay from the longest round trip, the
-// second largest from the second longest, and so on. Normal round trips are not adjusted.
-// If they were, a node with a long network path would appear to get worse when its load
-// drops.
+// Echoes therefore subtracts the largest timer delay from the longest round-trip time, the
+// second largest delay from the second longest time, and so on. Normal round-trip times are
+// not adjusted. If they were, a node with a long network path would appear to get worse
+// when its load drops.
 type Echoes struct {
 	every       time.Duration
 	trips       []uint32 // round-trip times not yet reported, in microseconds
 	late        []uint32 // delays of the echo timer in the last window, in microseconds
 	average     float64  // average round-trip time in seconds; 0 before the first sample
-	count       int      // number of round trips measured
+	count       int      // number of round-trip times measured
 	lastOutlier time.Time
 }
 
-// NewEchoes returns a new Echoes. The every parameter is the interval between measurements
-// at the full sampling rate.
+// NewEchoes returns a new Echoes. The parameter named every is the interval between
+// measurements at the full sampling rate.
 func NewEchoes(every time.Duration) Echoes { return Echoes{every: every} }
 
 // NextDelay returns the time to wait before sending the next echo.
@@ -67,7 +69,7 @@ func (e *Echoes) RecordLateness(now time.Time, by time.Duration) {
 // Add records a round-trip time. It returns true if the sample is an outlier that switches
 // sampling to the full rate. The caller should then send the next echo immediately.
 func (e *Echoes) Add(now time.Time, trip time.Duration) (alarm bool) {
-	// Round trips below this limit cannot make a window abnormal (see Jitter).
+	// Round-trip times below this limit cannot make a window abnormal (see Jitter).
 	if limit := jitterTrip * (e.average + jitterFloor.Seconds()); e.count > 0 && (trip-e.maxLocalDelay()).Seconds() >= limit {
 		alarm = e.weight(now) > 1
 		e.lastOutlier = now
@@ -77,8 +79,8 @@ func (e *Echoes) Add(now time.Time, trip time.Duration) (alarm bool) {
 	return alarm
 }
 
-// updateAverage adds a round trip to the moving average. Slow round trips are clamped to
-// normalLimit.
+// updateAverage adds a round-trip time to the moving average. Long round-trip times are
+// clamped to normalLimit.
 func (e *Echoes) updateAverage(trip time.Duration, weight float64) {
 	seconds := trip.Seconds()
 	if e.count++; e.count > 1 {
@@ -87,9 +89,9 @@ func (e *Echoes) updateAverage(trip time.Duration, weight float64) {
 	e.average += (seconds - e.average) * max(usualShare*weight, 1/float64(e.count))
 }
 
-// normalLimit returns the longest round trip that counts as normal, in seconds. It is lower
-// than the outlier limit in Add, because the jitter detector computes its own threshold
-// slightly differently.
+// normalLimit returns the longest round-trip time that is considered normal, in seconds. It
+// is lower than the outlier limit in Add, because the jitter detector computes its own
+// threshold slightly differently.
 func (e *Echoes) normalLimit() float64 { return jitterTrip*e.average + jitterFloor.Seconds() }
 
 // maxLocalDelay returns the largest delay that CPU load on this node could have added to a

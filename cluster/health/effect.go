@@ -39,7 +39,7 @@ type SetFrozen struct {
 	Reason string
 }
 
-// Notice is an event to report to operators. It requires no other action.
+// Notice is an event to report to operators. It does not require any other action.
 type Notice struct {
 	Kind NoticeKind
 	Node string
@@ -60,8 +60,8 @@ const (
 	Suspected NoticeKind = "suspect"   // a node became suspect
 	Refuted   NoticeKind = "refuted"   // a suspected node responded to probes or resumed its heartbeats
 	Duplicate NoticeKind = "duplicate" // two processes use the same node ID
-	Jitters   NoticeKind = "jitter"    // a release increases the round-trip times of clients
-	Steady    NoticeKind = "steady"    // a release is no longer slower, or can no longer be compared
+	Jitters   NoticeKind = "jitter"    // a release is increasing the round-trip times of clients
+	Steady    NoticeKind = "steady"    // a release is no longer slower than the others, or can no longer be compared
 )
 
 // Outcome is the result of the vote that a Confirm effect requested.
@@ -72,8 +72,8 @@ const (
 	// Inconclusive means that too few voters responded or that the leader changed. The vote
 	// will be retried.
 	Inconclusive Outcome = iota
-	// Alive means that at least one voter can reach the node and no majority supports
-	// evicting the node.
+	// Alive indicates that at least one voter can reach the node and that there is no
+	// majority for evicting it.
 	Alive
 	// Dead means that the node was evicted because a majority of voters cannot reach it.
 	Dead

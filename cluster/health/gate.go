@@ -13,19 +13,21 @@ const (
 	// live node.
 	SettleTime = 5 * time.Second
 	// electionTime is how long a new leader waits for the previous leader's last decision
-	// to arrive. A short wait is enough, because voters already monitor the nodes before an
-	// election. The wait must be short so that a failed leader, like any other node, is
-	// evicted within 5 seconds.
+	// to arrive. A short wait is enough, because voters are already monitoring the nodes
+	// before an election. The wait must be short so that a failed leader, like any other
+	// node, is evicted within 5 seconds.
 	electionTime = 500 * time.Millisecond
 	// FreezeWindow is the period within which failures of several nodes count as one
 	// incident.
 	FreezeWindow = 30 * time.Second
-	// freezeLeast is the largest number of suspected nodes that never triggers a freeze. It
-	// is needed because in a small cluster, one or two nodes are already more than a third.
+	// freezeLeast is the largest number of suspected nodes that never triggers a freeze.
+	// This minimum is needed because in a small cluster, one or two nodes already make up
+	// more than a third of the cluster.
 	freezeLeast = 2
-	// pauseLimit is the longest normal gap between two steps. A longer gap means that this
-	// voter was paused, for example by SIGSTOP, a frozen VM or CPU starvation. The idea of
-	// checking the local node first comes from Lifeguard (arXiv:1707.00788).
+	// pauseLimit is the longest normal gap between two calls to Step. A longer gap
+	// indicates that this voter was paused, for example by SIGSTOP, a frozen VM or CPU
+	// starvation. The idea of checking the local node first comes from Lifeguard
+	// (arXiv:1707.00788).
 	pauseLimit = time.Second
 )
 
@@ -39,9 +41,9 @@ type VoterStatus struct {
 
 // Verdict describes which actions a Gate currently allows.
 type Verdict struct {
-	Disturbed bool   // this voter may have missed heartbeats, so their absence must be ignored
+	Disturbed bool   // this voter may have missed heartbeats, so missing heartbeats must be ignored
 	Evict     bool   // suspected nodes may be voted on and evicted
-	Calm      bool   // there has been no new suspicion for FreezeWindow
+	Calm      bool   // no node has become suspect within the last FreezeWindow
 	Why       string // the reason why Evict is false
 }
 
@@ -90,7 +92,7 @@ func (g *Gate) Step(now time.Time, v VoterStatus) Verdict {
 func (g *Gate) blockedReason(now time.Time, v VoterStatus) string {
 	switch {
 	case !v.Connected:
-		return "this voter has no NATS connection"
+		return "this voter is not connected to NATS"
 	case now.Sub(g.lastDisturbed) < SettleTime:
 		return fmt.Sprintf("this voter has been monitoring without interruption for only %s (%s required)",
 			now.Sub(g.lastDisturbed).Round(100*time.Millisecond), SettleTime)
@@ -105,13 +107,13 @@ func (g *Gate) blockedReason(now time.Time, v VoterStatus) string {
 // FreezeWindow. The result is true if the count is greater than two and exceeds the given
 // share of all nodes.
 //
-// The watched parameter is the number of monitored nodes, including suspected nodes. The
-// isWatched function reports whether a node is included in that number.
+// The parameter named watched is the number of monitored nodes, including suspected nodes.
+// The isWatched function reports whether a node is included in that number.
 func (g *Gate) TooMany(share float64, suspects []string, watched int, isWatched func(node string) bool) (why string, yes bool) {
 	all, n := watched, len(suspects)
 	for _, r := range g.events {
 		if !isWatched(r.node) {
-			all++ // the node has been evicted, so watched does not include it
+			all++ // the node has been evicted, so it is not counted among the monitored nodes
 		}
 		if !slices.Contains(suspects, r.node) {
 			n++

@@ -7,9 +7,9 @@ import (
 	"hawser/proto/latency"
 )
 
-// Parameters of the jitter detector. In this package's simulations, a factor of 1.8 and at
-// least 500 samples per window produce no false alerts in a simulated day. A real latency
-// increase is detected in 10 to 15 seconds.
+// Parameters of the jitter detector. In this package's simulations, a factor of 1.8 with at
+// least 500 samples per window does not produce any false alerts in a simulated day. A real
+// latency increase is detected within 10 to 15 seconds.
 const (
 	jitterStep     = 5 * time.Second
 	jitterSteps    = 4   // steps per 20-second window
@@ -22,10 +22,10 @@ const (
 	jitterWindows  = 2   // consecutive windows required to change the cap
 	jitterHalf     = 500
 	jitterForget   = 10 * time.Minute // after this long, abnormal latency becomes the new baseline
-	jitterGapSteps = jitterSteps + 1  // advancing this many steps clears the window
+	jitterGapSteps = jitterSteps + 1  // after a gap of this many steps, the window is empty
 )
 
-// JitterReading holds the jitter detector's measurements for the most recent window that
+// JitterReading contains the jitter detector's measurements for the most recent window that
 // had enough samples.
 type JitterReading struct {
 	P99       time.Duration
@@ -34,10 +34,10 @@ type JitterReading struct {
 	Abnormal  bool
 }
 
-// Jitter detects latency increases in one node's round trips through NATS. The node
-// measures the round trips with its own clock, so a slow voter cannot distort them.
+// Jitter detects increases in one node's round-trip times through NATS. The node measures
+// these times with its own clock, so a slow voter cannot distort them.
 type Jitter struct {
-	steps [jitterSteps]latency.Histogram // circular buffer; steps[now] is being filled
+	steps [jitterSteps]latency.Histogram // circular buffer of histograms, one per step; the field named now indexes the current step
 	now   int
 	since time.Time // start of the current step
 
@@ -110,8 +110,8 @@ func (j *Jitter) evaluateWindow(now time.Time) {
 		j.reading.Abnormal = false
 		j.baseline.learn(p99)
 		j.penalty.recordNormal()
-	// A single stall of a third of a second affects over 1% of the samples in four
-	// consecutive windows. To ignore such stalls, count a window as abnormal only if its
+	// A single stall of a third of a second affects more than 1% of the samples in four
+	// consecutive windows. To ignore such stalls, treat a window as abnormal only if its
 	// newest step is abnormal too.
 	case newest.Total() >= jitterNewest && newest.Quantile(0.99) >= limit:
 		j.reading.Abnormal = true
@@ -132,7 +132,7 @@ func (j *Jitter) recordAbnormal(now time.Time) {
 	}
 }
 
-// baseline holds the values of one quantile in the most recent normal, non-overlapping
+// baseline stores the values of one quantile from the most recent normal, non-overlapping
 // windows.
 type baseline struct {
 	values   [baselineSize]time.Duration // circular buffer

@@ -2,9 +2,9 @@ package health
 
 import "time"
 
-// A node with no weight gets no clients, so it may never produce the samples that would end
-// its penalty. A penalty therefore expires after a pause, which is a period in which no
-// window has enough samples.
+// A node whose weight is 0 does not receive clients, so it may never produce the samples
+// that would end its penalty. A penalty therefore expires after a pause, which is a period
+// in which no window has enough samples.
 const (
 	minRetryPause = time.Minute
 	maxRetryPause = 30 * time.Minute
@@ -14,16 +14,16 @@ const (
 )
 
 // jitterPenalty limits the weight of a node that shows jitter. Two consecutive abnormal
-// windows remove half of the full weight. Two consecutive normal windows restore half. Half
-// is also restored after a period without enough samples.
+// windows remove half of the node's full weight, and two consecutive normal windows restore
+// the same amount. That amount is also restored after a period without enough samples.
 type jitterPenalty struct {
 	abnormal, clean int    // counts of consecutive windows
-	cap             uint32 // 1000, 500 or 0
+	cap             uint32 // highest health allowed for the node: 1000, 500 or 0
 
 	pause   time.Duration // time without enough samples before half of the weight is restored
 	idle    time.Duration // time since the last evaluated window or retry
 	full    time.Duration // time since the cap was last below Full
-	retried bool          // the cap was last changed by a retry, which raises it without new evidence
+	retried bool          // the last change raised the cap without new evidence, to measure the node again
 }
 
 func newJitterPenalty() jitterPenalty { return jitterPenalty{cap: Full, pause: minRetryPause} }

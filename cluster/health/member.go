@@ -7,18 +7,18 @@ import (
 )
 
 // If a suspected node responds to the voters' probes, it cannot become suspect again until
-// a backoff period has passed. The period doubles with each refuted suspicion and is reset
-// by a heartbeat. This is similar to the local health multiplier in Lifeguard
-// (arXiv:1707.00788).
+// a backoff period has passed. The period doubles each time a suspicion turns out to be
+// wrong, and a heartbeat resets it. This is similar to the local health multiplier in
+// Lifeguard (arXiv:1707.00788).
 const (
 	minSuspectBackoff = 2 * time.Second
 	maxSuspectBackoff = 10 * time.Second
 )
 
 const (
-	sightingLife      = 3 * time.Second // how long a probe result is used
+	sightingLife      = 3 * time.Second // how long a probe result remains valid
 	confirmRetryDelay = time.Second     // delay before an inconclusive vote is retried
-	duplicateInterval = time.Minute     // minimum interval between duplicate notices for a node
+	duplicateInterval = time.Minute     // minimum interval between notices that two processes use the same node ID
 )
 
 // member holds the detector's state for a node that is joining, active or draining.
@@ -35,16 +35,16 @@ type member struct {
 	suspectAt    time.Time
 	confirming   bool      // a Confirm is in progress
 	nextConfirm  time.Time // earliest time of the next Confirm
-	refutations  int       // refuted suspicions since the last heartbeat
+	refutations  int       // number of suspicions that proved wrong since the last heartbeat
 	backoffUntil time.Time // the node cannot become suspect before this time
 	probing      bool      // a ProbeRequest is in progress
 
-	duplicate time.Time // time of the last duplicate notice
+	duplicate time.Time // time of the last notice that two processes use this node ID
 
 	health    uint32 // health in the ring at the last Tick
 	starting  bool   // the node registered recently and is not ready yet
 	cause     string // cause of the most recent low raw score
-	unhealthy bool   // the cause is still present
+	unhealthy bool   // the cause of the low score is still present
 }
 
 // sighting is the result of an observer's most recent probe.
@@ -88,8 +88,8 @@ func (m *member) observe(now time.Time, p Policy) Observation {
 	return o
 }
 
-// countSightings returns how many nodes recently probed m and how many of them reached it.
-// Expired probe results are discarded.
+// countSightings returns how many nodes recently probed m and how many of those probes
+// succeeded. Expired probe results are discarded.
 func (m *member) countSightings(now time.Time) (observers, reached int) {
 	for by, s := range m.seen {
 		switch {
@@ -105,7 +105,7 @@ func (m *member) countSightings(now time.Time) (observers, reached int) {
 }
 
 // markSuspect marks the node as suspect. It returns false if the node is already suspect or
-// is in the backoff period after a refuted suspicion.
+// is in the backoff period that follows a mistaken suspicion.
 func (m *member) markSuspect(now time.Time, why string) bool {
 	if m.suspect != "" || now.Before(m.backoffUntil) {
 		return false

@@ -8,13 +8,13 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// startWindow is how recently a node must have registered to count as starting.
+// startWindow is how long after its registration a node is considered to be starting.
 const startWindow = 30 * time.Second
 
 // updateRecord stores the node's current record and adopts any health increase in that
 // record. A voter that starts while a node is penalized begins with the node's reduced
-// level. If the voter ignored the leader's later increases, it would penalize the healthy
-// node again on becoming the leader.
+// level. If that voter ignored later increases by the leader, it would penalize the healthy
+// node again when it became the leader itself.
 func (m *member) updateRecord(now time.Time, record *clusterv1.Node) {
 	if health := record.GetHealthPermille(); health > m.health {
 		m.steps = m.steps.raiseTo(now, health)
@@ -23,9 +23,9 @@ func (m *member) updateRecord(now time.Time, record *clusterv1.Node) {
 }
 
 // discardUnappliedPenalty is called when this voter becomes the leader. It raises the
-// node's level and score to match the health in the ring. The previous leader did not apply
-// the lower level, so the cause may have been this voter's own network link. If the fault
-// is real, the level falls again within seconds.
+// node's level and score to match the health in the ring. Because the previous leader did
+// not apply the lower level, the low score may have been caused by this voter's own network
+// link. If the fault is real, the level falls again within seconds.
 func (m *member) discardUnappliedPenalty(now time.Time) {
 	if m.steps.Level() < m.health {
 		m.steps = m.steps.raiseTo(now, m.health)
@@ -72,8 +72,8 @@ func (d *Detector) targetHealth(m *member) (health uint32, cause string) {
 }
 
 // explainPenalty returns the reason why a node's weight is reduced, or "" if the node has
-// its full weight. The text contains no running counters, so it changes rarely and callers
-// can print every change.
+// its full weight. The text does not include running counters, so it rarely changes and
+// callers can print every change.
 func (d *Detector) explainPenalty(m *member) string {
 	have := m.record.GetHealthPermille()
 	want, cause := d.targetHealth(m)

@@ -6,8 +6,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Policy holds the settings of a Detector. PolicyOf derives it from the cluster state, so
-// all voters use the same settings.
+// Policy contains the settings of a Detector. PolicyOf derives the Policy from the cluster
+// state, so all voters use the same settings.
 type Policy struct {
 	// SuspectAfter is the number of consecutive missed heartbeats after which a node
 	// becomes suspect. A lower value detects failures sooner but causes more false
@@ -54,8 +54,8 @@ func DefaultPolicy() Policy {
 }
 
 // PolicyOf converts the health policy in the cluster state to a Policy. If h is nil, it
-// returns the default policy. Numeric fields that are 0 get their default values. The
-// deadband is capped at 0.12.
+// returns the default policy. Numeric fields that are 0 are set to their default values.
+// The deadband is capped at 0.12.
 func PolicyOf(h *clusterv1.HealthPolicy) Policy {
 	p := DefaultPolicy()
 	if h == nil {

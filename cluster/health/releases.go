@@ -14,24 +14,26 @@ import (
 // Parameters for comparing releases. The comparison shares its windows and factors with the
 // jitter detector.
 const (
-	// commonShare determines which client groups are compared. A group is excluded if the
-	// release under test has more than commonShare times as many samples for the group as
-	// the other releases have. Otherwise the few samples from the other releases would get
-	// too much weight.
+	// commonShare determines which client groups are compared. A group is excluded if its
+	// number of samples from the release under test is more than commonShare times its
+	// number of samples from the other releases. Otherwise, the few samples from the other
+	// releases would carry too much weight.
 	commonShare = 10
 	// slowLeast is the minimum number of slow samples that is needed to penalize a release.
-	// A few slow clients can end up on the same node by chance.
+	// The minimum exists because a few slow clients can end up on the same node by chance.
 	slowLeast = 10
 	// nodeSamples is the minimum number of samples in a window for a node to be evaluated.
 	nodeSamples = jitterNewest
-	// A node is in a connection burst if it opens more than burstLeast connections within
-	// one step, and they make up more than 1/burstShare of all its connections.
+	// A node is experiencing a connection burst if it opens more than burstLeast
+	// connections within one step and those connections make up more than 1/burstShare of
+	// its total.
 	burstShare, burstLeast = 20, 10
-	// runnerLife is how long a node still counts as running after its last report.
+	// runnerLife is how long after its last report a node is still considered to be
+	// running.
 	runnerLife = time.Minute
-	// maxReports limits the reports per node, and maxCompared limits the client groups.
-	// Both bound memory use. The oldest reports are dropped first. Client groups beyond the
-	// limit are not compared.
+	// maxReports limits the number of reports per node, and maxCompared limits the number
+	// of client groups. Both limits exist to bound memory use. The oldest reports are
+	// dropped first. Client groups beyond the limit are not compared.
 	maxReports, maxCompared = 64, 1024
 	// maxNamed is the maximum number of node IDs listed in a message.
 	maxNamed = 5
@@ -44,7 +46,8 @@ var quantiles = [...]float64{0.99, median}
 
 const median = 0.5
 
-// sample holds the round-trip times of the last window and of its newest step.
+// sample contains the round-trip times from the last window and from that window's newest
+// step.
 type sample struct{ all, newest latency.Sum }
 
 // add adds the histogram counts from a report of the given age.
@@ -56,8 +59,8 @@ func (s *sample) add(age time.Duration, counts []uint32) {
 }
 
 // quantile returns a quantile of the window. The median is computed from the newest step
-// alone, because a median needs few samples. The median of the whole window would take half
-// a window to react.
+// alone, because it requires only a few samples. A median over the whole window would take
+// half a window to reflect a change.
 func (s *sample) quantile(share float64) time.Duration {
 	if share == median {
 		return s.newest.Quantile(share)
@@ -74,14 +77,14 @@ type Releases struct {
 	penalties map[string]*releasePenalty // by release
 }
 
-// releaseNode holds the client latency data of one node. Its baselines survive a restart,
-// because the node mostly gets the same clients again.
+// releaseNode stores the client latency data of one node. Its baselines are retained when
+// the node restarts, because mostly the same clients reconnect to the node.
 type releaseNode struct {
 	release       string
 	stateSince    int64 // when the node entered its current ring state, in Unix milliseconds
 	reports       []report
 	baselines     [len(quantiles)]baseline
-	abnormalSteps [len(quantiles)]int // consecutive steps far above the baseline
+	abnormalSteps [len(quantiles)]int // number of consecutive steps with latency far above the baseline
 	sample        sample
 }
 
@@ -89,7 +92,7 @@ type releaseNode struct {
 type report struct {
 	at     time.Time
 	opened uint32
-	busy   bool // taken during a connection burst, and therefore ignored
+	busy   bool // the report was made during a connection burst and is therefore ignored
 	trips  []*clusterv1.RoundTrips
 }
 
@@ -100,7 +103,7 @@ type releasePenalty struct {
 	why          string
 }
 
-// NewReleases returns a Releases with no nodes.
+// NewReleases returns a Releases that does not track any nodes yet.
 func NewReleases(now time.Time) *Releases {
 	return &Releases{since: now, nodes: map[string]*releaseNode{}, penalties: map[string]*releasePenalty{}}
 }
@@ -128,8 +131,9 @@ func (r *Releases) Add(now time.Time, record *clusterv1.Node, b *clusterv1.Heart
 	n.markBurst(now, b.GetConnections())
 }
 
-// markBurst excludes the reports of the last step if many clients connected during that
-// step. The clients' handshakes keep the CPUs busy regardless of the release.
+// markBurst excludes the reports from the last step if many clients connected during that
+// step. The clients' handshakes keep the CPUs busy regardless of which release the node
+// runs.
 func (n *releaseNode) markBurst(now time.Time, connections uint32) {
 	from, opened := len(n.reports), uint32(0)
 	for from > 0 && now.Sub(n.reports[from-1].at) < jitterStep {
@@ -144,8 +148,8 @@ func (n *releaseNode) markBurst(now time.Time, connections uint32) {
 	}
 }
 
-// Cap returns the highest health that a node's release allows the node to have: 1000, 500
-// or 0.
+// Cap returns the highest health that a node may have, given the release that it runs:
+// 1000, 500 or 0.
 func (r *Releases) Cap(node string) uint32 {
 	if n := r.nodes[node]; n != nil && r.penalties[n.release] != nil {
 		return r.penalties[n.release].penalty.cap
@@ -199,7 +203,7 @@ func (r *Releases) Step(now time.Time) (news []Notice) {
 		case before == Full && t.penalty.cap < Full:
 			news = append(news, Notice{Jitters, "", t.why})
 		case before < Full && t.penalty.cap == Full && !known:
-			news = append(news, Notice{Steady, "", fmt.Sprintf("release %s has too few clients to be compared: its nodes get their full weight back and are measured again", name)})
+			news = append(news, Notice{Steady, "", fmt.Sprintf("release %s has too few clients to be compared with other releases; its nodes are restored to full weight so that they can be measured again", name)})
 		case before < Full && t.penalty.cap == Full:
 			news = append(news, Notice{Steady, "", fmt.Sprintf("release %s has recovered: its client round-trip times match those of other releases again", name)})
 		}
@@ -209,7 +213,7 @@ func (r *Releases) Step(now time.Time) (news []Notice) {
 			continue
 		}
 		if r.penalties[name].penalty.cap < Full {
-			news = append(news, Notice{Steady, "", fmt.Sprintf("release %s now runs on all nodes or on none, so it is no longer compared with other releases", name)})
+			news = append(news, Notice{Steady, "", fmt.Sprintf("release %s now runs either on all nodes or on none, so it is no longer compared with other releases", name)})
 		}
 		delete(r.penalties, name)
 	}
@@ -218,8 +222,8 @@ func (r *Releases) Step(now time.Time) (news []Notice) {
 }
 
 // runningReleases returns the sorted releases of the nodes that reported recently, or nil
-// if there are fewer than two. It also discards old reports and nodes that have stopped
-// reporting.
+// if there are fewer than two releases. It also discards old reports and nodes that have
+// stopped reporting.
 func (r *Releases) runningReleases(now time.Time) (all []string) {
 	for id, n := range r.nodes {
 		silent := now.Sub(n.reports[len(n.reports)-1].at)
@@ -261,8 +265,8 @@ func (r *Releases) newestRelease(running []string) (name string) {
 // groupKey identifies the clients of one tenant and network on one release.
 type groupKey struct{ release, tenant, network string }
 
-// groups holds the samples of all client groups. It preserves insertion order, because the
-// result of a floating-point sum depends on the order.
+// groups stores the samples of all client groups. It preserves insertion order, because the
+// result of a floating-point sum depends on the order of the terms.
 type groups struct {
 	of    map[groupKey]*sample
 	order []groupKey
@@ -305,8 +309,8 @@ func (r *Releases) aggregate(now time.Time, byGroup bool) *groups {
 	return all
 }
 
-// compare returns a description of how the named release slows down clients, or "" if it
-// does not slow them down. The known result is false if there are too few samples to
+// compare returns a description of how the given release slows down clients, or "" if it
+// does not slow them down. The result named known is false if there are too few samples to
 // decide.
 func (r *Releases) compare(name string, running []string, all *groups, youngest bool) (why string, known bool) {
 	its, others, samples := new(sample), new(latency.Sum), 0.0
@@ -349,10 +353,10 @@ func (r *Releases) compare(name string, running []string, all *groups, youngest 
 	return "", true
 }
 
-// slowNodes lists the nodes of a release that are slower than both the limit and their own
-// baseline. It returns "" unless most of the release's nodes are slow, because otherwise
-// the release is not the cause. A node without a baseline counts as slow only if it runs
-// the newest release.
+// slowNodes lists the nodes of a release whose round-trip times exceed both the given limit
+// and the node's own baseline. It returns "" unless most of the release's nodes are slow,
+// because otherwise the release is not the cause. A node without a baseline is considered
+// slow only if it runs the newest release.
 func (r *Releases) slowNodes(name string, share int, limit time.Duration, youngest bool) string {
 	var slow []string
 	judged := 0

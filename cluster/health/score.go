@@ -7,12 +7,12 @@ import (
 
 // Smoothing is the time constant of a Score. After this time, a Score reflects 63% of a
 // change. With a value of 10 seconds, a broken node loses half of its weight within 10
-// seconds and three quarters within 14 seconds. Occasional lost probes are smoothed out.
-// See the table in cluster/DESIGN.md.
+// seconds and three quarters within 14 seconds, while occasional lost probes are smoothed
+// out. See the table in cluster/DESIGN.md.
 const Smoothing = 10 * time.Second
 
 // Thresholds at which scheduling delay reduces the score. A delay of 50 ms indicates a busy
-// node. At 500 ms, the node is close to missing its clients' pings.
+// node. At 500 ms, the node is close to answering its clients' pings too late.
 const (
 	lagFree = 50 * time.Millisecond
 	lagFull = 500 * time.Millisecond
@@ -32,8 +32,8 @@ type Observation struct {
 
 // Raw returns the raw score, from 0 to 1. The score starts as the fraction of observers
 // that can reach the node. It is then reduced according to the error rate and the
-// scheduling delay. A node without observers counts as reachable. The score is 0 if the
-// node is not ready or its heartbeat is not fresh.
+// scheduling delay. A node without observers is considered reachable. The score is 0 if the
+// node is not ready or its last heartbeat is too old.
 func (o Observation) Raw() float64 {
 	if !o.Fresh || !o.Ready {
 		return 0

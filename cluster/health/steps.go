@@ -19,12 +19,12 @@ const (
 )
 
 // Steps converts a score to a health level with hysteresis. The level falls immediately, by
-// as many steps as the score requires. It rises one step at a time and waits for the dwell
-// time before each step. A deadband on both sides of each boundary keeps noise from
+// as many steps as the score requires. It rises one step at a time, and only after the
+// dwell time has elapsed. A deadband on both sides of each boundary prevents noise from
 // changing the level.
 //
 // If a score stays above a boundary for dwellMax, the level rises despite the deadband.
-// Otherwise the level could stay low forever.
+// Otherwise, the level could stay low forever.
 type Steps struct {
 	level  uint32
 	since  time.Time // time of the last level change
@@ -73,8 +73,8 @@ func (s Steps) raiseTo(now time.Time, level uint32) Steps {
 	return s
 }
 
-// lower drops to the level nearest to score. It doubles the dwell time if the level rose
-// recently.
+// lower drops to the level that is nearest to the given score. It doubles the dwell time if
+// the level rose recently.
 func (s Steps) lower(now time.Time, score float64, p Policy) Steps {
 	if s.rose.IsZero() || now.Sub(s.rose) > dampWindow {
 		s.damped = 0

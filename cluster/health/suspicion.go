@@ -13,12 +13,12 @@ const (
 	phiLimit     = 8.0
 	phiHistory   = 100 // number of intervals retained
 	phiLeast     = 10  // minimum number of intervals before phi is used
-	phiDeviation = 0.3 // minimum deviation relative to the mean; a node with regular heartbeats becomes suspect after 2.7 intervals
+	phiDeviation = 0.3 // minimum standard deviation, as a fraction of the mean; a node with regular heartbeats becomes suspect after 2.7 intervals
 )
 
-// lateness is the fraction of an interval by which a heartbeat may be late before it counts
-// as missed. The sender's jitter accounts for 10% of an interval. The remainder allows for
-// delays in NATS and on both nodes.
+// lateness is the fraction of an interval by which a heartbeat may be late before it is
+// considered missed. The sender's random jitter accounts for 10% of an interval. The
+// remainder allows for delays in NATS and on both nodes.
 const lateness = 0.3
 
 // Suspicion tracks the arrival times of one node's heartbeats.
@@ -78,7 +78,7 @@ func (s *Suspicion) Suspect(now time.Time, p Policy) (why string, yes bool) {
 		return "", false // skip computing phi in the common case
 	}
 	if phi := s.Phi(now); phi >= phiLimit {
-		return fmt.Sprintf("heartbeat late: phi %.1f after %s", phi, s.Silence(now).Round(100*time.Millisecond)), true
+		return fmt.Sprintf("the next heartbeat is unusually late (suspicion level phi is %.1f after %s)", phi, s.Silence(now).Round(100*time.Millisecond)), true
 	}
 	return "", false
 }

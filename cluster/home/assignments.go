@@ -10,7 +10,7 @@ import (
 // assignments maps each connection that was asked to move to its destination node.
 type assignments[C comparable] struct {
 	to      map[C]string
-	version uint64 // ring version at the last check for lost destinations
+	version uint64 // ring version when the destinations were last checked for inactive nodes
 }
 
 func newAssignments[C comparable]() assignments[C] { return assignments[C]{to: make(map[C]string)} }
@@ -29,8 +29,9 @@ func (a *assignments[C]) unassigned(all []C) (queue []C) {
 	return queue
 }
 
-// removeStranded removes and returns the connections whose destination is no longer active.
-// They need a new destination, or they would be closed for failing to move.
+// removeStranded removes and returns the connections whose destination node is no longer
+// active. These connections must be given a new destination, because they would otherwise
+// be closed for failing to move.
 func (a *assignments[C]) removeStranded(v *ring.View) (stranded []C) {
 	if a.version == v.State.GetVersion() {
 		return nil

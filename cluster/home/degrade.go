@@ -19,7 +19,7 @@ type Condition struct {
 	since  time.Time // when the node was last found to be degraded
 }
 
-// Update returns the updated condition, given whether NATS is available and whether the node
+// Update returns the new condition, based on whether NATS is available and whether the node
 // has been evicted.
 func (c Condition) Update(now time.Time, natsAvailable, evicted bool) Condition {
 	switch {

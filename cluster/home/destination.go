@@ -9,11 +9,11 @@ import (
 func (l *Loads) Counted(node string) int { return l.sessions[node] }
 
 // Destination chooses the node to which a drain moves a session, and adds the session to
-// that node's count. It returns "" if no node accepts sessions.
+// that node's count. It returns "" if no node is accepting sessions.
 //
-// The session goes to the node that the ring selects, as long as that node is below the
-// share that it will have after the drain. Otherwise the session goes to the node with the
-// fewest sessions relative to its weight. In a rolling restart, this is the most recently
+// The session goes to the node that the ring selects, provided that the node has fewer
+// sessions than its share after the drain. Otherwise, the session goes to the node with the
+// fewest sessions relative to its weight. In a rolling restart, that is the most recently
 // restarted node, so the session does not have to move again.
 func (l *Loads) Destination(v *ring.View, tenant, session string) string {
 	place := v.Place(tenant, session, l.Of)

@@ -1,12 +1,13 @@
 // Package home decides which node serves a session. That node is the session's home node.
 //
-// A session follows its client. The node that the client connects to normally serves the
-// session, whether it is new or resumed. This is possible because the client supplies its
-// stream positions and any node can read publications from JetStream. When a session
-// resumes, its previous connection is closed (fenced).
+// A session, whether new or resumed, is normally served by the node that its client
+// connects to. This is possible because the client supplies its stream positions and any
+// node can read publications from JetStream. When a session resumes, its previous
+// connection is closed (fenced).
 //
-// The placement ring determines each node's share of the sessions. If a node accepts no
-// sessions or has more than its share, it passes clients on to nodes with spare capacity.
+// The placement ring determines each node's share of the sessions. If a node is not
+// accepting sessions or has more than its share, it passes clients on to nodes with spare
+// capacity.
 //
 // The main types are:
 //
@@ -16,6 +17,6 @@
 //   - Evacuation moves clients away from a node that cannot deliver messages.
 //   - CatchUp brings a node up to date after it regains contact with the cluster.
 //
-// The package performs no I/O and takes the current time as an argument. Both
-// edge/sessions/place and the simulator use it.
+// The package does not perform any I/O, and it takes the current time as an argument. It is
+// used by both edge/sessions/place and the simulator.
 package home

@@ -20,33 +20,33 @@ const (
 	// to move. This gives a node time to recover if it was briefly paused or reconnects to
 	// NATS slightly later than the other nodes.
 	evacuateAfter = 3 * time.Second
-	// rejectAfter is how long a degraded node waits before it rejects incoming moves. It is
-	// shorter than evacuateAfter, because nodes can detect the same fault up to a second
-	// apart.
+	// rejectAfter is how long a degraded node waits before it rejects clients that are
+	// moving from other nodes. It is shorter than evacuateAfter, because two nodes may
+	// detect the same fault up to a second apart.
 	rejectAfter = 1500 * time.Millisecond
-	// searchFor is the length of the search phase. If no other node responds, all clients
-	// are invited to move during this phase. Incoming moves are rejected until searchMargin
-	// after the phase ends.
+	// searchFor is the duration of the search phase, during which all clients are invited
+	// to move if no other node responds. Clients that are moving from other nodes are
+	// rejected until searchMargin after the end of the phase.
 	searchFor, searchMargin = 10 * time.Second, 4 * time.Second
 
 	// After the search phase, a sample of the clients is invited in each round. Rounds are
-	// aligned to the wall clock, so nodes that cannot reach each other still reject moves
-	// at the same time.
+	// aligned to the wall clock, so that nodes that cannot reach each other still reject
+	// moving clients at the same time.
 	roundLength, roundInvite, roundReject = 10 * time.Second, time.Second, 4 * time.Second
 	roundSample                           = 64
 
 	// The delay between invitations to the same client doubles from firstInvitePause to
 	// maxInvitePause.
 	firstInvitePause, maxInvitePause = 2 * time.Second, 16 * time.Second
-	// followWithin is the period after an invitation in which a normal close counts as a
-	// move.
+	// If a client closes its connection normally within followWithin of an invitation, the
+	// client is assumed to have moved.
 	followWithin = 8 * time.Second
 	// evidenceLasts is how long successful moves count as evidence that a healthy node
 	// exists.
 	evidenceLasts = 30 * time.Second
-	// newcomerGrace is how long a connection is left open if it arrived during the
-	// evacuation. Its client may have been disconnected earlier and may be unable to reach
-	// any other node.
+	// newcomerGrace is how long a connection is left open if it was established during the
+	// evacuation. Its client may already have been disconnected once and may be unable to
+	// reach any other node.
 	newcomerGrace = time.Minute
 
 	// Each step handles 1/stepsForAll of the connections or minStepBatch connections,
@@ -56,8 +56,8 @@ const (
 	// Backend NATS clients are disconnected repeatedly. The delay between the attempts
 	// doubles from firstReleasePause to maxReleasePause.
 	firstReleasePause, maxReleasePause = 4 * time.Second, time.Minute
-	// blindReleases is how many times backend NATS clients are disconnected without
-	// evidence of a healthy node. The second attempt catches clients that reconnected to
+	// blindReleases is how many times backend NATS clients are disconnected when there is
+	// no evidence of a healthy node. The second attempt is for clients that reconnected to
 	// another node in the minority partition.
 	blindReleases = 2
 )
@@ -78,17 +78,17 @@ type Order[C Evacuee] struct {
 
 // Plan lists the actions that a node must take after a step of its Evacuation.
 type Plan[C Evacuee] struct {
-	Invite              []Order[C] // send a move request that the client may ignore
-	Close               []Order[C] // close with cause.Moved
-	ReleaseApplications bool       // disconnect backends from the embedded NATS server
+	Invite              []Order[C] // clients to send a move request to, which they may ignore
+	Close               []Order[C] // connections to close with cause.Moved
+	ReleaseApplications bool       // whether to disconnect backends from the embedded NATS server
 }
 
 // Evacuation moves clients from a node that cannot deliver messages to nodes that can.
 //
 // An isolated node cannot determine whether it is in a minority partition or the whole
-// cluster has failed, so it uses its clients as probes. It invites them to move and rejects
-// incoming moves. If all nodes do the same, every move fails and the clients keep their
-// connections.
+// cluster has failed, so it uses its clients as probes. The node invites its clients to
+// move, and it rejects clients that are moving from other nodes. If all nodes do the same,
+// every move fails and the clients keep their existing connections.
 //
 // Clients that ignore invitations are disconnected only if there is evidence of a healthy
 // node. Such evidence exists if another node reports that it is ready, or if many of the
@@ -96,17 +96,17 @@ type Plan[C Evacuee] struct {
 //
 // The zero value is ready to use. An Evacuation is not safe for concurrent use.
 type Evacuation[C Evacuee] struct {
-	began   time.Time // when the node stopped delivering; zero while it is healthy
+	began   time.Time // when the node stopped delivering messages; zero while it is healthy
 	outlook Outlook
 	since   time.Time // when the outlook last changed
-	active  bool      // invitations have started
+	active  bool      // whether the node has started to invite clients
 
 	clients       map[C]*evacuee
-	returned      map[string]bool // sessions of clients whose move led back to this node
+	returned      map[string]bool // sessions whose clients tried to move but reconnected to this node
 	batch, turn   int
-	round         time.Time // start of the last round in which a sample was invited
+	round         time.Time // start of the last round in which a sample of clients was invited
 	invited, left int       // numbers of invited and departed clients, reset on new evidence or a new round
-	evidence      time.Time // when departures last proved that a healthy node exists
+	evidence      time.Time // when departing clients last proved that a healthy node exists
 
 	releases     int
 	nextRelease  time.Time
@@ -133,8 +133,8 @@ func (e *Evacuation[C]) Step(now time.Time, delivers bool, s Survey, conns func(
 		e.began, e.since = now, now
 	}
 	if s.Outlook != e.outlook {
-		// The first survey takes up to SurveyEvery. Treat its result as if it had been
-		// known when the fault began.
+		// The first survey of the other nodes takes up to SurveyEvery. Treat its result as
+		// if it had been known when the fault began.
 		if e.outlook != NoBetterNode || now.Sub(e.began) > 2*SurveyEvery {
 			e.since = now
 		}
@@ -161,9 +161,10 @@ func (e *Evacuation[C]) Step(now time.Time, delivers bool, s Survey, conns func(
 // Active reports whether the node is currently moving its clients away.
 func (e *Evacuation[C]) Active() bool { return e.active && e.outlook != NoBetterNode }
 
-// RejectsResume reports whether the node must reject a resume because the client may be
-// moving from another degraded node. issuedHere is true if this node issued the resume
-// token. The connected parameter is true if the session has a connection to this node.
+// RejectsResume reports whether the node must reject an attempt to resume a session because
+// the client may be moving from another degraded node. issuedHere is true if this node
+// issued the resume token. The connected parameter is true if the session has a connection
+// to this node.
 func (e *Evacuation[C]) RejectsResume(now time.Time, session string, issuedHere, connected bool) bool {
 	if e.outlook == NoBetterNode || now.Sub(e.began) < rejectAfter || issuedHere && !connected {
 		return false
@@ -203,8 +204,8 @@ func (e *Evacuation[C]) resetCounts() {
 	}
 }
 
-// planAll plans the next batch of due clients, each of which is either invited or
-// disconnected.
+// planAll selects the next batch of clients that are due, and decides whether to invite or
+// disconnect each of them.
 func (e *Evacuation[C]) planAll(now time.Time, s Survey, conns []C, proven bool) (p Plan[C]) {
 	e.batch = max(e.batch, minStepBatch, len(conns)/stepsForAll)
 	var again []C // clients that were invited before are handled last
@@ -245,7 +246,8 @@ func (e *Evacuation[C]) planSample(now time.Time, s Survey, conns []C) (p Plan[C
 	return p
 }
 
-// track returns the state of a client, or nil if its connection has no session.
+// track returns the evacuation state of a client, or nil if the client's connection does
+// not have a session.
 func (e *Evacuation[C]) track(now time.Time, c C) *evacuee {
 	if state := e.clients[c]; state != nil {
 		return state

@@ -7,20 +7,21 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// tolerance is how far a node may deviate from its share before the node starts to
-// compensate. A rebalance uses the same tolerance.
+// tolerance is how far a node's session count may deviate from its share before the node
+// starts to compensate. A rebalance uses the same tolerance.
 const tolerance = float64(ring.TolerancePermille) / 1000
 
 // serveFraction returns the fraction of incoming clients that the entry node should serve
 // itself, from 0 to 1.
 //
-// A load balancer without weights sends every node the same number of clients. A node with
-// a smaller share keeps only the corresponding fraction. This applies from the very first
-// client, because load reports are several seconds old and would correct an imbalance too
-// late.
+// A load balancer without weights sends every node the same number of clients, so a node
+// with a smaller share serves only the corresponding fraction of them. The node does so
+// from the very first client, because load reports are several seconds old and would
+// correct an imbalance too late.
 //
-// Load reports then adjust the fraction. A node far below its share keeps all clients. A
-// node above its share keeps progressively fewer, and a node at its load bound keeps none.
+// Load reports then adjust the fraction. A node that is far below its share serves all
+// incoming clients. A node above its share serves progressively fewer, and a node at its
+// load bound does not serve any.
 func (e Entry) serveFraction(v *ring.View) float64 {
 	weight, all := v.Weight(e.Self)
 	if all == 0 {
@@ -37,7 +38,8 @@ func (e Entry) serveFraction(v *ring.View) float64 {
 		return usual // the report predates the first client
 	}
 	bound := float64(v.BoundedLoadPercent())/100 - 1
-	// With a random load balancer, a share of n sessions varies by about √n.
+	// With a load balancer that picks nodes at random, a node whose share is n sessions
+	// deviates from that share by about √n.
 	fine := min(max(tolerance, 2/math.Sqrt(due)), bound*3/4)
 	most := float64(max(has, e.Own))
 	switch below := 1 - most/due; {
@@ -47,9 +49,9 @@ func (e Entry) serveFraction(v *ring.View) float64 {
 		return usual + (1-usual)*min(1, (below-fine)/bound)
 	}
 	if usual < 1 {
-		fine = 0 // the node is passing clients on anyway
+		fine = 0 // the node is already passing clients on to other nodes
 	}
-	then := max(0, e.Own-e.Growth) // this node's count when the other nodes were counted; the count in the report may be older
+	then := max(0, e.Own-e.Growth) // this node's session count when the other nodes were counted; its count in the report may be older
 	above := float64(then)/due - 1
 	return usual * min(1, max(0, (bound-above)/(bound-fine)))
 }

@@ -7,10 +7,10 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Guide asks relayed clients to reconnect so that they no longer need a relay. An SDK
-// reconnects without losing messages. If the home node has its own public URL, the client
-// is sent there. Otherwise the client reconnects through the load balancer once its entry
-// node has spare capacity.
+// Guide asks relayed clients to reconnect so that they no longer need a relay. The SDKs
+// reconnect without losing messages. If the home node has its own public URL, the client is
+// sent to that URL. Otherwise, the client reconnects through the load balancer once its
+// entry node has spare capacity.
 //
 // The zero value is ready to use. A Guide is not safe for concurrent use.
 type Guide[C Conn] struct{ backoffs map[string]*moveBackoff }
@@ -29,8 +29,9 @@ type Due[C Conn] struct {
 	Must bool
 }
 
-// moveBackoff schedules the move requests for a relayed session. It outlives the
-// connection, because the load balancer may send the client back to the same entry node.
+// moveBackoff schedules the move requests for a relayed session. It is retained after the
+// connection closes, because the load balancer may send the client back to the same entry
+// node.
 type moveBackoff struct {
 	next  time.Time     // time of the next request
 	pause time.Duration // delay after the next request
@@ -42,12 +43,12 @@ const GuideStep = 600 * time.Millisecond
 
 const (
 	// initialGuideDelay is the delay before a newly relayed client is first asked to
-	// reconnect. Load reports can be up to this old.
+	// reconnect. It equals the maximum age of a load report.
 	initialGuideDelay = 2 * time.Second
 	// maxGuideDelay is the maximum delay between two requests to the same client.
 	maxGuideDelay = time.Minute
-	// Each step asks at most 1/guideBatchDivisor of the relayed clients, or minGuideBatch
-	// if that is more.
+	// Each step sends requests to at most 1/guideBatchDivisor of the relayed clients or to
+	// minGuideBatch clients, whichever is more.
 	guideBatchDivisor, minGuideBatch = 20, 50
 )
 
@@ -77,7 +78,7 @@ func (g *Guide[C]) Step(now time.Time, v *ring.View, self string, loads ring.Loa
 		a := g.backoffs[key]
 		if a == nil {
 			a = &moveBackoff{next: now.Add(initialGuideDelay), pause: initialGuideDelay}
-			if drains { // only a drain skips the delay, because an unknown entry node may have just joined
+			if drains { // skip the delay only for a drain, because an unknown entry node may have just joined
 				a.next = now
 			}
 			g.backoffs[key] = a

@@ -10,11 +10,11 @@ import (
 
 const (
 	// maxInvitations limits how many times a node invites the same session during a
-	// rebalance. It bounds the number of moves if the load balancer always sends clients
-	// back.
+	// rebalance. It prevents endless reconnections if the load balancer always sends
+	// clients back to the same node.
 	maxInvitations = 3
-	// searchEvery is the minimum interval between two scans that search all connections for
-	// clients to send to the same destination.
+	// searchEvery is the minimum interval between scans of all connections when looking for
+	// clients to send to a particular destination.
 	searchEvery = time.Second
 )
 
@@ -29,8 +29,8 @@ type invitations[C Conn] struct {
 	// The following maps are keyed by destination node.
 	queues    map[string][]C
 	searched  map[string]time.Time
-	exhausted map[string]bool // the last scan found no eligible client
-	waiting   map[string]int  // number of open invitations
+	exhausted map[string]bool // whether the last scan failed to find an eligible client
+	waiting   map[string]int  // number of invitations whose outcome is not known yet
 	left      map[string]int  // invited clients that have left this node
 	arrived   map[string]int  // invited clients that the destination has taken over
 
@@ -45,8 +45,8 @@ type invitation struct {
 	expires             time.Time
 }
 
-// newInvitations returns an invitations value that continues from the transfer progress
-// recorded in the ring.
+// newInvitations returns an invitations value that is initialized with the transfer
+// progress recorded in the ring.
 func newInvitations[C Conn](self string, s MoverHost[C], mine []*clusterv1.Transfer) invitations[C] {
 	i := invitations[C]{self: self, station: s, open: map[C]invitation{}, count: map[string]int{}, queues: map[string][]C{}, searched: map[string]time.Time{},
 		exhausted: map[string]bool{}, waiting: map[string]int{}, left: map[string]int{}, arrived: map[string]int{}}
@@ -118,8 +118,8 @@ func (i *invitations[C]) findCandidates(v *ring.View, to string) []C {
 	return slices.Concat(guests, owned, others, again)
 }
 
-// resolve closes the invitations whose result is known. It returns the number of sessions
-// that have moved to other nodes.
+// resolve completes the invitations whose outcome is known. It returns the number of
+// sessions that have moved to other nodes.
 func (i *invitations[C]) resolve(now time.Time) (moved int) {
 	for c, sent := range i.open {
 		_, _, _, stays := c.Session()

@@ -7,7 +7,7 @@ import (
 
 // Loads tracks the session count of each node. It combines the leader's last load report
 // with the clients that this node has served or passed on since that report. The zero value
-// has no load information. A Loads is not safe for concurrent use.
+// does not contain any load information. A Loads is not safe for concurrent use.
 type Loads struct {
 	known    bool
 	term     uint64
@@ -17,8 +17,8 @@ type Loads struct {
 	// count, a whole burst of connections would go to whichever node had capacity when the
 	// burst began.
 	sent map[string]int
-	// served counts the clients that this node has kept since the last report, and
-	// servedBefore is the count for the interval before that.
+	// served counts the clients that this node has served itself since the last report.
+	// servedBefore is the same count for the previous reporting interval.
 	served, servedBefore int
 }
 
@@ -48,9 +48,9 @@ func (l *Loads) RecordSent(node string) {
 	l.sent[node]++
 }
 
-// isCurrent reports whether all other nodes in the ring have up-to-date counts. With an
-// outdated count, a node that just lost its clients would look full, and a node that just
-// received them would look empty.
+// isCurrent reports whether the session counts of all other nodes in the ring are up to
+// date. With an outdated count, a node that has just lost its clients would appear full,
+// and a node that has just received clients would appear empty.
 func (l *Loads) isCurrent(v *ring.View, self string) bool {
 	for _, node := range v.Ring.Nodes() {
 		if node != self && !l.recent[node] {

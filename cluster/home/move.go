@@ -20,7 +20,8 @@ type Conn interface {
 
 // MoverHost is the interface through which a Mover inspects and controls its node.
 type MoverHost[C Conn] interface {
-	// Conns returns the number of connections, and Snapshot returns a list of them.
+	// Conns returns the number of connections, and Snapshot returns a list of the
+	// connections.
 	Conns() int
 	Snapshot() []C
 	// Relayed returns the number of clients that this node relays to other nodes.
@@ -50,7 +51,7 @@ type MoverHost[C Conn] interface {
 }
 
 // Mover moves a node's sessions to other nodes. It moves all sessions during a drain and
-// some of them during a rebalance. A Mover is driven only by the cluster state, so it
+// some sessions during a rebalance. A Mover is driven only by the cluster state, so it
 // continues after a change of leader and stops when an operator cancels the operation.
 type Mover[C Conn] struct {
 	self      string
@@ -75,8 +76,8 @@ type Progress struct {
 	Wait    time.Duration // time until the last waiting client is disconnected
 	Leave   bool          // the node is empty and should now leave the cluster
 	// Rebalance is the ID of the rebalance that is moving sessions from this node, or "" if
-	// there is none. Report is the progress report to propose now, or nil if there is
-	// nothing new.
+	// there is none. Report is the progress report to send to the leader, or nil if there
+	// is no new progress.
 	Rebalance string
 	Report    []*clusterv1.Transfer
 	Shortfall Shortfall // the most recent rebalance that ended early
@@ -111,13 +112,13 @@ type drainState[C Conn] struct {
 	queue    []C // connections from the last Snapshot that have not been asked to move yet
 	assigned assignments[C]
 	peak     int       // highest number of sessions seen during the drain
-	asked    int       // clients that were asked to move
-	moved    int       // clients that have left after being asked
-	last     time.Time // when the last client was asked
+	asked    int       // number of clients that were asked to move
+	moved    int       // number of clients that left after being asked to move
+	last     time.Time // when a client was last asked to move
 }
 
-// rate returns the number of sessions to move per second. The left parameter is the number
-// of remaining sessions.
+// rate returns the number of sessions to move per second. The parameter named left is the
+// number of remaining sessions.
 func (d *drainState[C]) rate(asked *clusterv1.Drain, left int, now time.Time) float64 {
 	d.peak = max(d.peak, left)
 	return DrainPace(ring.DrainRate(asked, d.peak), asked.GetDeadlineMs(), left, now)
@@ -128,7 +129,7 @@ func (d *drainState[C]) rate(asked *clusterv1.Drain, left int, now time.Time) fl
 func (m *Mover[C]) drainStep(v *ring.View, incarnation uint64, now time.Time, p *Progress) {
 	record, d := v.Node(m.self), &m.drain
 	// After a restart, the saved ring may still contain the previous incarnation's drain.
-	// Ignore that drain, or the node would leave the cluster again.
+	// Ignore that drain, because the node would otherwise leave the cluster again.
 	if record.GetState() != clusterv1.NodeState_NODE_STATE_DRAINING || record.GetIncarnation() != incarnation {
 		moved := d.asked // the node has left, so all clients are gone
 		if record.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE {
@@ -145,7 +146,7 @@ func (m *Mover[C]) drainStep(v *ring.View, incarnation uint64, now time.Time, p 
 	p.Drain, p.Pending = d.id, left+m.station.Relayed()
 	p.Leave = p.Pending == 0 && record.GetDrain().GetLeave()
 	d.pace.refill(d.rate(record.GetDrain(), left, now))
-	d.asked -= len(d.assigned.removeStranded(v)) // stranded clients are asked again with a new destination
+	d.asked -= len(d.assigned.removeStranded(v)) // these clients will be asked to move to a new destination
 	if len(d.queue) == 0 {
 		d.queue = d.assigned.unassigned(m.station.Snapshot())
 	}
@@ -163,8 +164,8 @@ func (m *Mover[C]) drainStep(v *ring.View, incarnation uint64, now time.Time, p 
 	}
 }
 
-// move asks a client to move and returns the destination. It returns "" if the connection
-// has no session yet. A later step then tries again.
+// move asks a client to move and returns the destination. If the connection does not have a
+// session yet, move returns "" and a later step tries again.
 func (m *Mover[C]) move(c C, reason string) string {
 	tenant, session, _, ok := c.Session()
 	if !ok {

@@ -6,9 +6,10 @@ import "time"
 // second, a batch has 50 sessions.
 const MoveStep = 50 * time.Millisecond
 
-// DrainPace returns the number of sessions to move per second. This is the drain's rate,
-// increased if necessary to meet the deadline. A fifth of the remaining time is reserved
-// for slow clients. deadlineMs is in Unix milliseconds, or 0 for no deadline.
+// DrainPace returns the number of sessions to move per second. The result is the drain's
+// rate, increased if necessary to meet the deadline. One fifth of the remaining time is
+// reserved for slow clients. deadlineMs is in Unix milliseconds, or 0 if there is no
+// deadline.
 func DrainPace(rate int, deadlineMs int64, left int, now time.Time) float64 {
 	if deadlineMs == 0 {
 		return float64(rate)

@@ -13,7 +13,7 @@ type Session struct {
 	Node string
 }
 
-// Entry holds the information that an entry node uses to place a connecting client.
+// Entry contains the information that an entry node uses to place a connecting client.
 type Entry struct {
 	Self string
 	Own  int // the entry node's current session count
@@ -30,8 +30,9 @@ type Entry struct {
 	// Sent returns the number of clients that this node has passed on to the given node
 	// since the last report.
 	Sent func(node string) int
-	// Random is a uniform random number in [0, 1). If the node can keep only a fraction of
-	// its incoming clients, this number determines whether the client stays.
+	// Random is a uniformly distributed random number in [0, 1). If the node should serve
+	// only a fraction of its incoming clients, Random determines whether it serves this
+	// client.
 	Random float64
 }
 
@@ -45,9 +46,9 @@ func (e Entry) Place(v *ring.View, s Session) string {
 	case e.wasSent(v, s), isRebalanced(v, s), e.HasSession, e.Random < e.serveFraction(v):
 		return e.Self
 	}
-	// A node's share of the ring differs from its weight by a few percent. To compensate,
-	// pick two candidates and use the one that has received fewer clients relative to its
-	// weight.
+	// A node's share of the ring differs by a few percent from the share that its weight
+	// implies. To compensate, pick two candidates and use the one that has received fewer
+	// clients relative to its weight.
 	one, two := v.Place(s.Tenant, s.ID, e.loadExcludingSelf).Node, v.Place(s.Tenant, s.ID+"/", e.loadExcludingSelf).Node
 	if two != e.Self && e.sentPerWeight(v, two) < e.sentPerWeight(v, one) {
 		return two
@@ -80,8 +81,8 @@ func (e Entry) loadExcludingSelf(node string) (sessions, most int) {
 	return sessions, most
 }
 
-// wasSent reports whether the session's previous node sent the client to this node. Passing
-// the client on would move it yet again.
+// wasSent reports whether the session's previous node sent the client to this node. Such a
+// client should not be passed on, because it would have to move a second time.
 func (e Entry) wasSent(v *ring.View, s Session) bool {
 	if s.Node == "" || s.Node == e.Self || v.Node(e.Self).GetPublicUrl() == v.Node(s.Node).GetPublicUrl() {
 		return false // with a shared URL, the client could have arrived at any node
@@ -90,8 +91,9 @@ func (e Entry) wasSent(v *ring.View, s Session) bool {
 }
 
 // isRebalanced reports whether a rebalance may have invited the client of s to move. Such a
-// client is served wherever it arrives. If it were relayed, it would count as an arrival at
-// its home node, even though it could end up on any node later.
+// client is served by whichever node it connects to. If the client were relayed, it would
+// be counted as having arrived at its home node, even though it could later end up on any
+// node.
 func isRebalanced(v *ring.View, s Session) bool {
 	return v.State.GetRebalance().GetState() == clusterv1.RebalanceState_REBALANCE_STATE_RUNNING &&
 		v.Node(s.Node).GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE

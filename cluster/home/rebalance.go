@@ -13,20 +13,21 @@ const (
 	// reportEvery is how often a node reports its rebalance progress. Each report adds an
 	// entry to the Raft log.
 	reportEvery = 2 * time.Second
-	// correctAfter is how long a plan may be overdue before nodes start making corrective
-	// moves. Load reports can be up to this old.
+	// correctAfter is how long a plan may be overdue before nodes start to move additional
+	// clients to correct the balance. It equals the maximum age of a load report.
 	correctAfter = 3 * time.Second
 	// stallAfter is the minimum time without progress after which a rebalance ends.
 	stallAfter = 20 * time.Second
 )
 
-// rebalanceState holds a node's progress in a rebalance. The zero value means that there is
-// no rebalance.
+// rebalanceState tracks a node's progress in a rebalance. The zero value indicates that no
+// rebalance is running.
 //
 // A node first invites as many clients as its transfers specify. A client that is not given
-// the destination's URL arrives wherever its load balancer or URL list sends it, so the
-// plan may miss its targets. Once the plan is overdue, every node above its share invites
-// more clients. This continues until the target shares are reached or progress stops.
+// the destination's URL connects to whichever node its load balancer or URL list selects,
+// so the plan may miss its targets. Once the plan is overdue, every node above its share
+// invites more clients. This continues until the target shares are reached or progress
+// stops.
 type rebalanceState[C Conn] struct {
 	id      string
 	pace    pacer
@@ -35,9 +36,9 @@ type rebalanceState[C Conn] struct {
 	start   map[string]int // session count of each node when the rebalance began
 
 	ran      time.Duration // running time, excluding pauses
-	improved time.Duration // value of the ran field when progress was last made
-	fewest   int           // lowest number of remaining moves so far; -1 before the first step
-	arrivals int           // number of arrivals when progress was last made
+	improved time.Duration // running time at which progress was last made
+	fewest   int           // lowest number of sessions still to be moved so far; -1 before the first step
+	arrivals int           // number of sessions that had arrived when progress was last made
 
 	ended    bool // the node has nothing more to report
 	reported time.Time
@@ -149,13 +150,13 @@ func (r *rebalanceState[C]) recordProgress() {
 	}
 }
 
-// hasEnded reports whether the node's transfers are finished. If they ended without
-// reaching their targets, it records the reason.
+// hasEnded reports whether the node's transfers are finished. If the transfers ended
+// without reaching their targets, hasEnded records the reason.
 func (m *Mover[C]) hasEnded(v *ring.View, mine []*clusterv1.Transfer, outstanding bool) bool {
 	r := &m.rebalance
 	exact := r.invites.misrouted+r.invites.returned == 0
-	// Behind a load balancer, a rebalance with a low rate gets few clients to the right
-	// node within stallAfter, so allow more time.
+	// Behind a load balancer, only a few clients reach the intended node within stallAfter
+	// if the rebalance rate is low, so allow more time.
 	tries := time.Duration(len(r.start)) * stallAfter / time.Duration(max(v.State.GetRebalance().GetRate(), 1))
 	stalled := r.ran-r.improved >= max(stallAfter, 2*m.station.MoveWithin(), tries)
 	switch {
@@ -182,17 +183,17 @@ func (r *rebalanceState[C]) explainShortfall(v *ring.View, mine []*clusterv1.Tra
 	}
 	switch {
 	case i.ignored > i.misrouted+i.returned:
-		return fmt.Sprintf("%d of %d clients did not follow the request to move: they have no SDK, or cannot connect to the other node", i.ignored, i.sent)
+		return fmt.Sprintf("%d of %d clients did not follow the request to move; they either do not use a hawser SDK or cannot connect to the target node", i.ignored, i.sent)
 	case i.misrouted+i.returned > 0:
-		return fmt.Sprintf("no progress: %d of %d moves led back to this node and %d did not arrive at the intended node; check that the load balancer or the clients' URL lists "+
-			"include that node and that the node is not full, or set cluster.public_url", i.returned, i.sent, i.misrouted)
+		return fmt.Sprintf("no progress: of %d clients that were asked to move, %d reconnected to this node and %d did not reach the target node. "+
+			"Check that the target node is not full and is in the load balancer's pool (or in the clients' URL lists), or set cluster.public_url", i.sent, i.returned, i.misrouted)
 	}
-	return "no more sessions can be moved from this node: the rest are pinned or have disconnected"
+	return "no more sessions can be moved from this node: the remaining sessions are pinned or have disconnected"
 }
 
-// buildReport returns the progress report for the node's transfers. A transfer stays open
-// until the node has finished. The transfer's target is then lowered to the number of
-// sessions that arrived.
+// buildReport returns the progress report for the node's transfers. A transfer remains in
+// progress until the node has finished moving clients. The transfer's target is then
+// lowered to the number of sessions that arrived.
 func (r *rebalanceState[C]) buildReport(plan *clusterv1.Rebalance, mine []*clusterv1.Transfer) []*clusterv1.Transfer {
 	all := make([]*clusterv1.Transfer, len(mine))
 	for i, t := range mine {

@@ -8,9 +8,9 @@ import (
 	"hawser/cluster/ring"
 )
 
-// totalLife is how long the highest observed session total remains in use. Nodes count
+// totalLife is how long the highest observed total of sessions remains in use. Nodes count
 // their sessions at different moments, so the latest total can be too low while sessions
-// are moving. With that total, every node would appear to be above its share.
+// are moving. If that low total were used, every node would appear to be above its share.
 const totalLife = 5 * time.Second
 
 // shares compares the session counts in the leader's load report with the node weights
@@ -18,17 +18,17 @@ const totalLife = 5 * time.Second
 type shares struct {
 	counts map[string]int // session count of each active node
 	due    map[string]int // target session count of each node; the targets add up to total
-	needed int            // moves needed to bring all nodes within the tolerance
+	needed int            // number of sessions that must move to bring all nodes within the tolerance
 	over   int            // number of nodes above their share
 
 	version uint64 // ring version
 	total   int
 	totalAt time.Duration
-	next    int // the highest total since totalAt
+	next    int // highest total number of sessions observed since totalAt
 }
 
-// update recomputes the shares from the current counts. The at parameter is the running
-// time of the rebalance.
+// update recomputes the shares from the current session counts. The parameter named at is
+// the running time of the rebalance.
 func (s *shares) update(v *ring.View, counts map[string]int, at time.Duration) {
 	sum, before := 0, s.total
 	for _, n := range counts {

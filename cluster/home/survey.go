@@ -32,8 +32,9 @@ type Survey struct {
 	// Targets lists the nodes that are ready. If no node is ready, it lists the nodes that
 	// did not respond.
 	Targets []Target
-	// Partitioned is true if more than half of the nodes timed out. Timeouts suggest a
-	// network partition, because the port of a dead process refuses connections.
+	// Partitioned is true if the checks of more than half of the nodes timed out. Timeouts
+	// suggest a network partition, because connections to a process that has exited are
+	// refused immediately.
 	Partitioned bool
 }
 
@@ -50,7 +51,7 @@ func NewSurvey(v *ring.View, states map[string]PeerState) Survey {
 		target := Target{n.GetId(), n.GetPublicUrl()}
 		state, checked := states[n.GetId()]
 		gone := n.GetState() == clusterv1.NodeState_NODE_STATE_DOWN || n.GetState() == clusterv1.NodeState_NODE_STATE_LEFT
-		if !checked || gone && state != PeerReady { // if a down node responds as ready, it has recovered since this ring was built
+		if !checked || gone && state != PeerReady { // a node that is marked as down but reports that it is ready has recovered since this ring was built
 			continue
 		}
 		members++

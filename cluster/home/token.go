@@ -7,10 +7,10 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// TokenStatus classifies a resume token that is older than the resume window. Such a token may
-// still be valid, because the window starts when the connection ends and a connection can
-// last for days. The issuing node records when the connection ended, and the ring records
-// when that node stopped.
+// TokenStatus classifies a resume token that is older than the resume window. Such a token
+// may still be valid, because the window starts when the connection ends, and a connection
+// can last for days. The issuing node records when the connection ended, and the ring
+// records when the issuing node stopped.
 type TokenStatus int
 
 // The possible classifications.

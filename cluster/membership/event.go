@@ -13,8 +13,8 @@ const subjectEvent = "event"
 
 // BroadcastEvent passes a failure detector event to the show callback and broadcasts the
 // event to the other nodes. The broadcast is needed because most events occur on the
-// leader, while operators may be connected to any node. Nodes that are unreachable over
-// NATS miss the event.
+// leader, but an operator may be connected to any node. Nodes that are unreachable over
+// NATS do not receive the event.
 func (m *Member) BroadcastEvent(e detector.Event, show func(*clusterv1.ClusterEvent)) {
 	event := &clusterv1.ClusterEvent{ClusterId: m.ClusterID(), From: m.Self, Kind: string(e.Kind), Node: e.Node, Reason: e.Reason}
 	show(event)

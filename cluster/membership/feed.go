@@ -29,9 +29,9 @@ func (m *Member) Listen() (stop func(), err error) {
 	return ListenAll(m.listenDelta, m.listenGet, m.listenHere)
 }
 
-// ListenAll calls each listen function and returns a function that stops all of the
-// listeners. If one function fails, ListenAll stops the listeners that were already
-// started.
+// ListenAll calls each of the given functions to start a listener, and returns a function
+// that stops all of the listeners. If a listener fails to start, ListenAll stops the
+// listeners that have already started.
 func ListenAll(listens ...func() (stop func(), err error)) (stop func(), err error) {
 	var stops []func()
 	stop = func() {
@@ -73,8 +73,8 @@ func (m *Member) handleView(v *ring.View) {
 	}
 }
 
-// broadcastRing sends a ring update to all nodes. If a node misses the update, the response
-// to its next heartbeat reveals that it is behind.
+// broadcastRing sends a ring update to all nodes. A node that misses the update detects
+// this from the response to its next heartbeat.
 func (m *Member) broadcastRing(update *clusterv1.RingUpdate) {
 	data, err := proto.Marshal(update)
 	if err == nil {
@@ -95,8 +95,8 @@ func (m *Member) handleUpdate(data []byte) {
 }
 
 // offerUpdate passes an update to the Follower if the update belongs to this node's
-// cluster. Several clusters may share one NATS system, so a node that has no cluster ID yet
-// ignores all updates.
+// cluster. Several clusters may share one NATS system, so a node ignores all updates until
+// it has a cluster ID.
 func (m *Member) offerUpdate(update *clusterv1.RingUpdate) {
 	id := ""
 	if g := m.leader.group.Load(); g != nil {
@@ -132,8 +132,8 @@ func (m *Member) requestRingFetch() {
 // The requests are long polls, so the interval mostly acts as a retry delay.
 const pollEvery = time.Second
 
-// FollowRing fetches the ring whenever this node is behind. While NATS is unavailable, it
-// polls the voters on their peer ports. It returns when ctx is done.
+// FollowRing fetches the latest ring whenever this node's copy is out of date. While NATS
+// is unavailable, it polls the voters on their peer ports. It returns when ctx is done.
 func (m *Member) FollowRing(ctx context.Context) {
 	ticker := ticks.New(pollEvery)
 	defer ticker.Stop()

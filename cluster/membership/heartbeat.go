@@ -18,7 +18,7 @@ type HeartbeatStats struct {
 	MovesPending, MovesDone int64
 	MoveStatus              *clusterv1.MoveStatus
 	Ready                   bool
-	Saturated               bool // at the connection limit or over the accept rate
+	Saturated               bool // the node is at its connection limit or exceeds its accept rate limit
 	Troubles                []*clusterv1.Trouble
 	TicketGeneration        uint64 // generation of the TLS session ticket keys in use
 	RoundTrips              []*clusterv1.RoundTrips
@@ -64,9 +64,9 @@ func (u *usage) fill(b *clusterv1.Heartbeat, now time.Time, f fabric.Stats) {
 	u.at, u.cpu, u.waits, u.done, u.lost = now, cpu, waits.Counts, done, lost
 }
 
-// percentile returns a percentile of the durations that were recently added to h. The
-// before parameter holds the earlier bucket counts, which are excluded. The result is the
-// upper bound of the bucket that contains the percentile.
+// percentile returns a percentile of the durations that were added to h since an earlier
+// measurement. The before parameter contains the bucket counts from that measurement. The
+// result is the upper bound of the bucket that contains the percentile.
 func percentile(h *metrics.Float64Histogram, before []uint64, part float64) time.Duration {
 	fresh, sum := make([]uint64, len(h.Counts)), uint64(0)
 	for i, n := range h.Counts {

@@ -12,21 +12,21 @@ import (
 )
 
 // hello is the response to GET /v1/hello on the admin endpoint. The route is available even
-// before the node belongs to a cluster. Bootstrapping nodes use it to find each other, and
-// joining nodes use it to look up their earlier incarnations.
+// before the node belongs to a cluster. Bootstrapping nodes use the route to find each
+// other, and joining nodes use it to look up their earlier incarnations.
 type hello struct {
 	Node     string `json:"node"`
 	PeerAddr string `json:"peer_addr"`
 	Cluster  string `json:"cluster_id,omitempty"` // empty if the node does not belong to a cluster yet
 	Expect   int    `json:"bootstrap_expect"`
 	// NATSRoute is the route address of the embedded NATS server. It is empty if the node
-	// has no embedded server.
+	// does not run an embedded server.
 	NATSRoute string `json:"nats_route,omitempty"`
 	// Term and ModifyIndex identify the ring that the You field was read from.
 	Term        uint64 `json:"term"`
 	ModifyIndex uint64 `json:"modify_index"`
-	// You is the record of the node named in the ?node= parameter, or nil if the ring has
-	// no such node.
+	// You is the record of the node specified by the "node" query parameter, or nil if that
+	// node is not in the ring.
 	You *earlierStart `json:"you,omitempty"`
 }
 
@@ -35,7 +35,7 @@ type earlierStart struct {
 	Incarnation uint64 `json:"incarnation"`
 	PeerAddr    string `json:"peer_addr"`
 	Gone        bool   `json:"gone"`                // the node is down or has left
-	JoinedMs    int64  `json:"joined_ms,omitempty"` // when the node joined; always 0 from release 1f2dc874 and earlier
+	JoinedMs    int64  `json:"joined_ms,omitempty"` // when the node joined; release 1f2dc874 and earlier do not set this field
 }
 
 // startOf converts a node record to an earlierStart. It returns nil if record is nil.
@@ -60,8 +60,8 @@ func (m *Member) requestHello(ctx context.Context, seed string) (hello, error) {
 	return requestHello(ctx, m.deps.Web, seed, m.Self)
 }
 
-// requestHello fetches /v1/hello from seed, which is an admin URL. It asks for the record
-// of the node with the ID self.
+// requestHello fetches /v1/hello from the admin URL given by seed. The request asks for the
+// record of the node whose ID is self.
 func requestHello(ctx context.Context, web *http.Client, seed, self string) (h hello, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

@@ -16,8 +16,9 @@ import (
 // data_dir/node.json.
 type Identity struct {
 	Node string `json:"node"`
-	// Incarnation increases with every start. It is written to disk before other nodes see
-	// it, so decisions about an earlier incarnation never affect the current incarnation.
+	// Incarnation increases every time the node starts. It is written to disk before it is
+	// sent to other nodes, so a decision about an earlier incarnation cannot affect the
+	// current one.
 	Incarnation uint64 `json:"incarnation"`
 	// Token is a digest of the cluster.join_token with which the node last registered. If
 	// the node is removed, it cannot rejoin with that token.
@@ -31,8 +32,8 @@ const (
 )
 
 // StoredID returns the node ID that is stored in dir. It returns "" if dir is new or
-// unreadable. Any read error is reported later during startup. The stored ID can differ
-// from the host name, for example in a recreated container that reuses its volume.
+// unreadable; a later startup step reports the read error. The stored ID can differ from
+// the host name, for example in a recreated container that reuses its volume.
 func StoredID(dir string) string {
 	id, err := loadIdentity(dir)
 	if err != nil {
@@ -54,7 +55,7 @@ func FindID(dir string) (string, error) {
 		}
 		return id.Node, nil
 	}
-	return "", fmt.Errorf("node: no %s found in %s; specify the node.data_dir of a voter, or the node ID", identityFile, dir)
+	return "", fmt.Errorf("node: no %s found in %s; specify either a voter's data directory (node.data_dir) or the node ID", identityFile, dir)
 }
 
 func loadIdentity(dir string) (id Identity, err error) {
@@ -85,17 +86,17 @@ func readIdentity(dir, node string) (Identity, error) {
 	case errors.As(err, &unreadable):
 		return Identity{}, fmt.Errorf("node: cannot read the node identity: %w", err)
 	case err != nil:
-		return Identity{}, fmt.Errorf("node: %s is damaged (%w); restore it, or start the node with an empty node.data_dir and a new node.id", path, err)
+		return Identity{}, fmt.Errorf("node: %s is damaged (%w); restore the file, or start the node with an empty node.data_dir and a new node.id", path, err)
 	}
 	id.Node = cmp.Or(id.Node, node)
 	if id.Node != node {
-		return Identity{}, fmt.Errorf("node: %s belongs to node %s, but node.id is %s; to continue as that node, leave node.id empty or set it to %s; otherwise use a separate node.data_dir", path, id.Node, node, id.Node)
+		return Identity{}, fmt.Errorf("node: %s belongs to node %s, but node.id is %s; set node.id to %s or leave it empty, or use a different node.data_dir", path, id.Node, node, id.Node)
 	}
 	return id, nil
 }
 
-// Next starts a new incarnation, saves the identity and returns it. The new incarnation is
-// greater than both the current incarnation and the last parameter.
+// Next starts a new incarnation, then saves and returns the identity. The new incarnation
+// number is greater than both the current number and the argument last.
 func (id Identity) Next(dir string, last uint64) (Identity, error) {
 	id.Incarnation = max(id.Incarnation, last) + 1
 	return id, id.Write(dir)

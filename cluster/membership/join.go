@@ -66,8 +66,8 @@ func (m *Member) enterRing(ctx context.Context) bool {
 	return true
 }
 
-// nextWait returns the delay before the next attempt. It backs off after authentication
-// failures, because the seeds log every rejected token or certificate.
+// nextWait returns the delay before the next attempt. The delay grows after authentication
+// failures, because the seed nodes log every rejected token or certificate.
 func nextWait(last time.Duration, err error) time.Duration {
 	if refused := new(api.Error); errors.As(err, &refused) && refused.Code == http.StatusUnauthorized {
 		return min(2*last, maxRetryDelay)
@@ -75,8 +75,8 @@ func nextWait(last time.Duration, err error) time.Duration {
 	return RetryEvery
 }
 
-// IsPermanent reports whether err is an error that retrying cannot fix. That is the case if
-// the cluster has rejected this node or a certificate is invalid.
+// IsPermanent reports whether err is an error that retrying cannot fix, such as a rejection
+// of this node by the cluster or an invalid certificate.
 func IsPermanent(err error) bool {
 	refused, alert := new(api.Error), tls.AlertError(0)
 	certificate := new(tls.CertificateVerificationError)
@@ -131,14 +131,14 @@ func (m *Member) bootstrap(ctx context.Context, voters []placement.Voter) error 
 	}
 	err := m.Group.Bootstrap(ctx, voters)
 	if errors.Is(err, placement.ErrHasState) {
-		return nil // the node has restarted and already has a log
+		return nil // the node has restarted and already has a Raft log
 	}
 	return err
 }
 
-// bootstrapTogether bootstraps a cluster with the nodes in cluster.join once all of them
-// are reachable. If one of them already belongs to a cluster, this node joins that cluster
-// instead.
+// bootstrapTogether bootstraps a cluster with the nodes listed in cluster.join once all of
+// them are reachable. If any of those nodes already belongs to a cluster, this node joins
+// that cluster instead.
 func (m *Member) bootstrapTogether(ctx context.Context) error {
 	voters, expect := []placement.Voter{m.voter()}, m.cfg.BootstrapExpect
 	for _, seed := range m.cfg.Join {
@@ -150,27 +150,27 @@ func (m *Member) bootstrapTogether(ctx context.Context) error {
 			return m.join(ctx)
 		}
 		if h.Expect != expect {
-			return fmt.Errorf("node: cluster.bootstrap_expect differs: node %s has %d, but this node has %d; use the same value on all nodes", h.Node, h.Expect, expect)
+			return fmt.Errorf("node: cluster.bootstrap_expect differs: node %s is configured with %d, but this node is configured with %d; use the same value on all nodes", h.Node, h.Expect, expect)
 		}
 		if h.Node != m.Self {
 			voters = append(voters, placement.Voter{ID: h.Node, Addr: h.PeerAddr})
 		}
 	}
 	if len(voters) != expect {
-		return fmt.Errorf("node: cluster.join lists %d nodes (counting this node), but cluster.bootstrap_expect is %d; the two must match", len(voters), expect)
+		return fmt.Errorf("node: cluster.join lists %d nodes (counting this node), but cluster.bootstrap_expect is %d; the two numbers must match", len(voters), expect)
 	}
 	ctx, cancel := context.WithTimeout(ctx, 10*RetryEvery)
 	defer cancel()
 	return m.bootstrap(ctx, voters)
 }
 
-// skipKnownIncarnations asks the seeds for this node's earlier incarnations and switches to
-// a higher incarnation. This is necessary because a node with a new disk has no record of
-// its earlier incarnations.
+// skipKnownIncarnations asks the seed nodes for this node's earlier incarnations and
+// switches to a higher incarnation number. This is necessary because a node with a new disk
+// has no record of its earlier incarnations.
 func (m *Member) skipKnownIncarnations(ctx context.Context) error {
 	for _, seed := range m.seeds() {
-		// Ignore errors here. Another seed may respond. If no seed does, the join request
-		// reports the error.
+		// Ignore errors here, because another seed may respond. If none of the seeds
+		// responds, the join request reports the error.
 		if h, err := m.requestHello(ctx, seed); err == nil && h.Cluster != "" && h.Node != m.Self {
 			return m.skipEarlierStart(h.You)
 		}
@@ -188,8 +188,9 @@ func (m *Member) seeds() []string {
 	return adminURLs(m.View(), m.Self)
 }
 
-// join asks the seeds to add this node to the cluster. The embedded NATS server starts only
-// after a dry run of the join succeeds. The actual join happens only after the NATS check.
+// join asks the seed nodes to add this node to the cluster. It first performs a dry run of
+// the join, then starts the embedded NATS server, and then runs the NATS check. The node
+// actually joins only if all of these steps succeed.
 func (m *Member) join(ctx context.Context) error {
 	if err := m.skipKnownIncarnations(ctx); err != nil {
 		return err
@@ -238,8 +239,9 @@ func (m *Member) requestJoin(ctx context.Context, client *adminclient.Client, ho
 	return joined, nil
 }
 
-// startNATS starts the embedded NATS server with a route to a seed's server. It waits until
-// this node is connected, because the NATS check follows immediately.
+// startNATS starts the embedded NATS server with a route to the NATS server of a seed node.
+// It waits until this node is connected to NATS, because the NATS check runs immediately
+// afterward.
 func (m *Member) startNATS(ctx context.Context) error {
 	var routes []string
 	for _, seed := range m.seeds() {

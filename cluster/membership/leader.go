@@ -10,12 +10,12 @@ import (
 // Leader tracks the current Raft leader as seen by this node. The zero value has no known
 // leader. Its methods never block.
 type Leader struct {
-	group   atomic.Pointer[placement.Group]  // nil if this node has no Raft member
+	group   atomic.Pointer[placement.Group]  // nil if this node does not run Raft
 	control atomic.Pointer[detector.Monitor] // nil until the failure detector starts
 }
 
-// ID returns the leader's node ID. A voter gets the ID from Raft. Other nodes get it from
-// the response to their last heartbeat.
+// ID returns the leader's node ID. A voter obtains the ID from Raft. Any other node obtains
+// it from the response to its last heartbeat.
 func (l *Leader) ID() (id string, ok bool) {
 	if g := l.group.Load(); g != nil {
 		if id, ok := g.Leader(); ok {

@@ -15,14 +15,14 @@ import (
 const leaveTimeout = 3 * time.Second
 
 // CloseTimeout limits how long each component of a node may take to close after Leave. The
-// node's sockets may stay open for that long, so the leader waits equally long before it
-// seals the node's journal segment.
+// node's sockets may stay open during that time, so the leader waits for the same duration
+// before it seals the node's journal segment.
 const CloseTimeout = 5 * time.Second
 
 // StartDrain asks the cluster to drain this node at the given rate, in sessions per second.
 // The deadline of ctx becomes the drain's deadline. If there is no leader, StartDrain
-// retries for up to the wait duration. It returns an error if it cannot reach a leader or
-// the drain is rejected.
+// retries until the duration given by wait has elapsed. It returns an error if it cannot
+// reach a leader or if the drain is rejected.
 func (m *Member) StartDrain(ctx context.Context, rate int, wait time.Duration) error {
 	if m.isSuperseded() {
 		return errSuperseded
@@ -38,8 +38,8 @@ func (m *Member) isSuperseded() bool {
 	return m.isNameReused() || errors.Is(m.Ready(), errSuperseded)
 }
 
-// awaitLeader calls propose repeatedly until a leader responds, the wait duration elapses
-// or ctx is done. It returns the result of the last call.
+// awaitLeader calls propose repeatedly until a leader responds, the duration given by wait
+// elapses, or ctx is done. It returns the result of the last call.
 func awaitLeader(ctx context.Context, wait time.Duration, propose func() error) error {
 	const pause = 100 * time.Millisecond
 	ctx, cancel := context.WithTimeout(ctx, wait)
@@ -53,7 +53,7 @@ func awaitLeader(ctx context.Context, wait time.Duration, propose func() error) 
 }
 
 // ReportRebalance reports this node's rebalance progress to the leader. It uses a short
-// timeout, because the next report supersedes this one.
+// timeout, because a lost report is superseded by the next report.
 func (m *Member) ReportRebalance(ctx context.Context, id string, t []*clusterv1.Transfer) error {
 	return m.proposeWithTimeout(ctx, &clusterv1.Command{
 		Body: &clusterv1.Command_ReportRebalance{ReportRebalance: &clusterv1.ReportRebalance{Id: id, Transfers: t}}})
@@ -91,15 +91,15 @@ func (m *Member) ReportLeft(ctx context.Context) bool {
 // have to wait for the failure detector.
 //
 // If this node is a voter and the number of voters is even, the other voters might lose
-// their quorum without it. In that case, Leave waits for the leader to remove the node from
-// the voters. The wait ends early if leaveTimeout elapses or ctx is done. With an odd
-// number of voters, the node remains a voter, because it may be restarting.
+// their quorum when it stops. In that case, Leave waits for the leader to remove this node
+// from the set of voters. The wait ends early if leaveTimeout elapses or ctx is done. If
+// the number of voters is odd, the node remains a voter, because it may only be restarting.
 func (m *Member) Leave(ctx context.Context) {
 	if !m.registered.Load() {
 		return
 	}
 	if !m.ReportLeft(context.WithoutCancel(ctx)) {
-		m.log.Info("cannot report this node's shutdown to the cluster; the failure detector will detect it", "node", m.Self)
+		m.log.Info("cannot report this node's shutdown to the cluster; the other nodes will notice it when the heartbeats stop", "node", m.Self)
 		return
 	}
 	if m.Group == nil {

@@ -22,9 +22,9 @@ import (
 )
 
 // Member manages this node's membership in its cluster. It owns the peer port and the
-// node's copy of the ring. If the node may vote, the Member also owns the node's Raft
-// member. The Member must be opened before any component that places sessions, and closed
-// after those components.
+// node's copy of the ring. If the node is eligible to vote, the Member also owns the node's
+// Raft instance. The Member must be opened before any component that places sessions, and
+// it must be closed after those components.
 type Member struct {
 	// Immutable after Open.
 	Self     string // this node's ID
@@ -52,10 +52,10 @@ type Member struct {
 	proposed          atomic.Uint64          // the last incarnation that this process tried to register
 	accepted          atomic.Uint64          // the last incarnation that this process registered successfully
 	joinedMs          atomic.Int64           // when this node joined with its current data directory (see joinTime); 0 if unknown
-	wasGone           atomic.Bool            // the previous incarnation was reported as down or left; cleared on registration
+	wasGone           atomic.Bool            // the previous incarnation was reported as DOWN or LEFT; cleared on registration
 	rejectedAsRemoved atomic.Bool            // the cluster rejected the registration because the node was removed
 	abandoned         atomic.Bool            // all nodes are stopping together
-	left              atomic.Bool            // the node has left and sends no more heartbeats
+	left              atomic.Bool            // the node has left the cluster and has stopped sending heartbeats
 	joinErr           atomic.Pointer[error]  // why the node is not in the cluster yet; nil if it has joined or no attempt has failed
 	natsCheckErr      atomic.Pointer[error]  // why the node appears to use a different NATS system; nil if there is no such problem
 	usage             usage
@@ -109,7 +109,7 @@ func Open(ctx context.Context, cfg Config, s *StartupStatus, deps Deps) (m *Memb
 		return nil, err
 	}
 	if len(m.Others()) > 0 {
-		m.natsCheckErr.Store(&ErrNATSUnverified) // until Enter has run the NATS check
+		m.natsCheckErr.Store(&ErrNATSUnverified) // reported until Enter has run the NATS check
 	}
 	m.openPeerAPI()
 	return m, nil
@@ -133,20 +133,20 @@ func openFollower(cfg Config, log *conditions.Log) (*placement.Follower, error) 
 	return placement.OpenFollower(placement.FollowerConfig{Path: filepath.Join(cfg.DataDir, "ring", "last.pb"), NodeID: cfg.Record.GetId(), Conditions: log})
 }
 
-// openGroup starts the node's Raft member from the data on disk. The first view arrives
-// before the group is stored in Leader, so that view is not broadcast.
+// openGroup starts the node's Raft instance from the data on disk. The first ring view
+// arrives before the group is stored in Leader, so that view is not broadcast.
 func (m *Member) openGroup(ctx context.Context) error {
 	c, timeout := placement.DefaultConfig(), m.cfg.LeaderTimeout
 	c.NodeID, c.DataDir, c.BootstrapExpect = m.Self, filepath.Join(m.cfg.DataDir, RaftDir), m.cfg.BootstrapExpect
 	c.Autopilot.Voters = m.cfg.Voters
 	c.Peers = m.lastVoters()
 	c.HeartbeatTimeout, c.ElectionTimeout = timeout, timeout
-	// Followers usually see a commit immediately through the ring broadcast. Raft's commit
-	// notifications matter only while NATS is down, so use a long interval to reduce idle
-	// traffic.
+	// Followers usually learn of a commit immediately through the ring broadcast. Raft's
+	// own commit notifications are needed only while NATS is down, so use a long interval
+	// to reduce idle traffic.
 	c.CommitTimeout = min(timeout, placement.DefaultHeartbeatTimeout)
-	// The lease must be shorter than the time after which followers elect a new leader. It
-	// also determines the interval between the leader's heartbeats.
+	// The leader lease must be shorter than the time after which followers elect a new
+	// leader. The lease also determines the interval between the leader's heartbeats.
 	c.LeaseTimeout = timeout * 4 / 5
 	c.Autopilot.MaxSilence = max(c.Autopilot.MaxSilence, timeout)
 	group, err := placement.Open(ctx, c, placement.Deps{
@@ -189,8 +189,8 @@ func (m *Member) voter() placement.Voter {
 // View returns this node's current ring.
 func (m *Member) View() *ring.View { return m.Follower.View() }
 
-// Changed returns a channel that is closed on the next change of the ring. Call it before
-// View, so that no change is missed.
+// Changed returns a channel that is closed the next time the ring changes. To avoid missing
+// a change, call Changed before View.
 func (m *Member) Changed() <-chan struct{} { return m.Follower.Changed() }
 
 // Others returns the IDs of all other nodes in the ring.
@@ -227,10 +227,10 @@ func load(p *atomic.Pointer[error]) error {
 // IsRegistered reports whether the registration of this incarnation has been confirmed.
 func (m *Member) IsRegistered() bool { return m.registered.Load() }
 
-// isInRing reports whether this incarnation is in the ring. If the registration has not
-// been confirmed, isInRing checks the ring itself. The response to a registration can be
-// lost, for example if the leader fails. Without that check, the node would send no
-// heartbeats, mistake its own record for that of another process, and stop.
+// isInRing reports whether this incarnation is in the ring. The response to a registration
+// can be lost, for example if the leader fails, so isInRing checks the ring itself if the
+// registration has not been confirmed. Without that check, the node would not send
+// heartbeats, would mistake its own record for that of another process, and would stop.
 func (m *Member) isInRing() bool {
 	if m.registered.Load() {
 		return !m.isNameReused() // otherwise the heartbeats would be credited to the node that now has the ID
@@ -240,7 +240,7 @@ func (m *Member) isInRing() bool {
 		own.GetState() != clusterv1.NodeState_NODE_STATE_ACTIVE {
 		return false
 	}
-	m.log.Info("registration confirmed by the ring after its response was lost", "node", m.Self, "incarnation", own.GetIncarnation())
+	m.log.Info("the response to this node's registration was lost, but the ring shows that the registration succeeded", "node", m.Self, "incarnation", own.GetIncarnation())
 	m.registered.Store(true)
 	return true
 }
@@ -263,9 +263,9 @@ func (m *Member) Incarnation() uint64 {
 	return m.id.Incarnation
 }
 
-// beginIncarnation gives this process a new incarnation that is greater than the last
-// parameter. It is called if the cluster has evicted the current incarnation. It is also
-// called if the cluster has recorded an incarnation from before the node lost its disk.
+// beginIncarnation assigns this process a new incarnation number that is greater than the
+// argument last. It is called if the cluster has evicted the current incarnation, or if the
+// cluster has recorded an incarnation from before the node lost its disk.
 func (m *Member) beginIncarnation(last uint64) error {
 	m.mu.Lock()
 	id, err := m.id.Next(m.cfg.DataDir, last)
@@ -315,7 +315,7 @@ const (
 // together.
 func (m *Member) Abandon() { m.abandoned.Store(true) }
 
-// Close shuts down the Raft member, the Follower and the peer port. If this node is the
+// Close shuts down the Raft instance, the Follower and the peer port. If this node is the
 // leader, it first transfers leadership so that the other voters do not have to wait for an
 // election timeout.
 func (m *Member) Close(ctx context.Context) error {

@@ -18,13 +18,13 @@ import (
 )
 
 // A successful canary (a test message that a node sends to itself) proves that the node is
-// connected to NATS. It does not prove that the node shares that NATS system with the other
-// nodes. A node that was started with a different nats.url delivers only the messages
-// published on its own server.
+// connected to NATS. It does not prove that the other nodes use the same NATS system. A
+// node that was started with a different nats.url delivers only the messages that are
+// published on its own NATS server.
 //
-// A node therefore runs a NATS check before it joins or registers. It uses the peer port to
-// ask other nodes whether they can reach it over NATS. After the first positive response,
-// heartbeats verify the connectivity instead.
+// Before a node joins or registers, it therefore runs a NATS check: it asks other nodes,
+// through their peer ports, whether they can reach it over NATS. After the first positive
+// response, heartbeats are used to verify connectivity instead.
 
 // subjectHere is the prefix of the subject here.<node>, on which a node responds to NATS
 // checks.
@@ -32,8 +32,8 @@ const subjectHere = "here."
 
 const (
 	maxNATSCheckers = 5 // maximum number of nodes asked in one check
-	// natsCheckTimeout limits one NATS check. It expires only if no other node can reach
-	// this node and at least one of them does not respond.
+	// natsCheckTimeout is the timeout for one NATS check. It expires only if none of the
+	// other nodes can reach this node and at least one of them does not respond.
 	natsCheckTimeout = 1500 * time.Millisecond
 	// pingTimeout is how long a node keeps trying to reach the caller over NATS. NATS
 	// servers that start together need a moment to discover each other.
@@ -43,7 +43,7 @@ const (
 
 // ErrNATSUnverified is the error that a restarted node reports until the NATS check has
 // run.
-var ErrNATSUnverified = errors.New("node: not yet verified that other nodes can reach this node over NATS")
+var ErrNATSUnverified = errors.New("node: the check that other nodes can reach this node over NATS has not run yet")
 
 // listenHere responds to NATS checks that are addressed to this node, until the returned
 // stop function is called.
@@ -79,9 +79,10 @@ func (m *Member) serveHears(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// canVerifyNATS reports whether a NATS check that fails on this node is conclusive. First,
-// the node's own canary message must get through NATS. Second, the node must either be
-// registered or have bootstrapped a cluster that has no other nodes yet.
+// canVerifyNATS reports whether this node can be trusted when it fails to reach another
+// node over NATS. Two conditions must be met. First, the node's own canary message must get
+// through NATS. Second, the node must either be registered or have bootstrapped a cluster
+// that has no other nodes yet.
 func (m *Member) canVerifyNATS() bool {
 	return (m.registered.Load() || m.isAloneAsFounder()) && m.fabric.Ready() == nil
 }
@@ -130,7 +131,7 @@ func (m *Member) checkNATS(ctx context.Context, others []string) error {
 	requests.Wait()
 	m.natsVerified.Store(heard.Load())
 	if by := unreachableFrom.Load(); by != nil && !heard.Load() {
-		err := fmt.Errorf("node: %s cannot reach this node over NATS; give both nodes the same nats.url or connect them with nats.routes, then restart this node", *by)
+		err := fmt.Errorf("node: %s cannot reach this node over NATS; check that both nodes use the same NATS password (nats.password_file) and the same NATS cluster (nats.url or nats.routes), then restart this node", *by)
 		m.natsCheckErr.Store(&err)
 		return err
 	}
@@ -145,8 +146,8 @@ func (m *Member) checkNATSWithRing(ctx context.Context) error {
 	return m.checkNATS(ctx, m.Others())
 }
 
-// checkNATSWithSeed runs checkNATS against a seed. It is used by a node that has no ring
-// yet.
+// checkNATSWithSeed runs checkNATS against a seed node. It is used by a node that has not
+// received the ring yet.
 func (m *Member) checkNATSWithSeed(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

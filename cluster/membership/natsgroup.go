@@ -25,15 +25,15 @@ import (
 )
 
 // NATSGroup keeps the set of embedded NATS servers consistent with the members of the ring.
-// The leader expels servers whose nodes are not members. Until it is expelled, such a
-// server counts toward the JetStream quorum and reduces the number of failures that the
-// cluster can tolerate.
+// The leader expels every server whose node is not a cluster member. Until it is expelled,
+// such a server counts toward the JetStream quorum and reduces the number of failures that
+// the cluster can tolerate.
 type NATSGroup struct {
 	// Immutable after NewNATSGroup.
 	member  *Member
 	fabric  *fabric.Fabric
 	streams func() []Stream
-	file    string // path of the file in which the former field is saved
+	file    string // path of the file that stores the list of removed nodes
 
 	// Owned by Run.
 	before []string // cluster members at the previous check
@@ -79,11 +79,12 @@ const (
 	// removedGrace is how long a server stays in the group after its node disappears from
 	// the ring. Restoring a backup can make nodes disappear briefly.
 	removedGrace = 15 * time.Second
-	// downGrace and upGrace are the grace periods for a server whose node was never a
-	// member. downGrace applies if the server is down, and upGrace if it is running. A
-	// running server gets more time, because its node may be about to join. Such a server
-	// exists only if an older version starts with an invalid join token. Newer versions
-	// start their server only after the cluster has accepted the token.
+	// downGrace and upGrace are the grace periods for a NATS server whose node was never a
+	// member. downGrace applies if the server is down, and upGrace applies if it is
+	// running. A running server is given more time, because its node may be about to join.
+	// Such a server exists only if an older version of hawser was started with an invalid
+	// join token. Newer versions start the server only after the cluster has accepted the
+	// token.
 	downGrace = 30 * time.Second
 	upGrace   = 2 * time.Minute
 )
@@ -112,15 +113,15 @@ func (g *NATSGroup) clearOrphans() {
 	clear(g.orphans)
 }
 
-// trackRemoved records the nodes that have been removed from the ring. Each entry is kept
-// until the node's server has left the group. Every node keeps this list, because any node
-// may become the leader.
+// trackRemoved records the nodes that have been removed from the ring. Each entry is
+// retained until the node's NATS server has left the group. Every node maintains this list,
+// because any node may become the leader.
 func (g *NATSGroup) trackRemoved(ids []string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	gone := slices.DeleteFunc(append(slices.Collect(maps.Keys(g.former)), g.before...), func(id string) bool { return slices.Contains(ids, id) })
 	former := make(map[string]bool)
-	if len(gone) > 0 { // usually empty, which avoids querying NATS
+	if len(gone) > 0 { // the list is usually empty, so NATS is rarely queried
 		group := g.fabric.Group(gone)
 		if group == nil {
 			return
@@ -141,7 +142,7 @@ func (g *NATSGroup) trackRemoved(ids []string) {
 		err = textfile.Replace(g.file, text)
 	}
 	if err != nil {
-		g.member.log.Warn("cannot save the list of removed nodes; if the whole cluster restarts now, the nodes must be removed again", "nodes", former, "err", err)
+		g.member.log.Warn("cannot save the list of removed nodes; if the whole cluster restarts now, you will have to remove these nodes again", "nodes", former, "err", err)
 	}
 }
 
@@ -179,8 +180,8 @@ func (g *NATSGroup) dueForExpulsion(ids []string, now time.Time) (due []embedded
 // never is the grace period of a server that only an operator may expel.
 const never = time.Duration(math.MaxInt64)
 
-// gracePeriod returns how long a server may stay in the group although its node is not a
-// member. The caller must hold mu.
+// gracePeriod returns how long a NATS server whose node is not a cluster member may remain
+// in the group. The caller must hold mu.
 func (g *NATSGroup) gracePeriod(l *orphanServer, s embedded.GroupServer) time.Duration {
 	switch {
 	case g.former[s.Node]:
@@ -210,7 +211,8 @@ func (g *NATSGroup) expel(ctx context.Context, s embedded.GroupServer) {
 }
 
 // isGone uses a linearizable read to confirm that the given node is not a member. The read
-// is needed because this node may have lost leadership and missed the other node's join.
+// is needed because the local node may have lost leadership, in which case it may not have
+// seen the given node join.
 func (g *NATSGroup) isGone(ctx context.Context, id string) bool {
 	if g.member.Group == nil {
 		return false
@@ -277,8 +279,8 @@ func (g *NATSGroup) server(s embedded.GroupServer, ids []string) api.NATSServer 
 }
 
 // peerID returns the NATS peer ID of a server in the group, or "" if there is no such
-// server. The node parameter may be a node ID or a peer ID. Peer IDs are accepted because a
-// restarted NATS cluster no longer has the names of servers that are down.
+// server. The node parameter may be a node ID or a peer ID. Peer IDs are accepted because,
+// after a restart, a NATS cluster cannot report the names of servers that are down.
 func (g *NATSGroup) peerID(node string) string {
 	if group := g.fabric.Group([]string{node}); group != nil {
 		for _, s := range group.Servers {
@@ -302,7 +304,7 @@ func (g *NATSGroup) Free(ctx context.Context, node string, abandon, dry bool) er
 	case err == nil:
 		return nil
 	case errors.As(err, &stays) && stays.LosesData:
-		return api.Errorf(api.ReasonConflict, "%v; or accept the data loss with the abandon option", err)
+		return api.Errorf(api.ReasonConflict, "%v; to proceed anyway and accept the data loss, use the \"abandon\" option", err)
 	case errors.As(err, &stays) && !stays.InProgress:
 		return api.Errorf(api.ReasonConflict, "%v", err)
 	case dry:

@@ -20,11 +20,11 @@ import (
 )
 
 // The peer API uses HTTP/1.1 with protobuf bodies on the peer port. Nodes are authenticated
-// by their certificates, so requests carry no token.
+// by their certificates, so requests do not include a token.
 //
-//	POST /propose           submits a Command about the calling node and returns a Result
-//	GET  /ring?from=&wait=  returns a RingUpdate as soon as the ring is newer than from
-//	GET  /hears             reports whether this node can reach the caller over NATS
+//	POST /propose          submits a Command about the calling node and returns a Result
+//	GET /ring?from=&wait=  returns a RingUpdate as soon as the ring is newer than "from"
+//	GET /hears             reports whether this node can reach the caller over NATS
 const (
 	pathPropose = "/propose"
 	pathRing    = "/ring"
@@ -111,9 +111,9 @@ func (m *Member) servePropose(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// isStaleIncarnation reports whether the ring has a later incarnation of the calling node.
-// A network partition can delay a request indefinitely, and the request must not affect the
-// node's next incarnation.
+// isStaleIncarnation reports whether the ring contains a later incarnation of the calling
+// node. A network partition can delay a request indefinitely, and such a request must not
+// affect the node's next incarnation.
 func isStaleIncarnation(record *clusterv1.Node, incarnation string) bool {
 	start, err := strconv.ParseUint(incarnation, 10, 64)
 	return err == nil && start < record.GetIncarnation()
@@ -137,8 +137,8 @@ func (m *Member) wasRemoved(ctx context.Context, asked *clusterv1.Node, joined s
 	return err == nil && !slices.ContainsFunc(servers, func(s placement.Server) bool { return s.ID == node })
 }
 
-// serveRing responds with the ring. It waits for a newer ring if the caller is up to date
-// and has requested a wait.
+// serveRing responds with the ring. If the caller already has the current ring and has set
+// the "wait" parameter, serveRing first waits for a newer ring.
 func (m *Member) serveRing(w http.ResponseWriter, r *http.Request) {
 	from, err := strconv.ParseUint(cmp.Or(r.FormValue("from"), "0"), 10, 64)
 	wait, waitErr := time.ParseDuration(cmp.Or(r.FormValue("wait"), "0s"))

@@ -25,8 +25,8 @@ const requestTimeout = 5 * time.Second
 // errNoLeader is returned by Propose if it cannot reach the leader.
 var errNoLeader = errors.New("node: cannot reach the Raft leader")
 
-// Propose sends the leader a command that concerns this node. Propose may try several
-// nodes, so the command must be idempotent.
+// Propose sends a command about this node to the leader. Propose may try several nodes, so
+// the command must be idempotent.
 func (m *Member) Propose(ctx context.Context, command *clusterv1.Command) (*clusterv1.Result, error) {
 	tried := map[string]bool{}
 	last := error(nil)
@@ -53,8 +53,9 @@ func (m *Member) Propose(ctx context.Context, command *clusterv1.Command) (*clus
 	return nil, errors.Join(errNoLeader, last)
 }
 
-// firstTarget returns the first node to send a command to. That node is the leader, if
-// known. Otherwise it is this node, provided that this node can vote.
+// firstTarget returns the node to which a command should be sent first. It returns the
+// leader if the leader is known. Otherwise, it returns this node if this node is eligible
+// to vote.
 func (m *Member) firstTarget() string {
 	if leader, ok := m.leader.ID(); ok {
 		return leader
@@ -65,8 +66,8 @@ func (m *Member) firstTarget() string {
 	return m.nextTarget(nil)
 }
 
-// nextTarget returns a node that has not been tried yet, preferring eligible voters. It
-// returns "" if none is left.
+// nextTarget returns a node that has not been tried yet, preferring nodes that are eligible
+// to vote. It returns "" if all nodes have been tried.
 func (m *Member) nextTarget(tried map[string]bool) string {
 	for _, eligible := range []bool{true, false} {
 		for _, n := range m.View().State.GetNodes() {
@@ -154,12 +155,13 @@ func (m *Member) dialPeer(ctx context.Context, layer *peer.Layer, address string
 		m.mu.Unlock()
 	}
 	if addr == "" {
-		return nil, fmt.Errorf("node: no peer address is known for node %s; see hawser node ls", node)
+		return nil, fmt.Errorf("node: the peer address of node %s is unknown; run hawser node ls to list the cluster's nodes", node)
 	}
 	return layer.DialContext(ctx, node, addr)
 }
 
-// hintPeer records a node's peer address for use until the ring provides it.
+// hintPeer records a node's peer address, which is used until the ring provides an address
+// for that node.
 func (m *Member) hintPeer(node, addr string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

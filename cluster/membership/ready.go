@@ -11,12 +11,13 @@ import (
 var (
 	ErrEvicted    = errors.New("node: this node has been evicted from the cluster")
 	errOutside    = errors.New("node: not in the cluster yet")
-	errLeft       = errors.New("node: this node has left the ring; restart it to register it again")
-	errSuperseded = errors.New("node: the ring lists another process with this node.id; see hawser node ls")
+	errLeft       = errors.New("node: this node has left the ring; restart the node to register it again")
+	errSuperseded = errors.New("node: the ring lists another process with this node.id; run hawser node ls for details")
 )
 
-// Ready returns nil if the node is in the ring. Otherwise it returns the reason why the
-// node must not receive clients. Ready uses the last known ring, so it needs no quorum.
+// Ready returns nil if the node is in the ring. Otherwise, it returns an error that
+// explains why the node must not receive clients. Ready uses the last known ring, so it
+// does not require a quorum.
 func (m *Member) Ready() error {
 	if m.IsRemoved() {
 		return ErrRemoved
@@ -38,8 +39,9 @@ func checkInRing(record, own *clusterv1.Node, proposed, wasGone bool) error {
 	case record == nil:
 		return errOutside
 	case record.GetIncarnation() < own.GetIncarnation():
-		// The ring still sends sessions to a node that restarted before it was evicted.
-		// That node must serve them, even though it cannot register without a quorum.
+		// If a node restarts before it is evicted, the ring continues to assign sessions to
+		// it. The node must serve those sessions, even if it cannot register because there
+		// is no quorum.
 		if record.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE && !wasGone {
 			return nil
 		}

@@ -12,21 +12,22 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// A node ID and an incarnation are not enough to identify a process. A node with an empty
-// disk starts again at incarnation 1, and a copied disk repeats an incarnation. A process
-// therefore skips every incarnation that an earlier process has used. For the same reason,
-// idempotency keys never depend only on the ID and the incarnation.
+// A node ID and an incarnation number are not enough to identify a process. A node with an
+// empty disk starts again at incarnation 1, and a node with a copied disk repeats an
+// incarnation number. A process therefore skips every incarnation number that an earlier
+// process has used. For the same reason, an idempotency key is never derived from only the
+// ID and the incarnation number.
 
 // errIncarnationTaken is returned if the incarnation was already in the ring when this
 // process tried to register it.
-var errIncarnationTaken = errors.New("node: an earlier process of this node has used the same incarnation")
+var errIncarnationTaken = errors.New("node: an earlier run of this node has already used this incarnation number")
 
 // Reregister registers this process as a new incarnation, after the cluster has declared
 // the previous incarnation dead.
 func (m *Member) Reregister(ctx context.Context) error { return m.ReregisterAfter(ctx, 0) }
 
-// ReregisterAfter is like Reregister, but ensures that the new incarnation is greater than
-// the last parameter. If the registration fails, Enter retries it.
+// ReregisterAfter is like Reregister, but ensures that the new incarnation number is
+// greater than the argument last. If the registration fails, Enter retries it.
 func (m *Member) ReregisterAfter(ctx context.Context, last uint64) error {
 	if err := m.beginIncarnation(last); err != nil {
 		return err
@@ -98,8 +99,8 @@ func (m *Member) currentAttempt() string {
 }
 
 // endAttempt ensures that the next registration uses a new idempotency key. If the key were
-// reused, the ring would return the first result again, even if that result was a
-// rejection.
+// reused, the ring would return the cached result of the first attempt, even if that
+// attempt was rejected.
 func (m *Member) endAttempt() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -113,7 +114,7 @@ func (m *Member) skipEarlierStart(s *earlierStart) error {
 	if !mustSkip(s, own, m.proposed.Load() == own.GetIncarnation()) {
 		return nil
 	}
-	m.log.Info("the cluster has recorded a later incarnation of this node than the data directory has; using a higher incarnation",
+	m.log.Info("the incarnation number in the data directory has already been used in this cluster; switching to a higher number",
 		"node", m.Self, "incarnation", s.Incarnation)
 	return m.beginIncarnation(s.Incarnation)
 }

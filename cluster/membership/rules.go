@@ -14,7 +14,7 @@ import (
 
 // Registration returns the command that registers an incarnation of a node. The attempt
 // string must be unique to the process. It may be reused only to retry a command that has
-// not returned a result, because the ring keeps cached results even after the node is
+// not returned a result, because the ring retains cached results even after the node is
 // removed.
 func Registration(clusterID string, record *clusterv1.Node, attempt string) *clusterv1.Command {
 	return &clusterv1.Command{
@@ -30,13 +30,13 @@ func isRecordOf(record, own *clusterv1.Node) bool {
 	return record.GetIncarnation() == own.GetIncarnation() && record.GetPeerAddr() == own.GetPeerAddr()
 }
 
-// mustSkip reports whether an unregistered process must switch to a higher incarnation than
-// the one in s. s may be nil. The own parameter describes the process, and proposed is true
-// if s may have been created by that process's registration.
+// mustSkip reports whether an unregistered process must switch to an incarnation number
+// higher than the number in s. s may be nil. The own parameter describes the process, and
+// proposed is true if s may have been created by that process's registration.
 //
-// An earlier process at the same address must have exited, because this process holds the
-// port now. A process at another address may still be running, so it keeps the node ID
-// until it is down or has left.
+// An earlier process at the same address must have exited, because the current process is
+// now listening on the port. A process at another address may still be running, so that
+// process keeps the node ID until it is down or has left.
 func mustSkip(s *earlierStart, own *clusterv1.Node, proposed bool) bool {
 	switch {
 	case s == nil || s.Incarnation < own.GetIncarnation():
@@ -66,8 +66,8 @@ func isSuccessor(s *earlierStart, joinedMs int64, addr string) bool {
 }
 
 // shutdownDrain returns the command that drains a node during its shutdown. The record
-// parameter is the node's current record in the ring. The command needs no idempotency key,
-// because repeating it has no effect.
+// parameter is the node's current record in the ring. The command does not need an
+// idempotency key, because repeating it has no effect.
 func shutdownDrain(node string, incarnation uint64, record *clusterv1.Node, rate int, deadline time.Time) *clusterv1.Command {
 	drain := &clusterv1.Drain{Id: fmt.Sprintf("stop-%d", incarnation), Rate: uint32(rate), DeadlineMs: deadline.UnixMilli(), Leave: true}
 	if record.GetState() == clusterv1.NodeState_NODE_STATE_DRAINING {
@@ -91,9 +91,9 @@ func HasGone(record *clusterv1.Node) bool {
 }
 
 // Forwarder returns the node that forwards publications between a channel's two NATS
-// subjects. The forwarder is the active node with the lowest ID. If no node is active, it
-// is the draining node with the lowest ID. The choice depends only on the ring, so it needs
-// no quorum.
+// subjects. The forwarder is the active node with the lowest ID or, if no node is active,
+// the draining node with the lowest ID. The choice depends only on the ring, so it does not
+// require a quorum.
 func Forwarder(v *ring.View) (first string) {
 	for _, state := range []clusterv1.NodeState{clusterv1.NodeState_NODE_STATE_ACTIVE, clusterv1.NodeState_NODE_STATE_DRAINING} {
 		for _, r := range v.State.GetNodes() {
@@ -108,8 +108,9 @@ func Forwarder(v *ring.View) (first string) {
 	return first
 }
 
-// mayPropose reports whether the given node is allowed to submit c. A node may submit only
-// commands about itself: to register, drain, leave or report rebalance progress.
+// mayPropose reports whether the given node is allowed to submit c. A node may only submit
+// commands that register it, drain it, mark it as having left, or report its rebalance
+// progress.
 func mayPropose(c *clusterv1.Command, node string) bool {
 	switch body := c.GetBody().(type) {
 	case *clusterv1.Command_RegisterNode:
@@ -125,8 +126,9 @@ func mayPropose(c *clusterv1.Command, node string) bool {
 }
 
 // isRemoved reports whether the responses of other nodes prove that this node has been
-// removed. The proof is a newer ring that either lacks this node or lists another machine
-// under its ID. Older rings prove nothing. addr is this node's peer address.
+// removed. They do if a response comes from a newer ring that either does not include this
+// node or lists another machine under this node's ID. Responses from older rings are
+// ignored. addr is this node's peer address.
 func isRemoved(answers []hello, last *ring.View, self, addr string) bool {
 	state, gone := last.State, false
 	for _, h := range answers {

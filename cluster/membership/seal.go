@@ -19,8 +19,8 @@ const (
 	// sealEvery is how often the leader checks for unsealed segments if the ring has not
 	// changed.
 	sealEvery = 30 * time.Second
-	// sealUnknown is how long an unknown incarnation may take to register before it is
-	// considered lost.
+	// sealUnknown is how long the leader waits for an unknown incarnation to register
+	// before it considers that incarnation lost.
 	sealUnknown = 10 * time.Minute
 	sealTimeout = time.Minute
 )
@@ -63,7 +63,7 @@ type sealer struct {
 	}
 	view        func() *ring.View
 	lostSince   map[journal.Segment]time.Time // when each segment's node was first found to be lost
-	lastChecked time.Time                     // time of the last check after which no work remained; zero forces a check
+	lastChecked time.Time                     // time of the last check that left no work to do; the zero value forces a check
 }
 
 // sealDue seals the segments that are due. If no work remained after the previous call,

@@ -24,12 +24,12 @@ import (
 // immediately count toward the JetStream quorum.
 
 // ErrRemoved is returned if the node cannot run because it was removed from its cluster.
-var ErrRemoved = errors.New("this node was removed from its cluster; to add it again, create a new token with hawser token join, set it as cluster.join_token and restart the node; otherwise leave the node stopped")
+var ErrRemoved = errors.New("this node was removed from its cluster; to add it again, create a new token with hawser token join, set cluster.join_token to that token, and restart the node")
 
 // StartupStatus describes a node's cluster membership at startup.
 type StartupStatus struct {
 	Last    *ring.View    // the last ring that the node saved; empty if there is none
-	Outside bool          // the node must join before it starts its NATS server
+	Outside bool          // the node must join the cluster before it starts its NATS server
 	removed bool          // the node was a member but has been removed
 	earlier *earlierStart // the node's previous incarnation according to other nodes; nil if unknown
 }
@@ -38,8 +38,8 @@ type StartupStatus struct {
 const membershipCheckTimeout = 1500 * time.Millisecond
 
 // CheckMembership asks the other nodes whether this node is still a member. If none of them
-// responds, it assumes that this node is a member. It returns ErrRemoved if this node was
-// removed and has no new join token.
+// responds, CheckMembership assumes that it is. CheckMembership returns ErrRemoved if this
+// node was removed and has not been given a new join token.
 func CheckMembership(ctx context.Context, cfg Config, web *http.Client) (*StartupStatus, error) {
 	follower, err := openFollower(cfg, nil)
 	if err != nil {

@@ -45,9 +45,9 @@ func (g *Group) OpenSnapshot(context.Context) (io.ReadCloser, error) {
 }
 
 // Restore replaces the state of the whole cluster with a backup. It must be called on the
-// leader. The cluster keeps its ID and its Raft members. Versions and indexes continue to
-// increase. Commands in progress fail with ErrUnknownOutcome. If the backup is damaged,
-// nothing is changed.
+// leader. The cluster retains its ID and its Raft members, and versions and indexes
+// continue to increase. Commands in progress fail with ErrUnknownOutcome. If the backup is
+// damaged, the state is left unchanged.
 func (g *Group) Restore(ctx context.Context, from io.Reader) error {
 	state, err := ring.ReadSnapshot(io.LimitReader(from, maxRestoreBytes))
 	if err != nil {

@@ -19,14 +19,14 @@ import (
 const MaxVoters = 5
 
 // Bootstrap creates a new cluster. Every initial voter must call Bootstrap with the same
-// list, which names all initial voters. Bootstrap waits until all of them report that list.
-// The elected leader then generates the cluster ID, unless Config.ClusterID is set.
-// Bootstrap returns when the cluster has an ID or ctx is done.
+// list of all initial voters. Bootstrap waits until every voter in the list reports the
+// same list. The elected leader then generates the cluster ID, unless Config.ClusterID is
+// set. Bootstrap returns when the cluster has an ID or ctx is done.
 //
-// If this node already has a log, Bootstrap returns ErrHasState. That error is expected
-// after a restart. If this node lost its disk but the cluster still exists, Bootstrap waits
-// for the leader to replicate the log. If a peer has a different list, Bootstrap returns an
-// error that names the peer.
+// If this node already has a Raft log, Bootstrap returns ErrHasState. That error is
+// expected after a restart. If this node lost its disk but the cluster still exists,
+// Bootstrap waits for the leader to replicate the log. If a peer has a different list,
+// Bootstrap returns an error that identifies the peer.
 func (g *Group) Bootstrap(ctx context.Context, peers []Voter) error {
 	voters, err := g.checkPeers(peers)
 	if err != nil {
@@ -84,7 +84,7 @@ func (g *Group) checkPeers(peers []Voter) ([]Voter, error) {
 		return nil, fmt.Errorf("placement: cannot bootstrap with %d voters: BootstrapExpect is %d", len(voters), want)
 	}
 	if len(voters) < 1 || len(voters) > MaxVoters {
-		return nil, fmt.Errorf("placement: cannot bootstrap with %d voters: must have between 1 and %d", len(voters), MaxVoters)
+		return nil, fmt.Errorf("placement: cannot bootstrap with %d voters: the number of voters must be between 1 and %d", len(voters), MaxVoters)
 	}
 	self, addrs := false, map[string]string{}
 	for i, v := range voters {
@@ -126,7 +126,7 @@ func (g *Group) awaitAgreement(ctx context.Context, voters []Voter) (exists bool
 			others = append(others, v.ID)
 		}
 	}
-	ticker := time.NewTicker(min(g.cfg.HeartbeatTimeout, electEvery)) // HeartbeatTimeout may be many seconds
+	ticker := time.NewTicker(min(g.cfg.HeartbeatTimeout, electEvery)) // HeartbeatTimeout alone could be many seconds, which is too slow for polling
 	defer ticker.Stop()
 	for {
 		answers := g.requestStatuses(ctx, others, g.cfg.TransportTimeout)

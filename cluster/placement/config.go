@@ -29,8 +29,8 @@ const (
 	// keepSnapshots is the number of snapshots retained on disk.
 	keepSnapshots = 3
 	// maxCommandBytes limits the size of a command. The largest possible command is a
-	// rebalance of 10,000 nodes. It contains 20,000 transfers, each of about 150 bytes at
-	// most.
+	// rebalance of 10,000 nodes, which contains 20,000 transfers of at most about 150 bytes
+	// each.
 	maxCommandBytes = 4 << 20
 	// maxNodeID is the maximum length of a node ID, in bytes.
 	maxNodeID = 64
@@ -48,8 +48,9 @@ type Config struct {
 	// node belongs to the first cluster that it bootstraps or joins. The node then stores
 	// that cluster's ID with its log.
 	ClusterID string
-	// Peers optionally lists the addresses of other voters. The addresses are needed until
-	// those voters have registered, at which point the state contains them.
+	// Peers optionally lists the addresses of other voters. The addresses are needed only
+	// until those voters have registered, because the cluster state contains the addresses
+	// from then on.
 	Peers []Voter
 	// BootstrapExpect is the number of voters that Bootstrap requires. Zero allows any
 	// number.
@@ -68,8 +69,8 @@ type Config struct {
 	// CommitTimeout is how long the leader waits for new entries before it sends followers
 	// a separate commit notification. The default is 50ms.
 	CommitTimeout time.Duration
-	// TransportTimeout is the timeout for one RPC between voters. Snapshot transfers get
-	// this much time for every 256 KiB. The default is 3s.
+	// TransportTimeout is the timeout for one RPC between voters. A snapshot transfer is
+	// allowed this much time for every 256 KiB. The default is 3s.
 	TransportTimeout time.Duration
 	// RequestTimeout is the timeout for a request whose context has no deadline. The
 	// default is 10s.

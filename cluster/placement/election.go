@@ -19,7 +19,7 @@ const (
 	electEvery = 200 * time.Millisecond
 )
 
-// electLoop triggers elections until this member sees a leader.
+// electLoop triggers elections until a leader is known to this member.
 func (g *Group) electLoop() {
 	ticker := time.NewTicker(electEvery)
 	defer ticker.Stop()
@@ -40,8 +40,9 @@ func (g *Group) electLoop() {
 }
 
 // chooseCandidate returns the voter that this member should nominate. It returns "" if
-// another member is responsible for the nomination. It also returns "" if a leader may
-// exist, that is, unless a majority of the voters responds and none of them has a leader.
+// another member is responsible for the nomination or if a leader may already exist. A
+// leader is ruled out only if a majority of the voters responds and none of those voters
+// reports a leader.
 func (g *Group) chooseCandidate(try int) string {
 	var voters, others []string
 	for _, s := range g.servers() {
@@ -53,7 +54,7 @@ func (g *Group) chooseCandidate(try int) string {
 		}
 	}
 	if len(voters) == len(others) {
-		return "" // this node is not a voter, or has no configuration yet
+		return "" // this node is not a voter or does not have a Raft configuration yet
 	}
 	reachable := []status{g.status()}
 	for _, answer := range g.requestStatuses(g.ctx, others, electEvery) {
@@ -62,8 +63,9 @@ func (g *Group) chooseCandidate(try int) string {
 	if 2*len(reachable) <= len(voters) || slices.ContainsFunc(reachable, func(s status) bool { return s.Leader != "" }) {
 		return ""
 	}
-	// A node that has not bootstrapped yet can vote but must not be a candidate. It has no
-	// configuration, so as a candidate it would wait for votes forever and never bootstrap.
+	// A node that has not bootstrapped yet can vote but must not be a candidate. It does
+	// not have a Raft configuration, so as a candidate it would wait for votes forever and
+	// never bootstrap.
 	reachable = slices.DeleteFunc(reachable, func(s status) bool { return s.LastIndex == 0 })
 	slices.SortFunc(reachable, func(a, b status) int { return cmp.Compare(a.Node, b.Node) })
 	if len(reachable) == 0 || reachable[0].Node != g.cfg.NodeID {

@@ -9,15 +9,15 @@ import (
 var (
 	// ErrNoLeader is returned if there is no known leader or a leadership transfer is in
 	// progress. Nothing was changed, and the caller can retry shortly.
-	ErrNoLeader = errors.New("placement: no leader; nothing was changed, retry in a second; if this persists, check that a majority of the voters is running")
-	// ErrUnknownOutcome means that a command may or may not have been applied, because
+	ErrNoLeader = errors.New("placement: no leader; nothing was changed. Retry in a second, and if the problem persists, check that a majority of the voters is running")
+	// ErrUnknownOutcome indicates that a command may or may not have been applied, because
 	// leadership was lost or the deadline passed while the command was in progress. Propose
 	// returns this error as an *UnknownOutcomeError, which contains the idempotency key for
 	// a retry.
 	ErrUnknownOutcome = errors.New("placement: outcome unknown")
 	// ErrBusy is returned if the command queue stayed full until the deadline. Nothing was
 	// changed.
-	ErrBusy = errors.New("placement: too many pending commands; nothing was changed, retry later")
+	ErrBusy = errors.New("placement: too many pending commands; nothing was changed, so you can retry later")
 	// ErrConflict is returned if a membership change was based on an outdated Raft
 	// configuration. Nothing was changed. The caller should call Servers again before
 	// retrying.
@@ -26,8 +26,9 @@ var (
 	ErrClosed = errors.New("placement: closed")
 	// ErrHasState is returned by Bootstrap if the node already has a Raft log. Nothing was
 	// changed.
-	ErrHasState = errors.New("placement: this node already has a Raft log; to start over, stop the node and move its raft directory away")
-	// ErrNoState is returned by Recover and Inspect if the directory contains no Raft log.
+	ErrHasState = errors.New("placement: this node already has a Raft log; to start over, stop the node and move its raft directory elsewhere")
+	// ErrNoState is returned by Recover and Inspect if the directory does not contain a
+	// Raft log.
 	ErrNoState = errors.New("placement: no Raft log found")
 	// ErrLocked is returned if another process has the Raft log open.
 	ErrLocked = errors.New("placement: the Raft log is in use; stop the node first")
@@ -37,15 +38,15 @@ var (
 )
 
 // NotLeaderError is returned if a node that is not the leader receives a request that only
-// the leader can serve. Nothing was changed. The caller should send the request to the node
-// named in Leader.
+// the leader can handle. Nothing was changed. The caller should send the request to the
+// node identified by the Leader field.
 type NotLeaderError struct {
 	Leader string // node ID of the leader
 }
 
-// Error returns a message that names the leader.
+// Error returns a message that identifies the leader.
 func (e *NotLeaderError) Error() string {
-	return fmt.Sprintf("placement: this node is not the leader; nothing was changed, send the request to %s", e.Leader)
+	return fmt.Sprintf("placement: this node is not the leader, so nothing was changed; send the request to %s", e.Leader)
 }
 
 // UnknownOutcomeError is an ErrUnknownOutcome that carries the command's idempotency key.
@@ -73,7 +74,7 @@ type CorruptError struct {
 	Reason string
 }
 
-// Error returns a message that names the file, the damage and the remedy.
+// Error returns a message that includes the file's path, the kind of damage and the remedy.
 func (e *CorruptError) Error() string {
-	return fmt.Sprintf("placement: %s is damaged: %s; move it away and let the voter join the cluster again", e.Path, e.Reason)
+	return fmt.Sprintf("placement: %s is damaged: %s; move it elsewhere and let the voter join the cluster again", e.Path, e.Reason)
 }

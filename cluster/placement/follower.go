@@ -21,8 +21,8 @@ type FollowerConfig struct {
 	// NodeID identifies this node as the sender of the updates that Update returns.
 	NodeID string
 	// ClusterID restricts the Follower to one cluster. If ClusterID is empty, the Follower
-	// takes the cluster ID from the file. If there is no file either, it takes the ID from
-	// the first update.
+	// takes the cluster ID from the saved ring file. If that file does not exist, the
+	// Follower takes the ID from the first update.
 	ClusterID string
 	// Logger receives log messages. By default, they are discarded.
 	Logger *slog.Logger
@@ -30,9 +30,9 @@ type FollowerConfig struct {
 	Conditions *conditions.Log
 }
 
-// Follower holds the newest ring that this node has received. All code on the node reads
-// the ring from the Follower. A Follower never goes back to an older ring and never waits
-// for another node. It saves the ring to disk so that the node can start while all other
+// Follower stores the newest ring that this node has received. All code on the node reads
+// the ring from the Follower. A Follower never reverts to an older ring and never waits for
+// another node. It saves the ring to disk so that the node can start even if all other
 // nodes are unreachable.
 //
 // A Follower is safe for concurrent use. After Close, it continues to return the last ring.
@@ -57,7 +57,7 @@ type Follower struct {
 // OpenFollower renames it, logs an error and starts without a ring. OpenFollower returns
 // ErrOtherCluster if the saved ring does not match cfg.ClusterID.
 func OpenFollower(cfg FollowerConfig) (*Follower, error) {
-	log, _ := conditions.Of(cfg.Conditions, cfg.Logger) // the Follower only logs events, which need no cleanup
+	log, _ := conditions.Of(cfg.Conditions, cfg.Logger) // the Follower only logs individual events, so the log does not need to be closed
 	f := &Follower{cfg: cfg, log: log, dirty: make(chan struct{}, 1), cluster: cfg.ClusterID, changed: make(chan struct{})}
 	state, err := f.load()
 	if err != nil {
@@ -77,7 +77,7 @@ func OpenFollower(cfg FollowerConfig) (*Follower, error) {
 func (f *Follower) Offer(u *clusterv1.RingUpdate) (changed bool) {
 	state := u.GetState()
 	if state == nil {
-		return false // the sender had nothing newer
+		return false // the sender did not have a newer ring
 	}
 	next, err := f.validateUpdate(u)
 	if err != nil {
@@ -89,8 +89,8 @@ func (f *Follower) Offer(u *clusterv1.RingUpdate) (changed bool) {
 }
 
 // validateUpdate validates an update and builds its view. It returns nil if the update is
-// not newer than the current view. No lock is held, because building the ring can take
-// milliseconds.
+// not newer than the current view. It runs without holding a lock, because building the
+// ring can take milliseconds.
 func (f *Follower) validateUpdate(u *clusterv1.RingUpdate) (*ring.View, error) {
 	state := u.GetState()
 	if id := state.GetClusterId(); id == "" || id != u.GetClusterId() {
@@ -116,7 +116,8 @@ func isNewer(a, b *clusterv1.State) bool {
 		cmp.Compare(a.GetVersion(), b.GetVersion())) > 0
 }
 
-// install makes next the current view, unless a newer update was installed concurrently.
+// install makes the given view the current view, unless a newer update was installed
+// concurrently.
 func (f *Follower) install(next *ring.View) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -146,8 +147,8 @@ func (f *Follower) ClusterID() string {
 	return f.cluster
 }
 
-// Changed returns a channel that is closed on the next change. Call it before View, so that
-// no change between the two calls is missed.
+// Changed returns a channel that is closed the next time the ring changes. Call Changed
+// before View, so that a change between the two calls is not missed.
 func (f *Follower) Changed() <-chan struct{} {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -170,9 +171,9 @@ func (f *Follower) Wait(ctx context.Context, modifyIndex uint64) (*ring.View, er
 	}
 }
 
-// Update returns a ring update for another node. The from parameter is the modify index of
-// that node's state. The update omits the state if the node is up to date. If from is 0,
-// the state is always included.
+// Update returns a ring update for another node. The parameter named from is the modify
+// index of that node's state. The update omits the state if the node is up to date. If the
+// given index is 0, the state is always included.
 func (f *Follower) Update(from uint64) *clusterv1.RingUpdate {
 	u := UpdateOf(f.View(), f.cfg.NodeID)
 	if from != 0 && u.GetModifyIndex() <= from {
@@ -182,7 +183,7 @@ func (f *Follower) Update(from uint64) *clusterv1.RingUpdate {
 }
 
 // UpdateOf returns a ring update that carries v to other nodes. The update omits the data
-// that only voters need. The from parameter is the ID of the sending node.
+// that only voters need. The parameter named from is the ID of the sending node.
 func UpdateOf(v *ring.View, from string) *clusterv1.RingUpdate {
 	u := &clusterv1.RingUpdate{ClusterId: v.State.GetClusterId(), Term: v.State.GetTerm(), ModifyIndex: v.State.GetModifyIndex(), From: from}
 	if u.ClusterId != "" {

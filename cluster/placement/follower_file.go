@@ -33,7 +33,7 @@ func (f *Follower) load() (*clusterv1.State, error) {
 		return nil, f.quarantine(err)
 	}
 	if id := state.GetClusterId(); f.cluster != "" && id != f.cluster {
-		return nil, fmt.Errorf("%w: %s contains the ring of cluster %q, but the configured cluster is %q; correct the configuration or move the file away",
+		return nil, fmt.Errorf("%w: %s contains the ring of cluster %q, but the configured cluster is %q; correct the configuration, or move the file elsewhere",
 			ErrOtherCluster, f.cfg.Path, id, f.cluster)
 	}
 	f.cluster = state.GetClusterId()
@@ -61,7 +61,7 @@ func (f *Follower) saveLoop() {
 		}
 		if err := saveRing(f.cfg.Path, v.State); err != nil {
 			f.saveErrs.Add(1)
-			f.log.Error("cannot save the ring; a restart while the voters are unreachable would use an outdated ring", "path", f.cfg.Path, "err", err)
+			f.log.Error("cannot save the ring; if this node restarts while the voters are unreachable, it will use an outdated ring", "path", f.cfg.Path, "err", err)
 			continue
 		}
 		saved = v

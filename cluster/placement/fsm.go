@@ -16,8 +16,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// fsm is the Raft state machine for the ring. raft never calls its methods concurrently.
-// The view and applied fields may be read from any goroutine.
+// fsm is the Raft state machine for the ring. The raft library never calls its methods
+// concurrently. The fields named view and applied may be read from any goroutine.
 type fsm struct {
 	// Immutable.
 	expectedCluster string                       // Config.ClusterID
@@ -28,7 +28,7 @@ type fsm struct {
 	applied atomic.Uint64             // index of the last applied command or configuration
 
 	mu      sync.Mutex
-	changed chan struct{} // guarded by mu; closed and replaced whenever applied advances
+	changed chan struct{} // guarded by mu; closed and replaced whenever the applied index advances
 }
 
 var _ raft.BatchingFSM = (*fsm)(nil)
@@ -70,7 +70,7 @@ func decodeCommand(entry *raft.Log) *clusterv1.Command {
 	command := &clusterv1.Command{}
 	if err := proto.Unmarshal(entry.Data, command); err != nil {
 		panic(fmt.Sprintf("placement: cannot decode the command at index %d, term %d: %v; this node's Raft log differs from the other voters' logs; "+
-			"move its raft directory away and let the node join again", entry.Index, entry.Term, err))
+			"move its raft directory elsewhere and let the node join again", entry.Index, entry.Term, err))
 	}
 	return command
 }
@@ -90,7 +90,8 @@ func (f *fsm) publish(state *clusterv1.State) {
 	}
 }
 
-// advance records that all entries up to index have been applied, and wakes any waiters.
+// advance records that all entries up to the given index have been applied, and wakes any
+// waiting goroutines.
 func (f *fsm) advance(index uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -99,8 +100,8 @@ func (f *fsm) advance(index uint64) {
 	f.changed = make(chan struct{})
 }
 
-// waitUntil blocks until the holds function returns true for the current view, or until ctx
-// is done. The function is called again after each batch.
+// waitUntil blocks until the given predicate returns true for the current view, or until
+// ctx is done. The predicate is evaluated again after each batch of entries.
 func (f *fsm) waitUntil(ctx context.Context, holds func(*ring.View) bool) error {
 	for {
 		f.mu.Lock()
@@ -120,8 +121,8 @@ func (f *fsm) waitUntil(ctx context.Context, holds func(*ring.View) bool) error 
 // Snapshot returns the current state. No copy is needed because states are immutable.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) { return fsmSnapshot{f.view.Load().State}, nil }
 
-// Restore replaces the state with a snapshot. It changes nothing if the snapshot is damaged
-// or belongs to another cluster.
+// Restore replaces the state with a snapshot. The state is left unchanged if the snapshot
+// is damaged or belongs to another cluster.
 func (f *fsm) Restore(from io.ReadCloser) error {
 	state, err := ring.ReadSnapshot(from)
 	if err != nil {

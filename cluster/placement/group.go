@@ -36,9 +36,9 @@ type Deps struct {
 	// OnView, if set, is called with each new view, in order. It runs on raft's goroutine
 	// and must not block.
 	OnView func(*ring.View)
-	// OnLeader, if set, is called when the leader changes. The leading argument becomes
-	// true only after View includes every previously committed entry. Calls are made in
-	// order on one goroutine and may block briefly.
+	// OnLeader, if set, is called when the leader changes. Its first argument is true only
+	// if this node is the leader and View includes every previously committed entry. Calls
+	// are made in order on one goroutine and may block briefly.
 	OnLeader func(leading bool, leader string)
 }
 
@@ -76,10 +76,10 @@ type Group struct {
 	hints  map[string]string // guarded by mu; peer addresses that may be missing from the state
 	cid    string            // guarded by mu; the cluster ID, or "" if unknown
 	closed bool              // guarded by mu; new requests are rejected
-	calls  sync.WaitGroup    // requests in progress; new requests may call Add only while closed is false
+	calls  sync.WaitGroup    // requests in progress; a new request may call Add only before the Group is closed
 }
 
-// maxHints limits the number of peer addresses kept outside the state.
+// maxHints limits the number of peer addresses that are stored outside the cluster state.
 const maxHints = 1024
 
 // Open starts a member from the data in cfg.DataDir. A new member stays idle until
@@ -202,7 +202,7 @@ func (g *Group) loadClusterID() error {
 		return err
 	}
 	if g.cfg.ClusterID != "" && string(id) != g.cfg.ClusterID {
-		return fmt.Errorf("%w: %s belongs to cluster %q, but the configured cluster is %q; correct the configuration or move the directory away",
+		return fmt.Errorf("%w: %s belongs to cluster %q, but the configured cluster is %q; correct the configuration, or move the directory elsewhere",
 			ErrOtherCluster, g.cfg.DataDir, id, g.cfg.ClusterID)
 	}
 	g.cid = string(id)
@@ -232,7 +232,7 @@ func (g *Group) clusterID() string {
 
 // resolveAddrs returns the addresses to try for a voter. The address in the voter's record
 // comes first, followed by the address from Config.Peers or AddVoter. The second address is
-// needed if all voters restart with new addresses. In that case, there is no quorum to
+// needed if all voters restart with new addresses, because there is then no quorum to
 // update the records.
 func (g *Group) resolveAddrs(id string) (addrs []string, err error) {
 	record := g.fsm.view.Load().Node(id).GetPeerAddr()
@@ -246,7 +246,7 @@ func (g *Group) resolveAddrs(id string) (addrs []string, err error) {
 		addrs = append(addrs, hinted)
 	}
 	if len(addrs) == 0 {
-		return nil, fmt.Errorf("placement: no address is known for voter %s; register the node or list it in Config.Peers", id)
+		return nil, fmt.Errorf("placement: the address of voter %s is unknown; register the node or list it in Config.Peers", id)
 	}
 	return addrs, nil
 }
@@ -272,7 +272,7 @@ func (g *Group) closePartial() error {
 	g.endLog()
 	g.cancel()
 	if g.transport != nil {
-		_ = g.transport.Close() // also closes streams, but discards that error
+		_ = g.transport.Close() // also closes g.streams, but discards any error from doing so
 	}
 	err := g.streams.Close()
 	if g.store != nil {
@@ -298,7 +298,7 @@ func (g *Group) Close(ctx context.Context) error {
 	g.loops.Wait()
 	g.waitCalls(ctx)
 	stopped := g.raft.Shutdown()
-	err := g.transport.Close() // also closes streams, which aborts the RPCs that raft is waiting for
+	err := g.transport.Close() // also closes g.streams, which aborts the RPCs that raft is waiting for
 	ended := make(chan error, 1)
 	go func() { // the select below waits for this goroutine unless raft hangs
 		g.heartbeats.received.close()

@@ -23,8 +23,8 @@ const handOverPoll = 20 * time.Millisecond
 
 // HandOver makes another node the leader and returns that node's ID. Unlike
 // TransferLeadership, it first promotes a node to voter if there is no suitable voter.
-// Autopilot would undo the promotion, so it is paused during the handover. If dry is true,
-// HandOver chooses the node but changes nothing.
+// Autopilot is paused during the handover, because it would undo the promotion. If dry is
+// true, HandOver chooses the node but does not make any changes.
 //
 // HandOver blocks until this node follows the new leader or ctx is done. It can fail with
 // ErrNoSuccessor or with any error that Propose returns.
@@ -71,8 +71,8 @@ func (g *Group) hasCommittedInTerm() bool {
 	return g.store.GetLog(g.raft.CommitIndex(), &entry) == nil && entry.Term == g.raft.CurrentTerm()
 }
 
-// chooseSuccessor returns the node that can become the leader soonest. Its criteria, from
-// most to least important, are whether the node is healthy, a voter, a standby and active
+// chooseSuccessor returns the node that can become the leader soonest. In order of
+// importance, it prefers nodes that are healthy, are voters, are standbys, and are active
 // in the ring. If a standby is chosen, it may still be catching up with the log.
 func chooseSuccessor(members []member, view *ring.View) (next member, found bool) {
 	able := slices.DeleteFunc(slices.Clone(members), func(m member) bool {
@@ -88,8 +88,9 @@ func chooseSuccessor(members []member, view *ring.View) (next member, found bool
 	}), true
 }
 
-// promoteWhenCurrent promotes a node to voter once the node has caught up with the log. If
-// an unreachable node became the second voter, the cluster would lose its quorum.
+// promoteWhenCurrent promotes a node to voter once the node has caught up with the log.
+// Waiting is necessary because the cluster would lose its quorum if an unreachable node
+// became the second voter.
 func (g *Group) promoteWhenCurrent(ctx context.Context, m member) error {
 	if !m.Member {
 		if err := g.AddNonvoter(ctx, m.ID, "", 0); err != nil {

@@ -9,9 +9,9 @@ import (
 )
 
 // heartbeatTransport is a Raft transport that delays the leader's heartbeats until the next
-// tick of the shared timer (see package ticks). The heartbeats then go out together, at a
-// time when the leader is awake anyway. Followers with synchronized clocks are awake then
-// too. Without the delay, every heartbeat would wake two idle processes.
+// tick of the shared timer (see package ticks). The heartbeats are then sent together, at a
+// time when the leader process is awake anyway. Followers with synchronized clocks are
+// awake at that time too. Without the delay, every heartbeat would wake two idle processes.
 type heartbeatTransport struct {
 	*raft.NetworkTransport
 	lease    time.Duration

@@ -13,11 +13,11 @@ import (
 type heartbeatGate struct {
 	mu       sync.Mutex
 	closed   bool           // guarded by mu
-	handling sync.WaitGroup // Add may only be called while closed is false
+	handling sync.WaitGroup // Add may be called only before the gate is closed
 }
 
-// SetHeartbeatHandler implements raft.Transport. Once the gate is closed, heartbeats get no
-// response, as if raft had already stopped.
+// SetHeartbeatHandler implements raft.Transport. Once the gate is closed, heartbeats are
+// left unanswered, as if raft had already stopped.
 func (b heartbeatTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	b.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
 		if b.received.begin() {

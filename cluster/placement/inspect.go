@@ -14,7 +14,7 @@ import (
 
 // Report describes the contents of a Raft directory. Operators use it to choose which
 // surviving voter to recover. The voter with the highest LastTerm has the most complete
-// log. LastIndex breaks ties.
+// log. If several voters have the same LastTerm, the one with the highest LastIndex does.
 type Report struct {
 	Dir         string           `json:"dir"`
 	ClusterID   string           `json:"cluster_id"`
@@ -86,7 +86,7 @@ func (d *offlineDir) report() (*Report, error) {
 	return r, d.replay(r)
 }
 
-// replay replays the log to fill in the last term, the servers and the state of r.
+// replay replays the log to fill in the LastTerm, Servers and State fields of r.
 func (d *offlineDir) replay(r *Report) error {
 	h, err := d.replayTo(r.CommitIndex)
 	if err != nil {

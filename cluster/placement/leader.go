@@ -90,8 +90,8 @@ func (g *Group) updateLeadership(previous leadership) leadership {
 	return now
 }
 
-// establishLeadership applies all entries from earlier terms. If the cluster has no ID yet,
-// it also proposes the bootstrap command.
+// establishLeadership applies all entries from earlier terms. If the cluster does not have
+// an ID yet, establishLeadership also proposes the bootstrap command.
 func (g *Group) establishLeadership(term uint64) error {
 	ctx, cancel := context.WithTimeout(g.ctx, establishTimeout)
 	defer cancel()

@@ -15,10 +15,10 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// routineMessages lists the warnings and errors of raft 1.8.0 that require no action. Some
-// occur at every start or whenever a connection closes. The rest mean that another voter is
-// unreachable or has become the leader. raft logs such events several times per second,
-// whereas the Group and the failure detector log each event once.
+// routineMessages lists the warnings and errors of raft 1.8.0 that do not require any
+// action. Some occur at every start or whenever a connection closes. The rest indicate that
+// another voter is unreachable or has become the leader. The raft library logs such events
+// several times per second, whereas the Group and the failure detector log each event once.
 var routineMessages = map[string]bool{
 	"Election timeout reached, restarting election":    true,
 	"appendEntries rejected, sending older logs":       true,
@@ -52,8 +52,8 @@ var routineMessages = map[string]bool{
 	"unable to get address for server, using fallback address":                                                       true,
 }
 
-// isRoutine reports whether a raft log message requires no action. This includes rejected
-// votes, which occur in most elections.
+// isRoutine reports whether a raft log message is routine and does not require any action.
+// Routine messages include rejected votes, which occur in most elections.
 func isRoutine(msg string, args []any) bool {
 	return routineMessages[msg] || strings.HasPrefix(msg, "rejecting vote request since") || strings.HasPrefix(msg, "rejecting pre-vote request since") ||
 		msg == "failed to get log" && isLogNotFound(args)
@@ -93,8 +93,8 @@ func (l *raftLog) Log(level hclog.Level, msg string, args ...any) {
 
 // isLogNotFound reports whether args contains raft.ErrLogNotFound. This error occurs in
 // normal operation when a follower needs a snapshot, or when a new leader has overwritten
-// the entries being sent. It is safe to treat as routine, because raft panics if a required
-// entry is missing.
+// the entries being sent. It is safe to treat the error as routine, because raft panics if
+// a required entry is missing.
 func isLogNotFound(args []any) bool {
 	return slices.ContainsFunc(args, func(arg any) bool {
 		err, ok := arg.(error)
@@ -181,7 +181,7 @@ func (l *raftLog) With(args ...any) hclog.Logger {
 // Name returns the logger's name, which prefixes every message.
 func (l *raftLog) Name() string { return l.name }
 
-// Named returns a logger with name appended to the current name.
+// Named returns a logger whose name is the current name followed by the given name.
 func (l *raftLog) Named(name string) hclog.Logger { return l.ResetNamed(l.name + "." + name) }
 
 // ResetNamed returns a logger with the given name.

@@ -26,7 +26,7 @@ func (g *Group) Servers() (servers []Server, index uint64, err error) {
 			return nil, 0, err
 		}
 		servers = g.servers()
-		// If the configuration changed between the two reads, index is stale and would
+		// If the configuration changed between the two reads, the index is stale and would
 		// cause a spurious conflict. In that case, repeat both reads.
 		if after, err := g.membersIndex(); err != nil || after == index {
 			return servers, index, err

@@ -58,12 +58,12 @@ type replayState struct {
 	index, term  uint64
 	state        *clusterv1.State
 	members      raft.Configuration
-	membersIndex uint64 // log index of the configuration in members
+	membersIndex uint64 // log index of the Raft configuration stored in the members field
 	snapshot     uint64 // index of the snapshot that the replay started from; 0 if none
 }
 
-// replayTo loads the newest snapshot and replays the log up to index. If the snapshot is
-// already past index, the result is the snapshot's state.
+// replayTo loads the newest snapshot and replays the log up to the given index. If the
+// snapshot is already past that index, the result is the snapshot's state.
 func (d *offlineDir) replayTo(index uint64) (*replayState, error) {
 	h, err := d.loadSnapshot()
 	if err != nil {
@@ -130,15 +130,16 @@ func (d *offlineDir) loadSnapshot() (*replayState, error) {
 // checkpoint writes a snapshot at the commit index. As a result, View returns the last
 // committed state as soon as the member starts, even without a quorum.
 //
-// raft.Config.RestoreCommittedLogs is meant to achieve the same, but it has two bugs in
+// raft.Config.RestoreCommittedLogs is meant to have the same effect, but it has two bugs in
 // raft 1.8.0. First, raft ignores the configurations that it replays, because NewRaft scans
 // from lastApplied+1. The voter then has an empty member list and never starts an election,
 // so three voters that restart together never elect a leader. Second, raft blocks forever
 // if it has to replay more than 128 batches, because no goroutine is reading the batches
 // from the channel yet.
 //
-// A snapshot at the commit index leaves nothing to replay, which avoids both bugs. The
-// option stays enabled because raft does not store the commit index without it.
+// With a snapshot at the commit index, there is nothing to replay, which avoids both bugs.
+// RestoreCommittedLogs stays enabled because raft does not store the commit index without
+// it.
 func checkpoint(dir string, log *store, snaps *raft.FileSnapshotStore) error {
 	committed, err := log.GetCommitIndex()
 	if err != nil {

@@ -20,17 +20,17 @@ const keyBytes = 16
 
 // proposals counts proposed commands by outcome.
 type proposals struct {
-	decided atomic.Uint64 // returned a result
-	refused atomic.Uint64 // failed without changing anything
-	unknown atomic.Uint64 // failed with ErrUnknownOutcome
+	decided atomic.Uint64 // commands that returned a result
+	refused atomic.Uint64 // commands that failed without changing anything
+	unknown atomic.Uint64 // commands that failed with ErrUnknownOutcome
 }
 
 // Propose commits a command through Raft and returns the state machine's result, which may
 // be a rejection (see Result.Code). Propose must be called on the leader.
 //
-// Propose works on a copy of the command and sets the time in that copy. If the command has
-// no actor, this node becomes the actor. If the command has no idempotency key, Propose
-// generates one.
+// Propose works on a copy of the command and sets the time in that copy. If the command
+// does not specify an actor, this node becomes the actor. If the command does not include
+// an idempotency key, Propose generates one.
 //
 // If the error is a *NotLeaderError, ErrNoLeader, ErrBusy or ErrClosed, nothing was
 // changed. After an *UnknownOutcomeError, the caller can retry the command on this node or

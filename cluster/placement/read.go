@@ -22,7 +22,7 @@ const (
 	// leader for up to Config.LeaseTimeout.
 	Leader
 	// Linearizable reads a state that includes every command that completed before the read
-	// started. It costs as much as a write.
+	// started. Such a read is as expensive as a write.
 	Linearizable
 )
 
@@ -45,7 +45,7 @@ type ReadInfo struct {
 	Leader string        // the leader as seen by this member; "" if none
 	Term   uint64        // this member's current Raft term
 	Index  uint64        // index of the last applied entry
-	Age    time.Duration // time since the last contact with the leader; 0 on the leader, negative if there was no contact
+	Age    time.Duration // time since the last contact with the leader; 0 on the leader, and negative if there has been no contact
 }
 
 // Read returns the state at the given consistency level. Leader and Linearizable reads fail
@@ -65,7 +65,7 @@ func (g *Group) Read(ctx context.Context, c Consistency) (*ring.View, ReadInfo, 
 	default:
 		return nil, ReadInfo{}, fmt.Errorf("placement: invalid %v: must be stale, leader or linearizable", c)
 	}
-	info := g.readInfo() // read first, so that info is never newer than the view
+	info := g.readInfo() // read the info first, so that it is never newer than the view
 	return g.View(), info, nil
 }
 
@@ -130,7 +130,7 @@ func (g *Group) barrier(ctx context.Context, term uint64) error {
 }
 
 // readError is like translateError, but for reads. It never returns ErrUnknownOutcome,
-// because a read changes nothing.
+// because a read does not change the state.
 func (g *Group) readError(err error) error {
 	switch {
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):

@@ -12,15 +12,17 @@ import (
 )
 
 // Recover rewrites the Raft configuration of a stopped voter after a majority of the voters
-// has been permanently lost. peers is the new configuration and usually contains only that
-// voter. nodeID is the ID of the voter that owns dir. It must be listed in peers.
+// has been permanently lost. The peers parameter is the new configuration and usually
+// contains only that voter. nodeID is the ID of the voter that owns dir, and it must be
+// listed in peers.
 //
-// Recover treats every entry in the log as committed, even entries that never were. Use
-// Inspect to find the most up-to-date voter, and run Recover only on that voter. Then
-// delete the data directories of all other voters and let those voters join again.
+// Recover treats every entry in the log as committed, including entries that were never
+// committed. Use Inspect to find the most up-to-date voter, and run Recover only on that
+// voter. Then delete the data directories of all other voters and let those voters join
+// again.
 //
-// Recover changes nothing if the directory has no log (ErrNoState), is in use (ErrLocked)
-// or is damaged (*CorruptError).
+// Recover does not make any changes if the directory does not contain a log (ErrNoState),
+// is in use (ErrLocked) or is damaged (*CorruptError).
 func Recover(dir, nodeID string, peers []Voter, log *slog.Logger) error {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)

@@ -11,8 +11,8 @@ import (
 )
 
 // beginRequest registers a request so that Close waits for it. If ctx has no deadline, the
-// returned context expires after RequestTimeout. The caller must call the end function when
-// the request is finished.
+// returned context expires after RequestTimeout. The caller must call the returned function
+// when the request is finished.
 func (g *Group) beginRequest(ctx context.Context) (bounded context.Context, end func(), err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -28,8 +28,8 @@ func (g *Group) beginRequest(ctx context.Context) (bounded context.Context, end 
 }
 
 // awaitFuture calls submit and waits until the returned future completes or ctx is done. It
-// uses a separate goroutine because a raft.Future cannot be canceled. It must be called
-// after beginRequest and before the request's end function.
+// uses a separate goroutine because a raft.Future cannot be canceled. awaitFuture may be
+// called only during a request that was registered with beginRequest.
 func (g *Group) awaitFuture(ctx context.Context, submit func(enqueue time.Duration) raft.Future) error {
 	deadline, _ := ctx.Deadline()
 	enqueue := max(time.Until(deadline), time.Millisecond)
@@ -58,7 +58,7 @@ func (g *Group) translateError(err error) error {
 		return g.notLeader()
 	case errors.Is(err, raft.ErrEnqueueTimeout):
 		return ErrBusy
-	case strings.HasPrefix(err.Error(), "configuration changed since"): // raft 1.8.0 has no sentinel for this error (configuration.go)
+	case strings.HasPrefix(err.Error(), "configuration changed since"): // raft 1.8.0 does not export a sentinel value for this error (see its configuration.go)
 		return fmt.Errorf("%w: %v", ErrConflict, err)
 	default:
 		return fmt.Errorf("%w: %w", ErrUnknownOutcome, err)

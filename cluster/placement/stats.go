@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Counters holds the metrics of a Group.
+// Counters contains the metrics of a Group.
 type Counters struct {
 	Leading        bool   // see IsLeader
 	Term           uint64 // current Raft term
@@ -19,7 +19,7 @@ type Counters struct {
 	Decided        uint64 // commands that returned a result
 	Refused        uint64 // commands that failed without changing anything
 	Unknown        uint64 // commands that failed with ErrUnknownOutcome
-	StreamsRefused uint64 // connections rejected because of an invalid greeting or the connection limit
+	StreamsRefused uint64 // connections rejected because of an invalid header (greeting) or the connection limit
 }
 
 // Counters returns the Group's metrics. The values are read one at a time, so they are not

@@ -15,8 +15,8 @@ import (
 // maxStatusBytes limits the size of a status response.
 const maxStatusBytes = 4096
 
-// status is a member's response to a status request, encoded as one line of JSON.
-// Bootstrap, autopilot and the first election use it.
+// status is a member's response to a status request, encoded as one line of JSON. It is
+// used during bootstrap, by autopilot, and for the first election.
 type status struct {
 	Node        string `json:"node"`
 	Cluster     string `json:"cluster,omitempty"` // cluster ID; "" if unknown
@@ -43,8 +43,8 @@ func (s *streams) serveStatus(conn net.Conn) {
 	_ = writeAll(conn, append(line, '\n')) // the requester detects an incomplete response
 }
 
-// requestStatus fetches the status of a node. It gives up after timeout or when ctx is
-// done.
+// requestStatus fetches the status of a node. It gives up when the timeout expires or ctx
+// is done.
 func (s *streams) requestStatus(ctx context.Context, id string, timeout time.Duration) (status, error) {
 	conn, err := s.dial(id, kindStatus, timeout)
 	if err != nil {
@@ -83,7 +83,7 @@ func (g *Group) status() status {
 }
 
 // requestStatuses fetches the status of several nodes concurrently. Nodes that do not
-// respond in time are missing from the result.
+// respond in time are omitted from the result.
 func (g *Group) requestStatuses(ctx context.Context, ids []string, timeout time.Duration) map[string]status {
 	var asking sync.WaitGroup
 	var mu sync.Mutex

@@ -17,13 +17,13 @@ import (
 // Buckets and keys of the store.
 var (
 	logBucket    = []byte("log")    // maps an 8-byte big-endian index to an entry; see entry.go
-	stableBucket = []byte("stable") // raft's term and vote, and the keys below
+	stableBucket = []byte("stable") // stores raft's term and vote, as well as the keys defined below
 	commitKey    = []byte("hawser.commit")
 	clusterKey   = []byte("hawser.cluster") // the cluster ID, once it is known
 )
 
 // errNotFound is returned for a missing key in the stable store. Its text must not change,
-// because raft compares it (raft 1.8.0, HasExistingState in api.go).
+// because raft matches on that text (see HasExistingState in api.go of raft 1.8.0).
 var errNotFound = errors.New("not found")
 
 // lockWait is how long to wait for another process to release the log file. It is long
@@ -56,16 +56,16 @@ var (
 	_ raft.CommitTrackingLogStore = (*store)(nil)
 )
 
-// cachedIndex is a cached result of membersIndex. It is valid as long as its changes field
-// equals store.changes.
+// cachedIndex is a cached result of membersIndex. It is valid as long as
+// cachedIndex.changes equals store.changes.
 type cachedIndex struct{ changes, index uint64 }
 
 // openStore opens or creates the log file. It returns ErrLocked if another process has the
 // file open, and a *CorruptError if the file is damaged.
 func openStore(path string) (*store, error) {
 	// Verify the whole file in read-only mode first. In write mode, bbolt scans for free
-	// pages on a separate goroutine. If a damaged page caused a panic there, it could not
-	// be recovered.
+	// pages on a separate goroutine. If a damaged page caused a panic on that goroutine,
+	// this code could not recover from the panic.
 	switch s, err := readStore(path); {
 	case err == nil:
 		if err := s.Close(); err != nil {
@@ -117,7 +117,7 @@ func (s *store) prepare() error {
 }
 
 // verify reads every page and decodes every log entry. It returns fs.ErrNotExist if the
-// buckets are missing, which means that the file was created but never used.
+// buckets are missing, which indicates that the file was created but never used.
 func (s *store) verify(tx *bbolt.Tx) error {
 	if tx.Bucket(logBucket) == nil || tx.Bucket(stableBucket) == nil {
 		return fmt.Errorf("placement: open the Raft log: %s was never used: %w", s.path, fs.ErrNotExist)
@@ -232,8 +232,9 @@ func keysBetween(logs *bbolt.Bucket, min, max uint64) (keys [][]byte) {
 	return keys
 }
 
-// StageCommitIndex holds index in memory until the next call to StoreLogs writes it. If the
-// index were written separately, a crash could leave it ahead of the stored entries.
+// StageCommitIndex stores the index in memory until the next call to StoreLogs writes it to
+// disk. If the index were written separately, a crash could leave it ahead of the stored
+// entries.
 func (s *store) StageCommitIndex(index uint64) error {
 	s.staged.Store(index)
 	return nil

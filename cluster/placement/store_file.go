@@ -53,9 +53,9 @@ const (
 	metaMagic    = 0xED0CDAED
 )
 
-// checkLength rejects a file that is shorter than its meta page claims. bbolt maps the file
-// into memory, so reading past its end would raise SIGBUS. An empty file is treated as
-// missing, because bbolt initializes it as a new database.
+// checkLength rejects a file that is shorter than the length recorded in its meta page.
+// bbolt maps the file into memory, so reading past the end of the file would raise SIGBUS.
+// An empty file is treated as missing, because bbolt initializes it as a new database.
 func checkLength(path string, mustExist bool) error {
 	file, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) && !mustExist {
@@ -120,8 +120,8 @@ func requiredLength(file io.ReaderAt) int64 {
 	return int64(want)
 }
 
-// guardFaults calls read and converts a panic or memory fault to a *CorruptError. bbolt
-// fails in those ways when a page is damaged.
+// guardFaults calls the given function and converts a panic or memory fault to a
+// *CorruptError. bbolt panics or faults when it reads a damaged page.
 func guardFaults(path string, read func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {

@@ -26,14 +26,15 @@ type Layer interface {
 
 // Limits for incoming connections.
 const (
-	greetTimeout = 5 * time.Second // time allowed for sending the greeting
-	maxGreeting  = 64              // connections that have not sent the greeting yet
-	maxAccepted  = 16              // connections waiting for raft to accept them
+	greetTimeout = 5 * time.Second // time allowed for sending the connection header (greeting)
+	maxGreeting  = 64              // maximum number of connections that have not sent their header yet
+	maxAccepted  = 16              // maximum number of connections waiting for raft to accept them
 )
 
-// Every connection starts with a header called the greeting. It consists of greetMagic, the
-// connection kind and the caller's length-prefixed cluster ID. The ID keeps the logs of two
-// clusters apart, even if the clusters share certificates or use plaintext.
+// Every connection starts with a header called the greeting. The greeting consists of
+// greetMagic, the connection kind and the caller's length-prefixed cluster ID. The ID
+// prevents two clusters from mixing their logs, even if the clusters share certificates or
+// use plaintext.
 const (
 	greetMagic = "HWR1"
 	kindRaft   = 'R' // the Raft protocol follows
@@ -57,7 +58,7 @@ type streams struct {
 	cancel   context.CancelFunc
 	loops    sync.WaitGroup
 
-	refused atomic.Uint64 // connections rejected because of an invalid greeting or the connection limit
+	refused atomic.Uint64 // connections rejected because of an invalid header (greeting) or the connection limit
 
 	mu   sync.Mutex
 	open map[net.Conn]struct{} // guarded by mu; nil once closed
@@ -65,7 +66,8 @@ type streams struct {
 
 var _ raft.StreamLayer = (*streams)(nil)
 
-// stream is a tracked connection. It is closed when its owner's Close method is called.
+// stream is a tracked connection. It is closed automatically when the streams value that
+// owns it is closed.
 type stream struct {
 	net.Conn
 	owner *streams
@@ -89,8 +91,8 @@ func newStreams(layer Layer, local string, log *conditions.Log) *streams {
 // must be set first.
 func (s *streams) start() { s.loops.Go(s.acceptLoop) }
 
-// acceptLoop accepts connections and reads each greeting on a separate goroutine. At most
-// maxGreeting greetings are read at a time.
+// acceptLoop accepts connections and reads each connection's header (greeting) on a
+// separate goroutine. At most maxGreeting headers are read at a time.
 func (s *streams) acceptLoop() {
 	for {
 		conn, err := s.layer.Accept()
@@ -106,7 +108,7 @@ func (s *streams) acceptLoop() {
 				defer func() { <-s.greeting }()
 				s.handleConn(conn)
 			})
-		default: // too many pending greetings
+		default: // too many connections have not sent their header yet
 			s.refused.Add(1)
 			_ = conn.Close()
 		}
@@ -130,8 +132,8 @@ func (s *streams) backOff(err error) bool {
 	}
 }
 
-// handleConn reads the greeting, and then serves a status request or passes the connection
-// to raft.
+// handleConn reads the connection's header (greeting), and then either responds to a status
+// request or passes the connection to raft.
 func (s *streams) handleConn(raw net.Conn) {
 	conn, ok := s.track(raw)
 	if !ok {
@@ -198,7 +200,8 @@ func (s *streams) Accept() (net.Conn, error) {
 	}
 }
 
-// Dial connects to a server. The Raft address id is the server's node ID.
+// Dial connects to a Raft server. The id parameter is the server's Raft address, which is
+// its node ID.
 func (s *streams) Dial(id raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	return s.dial(string(id), kindRaft, timeout)
 }
@@ -265,7 +268,7 @@ func (s *streams) untrack(conn net.Conn) {
 }
 
 // Close closes the Layer and all connections, then waits for the goroutines to exit. The
-// connections are closed here because raft's transport would leave idle ones open.
+// connections are closed here because raft's transport would leave idle connections open.
 func (s *streams) Close() error {
 	s.cancel()
 	s.mu.Lock()

@@ -11,7 +11,7 @@ import (
 )
 
 // HaltError is the value with which Apply panics when a log entry requires a newer version
-// of hawser. The node must stop. If it continued, its ring could silently diverge from the
+// of hawser. The node must stop, because its ring could otherwise silently diverge from the
 // ring of the other voters.
 type HaltError struct {
 	Index  uint64 // index of the Raft log entry
@@ -20,7 +20,7 @@ type HaltError struct {
 
 // Error describes the unsupported entry and tells the operator to upgrade the node.
 func (e *HaltError) Error() string {
-	return fmt.Sprintf("ring: log entry %d: %s; start a newer hawser on this node (its data is preserved)", e.Index, e.Reason)
+	return fmt.Sprintf("ring: log entry %d: %s; upgrade hawser on this node (the node's data is preserved)", e.Index, e.Reason)
 }
 
 // Known reports whether this version of hawser supports c. The leader calls it before
@@ -61,7 +61,7 @@ func Apply(s *clusterv1.State, index, term uint64, c *clusterv1.Command) (*clust
 func checkEnvelope(s *clusterv1.State, c *clusterv1.Command) outcome {
 	requested := c.GetClusterId()
 	if requested != "" && s.GetClusterId() != "" && requested != s.GetClusterId() {
-		return forbidden("wrong cluster: this is cluster %s, but the command is for cluster %s; check the address", s.GetClusterId(), quote(requested))
+		return forbidden("wrong cluster: this is cluster %s, but the command is for cluster %s; check that you are using the right address", s.GetClusterId(), quote(requested))
 	}
 	if n := len(c.GetIdempotencyKey()); n > MaxIdempotencyKeyBytes {
 		return invalid("idempotency key is too long: %d bytes (maximum %d)", n, MaxIdempotencyKeyBytes)
@@ -75,8 +75,8 @@ func checkEnvelope(s *clusterv1.State, c *clusterv1.Command) outcome {
 // applyCommand applies c to a copy of s.
 func applyCommand(s *clusterv1.State, index, term uint64, c *clusterv1.Command) (*clusterv1.State, outcome) {
 	if s.GetClusterId() != "" && c.GetCommandSet() > s.GetCommandSet() {
-		// Check this before examining the body, so that old and new versions reject the
-		// command in the same way.
+		// Check the command set before examining the body, so that old and new versions
+		// reject the command in the same way.
 		return s, unsupported("the command requires command set %d, but the cluster uses %d; upgrade every voter, then raise the command set", c.GetCommandSet(), s.GetCommandSet())
 	}
 	apply := handlerFor(c)
@@ -200,7 +200,7 @@ func cachedResult(s *clusterv1.State, key []byte) *clusterv1.Result {
 }
 
 // cacheResult stores r under an idempotency key and evicts the oldest result if the cache
-// is full. Rejections are cached too, so that a retry always gets the same result as the
+// is full. Rejections are cached too, so that a retry always returns the same result as the
 // first attempt.
 func cacheResult(s *clusterv1.State, key []byte, r *clusterv1.Result) *clusterv1.State {
 	if len(key) == 0 {

@@ -17,7 +17,7 @@ func (ch *change) bootstrap(b *clusterv1.Bootstrap) outcome {
 		if have == id {
 			return unchanged
 		}
-		return forbidden("this cluster already has the ID %s, not %s; wipe the data directory of a node from another cluster before it joins", have, quote(id))
+		return forbidden("this cluster already has the ID %s, not %s; if the node belonged to another cluster, clear its data directory before it joins", have, quote(id))
 	}
 	config, health := withRingDefaults(b.GetConfig()), withHealthDefaults(b.GetHealth())
 	if o := firstFailure(checkID("cluster_id", id), checkRingConfig(config), checkHealthPolicy(health)); !o.ok() {
@@ -100,7 +100,7 @@ func checkHealthPolicy(p *clusterv1.HealthPolicy) outcome {
 		checkRange("suspect_after", p.GetSuspectAfter(), 1, 100),
 		checkRange("heartbeat_ms", p.GetHeartbeatMs(), 10, 60_000),
 		checkRange("step_up_ms", p.GetStepUpMs(), 100, 3_600_000),
-		checkRange("deadband_permille", p.GetDeadbandPermille(), 1, 120), // two deadbands must fit between levels, which are 250 apart
+		checkRange("deadband_permille", p.GetDeadbandPermille(), 1, 120), // health levels are 250 apart, and two deadbands must fit between them
 		checkRange("freeze_permille", p.GetFreezePermille(), 1, 1000),
 	)
 }
@@ -112,7 +112,8 @@ func checkRange(what string, got, least, most uint32) outcome {
 	return done
 }
 
-// setPin pins a session key to a node. If p names no node, it removes the pin.
+// setPin pins a session key to a node. If p does not specify a node, setPin removes the
+// pin.
 func (ch *change) setPin(p *clusterv1.Pin) outcome {
 	if o := checkPinKey(p.GetKey()); !o.ok() {
 		return o
@@ -132,7 +133,7 @@ func (ch *change) setPin(p *clusterv1.Pin) outcome {
 		ch.state.Pins[i] = proto.CloneOf(p)
 		return done
 	case len(pins) >= MaxPins:
-		return invalid("the limit of %d pins has been reached; use pins for exceptions and weights to distribute load", len(pins))
+		return invalid("the limit of %d pins has been reached; use node weights to distribute load, and reserve pins for exceptions", len(pins))
 	}
 	ch.state.Pins = slices.Insert(slices.Clone(pins), i, proto.CloneOf(p))
 	return done
@@ -170,7 +171,7 @@ func (ch *change) setCommandSet(set uint32) outcome {
 		}
 	}
 	if set > CommandSet {
-		panic(&HaltError{ch.index, "the cluster was raised to a command set that this version does not support"})
+		panic(&HaltError{ch.index, "the cluster's command set was raised to a level that this version does not support"})
 	}
 	ch.state.CommandSet = set
 	return done

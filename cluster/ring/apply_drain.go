@@ -30,7 +30,7 @@ func (ch *change) startDrain(b *clusterv1.StartDrain) outcome {
 	ch.setState(edited, clusterv1.NodeState_NODE_STATE_DRAINING, b.GetReason())
 	edited.Drain = proto.CloneOf(b.GetDrain())
 	if !slices.ContainsFunc(ch.state.GetNodes(), Placeable) {
-		return conflict("cannot drain node %s: no other node can accept its sessions; add a node or raise another node's weight, or stop this node, which tells its clients to reconnect later", n.GetId())
+		return conflict("cannot drain node %s: no other node can accept its sessions; add a node or raise another node's weight first. If you stop this node instead, its clients are asked to reconnect later", n.GetId())
 	}
 	ch.closeTransfers(n.GetId())
 	return done
@@ -39,7 +39,7 @@ func (ch *change) startDrain(b *clusterv1.StartDrain) outcome {
 // changeDrain updates the rate or deadline of a drain in progress.
 func (ch *change) changeDrain(n *clusterv1.Node, b *clusterv1.StartDrain) outcome {
 	if under := n.GetDrain().GetId(); under != b.GetDrain().GetId() {
-		return conflict("node %s is already draining (drain %s); cancel that drain first, or update it by its ID", n.GetId(), under)
+		return conflict("node %s is already draining (drain %s); cancel that drain first, or specify its ID to update it", n.GetId(), under)
 	}
 	if proto.Equal(n.GetDrain(), b.GetDrain()) {
 		return unchanged
@@ -71,7 +71,7 @@ func (ch *change) cancelDrain(b *clusterv1.CancelDrain) outcome {
 	case n.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE:
 		return unchanged
 	case n.GetState() != clusterv1.NodeState_NODE_STATE_DRAINING:
-		return conflict("node %s is not draining; if it is down or has left, start it to bring it back", n.GetId())
+		return conflict("node %s is not draining; if it is down or has left the cluster, start the node to bring it back", n.GetId())
 	}
 	ch.setState(ch.editNode(n.GetId()), clusterv1.NodeState_NODE_STATE_ACTIVE, "drain cancelled")
 	return done

@@ -90,7 +90,7 @@ func (ch *change) renewNode(old, requested *clusterv1.Node, joining bool) outcom
 func incarnationConflict(old, requested *clusterv1.Node) outcome {
 	id, have := old.GetId(), old.GetIncarnation()
 	if IsUp(old) {
-		return conflict("node %s is already registered with incarnation %d at %s; rejecting incarnation %d at %s because two machines use the same node ID; change the ID of one machine, or remove the old node first",
+		return conflict("node %s is already registered with incarnation %d at %s, so incarnation %d at %s is rejected: two machines are using the same node ID. Change the ID of one machine, or remove the old node first",
 			id, have, old.GetPeerAddr(), requested.GetIncarnation(), requested.GetPeerAddr())
 	}
 	return conflict("node %s was last registered with incarnation %d and must register with a higher incarnation, not %d", id, have, requested.GetIncarnation())
@@ -124,7 +124,7 @@ func (ch *change) setNodeState(b *clusterv1.SetNodeState) outcome {
 		return o
 	}
 	if ch.automatic && ch.state.GetFrozen() && b.GetState() != clusterv1.NodeState_NODE_STATE_LEFT {
-		return ch.frozenConflict() // a freeze does not prevent a node from leaving
+		return ch.frozenConflict() // only evictions are blocked; a node may still leave a frozen ring
 	}
 	ch.setState(ch.editNode(n.GetId()), b.GetState(), b.GetReason())
 	if ch.automatic && b.GetState() == clusterv1.NodeState_NODE_STATE_DOWN && ch.emptiedRing() {
@@ -160,7 +160,7 @@ func checkTransition(n *clusterv1.Node, to clusterv1.NodeState) outcome {
 }
 
 func (ch *change) frozenConflict() outcome {
-	return conflict("the ring is frozen (%s); only operators can change it until it is unfrozen", ch.state.GetFrozenReason())
+	return conflict("the ring is frozen (%s); until it is unfrozen, only an operator can change it", ch.state.GetFrozenReason())
 }
 
 // setWeight changes a node's weight. Existing sessions stay on their nodes.
@@ -183,7 +183,8 @@ func (ch *change) setWeight(b *clusterv1.SetWeight) outcome {
 }
 
 // setHealth changes the health of several nodes atomically. Entries for nodes that have
-// been removed or restarted are ignored. One invalid value rejects the whole command.
+// been removed or restarted are ignored. If any value is invalid, the whole command is
+// rejected.
 func (ch *change) setHealth(b *clusterv1.SetHealth) outcome {
 	for _, h := range b.GetNodes() {
 		if o := firstFailure(checkHealth(h.GetHealthPermille()), checkText("reason", h.GetReason())); !o.ok() {
@@ -207,7 +208,7 @@ func (ch *change) setHealth(b *clusterv1.SetHealth) outcome {
 		return unchanged
 	}
 	if ch.emptiedRing() {
-		return conflict("the health change would leave no node that accepts sessions")
+		return conflict("after this health change, no node would be able to accept sessions")
 	}
 	return done
 }
@@ -220,7 +221,7 @@ func (ch *change) removeNode(b *clusterv1.RemoveNode) outcome {
 	}
 	serving := n.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE || n.GetState() == clusterv1.NodeState_NODE_STATE_DRAINING
 	if serving && !b.GetForce() {
-		return conflict("node %s still has sessions; drain it first, or remove it by force", n.GetId())
+		return conflict("node %s still has sessions; drain it first, or force the removal", n.GetId())
 	}
 	ch.deleteNode(n.GetId())
 	if pins := ch.state.GetPins(); slices.ContainsFunc(pins, pinnedTo(n.GetId())) {

@@ -61,11 +61,11 @@ func compareTransfers(a, b *clusterv1.Transfer) int {
 
 func (ch *change) checkPlan(plan []*clusterv1.Transfer) outcome {
 	if len(plan) == 0 || len(plan) > MaxTransfers {
-		return invalid("the plan has %d transfers: must have between 1 and %d", len(plan), MaxTransfers)
+		return invalid("the plan contains %d transfers, but it must contain between 1 and %d", len(plan), MaxTransfers)
 	}
 	for i, t := range plan {
 		if i > 0 && compareTransfers(plan[i-1], t) == 0 {
-			return invalid("the plan has two transfers from %s to %s; combine them into one", quote(t.GetFrom()), quote(t.GetTo()))
+			return invalid("the plan contains two transfers from %s to %s; combine them into one", quote(t.GetFrom()), quote(t.GetTo()))
 		}
 		if o := ch.checkTransfer(t); !o.ok() {
 			return o
@@ -76,7 +76,7 @@ func (ch *change) checkPlan(plan []*clusterv1.Transfer) outcome {
 
 func (ch *change) checkTransfer(t *clusterv1.Transfer) outcome {
 	if t.GetSessions() == 0 || t.GetFrom() == t.GetTo() {
-		return invalid("transfer of %d sessions from %s to %s: must move at least 1 session between two different nodes", t.GetSessions(), quote(t.GetFrom()), quote(t.GetTo()))
+		return invalid("invalid transfer of %d sessions from %s to %s: a transfer must move at least 1 session between two different nodes", t.GetSessions(), quote(t.GetFrom()), quote(t.GetTo()))
 	}
 	from, to := ch.node(t.GetFrom()), ch.node(t.GetTo())
 	if from == nil {
@@ -141,7 +141,7 @@ func (ch *change) reportRebalance(b *clusterv1.ReportRebalance) outcome {
 	for _, reported := range b.GetTransfers() {
 		i, found := slices.BinarySearchFunc(r.GetTransfers(), reported, compareTransfers)
 		if !found {
-			return notFound("rebalance %s has no transfer from %s to %s", r.GetId(), quote(reported.GetFrom()), quote(reported.GetTo()))
+			return notFound("rebalance %s does not include a transfer from %s to %s", r.GetId(), quote(reported.GetFrom()), quote(reported.GetTo()))
 		}
 		changed = applyProgress(r.GetTransfers()[i], reported) || changed
 	}
@@ -170,8 +170,8 @@ func finishIfComplete(r *clusterv1.Rebalance) {
 	}
 }
 
-// closeTransfers ends the open transfers to and from a node that is no longer active.
-// Otherwise the rebalance would wait for that node forever. If the node is draining, the
+// closeTransfers ends the unfinished transfers to and from a node that is no longer active.
+// Otherwise, the rebalance would wait for that node forever. If the node is draining, the
 // drain moves its remaining sessions.
 func (ch *change) closeTransfers(id string) {
 	r := ch.state.GetRebalance()

@@ -17,17 +17,17 @@ func (ch *change) setTicketKeys(k *clusterv1.TicketKeys) outcome {
 		return unsupported("TLS session ticket keys require command set %d, but the cluster uses %d; upgrade every node, then raise the command set", TicketSet, have)
 	}
 	if have := ch.state.GetTicketKeys().GetGeneration(); k.GetGeneration() != have+1 {
-		return conflict("TLS session ticket keys have changed: generation %d cannot be followed by generation %d; read the current keys and retry", have, k.GetGeneration())
+		return conflict("the TLS session ticket keys have changed: generation %d cannot be followed by generation %d; read the current keys and retry", have, k.GetGeneration())
 	}
 	if n := len(k.GetKeys()); n == 0 || n > MaxTicketKeys {
-		return invalid("number of TLS session ticket keys %d: must be between 1 and %d", n, MaxTicketKeys)
+		return invalid("got %d TLS session ticket keys, but the number must be between 1 and %d", n, MaxTicketKeys)
 	}
 	for _, one := range k.GetKeys() {
 		if o := checkID("TLS session ticket key ID", one.GetId()); !o.ok() {
 			return o
 		}
 		if n := len(one.GetWrapped()); n == 0 || n > MaxWrappedKeyBytes {
-			return invalid("TLS session ticket key %s has %d bytes: must have between 1 and %d", one.GetId(), n, MaxWrappedKeyBytes)
+			return invalid("TLS session ticket key %s is %d bytes long, but its length must be between 1 and %d bytes", one.GetId(), n, MaxWrappedKeyBytes)
 		}
 	}
 	ch.state.TicketKeys = proto.CloneOf(k)

@@ -14,7 +14,7 @@ func (ch *change) putJoinToken(t *clusterv1.JoinToken) outcome {
 		return o
 	}
 	if n := len(t.GetHash()); n != JoinTokenHashBytes {
-		return invalid("the hash of join token %s has %d bytes: must be a %d-byte SHA-256 hash", t.GetId(), n, JoinTokenHashBytes)
+		return invalid("the hash of join token %s is %d bytes long, but it must be a %d-byte SHA-256 hash", t.GetId(), n, JoinTokenHashBytes)
 	}
 	if t.GetExpiresMs() <= ch.now {
 		return invalid("the expiry time of join token %s is in the past: %d (current time %d)", t.GetId(), t.GetExpiresMs(), ch.now)
@@ -44,7 +44,7 @@ func (ch *change) deleteJoinToken(id string) outcome {
 }
 
 // useToken consumes one use of a join token. After the last use, the token is deleted,
-// because a uses_left of 0 would mean unlimited uses.
+// because a value of 0 in its uses_left field would allow unlimited uses.
 func (ch *change) useToken(id string) (*clusterv1.JoinToken, outcome) {
 	i := findToken(ch.state, id)
 	if i < 0 {
@@ -52,7 +52,7 @@ func (ch *change) useToken(id string) (*clusterv1.JoinToken, outcome) {
 	}
 	t := ch.state.GetJoinTokens()[i]
 	if t.GetExpiresMs() <= ch.now {
-		return nil, forbidden("join token %s expired at %d; create a new token", t.GetId(), t.GetExpiresMs())
+		return nil, forbidden("join token %s has expired (at Unix time %d ms); create a new token", t.GetId(), t.GetExpiresMs())
 	}
 	switch t.GetUsesLeft() {
 	case 0:

@@ -26,8 +26,8 @@ func newChange(s *clusterv1.State, index, term uint64, c *clusterv1.Command) *ch
 	return &change{index: index, term: term, now: c.GetTimeMs(), automatic: c.GetAutomatic(), before: s, state: shallowCopy(s)}
 }
 
-// shallowCopy returns a shallow copy of s. A test counts the fields of State to catch any
-// field that is missing here. Unknown fields from newer releases are preserved, because
+// shallowCopy returns a shallow copy of s. A test counts the fields of State to detect any
+// field that is not copied here. Unknown fields from newer releases are preserved, because
 // this node may forward the state to other nodes.
 func shallowCopy(s *clusterv1.State) *clusterv1.State {
 	shared := &clusterv1.State{
@@ -42,8 +42,8 @@ func shallowCopy(s *clusterv1.State) *clusterv1.State {
 	return shared
 }
 
-// Public returns a shallow copy of s without the join tokens and cached results, which only
-// voters need. The ring feed and the admin API use this form.
+// Public returns a shallow copy of s that omits the join tokens and cached results, because
+// only voters need those. The copy is used for ring updates and by the admin API.
 func Public(s *clusterv1.State) *clusterv1.State {
 	p := shallowCopy(s)
 	p.JoinTokens, p.Answered = nil, nil
@@ -106,7 +106,7 @@ func (ch *change) node(id string) *clusterv1.Node { return nodeOf(ch.state, id) 
 // every command, so the previous state is always within the limit.
 func (ch *change) checkPointLimit() outcome {
 	if after, most := potentialPoints(ch.state), maxPoints(ch.state); after > most {
-		return invalid("the ring would have %d points, which exceeds max_points (%d); lower the weights, lower points_per_weight_100 (this remaps sessions on all nodes), or raise max_points (each point uses 24 bytes on every node)", after, most)
+		return invalid("the ring would have %d points, which exceeds max_points (%d); lower the node weights, or raise max_points (each point uses 24 bytes on every node). Lowering points_per_weight_100 also works, but it remaps sessions on all nodes", after, most)
 	}
 	return done
 }

@@ -10,9 +10,9 @@ import (
 )
 
 // Check validates a state that comes from a snapshot, a file or another node. It returns an
-// error if a list is unsorted or a value is out of range. It also verifies that the ring
-// hash matches the ring that this version builds. Check has to build the ring, so it costs
-// as much as NewView. To validate a state and get its view in one step, use
+// error if a list is unsorted or a value is out of range. It also verifies that the state's
+// ring hash matches the ring that this version builds. Check has to build the ring, so it
+// is as expensive as NewView. To validate a state and obtain its view in one step, use
 // View.NextChecked.
 func Check(s *clusterv1.State) error {
 	_, err := NewView(nil).NextChecked(s)
@@ -36,11 +36,11 @@ func (v *View) NextChecked(s *clusterv1.State) (*View, error) {
 // ring can be built.
 func checkState(s *clusterv1.State) error {
 	if got := s.GetCommandSet(); got > CommandSet {
-		return fmt.Errorf("ring: the state uses command set %d, but this version supports up to %d; start a newer hawser", got, CommandSet)
+		return fmt.Errorf("ring: the state uses command set %d, but this version only supports command sets up to %d; start a newer hawser version", got, CommandSet)
 	}
 	if s.GetClusterId() == "" {
 		if len(s.GetNodes())+len(s.GetPins()) > 0 {
-			return errors.New("ring: the state has nodes or pins but no cluster_id; it may be truncated")
+			return errors.New("ring: the state contains nodes or pins, but its cluster_id is missing; the state may be truncated")
 		}
 		return nil
 	}
@@ -74,7 +74,7 @@ func checkLists(s *clusterv1.State) error {
 	if !ascending(s.GetNodes(), func(a, b *clusterv1.Node) int { return cmp.Compare(a.GetId(), b.GetId()) }) ||
 		!ascending(s.GetPins(), func(a, b *clusterv1.Pin) int { return cmp.Compare(a.GetKey(), b.GetKey()) }) ||
 		!ascending(s.GetRebalance().GetTransfers(), compareTransfers) {
-		return errors.New("ring: a list in the state is not sorted; it may have been edited manually")
+		return errors.New("ring: a list in the state is not sorted; the state may have been edited manually")
 	}
 	return nil
 }

@@ -15,7 +15,8 @@ type Move struct {
 }
 
 // Diff returns the ownership changes between two rings, with one Move for each pair of
-// nodes, sorted by From and then To. An empty result means that no key changes its owner.
+// nodes. The result is sorted by the From field and then by the To field. It is empty if
+// every key keeps its owner.
 func Diff(before, after *Ring) []Move {
 	if before.Len() == 0 && after.Len() == 0 {
 		return nil
@@ -58,8 +59,8 @@ func fixOverflow(sum uint64) uint64 {
 	return sum
 }
 
-// arc is a range of hashes within which neither of two rings changes its owner. The end
-// field is the last hash in the range.
+// arc is a range of hashes that has a single owner in each of two rings. The field named
+// end is the last hash in the range.
 type arc struct {
 	end   uint64
 	share uint64

@@ -36,8 +36,8 @@
 //
 // # Determinism
 //
-// Every voter must compute the same state, so the package uses no clocks, random numbers,
-// floating-point arithmetic or map iteration order.
+// Every voter must compute the same state, so the package does not use clocks, random
+// numbers, floating-point arithmetic or map iteration order.
 //
 // Commands are atomic. A command is rejected as a whole if it exceeds a limit in limits.go,
 // is meant for another cluster, or fails its precondition. Apply panics with a HaltError on
@@ -45,6 +45,6 @@
 //
 // # Concurrency
 //
-// The package has no goroutines or locks. States, Rings and Views are immutable and safe
-// for concurrent reads.
+// The package does not use goroutines or locks. States, Rings and Views are immutable and
+// safe for concurrent reads.
 package ring

@@ -7,9 +7,10 @@ import clusterv1 "hawser/proto/cluster/v1"
 const MinDrainRate = 50
 
 // DrainRate returns the rate of a drain, in sessions per second. The sessions parameter is
-// the node's session count when the drain started. If the drain specifies no rate, the node
-// moves 2% of that count per second, or MinDrainRate sessions per second if that is more. A
-// default drain therefore takes about 50 seconds at most, regardless of the node's size.
+// the node's session count when the drain started. If the drain does not specify a rate,
+// the node moves 2% of that count per second, or MinDrainRate sessions per second if that
+// is more. By default, a drain therefore takes no more than about 50 seconds, regardless of
+// the node's size.
 //
 // DrainRate is used to pace drains and to estimate their remaining time. Apply does not
 // call it.

@@ -9,8 +9,7 @@ import (
 )
 
 // MaxCandidates is the number of nodes that an Explanation lists in ring order. The chosen
-// node, the pinned node and the home node are appended to the list if it does not include
-// them.
+// node, the pinned node and the home node are appended if they are not already in the list.
 const MaxCandidates = 8
 
 // Explanation describes which node a session belongs to and why. The admin API returns it,
@@ -90,7 +89,7 @@ func (v *View) explainReason(p Placement, home string) (Reason, string) {
 	case n.GetState() == clusterv1.NodeState_NODE_STATE_DRAINING:
 		return ReasonDraining, fmt.Sprintf("The session is on %s, which is draining and will move it to %s.", home, p.Node)
 	case !IsUp(n):
-		return ReasonLost, fmt.Sprintf("The session's home node %s is gone. When the client reconnects, the session will be placed on %s.", home, cmp.Or(p.Node, "the first node that accepts sessions again"))
+		return ReasonLost, fmt.Sprintf("The session's home node %s is no longer available. When the client reconnects, the session will be placed on %s.", home, cmp.Or(p.Node, "the first node that accepts sessions again"))
 	}
 	return ReasonSticky, fmt.Sprintf("The session is on %s because its client connected to that node. The ring assigns its key to %s. A live session moves only during a drain or rebalance, or when its client reconnects.", home, cmp.Or(p.Node, "no node"))
 }
@@ -107,7 +106,7 @@ func (p Placement) describe() string {
 	case ReasonAllFull:
 		return fmt.Sprintf("Every node is full, so the session goes to the owner %s, which may reject it.", p.Owner)
 	}
-	return "No node accepts sessions, because no active node has both weight and health above 0."
+	return "No node is accepting sessions, because there is no active node whose weight and health are both above 0."
 }
 
 // candidates returns the first nodes on the ring after hash, followed by the chosen, pinned

@@ -16,9 +16,9 @@ const (
 
 	MaxNodes      = 10_000
 	MaxPins       = 65_536
-	MaxJoinTokens = 1024 // expired tokens are discarded before the limit is checked
+	MaxJoinTokens = 1024 // expired tokens are discarded before this limit is checked
 	MaxTransfers  = 20_000
-	MaxAnswers    = 1024 // results cached by idempotency key; the oldest is evicted first
+	MaxAnswers    = 1024 // number of results cached by idempotency key; the oldest is evicted first
 	MaxTicketKeys = 8
 
 	MaxPointsPerWeight100 = 10_000
@@ -29,8 +29,8 @@ const (
 
 	MaxKeyBytes            = 256 // length of a pin key (tenant/session)
 	MaxURLBytes            = 512
-	MaxAddrBytes           = 320 // a 253-byte host name, a port and an IPv6 zone
-	MaxTextBytes           = 256 // applies to zone, program and reason
+	MaxAddrBytes           = 320 // enough for a 253-byte host name, a port and an IPv6 zone
+	MaxTextBytes           = 256 // length of the zone, program and reason fields
 	MaxIdempotencyKeyBytes = 64
 	JoinTokenHashBytes     = 32 // SHA-256
 	MaxWrappedKeyBytes     = 256

@@ -8,14 +8,14 @@ import (
 )
 
 // outcome is the result of a command before the state's version is attached. The message is
-// only for display. No decision depends on the message, so its wording may differ between
-// releases.
+// used only for display, so its wording may differ between releases.
 type outcome struct {
 	code    clusterv1.Code
 	message string
 }
 
-// done is the only outcome that changes the state.
+// done is the outcome of a command that changes the state. All other outcomes leave the
+// state unchanged.
 var done = outcome{code: clusterv1.Code_CODE_OK}
 
 // unchanged is the outcome of a command whose effect is already in place.
@@ -53,7 +53,7 @@ func unsupported(format string, args ...any) outcome {
 
 // nodeNotFound returns the outcome of a command that refers to an unknown node.
 func nodeNotFound(id string) outcome {
-	return notFound("node %s not found; list the cluster's nodes to see the valid IDs", quote(id))
+	return notFound("node %s not found; run hawser node ls to see the valid node IDs", quote(id))
 }
 
 // quote truncates and quotes untrusted text so that it is safe to print.

@@ -26,7 +26,8 @@ type Load func(node string) (sessions, max int)
 // Reason identifies why a session is placed on a node.
 type Reason string
 
-// Placement reasons. Only Explain returns the last three, which apply to existing sessions.
+// Placement reasons. The last three apply to existing sessions and are returned only by
+// Explain.
 const (
 	// ReasonPin means that an operator pinned the key to the node.
 	ReasonPin Reason = "pin"
@@ -38,7 +39,8 @@ const (
 	// ReasonAllFull means that every node is full. The session goes to the owner, which may
 	// reject it.
 	ReasonAllFull Reason = "all_full"
-	// ReasonEmpty means that no node accepts sessions. Node is "".
+	// ReasonEmpty indicates that no node is accepting sessions. In that case,
+	// Placement.Node is "".
 	ReasonEmpty Reason = "empty"
 	// ReasonSticky means that the session is on a node that would not be chosen now. The
 	// cluster moves live sessions only during a drain or rebalance.
@@ -46,8 +48,8 @@ const (
 	// ReasonDraining means that the session's home node is draining and will move the
 	// session.
 	ReasonDraining Reason = "draining"
-	// ReasonLost means that the session's home node is gone. The session is placed again
-	// when its client reconnects.
+	// ReasonLost indicates that the session's home node is no longer available. The session
+	// is placed again when its client reconnects.
 	ReasonLost Reason = "lost"
 )
 
@@ -91,7 +93,7 @@ func (v *View) Place(tenant, session string, load Load) Placement {
 
 // Pinned returns the node that the given session is pinned to. It returns "" if there is no
 // pin, or if the pinned node is inactive or has a health of 0. The node's weight is
-// ignored, because a pin is an explicit operator decision.
+// ignored, because a pin is an explicit decision by an operator.
 func (v *View) Pinned(tenant, session string) string {
 	if len(v.State.GetPins()) == 0 {
 		return "" // avoid allocating the key
@@ -143,8 +145,8 @@ const (
 	overMax            // at its hard limit
 )
 
-// loadChecker determines whether nodes are full. It computes the cluster's session total
-// lazily, because nodes below BoundedLoadFloor do not need it.
+// loadChecker determines whether nodes are full. It computes the cluster's total number of
+// sessions lazily, because the total is not needed for nodes below BoundedLoadFloor.
 type loadChecker struct {
 	view     *View
 	load     Load

@@ -45,8 +45,8 @@ type slot struct {
 
 // PointsOf returns the number of points for a node with the given weight and health. The
 // formula is round(per100 × weight/100 × health/1000). The result is at least 1 unless an
-// argument is 0, so a node with a small weight still gets a point. The product cannot
-// overflow, because the limits keep it below 2^37.
+// argument is 0, so a node with a small weight still receives a point. The product cannot
+// overflow, because the limits on the arguments keep it below 2^37.
 func PointsOf(per100, weight, healthPermille uint32) int {
 	product := uint64(per100) * uint64(weight) * uint64(healthPermille)
 	if product == 0 {
@@ -62,8 +62,8 @@ func Placeable(n *clusterv1.Node) bool {
 	return n.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE && n.GetWeight() > 0 && n.GetHealthPermille() > 0
 }
 
-// layout returns the slots of all placeable nodes in s. The ring depends on nothing else in
-// the state.
+// layout returns the slots of all placeable nodes in s. The ring does not depend on any
+// other part of the state.
 func layout(s *clusterv1.State) []slot {
 	var slots []slot
 	for _, n := range s.GetNodes() {
@@ -110,8 +110,9 @@ func appendPoints(points []point, s slot, node uint32) []point {
 	return points
 }
 
-// comparePoints orders points by hash. If two hashes collide, the lower node ID sorts first
-// and owns the arc. Envoy and gRPC do not define the order in that case.
+// comparePoints orders points by hash. If two hashes collide, the point of the node with
+// the lower ID sorts first, so that node owns the range. Envoy and gRPC do not define the
+// order in that case.
 func comparePoints(a, b point) int {
 	return cmp.Or(cmp.Compare(a.hash, b.hash), cmp.Compare(a.node, b.node))
 }

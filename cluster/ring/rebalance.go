@@ -12,18 +12,18 @@ import (
 // weighted share after a rebalance.
 const TolerancePermille = 50
 
-// extraPermille allows a plan to make 5% more moves than the minimum in order to get closer
-// to the ideal shares. A plan that stopped exactly at the tolerance would be out of balance
-// again after a few new connections.
+// extraPermille allows a plan to move 5% more sessions than the minimum in order to get
+// closer to the ideal shares. If a plan stopped exactly at the tolerance, the cluster would
+// be out of balance again after a few new connections.
 const extraPermille = 50
 
 // PlanRebalance returns the transfers that bring every active node within TolerancePermille
-// of its share. A node's share is proportional to weight × health. The plan makes at most
-// 5% more moves than necessary. If the tolerance is less than one session, the share may be
-// rounded up or down. The result is nil if no sessions need to move.
+// of its share. A node's share is proportional to weight × health. The plan moves at most
+// 5% more sessions than necessary. If the tolerance is less than one session, the share may
+// be rounded up or down. The result is nil if no sessions need to move.
 //
 // The sessions parameter maps node IDs to session counts. Nodes that are draining, down or
-// unknown are ignored. An active node with weight 0 gives up all of its sessions.
+// unknown are ignored. All sessions are moved away from an active node whose weight is 0.
 func PlanRebalance(v *View, sessions map[string]int) []*clusterv1.Transfer {
 	p := newPlan(v, sessions)
 	if p.weights == 0 {
@@ -127,9 +127,9 @@ func (p *plan) distribute(tolerance uint64) {
 
 func headroom(high, low int64) uint64 { return uint64(max(0, high-low)) }
 
-// spread divides amount among the nodes, starting with the node that has the most headroom.
-// The total headroom is always sufficient, because every target range includes the node's
-// share.
+// spread divides the given amount among the nodes, starting with the node that has the most
+// headroom. The total headroom is always sufficient, because every target range includes
+// the node's share.
 func (p *plan) spread(amount uint64, sign int64, space func(*planNode) uint64) {
 	order := make([]*planNode, len(p.nodes))
 	for i := range p.nodes {

@@ -11,9 +11,9 @@ import (
 )
 
 // Restore combines the state of a running cluster with the settings from a backup. It
-// restores the ring configuration, the health policy, the freeze and the join tokens. It
-// also restores the weights and pins of current members. The absent result lists the nodes
-// that exist only in the backup.
+// restores the ring configuration, the health policy, the frozen status and the join
+// tokens. It also restores the weights and pins of current members. The result named absent
+// lists the nodes that exist only in the backup.
 //
 // All information about running processes comes from the current state, because a node
 // record in the backup may describe a process that has exited or a different machine with

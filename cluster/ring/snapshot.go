@@ -40,7 +40,7 @@ type kind byte
 const (
 	kindEnd    kind = 0
 	kindHeader kind = 1 // SnapshotHeader; always the first record
-	kindBase   kind = 2 // State without the lists below; always the second record
+	kindBase   kind = 2 // State without the lists that are stored as separate records; always the second record
 	kindNode   kind = 3 // Node
 	kindPin    kind = 4 // Pin
 	kindToken  kind = 5 // JoinToken
@@ -87,7 +87,7 @@ func writeWithChecksum(w io.Writer, records func(*recordWriter)) error {
 
 func checksum(sum uint64) []byte { return binary.BigEndian.AppendUint64(nil, sum) }
 
-// recordWriter writes snapshot records. It keeps the first error, so callers only need to
+// recordWriter writes snapshot records. It retains the first error, so callers only need to
 // check for errors at the end.
 type recordWriter struct {
 	sink io.Writer // writes to both the output and the checksum

@@ -7,8 +7,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// The validation in this file deliberately avoids proto/names and net/url. The set of
-// values that a voter accepts must not change when Go or another package is updated.
+// The validation in this file deliberately does not use proto/names or net/url, because the
+// set of values that a voter accepts must not change when Go or another package is updated.
 
 // MaxIDBytes is the maximum length of a node, drain, rebalance or join token ID.
 const MaxIDBytes = 64
@@ -112,8 +112,8 @@ func checkWeight(weight uint32) outcome {
 	return done
 }
 
-// checkHealth accepts only the five health levels. With finer levels, measurement noise
-// would move keys between nodes.
+// checkHealth accepts only the five health levels. If the levels were more fine-grained,
+// measurement noise would move keys between nodes.
 func checkHealth(permille uint32) outcome {
 	switch permille {
 	case 0, 250, 500, 750, HealthyPermille:

@@ -8,7 +8,7 @@ import (
 )
 
 // View is a cluster state together with its ring. A View is immutable, so it can be
-// retained and shared freely. Compare pointers to detect a new view.
+// retained and shared freely. To detect a new view, compare the pointers.
 type View struct {
 	State *clusterv1.State
 	Ring  *Ring
@@ -16,9 +16,9 @@ type View struct {
 	total uint64 // sum of weight × health over all placeable nodes
 }
 
-// NewView returns a view of s and builds its ring. s must come from Apply or have passed
-// Check, and must not be modified afterward. A nil s represents the state before the first
-// command.
+// NewView returns a view of s and builds its ring. s must have been returned by Apply or
+// validated by Check, and it must not be modified afterward. A nil s represents the state
+// before the first command.
 func NewView(s *clusterv1.State) *View { return buildView(s, nil) }
 
 // Next is like NewView, but reuses v's ring if s produces the same points.
@@ -106,8 +106,9 @@ func findPin(s *clusterv1.State, key string) (int, bool) {
 }
 
 // OwnersSpread returns up to n nodes in ring order, starting with the owner and preferring
-// distinct zones. It repeats a zone only after every zone has been used. A node without a
-// zone is treated as a separate zone, because its failure domain is unknown.
+// nodes in distinct zones. It repeats a zone only after every zone has been used. A node
+// without a zone is treated as being in a zone of its own, because its failure domain is
+// unknown.
 func (v *View) OwnersSpread(hash uint64, n int) []string {
 	var picked, rest []string
 	zones := map[string]bool{}
