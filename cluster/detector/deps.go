@@ -48,7 +48,7 @@ type Deps struct {
 	Prober Prober
 	// View returns this node's current ring. It never returns nil.
 	View func() *ring.View
-	// Placement returns this node's Raft instance, or nil if the node is not a voter. The
+	// Placement returns this node's Raft member, or nil if the node is not a voter. The
 	// result may change at any time. If the function is nil, the node is never a voter.
 	Placement func() Placement
 	// Self returns a new heartbeat with the cluster ID, node ID, incarnation and node

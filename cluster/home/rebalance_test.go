@@ -218,7 +218,7 @@ func TestRebalanceEndsWithReason(t *testing.T) {
 		route route
 		want  string
 	}{
-		"no SDK":                    {func(*movingCluster, string, int, int) int { return -1 }, "no SDK"},
+		"no SDK":                    {func(*movingCluster, string, int, int) int { return -1 }, "do not use a hawser SDK"},
 		"sticky balancer":           {func(_ *movingCluster, _ string, from, _ int) int { return from }, "balancer"},
 		"balancer without the node": {func(c *movingCluster, _ string, _, _ int) int { return c.rng.IntN(2) }, "balancer"},
 	} {

@@ -90,7 +90,7 @@ func readIdentity(dir, node string) (Identity, error) {
 	}
 	id.Node = cmp.Or(id.Node, node)
 	if id.Node != node {
-		return Identity{}, fmt.Errorf("node: %s belongs to node %s, but node.id is %s; set node.id to %s or leave it empty, or use a different node.data_dir", path, id.Node, node, id.Node)
+		return Identity{}, fmt.Errorf("node: %s belongs to node %s, but node.id is %s; either leave node.id empty or set it to %s to continue as the original node, or use a different node.data_dir", path, id.Node, node, id.Node)
 	}
 	return id, nil
 }

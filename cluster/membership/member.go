@@ -23,7 +23,7 @@ import (
 
 // Member manages this node's membership in its cluster. It owns the peer port and the
 // node's copy of the ring. If the node is eligible to vote, the Member also owns the node's
-// Raft instance. The Member must be opened before any component that places sessions, and
+// Raft member. The Member must be opened before any component that places sessions, and
 // it must be closed after those components.
 type Member struct {
 	// Immutable after Open.
@@ -133,7 +133,7 @@ func openFollower(cfg Config, log *conditions.Log) (*placement.Follower, error) 
 	return placement.OpenFollower(placement.FollowerConfig{Path: filepath.Join(cfg.DataDir, "ring", "last.pb"), NodeID: cfg.Record.GetId(), Conditions: log})
 }
 
-// openGroup starts the node's Raft instance from the data on disk. The first ring view
+// openGroup starts the node's Raft member from the data on disk. The first ring view
 // arrives before the group is stored in Leader, so that view is not broadcast.
 func (m *Member) openGroup(ctx context.Context) error {
 	c, timeout := placement.DefaultConfig(), m.cfg.LeaderTimeout
@@ -315,7 +315,7 @@ const (
 // together.
 func (m *Member) Abandon() { m.abandoned.Store(true) }
 
-// Close shuts down the Raft instance, the Follower and the peer port. If this node is the
+// Close shuts down the Raft member, the Follower and the peer port. If this node is the
 // leader, it first transfers leadership so that the other voters do not have to wait for an
 // election timeout.
 func (m *Member) Close(ctx context.Context) error {

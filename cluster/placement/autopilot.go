@@ -12,7 +12,8 @@ import (
 // AutopilotConfig configures autopilot, which selects the voters and standbys. Start from
 // DefaultAutopilotConfig.
 type AutopilotConfig struct {
-	// Off disables automatic membership changes. Operators must then manage the members.
+	// Off disables automatic membership changes. Operators must then add and remove members
+	// manually.
 	Off bool
 	// Voters is the target number of voters: 1, 3 or 5. Three voters tolerate one failure,
 	// and five tolerate two. If there are too few healthy, eligible nodes to reach the
@@ -29,11 +30,11 @@ type AutopilotConfig struct {
 	// DeadAfter is how long a voter must be unhealthy before it is removed. The voter is
 	// removed only after a healthy voter has replaced it. The default is 1m.
 	DeadAfter time.Duration
-	// MaxSilence is how long a member may go without contact from the leader and still
-	// count as healthy. The default is 1s.
+	// MaxSilence is how long a member may go without contact from the leader and still be
+	// considered healthy. The default is 1s.
 	MaxSilence time.Duration
-	// MaxLag is how many log entries a member may lag behind the leader and still count as
-	// healthy. The default is 250.
+	// MaxLag is how many log entries a member may lag behind the leader and still be
+	// considered healthy. The default is 250.
 	MaxLag uint64
 }
 
@@ -51,7 +52,7 @@ const (
 )
 
 // minVoters is the minimum number of voters that must remain after a dead voter is removed.
-// Two voters cannot tolerate any failure.
+// With only two voters, the cluster could not tolerate any failure.
 const minVoters = 3
 
 // DefaultAutopilotConfig returns a configuration with three voters and two standbys.
@@ -90,7 +91,7 @@ type member struct {
 	Leaving  bool // the node is draining in order to leave
 	Left     bool // the node has left, or it was removed and no longer responds
 	Healthy  bool
-	For      time.Duration // time since Healthy last changed
+	For      time.Duration // time since the Healthy field last changed
 }
 
 // change is a kind of membership change.
@@ -104,7 +105,8 @@ const (
 	changeTransfer change = "transfer" // transfer leadership to another voter
 )
 
-// decision is a membership change and its reason. The zero value means no change.
+// decision is a membership change and its reason. The zero value indicates that no change
+// is needed.
 type decision struct {
 	Change change
 	ID     string
@@ -189,10 +191,11 @@ func (p *planner) transferIfLeaderLeft() decision {
 // have a quorum. Standbys are removed first.
 //
 // If the number of voters is even, a departed voter is removed immediately, so that the
-// quorum no longer depends on it. If the number is odd, the voter stays until DeadAfter has
-// elapsed, because most nodes that leave are only restarting. Keeping it costs nothing,
-// since three voters with one down tolerate as many failures as two voters. Removing each
-// voter during a rolling restart would soon leave a single voter.
+// quorum no longer depends on it. If the number is odd, the voter remains a member until
+// DeadAfter has elapsed, because most nodes that leave are only restarting. Keeping the
+// voter does no harm, since three voters with one down tolerate as many failures as two
+// voters. If each voter were removed during a rolling restart, only one voter would soon
+// remain.
 func (p *planner) removeLeft() decision {
 	even := p.count(isVoter)%2 == 0
 	for _, m := range append(p.filter(isStandby), p.filter(isVoter)...) {
@@ -238,9 +241,8 @@ func (p *planner) removeDead() decision {
 	return decision{}
 }
 
-// demote demotes a surplus voter if all voters are healthy. Its first choice is a voter
-// that is no longer eligible. Its second choice is a voter in the zone with the most
-// voters.
+// demote demotes a surplus voter if all voters are healthy. It prefers a voter that is no
+// longer eligible, and otherwise chooses a voter in the zone with the most voters.
 func (p *planner) demote() decision {
 	voters := p.filter(isVoter)
 	if len(voters) <= p.targetVoters() || p.count(isVoter, isHealthy) < len(voters) {
@@ -307,7 +309,7 @@ func eligible(n *clusterv1.Node) bool {
 	}
 	switch n.GetState() {
 	case clusterv1.NodeState_NODE_STATE_ACTIVE, clusterv1.NodeState_NODE_STATE_JOINING, clusterv1.NodeState_NODE_STATE_DRAINING,
-		clusterv1.NodeState_NODE_STATE_DOWN: // DOWN only affects sessions; a responsive node can still vote
+		clusterv1.NodeState_NODE_STATE_DOWN: // the DOWN state only affects sessions; a node that still responds can vote
 		return true
 	}
 	return false

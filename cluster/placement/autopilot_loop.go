@@ -48,7 +48,7 @@ type autopilotState struct {
 	report Autopilot // guarded by mu
 
 	turn  chan struct{}          // lock with capacity 1, held during an autopilot round or a HandOver; never closed
-	since map[string]healthSince // guarded by turn
+	since map[string]healthSince // guarded by the turn lock
 }
 
 // acquire waits for the exclusive right to check and change the members. It returns false
@@ -78,8 +78,8 @@ func (g *Group) Autopilot() Autopilot {
 	defer g.autopilot.mu.Unlock()
 	report := g.autopilot.report
 	report.Members = slices.Clone(report.Members)
-	// A voter may have been removed since the report was created. That would lower the
-	// tolerance.
+	// A voter may have been removed since the report was created, which would lower the
+	// number of failures that the cluster can tolerate.
 	voters, healthy := 0, 0
 	for _, s := range servers {
 		if s.Suffrage != raft.Voter {
@@ -184,8 +184,8 @@ func (g *Group) checkMembers(ctx context.Context, servers []Server) ([]member, m
 		}
 		since[m.ID] = verdict
 		m.For = now.Sub(verdict.at)
-		// A member has no record if RemoveNode deleted it. However, a member without a
-		// record that still responds is about to register.
+		// A member does not have a record if RemoveNode deleted the record. However, if
+		// such a member still responds, it has not been removed and is about to register.
 		m.Left = m.Left || m.Member && view.Node(m.ID) == nil && !m.Healthy && m.For >= g.cfg.Autopilot.DeadAfter
 	}
 	g.autopilot.since = since

@@ -172,7 +172,7 @@ func TestWrongNode(t *testing.T) {
 	if _, err := a.streams.requestStatus(testContext(t), "n3", time.Second); err == nil || !strings.Contains(err.Error(), "two nodes have the same address") {
 		t.Fatalf("got %v", err)
 	}
-	if _, err := a.streams.requestStatus(testContext(t), "n4", time.Second); err == nil || !strings.Contains(err.Error(), "no address") {
+	if _, err := a.streams.requestStatus(testContext(t), "n4", time.Second); err == nil || !strings.Contains(err.Error(), "address of voter n4 is unknown") {
 		t.Fatalf("got %v", err)
 	}
 }

@@ -20,7 +20,7 @@ type HaltError struct {
 
 // Error describes the unsupported entry and tells the operator to upgrade the node.
 func (e *HaltError) Error() string {
-	return fmt.Sprintf("ring: log entry %d: %s; upgrade hawser on this node (the node's data is preserved)", e.Index, e.Reason)
+	return fmt.Sprintf("ring: log entry %d: %s; start a newer hawser version on this node (the node's data is preserved)", e.Index, e.Reason)
 }
 
 // Known reports whether this version of hawser supports c. The leader calls it before

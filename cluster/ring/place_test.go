@@ -177,7 +177,7 @@ func TestExplain(t *testing.T) {
 		{"at home", nil, "n1", "n1", ReasonOwner, "first point"},
 		{"elsewhere", nil, second, "n1", ReasonSticky, "A live session moves only during a drain or rebalance, or when its client reconnects"},
 		{"owner full", busy, second, second, ReasonBoundedLoad, "The owner n1 is full"},
-		{"home is gone", nil, "n9", "n1", ReasonLost, "n9 is gone"},
+		{"home is gone", nil, "n9", "n1", ReasonLost, "n9 is no longer available"},
 	} {
 		e := w.view().Explain("acme", session, c.load, c.home)
 		if e.Node != c.node || e.Reason != c.reason || !strings.Contains(e.Why, c.why) || e.Home != c.home || e.Owner != "n1" {

@@ -168,7 +168,7 @@ func (in *recordReader) readHeader() error {
 		return fmt.Errorf("missing header: %w", ErrCorrupt)
 	}
 	if h.GetFormat() > SnapshotFormat || h.GetCommandSet() > CommandSet {
-		return fmt.Errorf("the snapshot has format %d and command set %d, but this version supports up to format %d and command set %d; start a newer hawser", h.GetFormat(), h.GetCommandSet(), SnapshotFormat, CommandSet)
+		return fmt.Errorf("the snapshot has format %d and command set %d, but this version supports up to format %d and command set %d; start a newer hawser version", h.GetFormat(), h.GetCommandSet(), SnapshotFormat, CommandSet)
 	}
 	return nil
 }
