@@ -106,7 +106,7 @@ func TestWhy(t *testing.T) {
 		return err == nil && l.Lost == clients
 	})
 	out, complaint, code := harness.Run(t, nil, "why", "--admin=http://"+h.Admin)
-	if !strings.HasPrefix(out, "12 clients in 127.0.0.0/24 lost after a TCP reset since ") || strings.Count(out, "\n") != 1 {
+	if !strings.HasPrefix(out, "12 clients in 127.0.0.0/24 were disconnected after a TCP reset, starting at ") || strings.Count(out, "\n") != 1 {
 		t.Errorf("hawser why: got %q %q, code %d", out, complaint, code)
 	}
 }

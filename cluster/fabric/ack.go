@@ -15,8 +15,8 @@ import (
 )
 
 // ackTimeout is how long to wait for a stream to acknowledge a publication. It is
-// deliberately shorter than a leader election (about 6s), because clients are better off
-// retrying than waiting.
+// deliberately shorter than a leader election (about 6s), because a client should retry
+// rather than wait for the election.
 const ackTimeout = 5 * time.Second
 
 // publish stores a client's publication in s, enforcing the stream's channel limit.
@@ -35,8 +35,9 @@ func (h *historyClient) store(s *history.Stream, o bus.Outgoing, done func(error
 }
 
 // storeAfter implements store. If a publication with the same message ID is still in
-// flight, it may yet be lost, so o is resent until the stream stores o or reports a
-// duplicate. waited is the time already spent on these retries.
+// flight, that publication could still be lost. In that case, o is resent until the stream
+// stores it or reports a duplicate. The waited parameter is the time already spent on these
+// retries.
 func (h *historyClient) storeAfter(waited time.Duration, s *history.Stream, o bus.Outgoing, done func(error)) {
 	h.acks.Send(o, "the stream", h.history.Reader.Now(), func(answer []byte, err error) {
 		err = ackError(&h.fabric.subjects, answer, err)
@@ -69,8 +70,8 @@ const (
 var errDuplicatePending = status.Unavailable("a publication with the same idempotency key is still being stored; retry with the same key")
 
 // ackError converts a JetStream acknowledgement, or the failure to receive one, to an error
-// for the publisher. An acknowledgement from a stream that belongs to a backend counts as
-// an error, because publications stored there never reach clients.
+// for the publisher. An acknowledgement from a backend's own stream is treated as an error,
+// because publications stored in that stream never reach clients.
 func ackError(s *bus.Subjects, answer []byte, err error) error {
 	if e, ok := err.(*status.Error); ok && e.Code == status.CodeTimeout {
 		return status.ErrAckUnknown

@@ -44,7 +44,7 @@ func (f *Fabric) Publish(tenant, key string, p *clientv1.Publication, done func(
 	o.Subject = f.subjects.Pub + tenant + "." + channel
 	if key != "" {
 		o.AddHeader(jetstream.MsgIDHeader, keyID(tenant, channel, key))
-		o.Data = bytes.Clone(o.Data) // it may be resent later
+		o.Data = bytes.Clone(o.Data) // copied because the message may be resent later
 	}
 	f.historyClient.store(stream, o, done)
 }
@@ -53,11 +53,11 @@ func (f *Fabric) Publish(tenant, key string, p *clientv1.Publication, done func(
 // deduplicates across all channels of a stream, so different arguments must produce
 // different IDs.
 //
-// Release 1f2dc874 uses the format of dottedKeyID for every key. keyID keeps that format
+// Release 1f2dc874 uses the format of dottedKeyID for every key. keyID uses the same format
 // whenever it is unambiguous, so that a retry is stored only once even if it reaches both
-// an old and a new node during an upgrade. A key such as 17.paid is ambiguous, because its
-// first token could be part of the channel name. Such a key is separated from the channel
-// by a space, which cannot occur in either of them.
+// an old and a new node during an upgrade. A key such as "17.paid" is ambiguous, because
+// its first token could be part of the channel name. Such a key is separated from the
+// channel name by a space, which is not valid in keys or channel names.
 func keyID(tenant, channel, key string) string {
 	if first, _, dotted := strings.Cut(key, "."); dotted && names.IsToken(first) {
 		return tenant + "." + channel + " " + key
@@ -68,8 +68,8 @@ func keyID(tenant, channel, key string) string {
 func dottedKeyID(tenant, channel, key string) string { return tenant + "." + channel + "." + key }
 
 // SendUser sends data to every connection of a user, like a message on hw.user. It copies
-// data. done is called once and must not block. delivered is true if any node had a
-// connection for the user, and err is nil or a *status.Error.
+// data. The done callback is called once and must not block. Its delivered argument is true
+// if the user was connected to any node, and its error is nil or a *status.Error.
 func (f *Fabric) SendUser(tenant, user string, data []byte, done func(delivered bool, err error)) {
 	if err := names.CheckUser(user); err != nil {
 		done(false, status.BadName(err))
@@ -107,9 +107,9 @@ func (f *Fabric) sendDirect(prefix, tenant, name string, data []byte, done func(
 	})
 }
 
-// RequestBackend sends a request to a backend on a subject chosen by that backend. trace is
-// the trace carrier, or "" if there is none. RequestBackend copies data and calls done as
-// described for Request.
+// RequestBackend sends a request to a backend on a subject chosen by that backend. The
+// trace parameter is the encoded trace context, or "" if the request is not traced.
+// RequestBackend copies data and calls done as described for Request.
 func (f *Fabric) RequestBackend(subject, trace string, data []byte, done func([]byte, error)) {
 	f.requests.SendTo(subject, bus.Outgoing{Subject: subject, Trace: trace, Data: data}, subject, time.Now(), done)
 }

@@ -6,6 +6,6 @@ import "hawser/cluster/fabric/history"
 // Poll it to detect faults in streams that no client is using.
 func (f *Fabric) HistoryFaults() []history.Fault { return f.history.Faults(f.server.IsUp) }
 
-// ServesHistory reports whether a stream passed a recent check by this node. key is the
-// stream's history.Fault.Key. ServesHistory does not block.
+// ServesHistory reports whether a stream passed a recent check by this node. The key
+// parameter identifies the stream, as in history.Fault.Key. ServesHistory does not block.
 func (f *Fabric) ServesHistory(key string) bool { return f.history.Serves(key, f.server.IsUp) }

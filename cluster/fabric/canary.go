@@ -107,17 +107,17 @@ func (f *Fabric) Ready() error {
 	return nil
 }
 
-// HistoryReady returns nil if all history streams are usable. Otherwise the error names an
-// unusable stream and the cause.
+// HistoryReady returns nil if all history streams are usable. Otherwise it returns an error
+// that identifies an unusable stream and the cause.
 func (f *Fabric) HistoryReady() error { return f.history.Ready() }
 
 func (f *Fabric) canaryError(n *bus.Lane, now time.Time) error {
 	back := time.Duration(n.LastCanary.Load())
 	if back == 0 {
-		return fmt.Errorf("NATS link %s: no canary message received yet", n.Link.Name)
+		return fmt.Errorf("NATS link %s: no test message (canary) has been received yet", n.Link.Name)
 	}
 	if age := now.Sub(f.start) - back; age > f.cfg.CanaryTimeout {
-		return fmt.Errorf("NATS link %s: last canary message received %s ago (limit %s); NATS or this node may be overloaded",
+		return fmt.Errorf("NATS link %s: the last test message (canary) was received %s ago, and the limit is %s; NATS or this node may be overloaded",
 			n.Link.Name, age.Round(100*time.Millisecond), f.cfg.CanaryTimeout)
 	}
 	return nil
@@ -125,7 +125,7 @@ func (f *Fabric) canaryError(n *bus.Lane, now time.Time) error {
 
 // Halted returns embedded.ErrDiskFull if channels with history are unavailable because the
 // disk is full or was full until recently. It returns nil if the streams work despite the
-// full disk, which is possible when other servers in the cluster have replicas.
+// full disk, which is possible when they are replicated on other servers.
 func (f *Fabric) Halted() error {
 	if !f.server.IsHalted() || f.history.Verified() {
 		return nil

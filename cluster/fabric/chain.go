@@ -7,17 +7,18 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// A chain is a node's position in one channel. The node has seen every message up to the
-// sequence number c.last, and the channel has no messages between c.last and c.through. A
-// chain performs no I/O. It classifies messages, and the caller acts on the result.
+// A chain is a node's position in one channel. The node has received every message up to
+// the sequence number c.last, and the channel does not contain any messages between c.last
+// and c.through. A chain does not perform I/O. It classifies messages, and the caller acts
+// on the result.
 type chain struct {
 	last     uint64 // sequence number of the newest known message, or 0
 	lastTime string // timestamp of that message
-	// through is a stream sequence number, never less than the last field. The channel is
-	// known to have no messages between the two.
+	// through is a stream sequence number that is never less than c.last. The channel is
+	// known to contain no messages between c.last and c.through.
 	through uint64
-	// start is the position at which the node began to track the channel. The node has no
-	// information about messages that were removed before then.
+	// start is the position at which the node began to track the channel. The node cannot
+	// detect messages that were removed from the stream before tracking began.
 	start uint64
 }
 
@@ -32,9 +33,9 @@ const (
 	actionVerify                // the stream may have been replaced or rewound
 )
 
-// classify returns the action to take for a live message. fresh is true if the chain was
-// verified so recently that no message published since then can have expired from the
-// stream.
+// classify returns the action to take for a live message. The fresh parameter is true if
+// the chain was verified so recently that later messages cannot have expired from the
+// stream yet.
 func (c *chain) classify(p *streams.Message, fresh bool) action {
 	switch {
 	case p.Seq <= c.last:
@@ -43,12 +44,12 @@ func (c *chain) classify(p *streams.Message, fresh bool) action {
 		}
 		return actionDrop
 	case p.Seq <= c.through:
-		return actionVerify // the stream had no such message for this channel
+		return actionVerify // this message was not in the stream when the channel was verified
 	case p.Prev == c.last && (p.Prev != 0 || fresh):
 		return actionDeliver
 	}
 	// Prev is 0 if all earlier messages of the channel have been removed, usually because
-	// they expired. They may include a message that this node never saw.
+	// they expired. This node may have missed one of the removed messages.
 	return actionRepair
 }
 
@@ -67,20 +68,20 @@ func (c *chain) anchor() (seq uint64, time string) {
 	return c.last, c.lastTime
 }
 
-// isEnd reports whether the chain has no messages after position seq. As long as the
-// message c.last is still in the stream, so are all later messages. An empty channel,
-// however, may have lost messages that were published before the chain started.
+// isEnd reports whether seq is the end of the channel, as far as the chain can prove. As
+// long as the message c.last is still in the stream, so are all later messages. An empty
+// channel, however, may have lost messages that were published before the chain started.
 func (c *chain) isEnd(seq uint64) bool { return seq >= max(c.last, c.start) && seq <= c.through }
 
-// isAhead reports whether the chain is ahead of the replica that sent the response a. If
-// the response does not include the replica's position, the replica is assumed to be
+// isAhead reports whether the chain is ahead of the replica that sent the given response.
+// If the response does not include the replica's position, the replica is assumed to be
 // behind.
 func (c *chain) isAhead(a history.End) bool {
 	return max(a.Seq, a.UpTo) < c.through
 }
 
-// isLater reports whether the message timestamp a is later than b. It returns false if
-// either timestamp cannot be parsed.
+// isLater reports whether timestamp a is later than timestamp b. It returns false if either
+// timestamp cannot be parsed.
 func isLater(a, b string) bool {
 	if a == b {
 		return false
@@ -97,7 +98,7 @@ const (
 	maxHeldBytes    = 1 << 20
 )
 
-// A heldQueue buffers live messages until the messages before them have been delivered.
+// A heldQueue buffers live messages until all earlier messages have been delivered.
 type heldQueue struct {
 	list  []streams.Message
 	bytes int

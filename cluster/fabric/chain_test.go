@@ -97,7 +97,7 @@ func TestClassesValidate(t *testing.T) {
 		`Classes[1] and Classes[2]: patterns "b_c" and "b.c" both produce the stream name`: func(cs *history.Classes) {
 			*cs = append(*cs, historyClass("b_c"), historyClass("b.c"))
 		},
-		"has 257 entries": func(cs *history.Classes) { *cs = make(history.Classes, 257) },
+		"contains 257 entries": func(cs *history.Classes) { *cs = make(history.Classes, 257) },
 	} {
 		cs := history.Classes{good}
 		change(&cs)

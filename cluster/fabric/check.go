@@ -11,7 +11,7 @@ import (
 )
 
 // tick runs the channel checks that are due. It skips channels that have received a message
-// recently, because their sequence numbers would have revealed a gap.
+// recently, because the sequence numbers in that message would have revealed any gap.
 func (l *tracker) tick(now time.Time) {
 	l.now = now
 	if !l.recheckAt.IsZero() && !l.recheckAt.After(now) {
@@ -119,12 +119,12 @@ func (l *tracker) checkChannel(c *channel) {
 }
 
 // handleCheck processes the result of a channel check. The asked parameter is the newest
-// sequence number that was known when the check started, and breaks is the link's
-// disconnect count at that time. Messages that have arrived since then may be missing from
-// the result.
+// sequence number that was known when the check started, and the breaks parameter is the
+// link's disconnect count at that time. Messages that have arrived since then may be
+// missing from the result.
 //
-// A failed check is retried soon, so that a missing message does not have to wait for the
-// next periodic check.
+// A failed check is retried after a short delay, so that a missing message is detected
+// before the next periodic check.
 func (l *tracker) handleCheck(c *channel, asked, breaks uint64, a history.End, err *status.Error) {
 	c.checking = false
 	switch {
@@ -146,11 +146,11 @@ func (l *tracker) handleCheck(c *channel, asked, breaks uint64, a history.End, e
 		c.target = max(c.target, a.Seq)
 		l.awaitTarget(c)
 	case a.UpTo > 0 && a.UpTo < asked:
-		l.verifyStream(c) // the stream was rewound or the replica lags
+		l.verifyStream(c) // the stream was rewound, or the replica is lagging
 	case a.Seq == known && a.Time != c.chain.lastTime, a.Seq > 0 && a.Seq < known && a.UpTo >= known:
-		l.handleRewind(c) // streams remove oldest first, so this stream never had our last message
+		l.handleRewind(c) // a stream removes its oldest messages first, so it cannot have trimmed our last one
 	case a.UpTo > 0 && a.UpTo < c.stream.End():
-		l.checkLater(c) // the replica lags and may lack the missing messages
+		l.checkLater(c) // the replica is lagging and may not have the missing messages yet
 	case a.Seq == known || a.Seq == 0 && a.UpTo >= known:
 		c.chain.through = max(c.chain.through, a.UpTo)
 		c.verifiedAt, c.breaksAtVerify = l.now, max(c.breaksAtVerify, breaks)
@@ -178,9 +178,9 @@ func (l *tracker) awaitTarget(c *channel) {
 }
 
 // repairIfOverdue starts a gap repair if no message has arrived since a check found a newer
-// message in the stream. No repair is needed while messages keep arriving, because their
-// sequence numbers reveal any gap. A repair could even fail, because the stream may already
-// have removed messages that are still in transit.
+// message in the stream. A repair is unnecessary while messages keep arriving, because
+// their sequence numbers reveal any gap. A repair could even fail, because the stream may
+// already have removed messages that are still in transit.
 func (l *tracker) repairIfOverdue(c *channel, since uint64) {
 	c.awaiting = false
 	switch {

@@ -63,10 +63,11 @@ type Config struct {
 	User, Password string
 	// Token is an alternative to User and Password, for both external and embedded servers.
 	Token string
-	// TLS names the PEM files for connecting to the external servers.
+	// TLS specifies the PEM files for connecting to the external servers.
 	TLS bus.TLS
-	// JetStreamDomain is the JetStream domain that holds the streams. Set it if the servers
-	// in URL use a remote domain, as leaf nodes often do. The default is no domain.
+	// JetStreamDomain is the JetStream domain that contains the streams. Set it if the
+	// servers in URL use a remote domain, as leaf nodes often do. By default, no domain is
+	// used.
 	JetStreamDomain string
 	// Dialer creates the TCP connections to the external servers. If it is nil, a
 	// net.Dialer is used. The simulator sets this field.
@@ -83,13 +84,14 @@ type Config struct {
 	// 10s, and 0 unsubscribes immediately.
 	InterestLinger time.Duration
 	// GoneDelay applies to messages sent to a user or a session. It is how long one
-	// designated node (the arbiter) waits before it responds "gone". The default is 200ms.
-	// A shorter delay gives faster responses, but "gone" is then more often wrong when the
-	// recipient's node is busy.
+	// designated node (the arbiter) waits before it responds that the recipient is "gone".
+	// The default is 200ms. A shorter delay speeds up the response, but makes a false
+	// "gone" more likely when the recipient's node is busy.
 	GoneDelay time.Duration
 
 	// DataConns is the number of NATS connections that receive messages. The default is 2.
-	// Additional connections can use more cores. Each costs one queue and two goroutines.
+	// More connections let the node use more cores. Each connection requires one queue and
+	// two goroutines.
 	DataConns int
 	// PendingMessages is the capacity of the receive queue of each data connection. The
 	// default is 65536. A larger queue absorbs longer bursts and pauses, at the cost of
@@ -101,12 +103,12 @@ type Config struct {
 	// The defaults are 8192 messages and 16 MiB.
 	PendingPublishes, PendingPublishBytes int
 	// MaxInterests is the maximum number of channels that this node subscribes to,
-	// including lingering subscriptions. The default is 1048576. BenchmarkInterest measures
-	// the memory used per subscription.
+	// including the unused subscriptions retained for InterestLinger. The default is
+	// 1048576. BenchmarkInterest measures the memory used per subscription.
 	MaxInterests int
 
-	// Classes determines which channels have history. If it is empty, none do. See
-	// history.Class.
+	// Classes determines which channels have history. If it is empty, history is disabled
+	// for all channels. See history.Class.
 	Classes history.Classes
 	// Reconcile reports whether this node should create and update the streams. If
 	// Reconcile is nil, the node always does so. Normally only one node per cluster has
@@ -114,17 +116,17 @@ type Config struct {
 	// called periodically from several goroutines.
 	Reconcile func() bool
 	// Forward reports whether this node should forward publications that were sent to the
-	// wrong subject for their channel. If Forward is nil, the node always does so. Only one
-	// node per cluster should forward, because a publisher's messages may otherwise be
-	// reordered. Forward is called periodically from a single goroutine.
+	// wrong subject for their channel. If Forward is nil, the node always forwards them.
+	// Only one node per cluster should do so, because a publisher's messages could
+	// otherwise be reordered. Forward is called periodically from a single goroutine.
 	Forward func() bool
 	// HistoryReadiness makes Ready fail while a history stream is unusable. It is off by
 	// default, because channels without history still work in that situation, and
 	// operations on channels with history already fail with code 503.
 	HistoryReadiness bool
 	// RecoveryMessages and RecoveryBytes limit the size of a Fetch result and of a gap
-	// repair. The defaults are 1000 messages and 1 MiB. A client that is further behind is
-	// not recovered, because reloading its state from the backend is cheaper.
+	// repair. The defaults are 1000 messages and 1 MiB. A client that has missed more than
+	// that is not recovered, because reloading its state from the backend is cheaper.
 	RecoveryMessages, RecoveryBytes int
 	// FetchRate is the maximum number of stream reads that this node starts per second. The
 	// default is 2000. It protects NATS when many clients reconnect at once. Excess reads
@@ -138,12 +140,12 @@ type Config struct {
 	// to itself. The default is 1s.
 	CanaryInterval time.Duration
 	// CanaryTimeout is how long a data connection may go without receiving a canary before
-	// Ready fails. It must be greater than CanaryInterval. With the default of 3s, the node
-	// becomes unready well within 5s of a fault.
+	// Ready fails. It must be greater than CanaryInterval. With the default of 3s, Ready
+	// reports a fault in well under 5s.
 	CanaryTimeout time.Duration
-	// Claims, if set, is given a session ID and returns the user's token claims that should
-	// be sent to backends. The result is a JSON object, or nil if there are no such claims.
-	// Claims must not block.
+	// Claims, if set, returns the token claims to send to backends for the given session
+	// ID. The result is a JSON object, or nil if there are no claims to send. Claims must
+	// not block.
 	Claims func(session string) []byte
 	// OnCanary, if set, is called with the round-trip time of every canary on every lane.
 	// It runs on the dispatch goroutines and must not block.
@@ -152,7 +154,7 @@ type Config struct {
 	dropLive     func(*nats.Msg) bool // test hook that drops live messages; may be nil
 	removable    bool                 // lets tests delete messages to simulate expiry
 	interestWait time.Duration        // overrides the subscribe timeout in tests
-	now          func() time.Time     // clock of a Manual; nil means time.Now
+	now          func() time.Time     // simulated clock for a Manual; if nil, time.Now is used
 
 	// Logger receives the log output of the fabric and the embedded server. If it is nil,
 	// the output is discarded.
@@ -197,7 +199,8 @@ func (c Config) serverOptions() embedded.Options {
 	return embedded.Options{Config: c.Embedded, NodeID: c.NodeID, User: c.User, Password: c.Password, Token: c.Token, PeerTimeout: c.CanaryTimeout}
 }
 
-// access returns the connection settings for the links. server is nil if NATS is external.
+// access returns the connection settings for the links. The server parameter is nil if NATS
+// is external.
 func (c Config) access(server *embedded.Server) bus.Access {
 	return bus.Access{NodeID: c.NodeID, Server: server, URL: c.URL, CredentialsFile: c.CredentialsFile,
 		User: c.User, Password: c.Password, Token: c.Token, TLS: c.TLS, Dialer: c.Dialer}
@@ -227,7 +230,7 @@ func (c Config) clock() func() time.Time {
 }
 
 // Validate returns an error for the first invalid field. The error includes the accepted
-// range and the value, unless the value is a secret.
+// range and, unless it is a secret, the field's value.
 func (c Config) Validate() error {
 	if err := checkToken("NodeID", c.NodeID); err != nil {
 		return err
@@ -297,11 +300,11 @@ func (c Config) validateExternal() error {
 	}
 	switch {
 	case ways > 1:
-		return errors.New("fabric: CredentialsFile, User and Token are mutually exclusive")
+		return errors.New("fabric: only one of CredentialsFile, User and Token can be set")
 	case c.JetStreamDomain != "" && !names.IsToken(c.JetStreamDomain):
 		return fmt.Errorf("fabric: JetStreamDomain %q: must contain only letters, digits, _ and -", names.Clip(c.JetStreamDomain))
 	case c.Password != "" && c.User == "":
-		return errors.New("fabric: Password requires User")
+		return errors.New("fabric: User is required when Password is set")
 	case (c.TLS.CertFile == "") != (c.TLS.KeyFile == ""):
 		return fmt.Errorf("fabric: TLS.CertFile %q and TLS.KeyFile %q must be set together", c.TLS.CertFile, c.TLS.KeyFile)
 	}
@@ -317,7 +320,7 @@ func checkURLs(list string) error {
 			server = "nats://" + server
 		}
 		if u, err := url.Parse(server); err != nil || u.Host == "" {
-			return fmt.Errorf("fabric: URL: server %d in the list must have the form nats://host:port (not shown because it may contain a password)", i+1)
+			return fmt.Errorf("fabric: server %d in URL must have the form nats://host:port (the value is omitted because it may contain a password)", i+1)
 		}
 	}
 	return nil
@@ -327,15 +330,15 @@ func (c Config) validateEmbedded() error {
 	e := c.Embedded
 	switch {
 	case c.CredentialsFile != "" || c.TLS != bus.TLS{}:
-		return errors.New("fabric: CredentialsFile and TLS apply only to an external NATS server and require URL")
+		return errors.New("fabric: CredentialsFile and TLS can be used only with an external NATS server; set URL")
 	case c.JetStreamDomain != "":
-		return fmt.Errorf("fabric: JetStreamDomain %q applies only to an external NATS server and requires URL", names.Clip(c.JetStreamDomain))
+		return fmt.Errorf("fabric: JetStreamDomain %q can be used only with an external NATS server; set URL", names.Clip(c.JetStreamDomain))
 	case (c.User == "") != (c.Password == ""):
 		return errors.New("fabric: User and Password must be set together for the embedded server")
 	case c.User != "" && c.Token != "":
 		return errors.New("fabric: User and Token are mutually exclusive")
 	case !e.JetStream && slices.ContainsFunc(c.Classes, func(class history.Class) bool { return class.History }):
-		return errors.New("fabric: Classes with History require Embedded.JetStream or an external NATS server")
+		return errors.New("fabric: channel history requires JetStream; enable Embedded.JetStream or use an external NATS server")
 	case e.JetStream && e.StoreDir == "":
 		return errors.New("fabric: Embedded.StoreDir is required when Embedded.JetStream is enabled")
 	case e.SyncInterval < 0:
@@ -373,7 +376,7 @@ func (c Config) checkListen(field, address string) error {
 	ip := net.ParseIP(host)
 	loopback := host == "localhost" || ip != nil && ip.IsLoopback()
 	if !loopback && c.User == "" && c.Token == "" {
-		return fmt.Errorf("fabric: %s %q: any program that can reach this address would have access to every tenant; use a loopback address, or set User and Password, or Token", field, address)
+		return fmt.Errorf("fabric: %s %q: any program that can reach this address would have access to every tenant; use a loopback address or configure credentials (either User and Password, or Token)", field, address)
 	}
 	return nil
 }

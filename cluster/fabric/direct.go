@@ -51,7 +51,7 @@ func (f *Fabric) handleDirect(m *nats.Msg, k bus.Kind, tenant, name string) {
 }
 
 // rejectDirect responds with an error if the subject contains an invalid user or session
-// ID. Only the arbiter calls it.
+// ID. It is called only on the node that was selected as the message's arbiter.
 func (f *Fabric) rejectDirect(m *nats.Msg) {
 	if !bus.IsInbox(m.Reply) {
 		return

@@ -13,7 +13,8 @@
 //
 // # Terms
 //
-//   - A link is one NATS connection. The control link sends, and the data links receive. A
+//   - A link is one NATS connection. The control link sends messages, and the data links
+//     receive them. A
 //     lane is a data link together with its queue and its dispatch goroutine.
 //   - An interest is the NATS subscription for one channel, shared by all local
 //     subscribers.
@@ -26,7 +27,7 @@
 //     and of the channel's previous publication.
 //   - A chain is a node's position in a channel with history. If a live message does not
 //     follow directly from that position, the node buffers it and repairs the gap by
-//     reading from the stream. If the stream no longer has the missing messages, the node
+//     reading from the stream. If the stream no longer contains the missing messages, the node
 //     reports a loss.
 //   - A stray is a publication sent to the wrong subject for its channel: hw.fire for a
 //     channel with history, or hw.pub for a channel without. One node forwards strays to
@@ -124,7 +125,7 @@
 // immediately. If the acknowledgement for a publication is missing, the caller must decide
 // whether to resend it.
 //
-// The fabric does not authorize clients. The edge packages do that.
+// The fabric does not authorize clients. Authorization is handled by the edge packages.
 //
 // The fabric refuses to start on a JetStream store that was written in a different cluster
 // mode.

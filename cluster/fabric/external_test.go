@@ -278,7 +278,7 @@ func TestReadyNamesAHalfOpenServer(t *testing.T) {
 	g.hold()
 	natstest.Eventually(t, "red by the canary", func() bool {
 		err := f.Ready()
-		return err != nil && strings.Contains(err.Error(), "last canary message received")
+		return err != nil && strings.Contains(err.Error(), "the last test message (canary) was received")
 	})
 	g.cut()
 	eventuallyReady(t, f)

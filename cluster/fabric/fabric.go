@@ -33,11 +33,11 @@ import (
 // are dropped and counted in Stats.Dropped. The Receiver owns the data passed to it and may
 // retain that data.
 type Receiver interface {
-	// Deliver is called for each publication on a channel. The publication has a sender
-	// only if it came from a client or the backend specified a sender.
+	// Deliver is called for each publication on a channel. The publication includes a
+	// sender only if it came from a client or if the backend specified one.
 	//
 	// On a channel without history, Seq is 0. On a channel with history, Seq increases, and
-	// no publication is skipped without a call to Lost.
+	// Lost is called whenever publications are skipped.
 	Deliver(tenant string, p *clientv1.Publication)
 	// Lost reports an unrecoverable gap on a channel with history. This node missed, or may
 	// have missed, publications up to position p. Delivery continues after p.
@@ -85,7 +85,7 @@ type Fabric struct {
 	publishing sync.WaitGroup // PublishLoop
 	closing    sync.Once
 	closed     chan struct{} // closed when shutdown has finished
-	closeErr   error         // valid after the closed channel has been closed
+	closeErr   error         // result of Close; valid once f.closed is closed
 
 	strays strays
 
@@ -135,7 +135,7 @@ func newFabric(cfg Config, receiver Receiver) *Fabric {
 	f.ctx, f.cancel = context.WithCancelCause(context.Background())
 	f.directs = bus.NewPendingDirects(cfg.GoneDelay, f.wakeExpiry)
 	f.control = &bus.Link{Name: "control", Log: f.limitedLog, Outage: f.outage, InOrder: true, OnConnect: func() {}}
-	f.control.OnSlow = func(*nats.Subscription) {} // Stats reads the drop count directly
+	f.control.OnSlow = func(*nats.Subscription) {} // nothing to do, because Stats reads the drop count directly
 	f.publisher = bus.NewPublisher(f.control, cfg.PendingPublishes, cfg.PendingPublishBytes)
 	f.requests = bus.NewRequests(f.publisher, cfg.PendingRequests, cfg.RPCTimeout, f.wakeExpiry)
 	f.requests.Archives = &bus.Archives{FetchInfo: f.fetchStreamInfo, Streams: make(map[bus.StreamID]*bus.Archive)}
@@ -189,7 +189,7 @@ func (f *Fabric) subscribeFixed() (err error) {
 		_, e := n.Link.Connection.ChanSubscribe(f.subjects.Canary, n.In)
 		err = errors.Join(err, e)
 	}
-	// Put user and session messages on different lanes if there is more than one.
+	// If there are several lanes, use different lanes for user and session messages.
 	users, sessions := f.lanes[0], f.lanes[len(f.lanes)-1]
 	return errors.Join(err,
 		subscribeDirect(users, f.subjects.User),
@@ -310,18 +310,19 @@ func (f *Fabric) ServerGoroutines() int { return f.server.Goroutines() }
 
 // Subscribe subscribes to the live messages of a channel. The ready callback is called
 // once, possibly before Subscribe returns, and must not block. Messages may arrive before
-// it is called. Any error passed to it is a *status.Error. After an error, the caller must
-// not call Unsubscribe.
+// the callback is called. Any error passed to the callback is a *status.Error. After an
+// error, the caller must not call Unsubscribe.
 //
 // If NATS goes down or stops responding while the subscription is pending, the subscription
-// succeeds when NATS comes back. It fails with code 503 if that takes more than 5s.
+// succeeds when NATS recovers. It fails with code 503 if the outage lasts more than 5s.
 //
-// For a channel without history, p is nil, and success means that the NATS server has
+// For a channel without history, p is nil, and success indicates that the NATS server has
 // registered the subscription.
 //
-// For a channel with history, p is the starting position and must not be modified. The
-// Receiver gets every publication after p once and in order, unless Receiver.Lost reports a
-// gap. It may also get publications up to p.Seq, which it should ignore.
+// For a channel with history, p is the starting position and must not be modified. Every
+// publication after p is delivered to the Receiver once and in order, unless Receiver.Lost
+// reports a gap. The Receiver should ignore any publications up to p.Seq that are also
+// delivered.
 func (f *Fabric) Subscribe(tenant, channel string, ready func(p *clientv1.Position, err error)) {
 	subject, bad := f.subjects.FireSubject(tenant, channel)
 	if bad != nil {
@@ -349,15 +350,16 @@ func (f *Fabric) Unsubscribe(tenant, channel string) {
 
 // PublishChannel sends a publication to the subscribers of its channel on all nodes. The
 // sender and the trace context are included if they are set. PublishChannel copies the
-// data. done is called once, with nil or a *status.Error, and must not block.
+// data. The done callback is called once, with nil or a *status.Error, and must not block.
 //
 // For a channel without history, done is called before PublishChannel returns. A nil error
-// means only that the publication has been queued. It can still be lost if the control link
-// fails.
+// indicates only that the publication has been queued. The publication can still be lost if
+// the control link fails.
 //
-// For a channel with history, done may be called on any goroutine. A nil error means that
-// the stream has stored the publication. After some errors with code 503, the publication
-// may have been stored anyway. The messages of those errors mention this possibility.
+// For a channel with history, done may be called on any goroutine. A nil error guarantees
+// that the stream has stored the publication. After some errors with code 503, the
+// publication may have been stored anyway. In that case, the error message mentions the
+// possibility.
 func (f *Fabric) PublishChannel(tenant string, p *clientv1.Publication, done func(error)) {
 	o, bad := f.buildPublication(tenant, p)
 	if bad != nil {
@@ -386,8 +388,8 @@ func (f *Fabric) buildPublication(tenant string, p *clientv1.Publication) (bus.O
 }
 
 // PublishApp sends a client's publication to the backend, with the user and the session as
-// headers. It copies the data. done is called once, with nil or a *status.Error, and must
-// not block. The error has code 503 if no backend is subscribed.
+// headers. It copies the data. The done callback is called once, with nil or a
+// *status.Error, and must not block. The error has code 503 if no backend is subscribed.
 func (f *Fabric) PublishApp(tenant string, p *clientv1.Publication, session string, done func(error)) {
 	subject, bad := bus.JoinSubject(f.subjects.In, tenant, p.Channel, names.CheckChannel)
 	from := p.Sender
@@ -402,14 +404,14 @@ func (f *Fabric) PublishApp(tenant string, p *clientv1.Publication, session stri
 		Tags: bus.WriteTags(p.Tags), Session: session, Trace: trace.Join(p.Traceparent, p.Tracestate), Data: p.Data})
 	f.requests.Deliver(o, time.Now(), func(err error) {
 		if err == status.ErrNoSubscriber {
-			f.limitedLog.Warn("client publications rejected because no backend is subscribed to their NATS subject; "+"start the backend, or set publish_to in the channel rule to channel or hook", conditions.Detail("subject", subject))
+			f.limitedLog.Warn("rejecting client publications because no backend is subscribed to their NATS subject; "+"start the backend, or set the channel rule's publish_to to \"channel\" or \"hook\"", conditions.Detail("subject", subject))
 		}
 		done(err)
 	})
 }
 
-// Request calls a service method, such as "billing.quote". It copies data. done is called
-// once, with the response or a *status.Error, and must not block.
+// Request calls a service method, such as "billing.quote". It copies data. The done
+// callback is called once, with the response or a *status.Error, and must not block.
 func (f *Fabric) Request(tenant, method, user, session, path, trace string, data []byte, done func([]byte, error)) {
 	subject, bad := bus.JoinSubject(f.subjects.Rpc, tenant, method, names.CheckMethod)
 	if bad == nil {
@@ -422,7 +424,7 @@ func (f *Fabric) Request(tenant, method, user, session, path, trace string, data
 	f.requests.SendTo(subject, f.withClaims(bus.Outgoing{Subject: subject, User: user, Session: session, Path: path, Trace: trace, Data: data}), method, time.Now(), done)
 }
 
-// fetchStreamInfo requests the info of a backend's JetStream stream.
+// fetchStreamInfo requests information about a backend's JetStream stream.
 func (f *Fabric) fetchStreamInfo(s bus.StreamID, done func([]byte, error)) {
 	prefix := streams.APIPrefix(cmp.Or(s.Domain, f.cfg.JetStreamDomain))
 	f.requests.Send(bus.Outgoing{Subject: prefix + "STREAM.INFO." + s.Stream}, "JetStream", time.Now(), done)
@@ -471,7 +473,7 @@ func (f *Fabric) dispatch(n *bus.Lane, m *nats.Msg) {
 	case bus.KindCanary:
 		f.receiveCanary(n, m)
 	default:
-		if m.Sub.Queue == "" { // the arbiter's copy is not counted
+		if m.Sub.Queue == "" { // do not count the duplicate received through the queue group
 			f.foreign.Add(1)
 			return
 		}
@@ -501,7 +503,7 @@ func (f *Fabric) expiryLoop(ctx context.Context) {
 }
 
 // expirePending handles the deadlines that have passed and returns the time until the next
-// one.
+// deadline.
 func (f *Fabric) expirePending(now time.Time) time.Duration {
 	wait := time.Hour
 	if next, more := f.requests.Expire(now); more {

@@ -327,7 +327,7 @@ func TestReadyNamesABlockedReceiver(t *testing.T) {
 	}
 	natstest.Eventually(t, "red while the receiver blocks", func() bool {
 		err := f.Ready()
-		return err != nil && strings.Contains(err.Error(), "last canary message received")
+		return err != nil && strings.Contains(err.Error(), "the last test message (canary) was received")
 	})
 	natstest.Take(t, "publication", got.got)
 	eventuallyReady(t, f)

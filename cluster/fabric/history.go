@@ -11,20 +11,20 @@ import (
 )
 
 // Fetch reads a channel's publications after the position since, in order. The result
-// extends at least to the last publication that this node's Receiver got before the call.
+// extends at least to the last publication that this node's Receiver was given before the call.
 // done is called exactly once, possibly before Fetch returns, and must not block. pubs is
 // shared and must not be modified.
 //
 // recovered is false if Fetch cannot prove that the result is complete, which happens in
 // these cases:
 //
-//   - The channel has no history.
+//   - History is not enabled for the channel.
 //   - The position belongs to another epoch or is past the end of the stream.
 //   - The stream has removed publications after the position.
 //   - The result would exceed Config.RecoveryMessages or Config.RecoveryBytes.
 //
 // The last two cases do not apply if this node has not reached the position yet, because
-// the Receiver will still get the later publications.
+// the Receiver will still receive the later publications.
 //
 // Errors are of type *status.Error. The code is 503 if the stream is not responding or too
 // many calls are pending. In both cases, a retry may succeed.

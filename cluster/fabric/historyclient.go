@@ -26,7 +26,8 @@ type historyClient struct {
 	channelsRefused   atomic.Uint64
 }
 
-// newHistoryClient returns nil if no class has history.
+// newHistoryClient returns the history client for f, or nil if history is disabled for all
+// classes.
 func newHistoryClient(f *Fabric) *historyClient {
 	if f.history == nil {
 		return nil
@@ -54,8 +55,8 @@ func (h *historyClient) open() error {
 	return err
 }
 
-// tick makes every tracker run the checks that are due, and then reschedules itself. It
-// runs on readLoop.
+// tick runs the checks that are due in every tracker and then reschedules itself. It is
+// called by readLoop.
 func (h *historyClient) tick() {
 	now := h.history.Reader.Now()
 	for _, l := range h.trackers {
@@ -138,8 +139,8 @@ func (h *historyClient) expire(now time.Time) (next time.Time, more bool) {
 	return h.acks.Expire(now)
 }
 
-// storeIfKnown is like store, but fails with ErrChannelsFull if the stream has no messages
-// for the channel yet.
+// storeIfKnown is like store, but fails with ErrChannelsFull if the stream does not contain
+// any messages for the channel yet.
 func (h *historyClient) storeIfKnown(s *history.Stream, o bus.Outgoing, done func(error)) {
 	if s.HasTooManyLookups() {
 		s.EndChannelLookup()

@@ -30,15 +30,16 @@ type Manual struct {
 // synchronously. Responses may arrive later or not at all.
 type Wire interface {
 	// Publish sends a message and may retain data. For a message to a stream, the
-	// implementation reports the outcome through the stored callback. For other messages,
-	// that callback is nil.
+	// implementation reports the outcome by calling the stored function. For other
+	// messages, that function is nil.
 	Publish(subject string, data []byte, stored func(ok bool))
 	bus.LaneWire
 	history.Wire
 }
 
 // NewManual returns a Manual that is disconnected until Connect is called. It uses only
-// NodeID, Prefix, Classes and the limits from cfg. now returns the simulated time.
+// NodeID, Prefix, Classes and the limits from cfg. The now function returns the simulated
+// time.
 func NewManual(cfg Config, receiver Receiver, wire Wire, now func() time.Time) (*Manual, error) {
 	if err := cfg.validateNumbers(); err != nil {
 		return nil, err
@@ -59,7 +60,7 @@ func NewManual(cfg Config, receiver Receiver, wire Wire, now func() time.Time) (
 // PublishChannel and Stats may be called on it.
 func (m *Manual) Fabric() *Fabric { return m.fabric }
 
-// Connect simulates a connect or reconnect to NATS.
+// Connect simulates connecting or reconnecting to NATS.
 func (m *Manual) Connect() {
 	for _, l := range m.fabric.links() {
 		l.SetConnected(true)
@@ -68,7 +69,8 @@ func (m *Manual) Connect() {
 	m.history.Connect()
 }
 
-// Disconnect simulates the loss of the NATS connection. Requests in flight get no response.
+// Disconnect simulates the loss of the NATS connection. Requests in flight do not receive a
+// response.
 func (m *Manual) Disconnect() {
 	for _, l := range m.fabric.links() {
 		l.SetConnected(false)

@@ -12,8 +12,8 @@ func (f *Fabric) Placement(ctx context.Context, stream string) (embedded.Placeme
 	return f.server.Placement(ctx, f.control.Connection, stream)
 }
 
-// MoveReplica starts moving one replica of a stream from one node's embedded server to
-// another's. Use Placement to find out when the move is complete. The stream keeps its
+// MoveReplica starts moving one replica of a stream between the embedded servers of two
+// nodes. Use Placement to find out when the move is complete. The stream retains its
 // messages and its epoch.
 func (f *Fabric) MoveReplica(ctx context.Context, stream, from, to string) error {
 	return f.server.MoveReplica(ctx, stream, from, to)

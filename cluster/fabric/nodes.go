@@ -9,7 +9,7 @@ import (
 )
 
 // subjectServer is the subject prefix for the heartbeats of clustered embedded servers.
-// Each node sends one every CanaryInterval.
+// Each node sends a heartbeat every CanaryInterval.
 const subjectServer = "server."
 
 // listenForServers subscribes to the heartbeats of the other embedded servers.
@@ -20,7 +20,7 @@ func (f *Fabric) listenForServers() error {
 	}
 	_, err := f.Listen(subjectServer+"*", "", func(subject string, data []byte, _ func([]byte)) {
 		if others.RecordHeartbeat(strings.TrimPrefix(subject, subjectServer), string(data), time.Now()) {
-			f.checkChannels() // no local link reconnected, so nothing else triggers a check
+			f.checkChannels() // the local links stayed connected, so no reconnect will trigger this check
 		}
 	})
 	return err // Close removes the listener
@@ -31,7 +31,7 @@ func (f *Fabric) listenForServers() error {
 // deliberately (with separate prefixes) or by mistake.
 func (f *Fabric) announceServer() {
 	if others := f.server.Servers(); others != nil {
-		_ = f.Tell(subjectServer+f.cfg.NodeID, []byte(others.Cluster())) // a missed heartbeat correctly signals that the link is down
+		_ = f.Tell(subjectServer+f.cfg.NodeID, []byte(others.Cluster())) // if the link is down, the heartbeat is supposed to be missing
 	}
 }
 
@@ -47,15 +47,15 @@ func (f *Fabric) SetClusterID(cluster string) {
 // does not send a request. It returns nil if NATS is external, standalone or not started
 // yet.
 //
-// nodes lists the IDs of the nodes that may be members. The list is needed because NATS
-// identifies an offline server only by a hash of its name.
+// The nodes parameter lists the IDs of the nodes that may be members. The list is needed
+// because NATS identifies an offline server only by a hash of its name.
 func (f *Fabric) Group(nodes []string) *embedded.Group { return f.server.Group(nodes) }
 
 // RemoveServer removes a former node's server from the JetStream cluster and from every
 // stream. NATS then creates replacement replicas on other servers. If the server is
 // running, its replicas are moved away first.
 //
-// A nil result means that the server has been removed or was not a member. After an
+// RemoveServer returns nil if the server has been removed or was not a member. After an
 // *embedded.RemovalBlockedError, retry when the cause has been resolved. After any other
 // error, the call can be retried immediately.
 //
@@ -72,10 +72,10 @@ func (f *Fabric) RemoveServer(ctx context.Context, node string, how embedded.Rem
 	return err
 }
 
-// Tell sends data to the nodes that listen on subject. The subject gets an internal prefix,
-// so "ring.delta" becomes _hw.ring.delta. Tell copies data and never blocks. A nil error
-// means only that the message has been queued. It can still be lost if the control link
-// fails.
+// Tell sends data to the nodes that listen on subject. An internal prefix is added to the
+// subject, so "ring.delta" becomes "_hw.ring.delta". Tell copies data and never blocks. A
+// nil error indicates only that the message has been queued. The message can still be lost
+// if the control link fails.
 //
 // Errors are of type *status.Error. The code is 400 for an invalid subject, 413 if data
 // exceeds the server's max_payload, and 503 if NATS is down or the publish queue is full.
@@ -91,28 +91,31 @@ func (f *Fabric) Ask(ctx context.Context, subject string, data []byte) ([]byte, 
 	return f.nodes.Ask(ctx, subject, data)
 }
 
-// Listen calls fn for each message on subject. In subject, * matches one token and a final
-// > matches all remaining tokens. If queue is not empty, each message goes to only one of
-// the listeners with that queue name.
+// Listen calls fn for each message on subject. In the subject, "*" matches one token, and a
+// final ">" matches all remaining tokens. If queue is not empty, each message goes to only
+// one of the listeners with that queue name.
 //
-// The listener survives reconnects and runs until stop is called. stop may be called more
-// than once and from any goroutine. One call to fn may still be running after stop returns.
+// The listener survives reconnects and runs until the stop function is called. That
+// function may be called more than once and from any goroutine. One call to fn may still be
+// running after it returns.
 //
 // All listeners are called on a single goroutine in order of arrival, so fn must not block.
 // Messages are dropped if more than 8192 are waiting. fn receives the subject without the
-// prefix, and may retain data.
+// prefix and may retain data.
 //
-// reply sends the response to an Ask, and does nothing if the message came from Tell. It
-// may be called once, at any time and from any goroutine. It copies its argument and never
-// blocks.
+// The reply function sends the response to an Ask call, and does nothing if the message
+// came from Tell. It may be called once, at any time and from any goroutine. It copies its
+// argument and never blocks.
 //
 // Listen may block for up to 5s if the socket is stalled. Errors are of type *status.Error,
 // with code 400 for an invalid subject or queue name and code 503 after Close. If NATS
-// permissions deny the subject, the error is logged and no messages arrive.
+// permissions deny access to the subject, the error is logged, and the listener does not
+// receive any messages.
 func (f *Fabric) Listen(subject, queue string, fn func(subject string, data []byte, reply func(data []byte))) (stop func(), err error) {
 	return f.nodes.Listen(subject, queue, fn)
 }
 
-// Connected reports whether the control link, which carries Tell and Ask, is connected. An
-// unresponsive link can appear connected for up to 15s. Ready detects that case sooner.
+// Connected reports whether the control link, which Tell and Ask use, is connected. An
+// unresponsive link can appear connected for up to 15s. Ready detects an unresponsive link
+// sooner.
 func (f *Fabric) Connected() bool { return f.control.IsConnected() }

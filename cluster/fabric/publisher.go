@@ -22,8 +22,8 @@ type Publisher struct {
 }
 
 // DialPublisher connects to the NATS server at url, which may include either a token or a
-// user and password. An empty prefix means DefaultPrefix. DialPublisher tries each address
-// for up to 2s and fails if no server is reachable.
+// user and password. If prefix is empty, DefaultPrefix is used. DialPublisher tries each
+// address for up to 2s and fails if no server is reachable.
 func DialPublisher(url, prefix string) (*Publisher, error) {
 	if prefix == "" {
 		prefix = DefaultPrefix
@@ -36,7 +36,7 @@ func DialPublisher(url, prefix string) (*Publisher, error) {
 }
 
 // Publish buffers a publication for a channel without history. It may block if the socket
-// is stalled. Call Flush to wait until the server has received it.
+// is stalled. Call Flush to wait until the server has received the publication.
 func (p *Publisher) Publish(tenant, channel string, data []byte) error {
 	subject, bad := p.subjects.FireSubject(tenant, channel)
 	if bad != nil {

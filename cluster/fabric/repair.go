@@ -10,7 +10,7 @@ import (
 )
 
 // fetchMissing starts a gap repair by reading the missing messages from the stream, at
-// least up to target.
+// least up to the sequence number target.
 func (l *tracker) fetchMissing(c *channel, target uint64) {
 	c.state = stateRepairing
 	c.target = max(c.target, target)
@@ -31,9 +31,9 @@ func (l *tracker) fetchMissing(c *channel, target uint64) {
 	l.reader.Do(func() { l.reader.Fetch(q) })
 }
 
-// splicePoint returns the sequence number at which a read from the stream would meet the
-// buffered messages. Only the messages up to that point count as missed, because the later
-// ones arrived on the live subscription.
+// splicePoint returns the sequence number at which a read from the stream would reach the
+// buffered messages. Only the messages up to that point were missed, because all later
+// messages arrived on the live subscription.
 func (c *channel) splicePoint() uint64 {
 	if len(c.held.list) == 0 {
 		return c.target
@@ -42,8 +42,8 @@ func (c *channel) splicePoint() uint64 {
 	return cmp.Or(first.Prev, first.Seq)
 }
 
-// handleMissing processes the result of fetchMissing. A failed read is retried and does not
-// count as a loss.
+// handleMissing processes the result of fetchMissing. A failed read is retried and is not
+// reported as a loss.
 func (l *tracker) handleMissing(c *channel, a history.FetchResult) {
 	switch {
 	case a.Err != nil:
@@ -84,8 +84,8 @@ func (l *tracker) deliverMissing(c *channel, a history.FetchResult) {
 }
 
 // skipTrimmed reports a loss up to and including the oldest publication that remains in the
-// stream. It then delivers the later publications, so a client positioned at one of them
-// sees no gap.
+// stream. It then delivers the later publications, so a client whose position is among
+// those publications does not see a gap.
 func (l *tracker) skipTrimmed(c *channel, a history.FetchResult) {
 	oldest := history.End{Epoch: c.epoch, Seq: a.Pubs[0].Seq}
 	if len(a.Pubs) == 1 {
@@ -105,7 +105,7 @@ func (l *tracker) skipGap(c *channel) {
 }
 
 // handleRewind records that the stream has reused sequence numbers. The channel then waits
-// until the stream gets a new epoch, at which point handleEpochChange is called.
+// until the stream is assigned a new epoch, at which point handleEpochChange is called.
 func (l *tracker) handleRewind(c *channel) {
 	c.state = stateVerifying
 	c.stream.MarkRewound()
@@ -133,7 +133,7 @@ func (l *tracker) handleVerification(c *channel, v history.CheckResult, err *sta
 	case err != nil:
 		l.retryAfter(c, repairRetry, l.verifyStream)
 	case v.State.LastSeq < c.chain.last && c.shortReads == 0:
-		c.shortReads++ // try once more, because the response may be from a stale leader that was paused
+		c.shortReads++ // retry, because a former leader may have responded after being paused
 		l.retryAfter(c, repairRetry, l.verifyStream)
 	case v.State.LastSeq < c.chain.last:
 		l.handleRewind(c)
@@ -161,7 +161,7 @@ func (l *tracker) handleEpochChange(s *history.Stream) {
 		for _, p := range l.takeBuffered(c) {
 			stored, err := time.Parse(time.RFC3339Nano, p.Time)
 			if err == nil && !stored.Before(created) {
-				l.bufferMessage(c, p) // belongs to the new stream
+				l.bufferMessage(c, p) // the message comes from the new stream
 			}
 		}
 		c.target = 0
@@ -172,8 +172,8 @@ func (l *tracker) handleEpochChange(s *history.Stream) {
 	}
 }
 
-// fetch completes a request immediately if the channel has no messages after the requested
-// position. Otherwise it passes the request to the stream reader.
+// fetch completes a request immediately if the channel does not contain any messages after
+// the requested position. Otherwise it passes the request to the stream reader.
 func (l *tracker) fetch(subject string, q *history.FetchRequest) {
 	c := l.channels[subject]
 	if c != nil && c.hasPosition && c.epoch == q.Epoch {

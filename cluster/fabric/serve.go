@@ -30,7 +30,8 @@ func (f *Fabric) Serve(what string, fn func(tenant, channel string, data []byte,
 	return f.ServeTraced(what, func(tenant, channel, _ string, data []byte, reply func([]byte)) { fn(tenant, channel, data, reply) })
 }
 
-// ServeTraced is like Serve, but also passes the trace carrier of each request to fn.
+// ServeTraced is like Serve, but also passes the encoded trace context of each request to
+// fn.
 func (f *Fabric) ServeTraced(what string, fn func(tenant, channel, carrier string, data []byte, reply func(data []byte))) (stop func(), err error) {
 	if !names.IsToken(what) {
 		return nil, status.BadName(errors.New("service " + names.Clip(what) + ": name must contain only letters, digits, _ and -"))
@@ -44,7 +45,7 @@ func (f *Fabric) ServeTraced(what string, fn func(tenant, channel, carrier strin
 	if err != nil {
 		return nil, status.Unavailable("cannot serve " + prefix + ": " + err.Error())
 	}
-	go func() { // stop waits for this goroutine
+	go func() { // the stop function waits for this goroutine
 		defer close(done)
 		f.serveLoop(prefix, in, fn)
 	}()

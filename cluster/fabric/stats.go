@@ -8,7 +8,7 @@ type Stats struct {
 	MessagesIn       uint64 // messages passed to the Receiver
 	BytesIn          uint64 // payload bytes passed to the Receiver
 	Dropped          uint64 // messages lost because a receive queue was full
-	StrayMessages    uint64 // misdirected publications that this node forwarded to the correct subject
+	StrayMessages    uint64 // publications that were sent to the wrong subject and forwarded by this node
 	ForeignMessages  uint64 // messages ignored because the subject, reply subject or canary was invalid
 	Published        uint64 // messages written to the control link, including canaries and responses
 	PublishesRefused uint64 // publishes that returned an error to the caller
@@ -19,17 +19,17 @@ type Stats struct {
 	RequestsInFlight int
 	RequestTimeouts  uint64
 	RequestsRefused  uint64 // requests rejected because Config.PendingRequests was reached
-	LateReplies      uint64 // late or duplicate responses
+	LateReplies      uint64 // responses that arrived too late or more than once
 
-	GoneAnswers     uint64 // "gone" responses sent by this node
-	VerdictsOpen    int    // direct messages waiting for GoneDelay
-	VerdictsDropped uint64 // direct messages not tracked because the table was full
+	GoneAnswers     uint64 // responses from this node reporting that a recipient is "gone"
+	VerdictsOpen    int    // user and session messages waiting for Config.GoneDelay to elapse
+	VerdictsDropped uint64 // user and session messages not tracked because too many were pending
 
 	Links            int           // NATS connections
-	LinksUp          int           // NATS connections that are connected and confirmed
-	Reconnects       uint64        // total for all links
-	CanaryRTT        time.Duration // most recent round-trip time, or 0
-	Interests        int           // NATS subscriptions for channels, including lingering ones
+	LinksUp          int           // NATS connections that are established and confirmed by the server
+	Reconnects       uint64        // total number of reconnects on all NATS connections
+	CanaryRTT        time.Duration // round-trip time of the latest canary, or 0 if none has arrived
+	Interests        int           // NATS subscriptions for channels, including those counted in Lingering
 	Lingering        int           // channel subscriptions that have no local subscriber
 	InterestsRefused uint64        // subscriptions rejected because Config.MaxInterests or the NATS limit was reached
 	PendingMessages  int           // length of the longest receive queue
@@ -43,15 +43,15 @@ type Stats struct {
 	Healed            uint64 // publications delivered by gap repairs
 	LostChannels      uint64 // unrepairable gaps reported to subscribers
 	KnownPublications uint64 // live publications dropped as duplicates
-	HeldDropped       uint64 // live publications dropped from a full buffer, to be read again
-	HistoryChecks     uint64 // comparisons of a channel with its stream
+	HeldDropped       uint64 // live publications dropped from a full buffer; they are reread from the stream
+	HistoryChecks     uint64 // checks of a channel against its stream for missed messages
 	Fetches           uint64 // Fetch calls accepted
 	FetchesRefused    uint64 // calls rejected because Config.PendingFetches was reached
 	FetchesUnproven   uint64 // Fetch calls that did not recover the client
 	FetchesPending    int    // pending Fetch and History calls
 	HistoryPages      uint64 // history pages requested
-	StreamReads       uint64 // direct get requests
-	StreamReadErrors  uint64 // direct get requests that failed
+	StreamReads       uint64 // JetStream direct get requests sent
+	StreamReadErrors  uint64 // JetStream direct get requests that failed
 	AcksPending       int    // publications waiting for an acknowledgement
 	AckTimeouts       uint64 // publications whose acknowledgement timed out
 

@@ -16,7 +16,8 @@ import (
 
 const (
 	// strayQueue is the queue group of the nodes that forward strays (misdirected
-	// publications). It has a single member, except briefly during a handover.
+	// publications). The group has a single member, except briefly while another node takes
+	// over.
 	strayQueue = "hawser-forward"
 	// strayCheck is how often a node checks whether it should forward strays.
 	strayCheck = 200 * time.Millisecond
@@ -45,8 +46,8 @@ type strays struct {
 
 	// Owned by strayLoop.
 	subs        []*nats.Subscription
-	since       time.Time // when this node last had the forwarding role
-	announcedAt time.Time // when this node last announced itself
+	since       time.Time // last time that this node was the designated forwarder
+	announcedAt time.Time // last time that this node announced that it is forwarding
 
 	replaced atomic.Bool // another node has started forwarding
 }
@@ -83,7 +84,7 @@ func (f *Fabric) strayLoop(ctx context.Context) {
 		case <-f.strays.kick:
 		}
 		if err := f.updateForwarding(time.Now()); err != nil {
-			f.limitedLog.Warn("cannot subscribe to stray publications; publications sent to the wrong subject for their channel will be lost", "err", err)
+			f.limitedLog.Warn("cannot subscribe to misdirected publications; publications sent to the wrong NATS subject for their channel will be lost", "err", err)
 		}
 	}
 }
@@ -116,7 +117,7 @@ func (f *Fabric) updateForwarding(now time.Time) error {
 	}
 	if mine && f.cfg.Forward != nil && len(s.subs) > 0 && now.Sub(s.announcedAt) >= strayAnnounceInterval {
 		s.announcedAt = now
-		if f.lanes[0].Link.Flush(f.ctx) == nil { // announce only after NATS has the subscriptions
+		if f.lanes[0].Link.Flush(f.ctx) == nil { // announce only after NATS has registered the subscriptions
 			_ = f.Tell(subjectStrayStarted, []byte(f.cfg.NodeID))
 		}
 	}
@@ -142,8 +143,8 @@ func (f *Fabric) listenForForwarder() error {
 	return err
 }
 
-// noStream is the response sent when a publisher expects a specific stream but the channel
-// has no history.
+// noStream is the response sent when a publisher expects a specific stream but history is
+// not enabled for the channel.
 const noStream = `{"error":{"code":400,"err_code":10060,"description":"the channel has no history and therefore no stream"}}`
 
 // forwardStray republishes a stray on the correct subject for its channel. If the channel
@@ -160,7 +161,7 @@ func (f *Fabric) forwardStray(m *nats.Msg) {
 		return
 	}
 	if _, again := m.Header[headerForwarded]; again {
-		f.limitedLog.Error("publication lost because nodes disagree on whether its channel has history; use the same channel rules on all nodes", "tenant", tenant, "channel", channel)
+		f.limitedLog.Error("publication lost because nodes disagree on whether history is enabled for its channel; use the same channel rules on all nodes", "tenant", tenant, "channel", channel)
 		return
 	}
 	o := bus.Outgoing{Subject: f.subjects.Fire + tenant + "." + channel, Data: m.Data, Header: nats.Header{headerForwarded: {"1"}}}
@@ -182,7 +183,7 @@ func (f *Fabric) forwardStray(m *nats.Msg) {
 	}
 	if err := f.publisher.Push(o); err != nil {
 		f.limitedLog.Warn("publication lost while forwarding it to the correct subject", "tenant", tenant, "channel", channel, "err", err)
-		return // send no response, so that the publisher retries
+		return // do not respond, so that the publisher retries
 	}
 	f.forwarded.Add(1)
 	f.respondToStray(m, answer)
@@ -210,13 +211,13 @@ type mapping struct{ from, to string }
 
 // mappings returns the subject mappings that separate strays from regular traffic on
 // overlapping patterns. As with classes, the first match wins. Mappings add a small cost to
-// every publication, so none are created unless classes with and without history overlap.
+// every publication, so they are created only if classes with and without history overlap.
 func (f *Fabric) mappings() (all []mapping) {
 	classes := f.cfg.Classes
 	seen := make(map[string]bool)
 	for i, class := range classes {
-		// The wrong subject for this class is the right subject for classes with the
-		// opposite History setting.
+		// Classes with and without history use opposite subjects, so the subject that is
+		// wrong for one kind of class is correct for the other.
 		wrong, right := f.subjects.Pub, f.subjects.Fire
 		if class.History {
 			wrong, right = right, wrong
@@ -248,8 +249,8 @@ func mappingDestination(subject string) string {
 }
 
 // mapStrays installs the subject mappings in the embedded server. hawser does not configure
-// an external NATS cluster. With external NATS, strays on overlapping classes therefore
-// reach no subscriber, and a publisher that expects a response gets "no responders".
+// an external NATS cluster. With external NATS, strays on overlapping classes are therefore
+// not delivered, and a publisher that expects a response receives a "no responders" error.
 func (f *Fabric) mapStrays() error {
 	if f.server == nil || f.Held() { // Admit calls mapStrays again
 		return nil

@@ -18,13 +18,13 @@ import (
 // Timing and limits for tracking channels with history.
 const (
 	trackerTick       = time.Second            // how often to look for checks that are due
-	firstCheckDelay   = time.Second            // lets the subscription reach all servers
+	firstCheckDelay   = time.Second            // delay that lets a new subscription reach all servers
 	idleCheckInterval = 30 * time.Second       // interval between checks of an idle channel
-	checkGrace        = 250 * time.Millisecond // time for a stored message to arrive live
+	checkGrace        = 250 * time.Millisecond // how long to wait for a stored message to be delivered live
 	repairRetry       = time.Second            // pause after a failed stream read
 	maxShortReads     = 5                      // incomplete reads allowed before a loss is reported
 	maxEmptyResponses = 5                      // empty responses required before the channel is considered empty
-	freshFor          = time.Minute            // twice idleCheckInterval; see chain.classify
+	freshFor          = time.Minute            // how long a verification stays valid; twice idleCheckInterval
 
 	// maxLaneHeld limits the total bytes buffered by all channels of a lane.
 	maxLaneHeld = 32 << 20
@@ -46,7 +46,7 @@ type tracker struct {
 	heldBytes               int                 // bytes buffered by all channels
 	now                     time.Time           // time of the last tick
 	firstChecks, idleChecks []dueCheck          // oldest first
-	recheckAt               time.Time           // when to check all channels again, or zero
+	recheckAt               time.Time           // when to check all channels again; zero if not scheduled
 }
 
 // trackerCounters holds the counters that all trackers share.
@@ -68,17 +68,17 @@ type channel struct {
 	epoch           string
 	joins           []func(*clientv1.Position, *status.Error) // subscribers waiting for a position
 	held            heldQueue                                 // messages buffered while the channel is not live
-	request         uint32                                    // number of the current request; older responses are ignored
+	request         uint32                                    // ID of the current request; responses to older requests are ignored
 	breaksAtRequest uint64                                    // value of Link.Breaks when the request was sent
-	hasPosition     bool                                      // a position has been given to subscribers
+	hasPosition     bool                                      // subscribers have received a starting position
 	checking        bool                                      // a check is in progress
 	recheck         bool                                      // a check has been postponed
 	awaiting        bool                                      // repairIfOverdue is scheduled
-	scheduled       bool                                      // listed in firstChecks or idleChecks
+	scheduled       bool                                      // the channel is queued in firstChecks or idleChecks
 	target          uint64                                    // newest sequence number known to be in the stream
 	clientSeq       uint64                                    // highest position to which a client was recovered
 	shortReads      int                                       // consecutive reads or stream checks that ended too early
-	stalePositions  int                                       // consecutive position responses that were behind the chain
+	stalePositions  int                                       // consecutive responses with a position older than the channel's own
 	verifiedAt      time.Time                                 // when the chain was last verified
 	breaksAtVerify  uint64                                    // value of Link.Breaks when the chain was last verified
 }
@@ -122,11 +122,12 @@ func (c *channel) Untrack() {
 	l.takeBuffered(c)
 	c.request++
 	c.state = stateIdle
-	l.failJoins(c, status.ErrDown) // normally a no-op, because waiting subscribers keep the subscription alive
+	l.failJoins(c, status.ErrDown) // normally a no-op, because a channel with waiting subscribers stays tracked
 }
 
-// awaitPosition calls ready with the channel's position as soon as the position is known.
-// The server must already have confirmed the channel's NATS subscription.
+// awaitPosition calls the ready callback with the channel's position as soon as the
+// position is known. The server must already have confirmed the channel's NATS
+// subscription.
 func (l *tracker) awaitPosition(subject string, ready func(*clientv1.Position, *status.Error)) {
 	c := l.channels[subject]
 	switch {
@@ -198,8 +199,8 @@ func (l *tracker) applyMessage(c *channel, p *streams.Message) {
 	}
 }
 
-// isFresh reports whether the chain was verified so recently that no message published
-// since then can have expired.
+// isFresh reports whether the chain was verified so recently that later messages cannot
+// have expired yet.
 func (c *channel) isFresh(now time.Time) bool {
 	limit := freshFor
 	if age := c.stream.Class.MaxAge; age > 0 {
@@ -215,7 +216,7 @@ func (l *tracker) deliver(c *channel, p *streams.Message) {
 	l.receiver.Deliver(c.tenant, &clientv1.Publication{Channel: c.name, Seq: p.Seq, Sender: p.From, Tags: p.Tags, Traceparent: parent, Tracestate: state, Data: p.Data})
 }
 
-// bufferMessage keeps a message for later delivery. If the buffer is full, it drops the
+// bufferMessage stores a message for later delivery. If the buffer is full, it drops the
 // message and extends the repair to read that message from the stream.
 func (l *tracker) bufferMessage(c *channel, p streams.Message) {
 	if l.heldBytes+len(p.Data) <= maxLaneHeld && c.held.push(p) {
@@ -233,8 +234,8 @@ func (l *tracker) takeBuffered(c *channel) []streams.Message {
 }
 
 // resumeDelivery makes the channel live and processes its buffered messages. It discards
-// buffered messages between chain.last and chain.through, because the read that just
-// finished showed that they no longer exist.
+// buffered messages between chain.last and chain.through, because the preceding read showed
+// that those messages are no longer in the stream.
 func (l *tracker) resumeDelivery(c *channel) {
 	c.state = stateLive
 	c.verifiedAt, c.breaksAtVerify = l.now, c.breaksAtRequest
@@ -261,7 +262,7 @@ func (l *tracker) resumeDelivery(c *channel) {
 
 // verifyLastMessage compares the channel's last message with the stream, because the
 // message's sequence number may have been reused while NATS was unreachable. Delivery
-// resumes if the stream still has the same message or has removed it.
+// resumes if the stream still contains the same message or has removed it.
 func (l *tracker) verifyLastMessage(c *channel) {
 	c.state = stateComparing
 	request, last, time := c.nextRequest(), c.chain.last, c.chain.lastTime
@@ -282,8 +283,8 @@ func (l *tracker) verifyLastMessage(c *channel) {
 	})
 }
 
-// requestPosition requests the current end of the channel, either as its first position or
-// after a loss.
+// requestPosition requests the current end of the channel. The result is used as the
+// channel's initial position, or as its new position after a loss.
 func (l *tracker) requestPosition(c *channel) {
 	request := c.nextRequest()
 	l.reader.Do(func() {
@@ -306,8 +307,8 @@ func (c *channel) nextRequest() uint32 {
 }
 
 // handlePosition processes the result of requestPosition. The response may come from a
-// replica that lags behind this node. Its position is then rejected, because that position
-// would move clients backward and would not cover the lost messages.
+// replica that lags behind this node. Such a response is rejected, because its position
+// would move clients backward and would not be past the lost messages.
 func (l *tracker) handlePosition(c *channel, a history.End, err *status.Error) {
 	same := c.hasPosition && a.Epoch == c.epoch
 	switch {
@@ -328,7 +329,7 @@ func (l *tracker) handlePosition(c *channel, a history.End, err *status.Error) {
 	}
 }
 
-// startAt starts or restarts delivery at position a.
+// startAt starts or restarts delivery at the given position.
 func (l *tracker) startAt(c *channel, a history.End) {
 	l.resetChain(c, a)
 	l.notifyJoins(c)
@@ -339,8 +340,8 @@ func (l *tracker) startAt(c *channel, a history.End) {
 	l.resumeDelivery(c)
 }
 
-// resetChain restarts the chain at position a. If subscribers already had a position, it
-// reports a loss.
+// resetChain restarts the chain at the given position. If subscribers have already received
+// a position, it reports a loss.
 func (l *tracker) resetChain(c *channel, a history.End) {
 	if a.Epoch != c.epoch {
 		c.clientSeq = 0
@@ -355,7 +356,7 @@ func (l *tracker) resetChain(c *channel, a history.End) {
 	c.hasPosition = true
 }
 
-// notifyJoins gives the channel's position to the subscribers that are waiting for it.
+// notifyJoins passes the channel's position to the subscribers that are waiting for it.
 func (l *tracker) notifyJoins(c *channel) {
 	joins := c.joins
 	c.joins = nil
@@ -364,14 +365,14 @@ func (l *tracker) notifyJoins(c *channel) {
 	}
 }
 
-// retryStalePosition handles a position response that is behind the chain. It keeps the
-// channel's position, checks whether the stream was rewound, and tries the repair again.
-// This repeats for as long as the responses are stale, because a stale response does not
-// prove a loss.
+// retryStalePosition handles a response whose position is older than the channel's own. It
+// leaves the channel's position unchanged, checks whether the stream was rewound, and
+// retries the repair. These steps repeat for as long as the responses are stale, because a
+// stale response does not prove that messages were lost.
 func (l *tracker) retryStalePosition(c *channel) {
 	c.state = stateVerifying
 	c.stalePositions++
-	l.notifyJoins(c) // later subscribers get the same position
+	l.notifyJoins(c) // subscribers that joined later receive the same position
 	l.retryAfter(c, history.LastRetry, l.verifyStream)
 }
 
@@ -400,8 +401,8 @@ func (l *tracker) failJoins(c *channel, err *status.Error) {
 	}
 }
 
-// retryAfter calls fn after d, unless the channel has started another request in the
-// meantime.
+// retryAfter calls fn after the delay d, unless the channel has started another request in
+// the meantime.
 func (l *tracker) retryAfter(c *channel, d time.Duration, fn func(*channel)) {
 	request := c.nextRequest()
 	l.reader.Do(func() {

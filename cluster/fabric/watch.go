@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	// maxWatched is the maximum number of publications that can wait for one Watch call.
-	// Further publications are dropped.
+	// maxWatched is the maximum number of publications that can be queued for one Watch
+	// call. Further publications are dropped.
 	maxWatched = 1024
-	// watchRate is the maximum number of publications that Watch reports per second. The
-	// excess is counted in Omitted.
+	// watchRate is the maximum number of publications that Watch reports per second. Any
+	// additional publications are counted in WatchedPublication.Omitted.
 	watchRate = 50
 )
 
@@ -30,9 +30,9 @@ type WatchedPublication struct {
 	Omitted int // number of preceding publications skipped by the rate limit
 }
 
-// Watch calls show for each publication on a channel until ctx is done. It is meant for
-// operators and does not count as a subscriber. The show callback must not block. Errors
-// are of type *status.Error.
+// Watch calls the show callback for each publication on a channel until ctx is done. It is
+// intended for operators and does not count as a subscriber. The callback must not block.
+// Errors are of type *status.Error.
 func (f *Fabric) Watch(ctx context.Context, tenant, channel string, show func(WatchedPublication)) error {
 	subject, bad := f.subjects.FireSubject(tenant, channel)
 	if bad != nil {

@@ -18,17 +18,17 @@ const (
 type Config struct {
 	// NodeID identifies this node and is required.
 	NodeID string
-	// Grace is how long a session remains a member after its connection is lost. If it
-	// reconnects to any node in that time, no leave is reported. The default is 5s. A
-	// longer period tolerates longer network outages, and a shorter one reports leaves
-	// sooner.
+	// Grace is how long a session remains a member after its connection is lost. If the
+	// session reconnects to any node within that time, a leave event is not reported. The
+	// default is 5s. A longer period tolerates longer network outages, and a shorter period
+	// reports departures sooner.
 	Grace time.Duration
 	// Batch is how long changes are collected before they are sent. The default is 20ms. A
-	// join is reported within two such intervals plus two trips over NATS.
+	// join is reported within two such intervals, plus the latency of two NATS messages.
 	Batch time.Duration
 	// Refresh is how often a node sends its checksum to the owner of a key when nothing has
-	// changed. The default is 10s. A node that sends nothing for three intervals is
-	// considered lost.
+	// changed. The default is 10s. A node is considered lost if it does not send any
+	// messages for three intervals.
 	Refresh time.Duration
 	// Settle is how long the new owner of a key may wait for all nodes to report their
 	// sessions before it starts responding. The default is 3s.
@@ -36,8 +36,8 @@ type Config struct {
 	// RequestTimeout is the timeout for a Members request. The default is 2s.
 	RequestTimeout time.Duration
 	// MaxSessionsPerUser is the maximum number of sessions per user across the cluster.
-	// Above the limit, the oldest sessions are ended. The default of 0 means no limit. All
-	// nodes must use the same value.
+	// When a user exceeds the limit, the user's oldest sessions are ended. The default of 0
+	// disables the limit. All nodes must use the same value.
 	MaxSessionsPerUser int
 }
 
@@ -73,8 +73,9 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// lease returns how long a node may send nothing before it is considered lost.
+// lease returns how long a node may go without sending a message before it is considered
+// lost.
 func (c Config) lease() time.Duration { return 3 * c.Refresh }
 
 // retryInterval is how long to wait before repeating a request.
-const retryInterval = 500 * time.Millisecond // a few round trips under load
+const retryInterval = 500 * time.Millisecond // allows for a few round trips under load

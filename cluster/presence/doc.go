@@ -47,10 +47,10 @@
 //
 // # Non-goals
 //
-//   - Presence is not stored on disk and needs no quorum. During a network partition, each
-//     side lists only its own sessions.
-//   - This package does not authorize clients. The actors do that.
+//   - Presence is not stored on disk and does not require a quorum. During a network
+//     partition, each side lists only its own sessions.
+//   - This package does not authorize clients. Authorization is handled by the actors.
 //   - The session limit never delays a new connection. A user's oldest session is ended after the
-//     new one has connected.
+//     new session has connected.
 //   - This package does not depend on NATS or on sockets.
 package presence

@@ -8,8 +8,8 @@ import (
 )
 
 // An identity describes the user of a session. It consists of the user ID, optionally
-// followed by a NUL and the public claims. A single string saves memory, because member
-// lists keep one identity per member and most members have no public claims.
+// followed by a NUL byte and the public claims. Using a single string saves memory, because
+// member lists store one identity per member and most members do not have public claims.
 //
 // Checksums include only the user ID, so that they also match on older nodes, which do not
 // support public claims.
@@ -58,9 +58,9 @@ func forClients(members []*clusterv1.RollMember) []*clientv1.Member {
 	return list
 }
 
-// maxResponseClaims limits the total bytes of public claims in one Members response. It
-// keeps the response within the size limits for both node-to-node and client messages. The
-// member list is truncated at the limit.
+// maxResponseClaims limits the total size in bytes of the public claims in one Members
+// response. It keeps the response within the size limits for both node-to-node and client
+// messages. The member list is truncated when the limit is reached.
 const maxResponseClaims = 256 << 10
 
 // memberList collects the members for a response.

@@ -9,7 +9,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// A key identifies a set of sessions. It names a channel, or a user if channel is empty.
+// A key identifies a set of sessions. It refers to a channel or, if key.channel is empty,
+// to a user.
 type key struct{ tenant, channel, user string }
 
 func keyOfClaim(c *clusterv1.Claim) key {

@@ -12,12 +12,12 @@ import (
 // A session is a connected session of a user.
 type session struct {
 	id    string
-	since int64 // start time of its newest connection
+	since int64 // start time of the session's newest connection
 	nodes []string
 }
 
-// enforceLimit evicts a user's oldest sessions if the user is over the limit. Sessions in
-// their grace period do not count, because they have no connection.
+// enforceLimit evicts a user's oldest sessions if the user exceeds the session limit.
+// Sessions in their grace period are not counted, because they are not connected.
 func (r *registry) enforceLimit(p *outbox, k key, ro *roll) {
 	delete(r.overLimit, k)
 	if r.config.MaxSessionsPerUser == 0 || k.user == "" {
@@ -36,8 +36,8 @@ func (r *registry) enforceLimit(p *outbox, k key, ro *roll) {
 	}
 }
 
-// retryEvictions repeats the eviction requests for users who are still over the limit, in
-// case a message was lost.
+// retryEvictions repeats the eviction requests for users who still exceed the session
+// limit, in case a message was lost.
 func (r *registry) retryEvictions(now time.Time, p *outbox) {
 	if now.Sub(r.overLimitAt) < 2*retryInterval {
 		return
@@ -52,9 +52,9 @@ func (r *registry) retryEvictions(now time.Time, p *outbox) {
 	}
 }
 
-// connectedSessions returns the sessions that have a connection, oldest first. The order is
-// approximate because the nodes' clocks may differ. Ties are broken by session ID, so that
-// the order is the same on every node.
+// connectedSessions returns the sessions that are currently connected, oldest first. The
+// order is approximate because the nodes' clocks may differ. Ties are broken by session ID,
+// so that the order is the same on every node.
 func (ro *roll) connectedSessions() []session {
 	var all []session
 	for id, p := range ro.members {

@@ -11,11 +11,11 @@ import (
 // limit of 1 MiB.
 const (
 	maxPart   = 256 << 10
-	claimCost = 32 // overhead of a claim in addition to its names
+	claimCost = 32 // size of an encoded claim, excluding the names in it
 )
 
 // local holds this node's claims and watches, and tracks which of them have been sent to
-// each owner. It performs no I/O and does not read the clock.
+// each owner. It does not perform I/O or read the clock.
 type local struct {
 	config         Config
 	owners         *ownership
@@ -29,19 +29,19 @@ type local struct {
 // reconnects to the same node briefly has two connections.
 type localClaim struct {
 	identity
-	since       int64 // start in Unix ms of the newest connection (user keys) or the first (channel keys)
+	since       int64 // when the newest connection (for a user) or the first (for a channel) started, in Unix ms
 	generations []uint64
 }
 
 // A feed holds the state of the updates sent to one owner.
 type feed struct {
-	checksum  // the checksum that the owner should have after the pending changes
+	checksum  // checksum that the owner should compute after applying the pending changes
 	claims    []*clusterv1.Claim
 	watches   []*clusterv1.Watch
-	resendAll bool      // a full resend is due
-	index     uint64    // ring index in the last message
+	resendAll bool      // all claims and watches must be sent again
+	index     uint64    // ring index included in the last message
 	sentAt    time.Time // when the last message was sent
-	repeat    bool      // the last message had changes, so repeat its checksum once
+	repeat    bool      // resend the checksum once, because the last message contained changes
 }
 
 func newLocal(c Config, ch *ownership, of func(key) checksum) *local {
@@ -84,7 +84,7 @@ func (l *local) feedFor(k key) *feed {
 }
 
 // enter records a connection's claim. For a user key, each new connection makes the session
-// the user's newest, even if an older connection still exists.
+// the user's newest session, even if an older connection still exists.
 func (l *local) enter(e entry, id identity, generation uint64, now time.Time) {
 	h, s := l.held[e], l.feedFor(e.key)
 	switch {
@@ -110,8 +110,8 @@ func (l *local) enter(e entry, id identity, generation uint64, now time.Time) {
 	s.queueClaim(claimOf(e, h, clusterv1.ClaimState_CLAIM_STATE_UNSPECIFIED))
 }
 
-// leave removes a connection's claim. state indicates whether the session left deliberately
-// or was lost.
+// leave removes a connection's claim. The state parameter indicates whether the session
+// left deliberately or lost its connection.
 func (l *local) leave(e entry, generation uint64, state clusterv1.ClaimState) {
 	h := l.held[e]
 	if h == nil {
@@ -130,7 +130,7 @@ func (l *local) leave(e entry, generation uint64, state clusterv1.ClaimState) {
 	s.queueClaim(claimOf(e, h, state))
 }
 
-// watch adds a watcher of k on this node, and reports whether it is the first.
+// watch adds a watcher of k on this node and reports whether it is the first watcher.
 func (l *local) watch(k key) (first bool) {
 	l.watched[k]++
 	if first = l.watched[k] == 1; first {
@@ -141,7 +141,7 @@ func (l *local) watch(k key) (first bool) {
 	return first
 }
 
-// unwatch removes a watcher of k, and reports whether it was the last.
+// unwatch removes a watcher of k and reports whether it was the last watcher.
 func (l *local) unwatch(k key) (last bool) {
 	l.watched[k]--
 	if last = l.watched[k] == 0; last {
@@ -160,7 +160,7 @@ func (l *local) rewatch(k key) {
 	}
 }
 
-// resend schedules a full resend to an owner.
+// resend schedules all of this node's claims and watches for an owner to be sent again.
 func (l *local) resend(owner string) {
 	if s := l.feeds[owner]; s != nil {
 		s.resendAll = true

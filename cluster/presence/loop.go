@@ -13,8 +13,8 @@ import (
 // tickEvery is how often the loop checks the ring and its deadlines.
 const tickEvery = 200 * time.Millisecond
 
-// loop runs the service until ctx is canceled. It is the service's only goroutine, and
-// makes all calls to the Sink.
+// loop runs the service until ctx is canceled. It is the service's only goroutine and makes
+// all calls to the Sink.
 func (s *Service) loop(ctx context.Context) {
 	defer close(s.done)
 	ticker := ticks.New(tickEvery)
@@ -176,8 +176,8 @@ func (s *Service) decode(h inbound, m proto.Message) bool {
 	return err == nil
 }
 
-// isOwnCluster reports whether cluster is this node's cluster ID. Several clusters may
-// share one NATS cluster.
+// isOwnCluster reports whether the given ID identifies this node's cluster. Several hawser
+// clusters may share one NATS cluster.
 func (s *Service) isOwnCluster(cluster string) bool {
 	own, _ := s.deps.Self()
 	return own == cluster

@@ -12,9 +12,9 @@ import (
 // maxMembers is the maximum number of members in a response, as specified in PROTOCOL.md.
 const maxMembers = 1000
 
-// maxPendingRequests is the maximum number of pending Members requests. It is high because
-// reconnecting clients request the members of all their channels at the same time. Further
-// requests fail with code 503.
+// maxPendingRequests is the maximum number of pending Members requests. The limit is high
+// because reconnecting clients request the members of all their channels at the same time.
+// Additional requests fail with code 503.
 const maxPendingRequests = 16384
 
 // unavailable returns an error that wraps a temporary status.Error with code 503. The client
@@ -35,17 +35,17 @@ type membersRequest struct {
 	key
 	due    time.Time
 	done   func(members []*clientv1.Member, total int, err error)
-	sentAt time.Time // when it was last sent to the owner, or zero
+	sentAt time.Time // when the request was last sent to the owner; zero if it has not been sent
 }
 
-// Members requests the members of a channel and calls done once with the result. The list
-// is sorted by session ID. It contains up to 1000 members, or fewer if their public claims
-// are large. total is the full count. For a watched channel, the result is consistent with
-// the PresenceChanged calls made so far.
+// Members requests the members of a channel and calls done once with the member list and
+// the total number of members. The list is sorted by session ID. It contains up to 1000
+// members, or fewer if their public claims are large. For a watched channel, the result is
+// consistent with the PresenceChanged calls made so far.
 //
-// done runs on the same goroutine as the Sink methods, in order with the calls to them. If
-// the request is rejected immediately, done runs on the caller's goroutine instead. Every
-// error wraps a temporary status.Error with code 503.
+// The callback runs on the same goroutine as the Sink methods and is ordered with respect
+// to them. If the request is rejected immediately, the callback runs on the caller's
+// goroutine instead. Every error wraps a temporary status.Error with code 503.
 func (s *Service) Members(tenant, channel string, done func(members []*clientv1.Member, total int, err error)) {
 	q := &membersRequest{key: key{tenant: tenant, channel: channel}, due: s.deps.Now().Add(s.config.RequestTimeout), done: done}
 	s.mu.Lock()
@@ -91,8 +91,8 @@ func (s *Service) finish(id uint64, members []*clusterv1.RollMember, total int, 
 	q.done(forClients(members), total, err)
 }
 
-// findMembers returns the members if they are known locally. Otherwise it sends a request
-// to the owner, unless it has sent one recently.
+// findMembers returns the members if they are available locally. Otherwise it sends a
+// request to the owner, unless a request was sent recently.
 func (s *Service) findMembers(now time.Time, id uint64, q *membersRequest) (members []*clusterv1.RollMember, total int, ok bool) {
 	s.mu.Lock()
 	watched := s.mirror.channels[q.key] != nil

@@ -9,8 +9,8 @@ import (
 )
 
 // A mirror holds the member lists of the channels that this node watches. The lists match
-// what has been reported to the node's clients. A mirror performs no I/O and does not read
-// the clock.
+// what has been reported to the node's clients. A mirror does not perform I/O or read the
+// clock.
 type mirror struct {
 	config   Config
 	owners   *ownership
@@ -19,13 +19,13 @@ type mirror struct {
 
 // A mirroredRoll is this node's copy of one channel's member list.
 type mirroredRoll struct {
-	members  map[string]identity // the owner's members, keyed by session
+	members  map[string]identity // members according to the owner, keyed by session ID
 	checksum                     // checksum of members
-	// absent holds the members that were reported to clients but are missing from a new
-	// owner's list so far.
+	// absent holds the members that were reported to clients but have not yet appeared in
+	// the new owner's list.
 	absent      map[string]absentee
 	owner       string // the node that sent the last list or change
-	current     bool   // in sync, so incremental changes can be applied
+	current     bool   // the copy is in sync, so incremental changes can be applied
 	known       bool   // a full list has been received at least once
 	requestedAt time.Time
 	// staged collects a full list that arrives in several parts.
@@ -37,8 +37,8 @@ type absentee struct {
 	expires time.Time
 }
 
-// A change holds a channel's joins and leaves, which must be reported to this node's
-// clients.
+// A change lists the members that have joined or left a channel, for reporting to this
+// node's clients.
 type change struct {
 	key
 	joined, left []*clusterv1.RollMember
@@ -62,7 +62,7 @@ func (m *mirror) checksumOf(k key) checksum {
 	if r := m.channels[k]; r != nil && r.known {
 		return r.checksum
 	}
-	return checksum{count: ^uint32(0)} // matches no real list, so the owner sends the full list
+	return checksum{count: ^uint32(0)} // does not match any real list, so the owner sends the full list
 }
 
 // setOwnership switches to a new view of the ring. If the owners have changed, all watches
@@ -123,8 +123,8 @@ func (r *mirroredRoll) shouldRequest(now time.Time) bool {
 }
 
 // installStaged replaces the members with the staged list. Members that are missing from
-// the list are reported as having left. If the owner has changed, they get a grace period
-// first, because their claims may not have reached the new owner yet.
+// the list are reported as having left. If the owner has changed, the missing members are
+// first given a grace period, because their claims may not have reached the new owner yet.
 func (m *mirror) installStaged(now time.Time, from string, r *mirroredRoll, fresh bool, ch *change) {
 	for _, session := range slices.Sorted(maps.Keys(r.members)) {
 		id := r.members[session]
@@ -141,7 +141,7 @@ func (m *mirror) installStaged(now time.Time, from string, r *mirroredRoll, fres
 	r.members, r.checksum = map[string]identity{}, checksum{}
 	for _, session := range slices.Sorted(maps.Keys(r.staged)) {
 		_, had := before[session]
-		r.join(session, r.staged[session], had || !known, ch) // the initial list produces no joins
+		r.join(session, r.staged[session], had || !known, ch) // do not report joins for the initial list
 	}
 	r.staged, r.current, r.known, r.owner = nil, true, true, from
 }
@@ -150,7 +150,7 @@ func (r *mirroredRoll) apply(c *clusterv1.RollChannel, ch *change) {
 	for _, j := range c.GetJoined() {
 		id := identityOf(j.GetUser(), j.GetClaims())
 		if _, had := r.members[j.GetSession()]; had {
-			r.members[j.GetSession()] = id // a change of public claims is not reported as another join
+			r.members[j.GetSession()] = id // a change to the public claims is not reported as another join
 		} else {
 			r.join(j.GetSession(), id, false, ch)
 		}
@@ -164,8 +164,8 @@ func (r *mirroredRoll) apply(c *clusterv1.RollChannel, ch *change) {
 	}
 }
 
-// join adds a member. If the had parameter is true, clients have already seen the member,
-// so no join is reported.
+// join adds a member and reports the join, unless the boolean argument indicates that
+// clients have already seen the member.
 func (r *mirroredRoll) join(session string, id identity, had bool, ch *change) {
 	r.members[session] = id
 	r.add(memberDigest(session, id.user()))
@@ -178,8 +178,8 @@ func (r *mirroredRoll) join(session string, id identity, had bool, ch *change) {
 	}
 }
 
-// tick reports a leave for each absent member whose grace period has ended. It also returns
-// the channels whose full list must be requested again.
+// tick reports each absent member as having left once its grace period has ended. It also
+// returns the channels whose full list must be requested again.
 func (m *mirror) tick(now time.Time) (changes []change, lacking []key) {
 	for _, k := range slices.SortedFunc(maps.Keys(m.channels), key.compare) {
 		r, ch := m.channels[k], change{key: k}
@@ -201,8 +201,8 @@ func (m *mirror) tick(now time.Time) (changes []change, lacking []key) {
 }
 
 // list returns the total member count and at most the given number of members, sorted by
-// session ID. The result matches what has been reported to this node's clients. ok is false
-// until an owner has sent the full list.
+// session ID. The result matches what has been reported to this node's clients. The boolean
+// result is false until an owner has sent the full list.
 func (m *mirror) list(k key, most int) (first []*clusterv1.RollMember, total int, ok bool) {
 	r := m.channels[k]
 	if r == nil || !r.known {

@@ -13,7 +13,7 @@ import (
 type ownership struct {
 	self        string
 	view        *ring.View
-	live        []string // sorted node IDs; always includes self
+	live        []string // sorted node IDs; always includes this node
 	fingerprint uint64   // hash of the ring and of the live nodes' incarnations
 }
 
@@ -40,9 +40,9 @@ func isLive(n *clusterv1.Node) bool {
 
 func (c *ownership) index() uint64 { return c.view.State.GetModifyIndex() }
 
-// owner returns the node that keeps the session list for k. The ring may be empty, for
+// owner returns the node that maintains the session list for k. The ring may be empty, for
 // example because all nodes are draining. In that case, owner returns the first live node,
-// so that all nodes agree.
+// so that all nodes choose the same owner.
 func (c *ownership) owner(k key) string {
 	if node, ok := c.view.Ring.Owner(k.point()); ok {
 		return node

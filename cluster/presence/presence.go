@@ -46,8 +46,8 @@ type Deps struct {
 }
 
 // A Service implements presence on one node. It reports the node's sessions to the owners
-// of their keys, keeps the member lists that the node owns, and mirrors the lists that the
-// node's clients watch. Its methods are safe for concurrent use. Only Close blocks.
+// of their keys, maintains the member lists that the node owns, and mirrors the lists that
+// the node's clients watch. Its methods are safe for concurrent use. Only Close blocks.
 type Service struct {
 	// Immutable after Open.
 	config Config
@@ -73,7 +73,7 @@ type Service struct {
 	mu          sync.Mutex
 	local       *local            // guarded by mu
 	mirror      *mirror           // guarded by mu
-	newRequests []*membersRequest // not yet seen by loop; guarded by mu
+	newRequests []*membersRequest // requests that the loop has not picked up yet; guarded by mu
 	sizes       Stats             // guarded by mu
 	closed      bool              // guarded by mu
 }
@@ -84,8 +84,8 @@ type inbound struct {
 	data    []byte
 }
 
-// Indexes into the subjects list, which holds the suffixes that follow node.<id> in the
-// subjects that a node listens on.
+// Indexes into the subjects array. Its elements are the suffixes that follow "node.<id>" in
+// the subjects that a node listens on.
 const (
 	onClaims = iota
 	onRoll
@@ -154,11 +154,11 @@ func (s *Service) unlisten() {
 }
 
 // Enter records that one of a session's connections has subscribed to a channel. If channel
-// is empty, Enter counts the session toward its user's session limit instead. generation
-// distinguishes the connections of a session.
+// is empty, Enter counts the session toward its user's session limit instead. The
+// generation number distinguishes the connections of a session.
 //
-// claims holds the user's public claims as a JSON object, or nil if there are none. Calling
-// Enter again with the same generation updates the claims.
+// The claims parameter contains the user's public claims as a JSON object, or nil if there
+// are none. Calling Enter again with the same generation updates the claims.
 func (s *Service) Enter(tenant, channel, session, user string, claims []byte, generation uint64) {
 	k, counts := s.keyOf(tenant, channel, user)
 	if !counts {
@@ -168,9 +168,9 @@ func (s *Service) Enter(tenant, channel, session, user string, claims []byte, ge
 	s.updateLocal(func() { s.local.enter(entry{k, session}, identityOf(user, claims), generation, now) })
 }
 
-// Leave reverses a call to Enter. It does nothing if there was no such call. forGood is
-// true if the session left deliberately. Otherwise the session remains a member for
-// Config.Grace, during which it may reconnect to any node.
+// Leave reverses a call to Enter. It does nothing if there was no such call. The forGood
+// parameter is true if the session left deliberately. Otherwise the session remains a
+// member for Config.Grace, during which it may reconnect to any node.
 func (s *Service) Leave(tenant, channel, session, user string, generation uint64, forGood bool) {
 	k, counts := s.keyOf(tenant, channel, user)
 	if !counts {
@@ -192,7 +192,7 @@ func (s *Service) keyOf(tenant, channel, user string) (k key, counts bool) {
 	return key{tenant: tenant, user: user}, user != "" && s.config.MaxSessionsPerUser > 0
 }
 
-// Watch starts reporting the joins and leaves of a channel to the Sink. Calls are
+// Watch starts reporting to the Sink when members join or leave a channel. Calls are
 // reference-counted, and each must be matched by a call to Unwatch. Every change that
 // follows the next Members response is reported.
 func (s *Service) Watch(tenant, channel string) {
@@ -241,14 +241,14 @@ func (s *Service) enqueue(m inbound) {
 
 // Stats is a snapshot of a Service's sizes and counters.
 type Stats struct {
-	Claims    int    // claims of this node's sessions
+	Claims    int    // channel and user memberships reported for this node's sessions
 	Watched   int    // channels that this node's clients watch
-	Rolls     int    // session lists of channels and users that are kept on this node
-	Members   int    // claims in those lists
+	Rolls     int    // session lists of channels and users that this node maintains
+	Members   int    // memberships recorded in the lists that this node maintains
 	Waiting   int    // pending Members requests
 	Dropped   uint64 // messages from other nodes dropped because the queue was full
-	Repairs   uint64 // full resends requested after a checksum mismatch
-	Evictions uint64 // sessions on this node ended by the per-user limit
+	Repairs   uint64 // requests to resend the full state after a checksum mismatch
+	Evictions uint64 // sessions on this node that were ended by the per-user session limit
 	Settling  bool   // waiting for other nodes' claims after a ring change
 }
 

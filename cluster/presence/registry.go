@@ -8,12 +8,12 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// A registry keeps the session lists (rolls) for the keys that this node owns. It builds
-// them from the claims of all nodes. It performs no I/O and does not read the clock.
+// A registry maintains the session lists (rolls) for the keys that this node owns. It
+// builds the lists from the claims of all nodes. It does not perform I/O or read the clock.
 //
 // The registry also stores claims for keys that this node does not own, because the sender
-// may have a newer ring. If the sender's ring is actually older, the sender's next full
-// resend removes those claims.
+// may be using a newer ring. If the sender's ring is actually older, those claims are
+// removed when the sender next resends its full state.
 type registry struct {
 	config      Config
 	owners      *ownership
@@ -24,7 +24,7 @@ type registry struct {
 	changedAt   time.Time    // when the owners last changed
 	stable      bool         // all nodes have sent their claims, or Config.Settle has elapsed
 	dirty       map[key]*roll
-	losses      []loss // oldest first, which is also expiry order
+	losses      []loss // lost claims, oldest first, which is also the order in which they expire
 	overLimit   map[key]*roll
 	overLimitAt time.Time     // when overLimit was last processed
 	recent      map[key]*roll // recently changed rolls whose checksum is still being repeated
@@ -35,13 +35,12 @@ type registry struct {
 type roll struct {
 	members  map[string]*member // keyed by session
 	checksum                    // checksum of members
-	// The was field holds the previous state of each session that has changed since the
-	// last flush.
+	// was maps each session that has changed since the last flush to its previous state.
 	was      map[string]priorState
 	watchers map[string]*watcher
 	ready    bool // this node owns the key, and all nodes have sent their claims
-	// The checksum is resent with exponential backoff, because the last update may get lost
-	// and there may be no later update to reveal the loss.
+	// The checksum is resent with exponential backoff, because the last update may be lost,
+	// and there may not be a later update to reveal the loss.
 	repeats  int
 	repeatAt time.Time
 }
@@ -53,7 +52,7 @@ type priorState struct {
 
 // A watcher is a node that watches a roll.
 type watcher struct {
-	has     checksum // checksum that the watcher reported with its watch
+	has     checksum // checksum that the watcher reported when it started watching
 	current bool     // the watcher has been sent the full list and all later changes
 }
 
@@ -63,11 +62,11 @@ type member struct {
 	claims []claim
 }
 
-// A claim is a node's report that it has a connection for the session.
+// A claim is a node's report that the session is connected to that node.
 type claim struct {
 	node  string
-	since int64     // Unix milliseconds
-	lost  time.Time // when the claim was lost, or zero
+	since int64     // start time of the connection, in Unix milliseconds
+	lost  time.Time // when the claim was lost; zero if it is still active
 }
 
 // A loss is a lost claim that expires unless it is renewed within the grace period.
@@ -80,12 +79,12 @@ type loss struct {
 // A source holds the claims and watches received from one node.
 type source struct {
 	incarnation uint64
-	checksum                    // checksum of the held and watched fields
+	checksum                    // checksum of the node's claims and watches
 	held        map[entry]int64 // start time of each claim
 	watched     map[key]struct{}
 	index       uint64    // index of the ring that the node uses
-	lastMessage time.Time // when its last message arrived
-	inSync      bool      // its last checksum matched
+	lastMessage time.Time // when the node's last message arrived
+	inSync      bool      // the node's last checksum matched
 	requestedAt time.Time // when a full resend was last requested
 	// During a full resend, these sets hold the claims and watches received so far.
 	resentClaims  map[entry]struct{}
@@ -257,8 +256,8 @@ func (r *registry) markChanged(k key, ro *roll, session string) {
 	r.dirty[k] = ro
 }
 
-// addClaim adds a claim or renews a lost one. The most recently reported public claims
-// replace earlier ones.
+// addClaim adds a claim or renews a lost claim. The user's most recently reported public
+// claims replace any earlier values.
 func (r *registry) addClaim(node string, e entry, id identity, since int64) {
 	ro := r.ensureRoll(e.key)
 	r.markChanged(e.key, ro, e.session)
@@ -352,8 +351,8 @@ func (r *registry) setOwnership(now time.Time, ch *ownership) {
 	}
 }
 
-// maxViews is the maximum number of ring views that are kept during a rapid series of ring
-// changes. If there are more, all keys are treated as newly owned.
+// maxViews is the maximum number of ring views that are retained during a rapid series of
+// ring changes. If this limit is exceeded, all keys are treated as newly owned.
 const maxViews = 8
 
 // isSettled reports whether every live node has sent its claims for the current ring, or
@@ -390,8 +389,8 @@ func (r *registry) tick(now time.Time) {
 	}
 }
 
-// renewLeases treats every node as if it had just sent a message. It also starts resending
-// the checksums again, because watchers may have missed updates.
+// renewLeases treats every node as if it had just sent a message. It also restarts the
+// resending of checksums, because watchers may have missed updates.
 func (r *registry) renewLeases(now time.Time) {
 	for _, s := range r.nodes {
 		s.lastMessage = now
@@ -414,8 +413,8 @@ func (r *registry) expireLost(now time.Time) {
 }
 
 // members returns the total member count of k and at most the given number of members,
-// sorted by session ID. ok is false if this node does not own the key or is still waiting
-// for other nodes' claims.
+// sorted by session ID. The boolean result is false if this node does not own the key or is
+// still waiting for other nodes' claims.
 func (r *registry) members(k key, most int) (first []*clusterv1.RollMember, total int, ok bool) {
 	if !r.hasOwnedSinceSettled(k) {
 		return nil, 0, false

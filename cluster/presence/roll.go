@@ -12,7 +12,7 @@ import (
 // An outbox collects the Roll messages to send to other nodes.
 type outbox struct {
 	out   []envelope[*clusterv1.Roll]
-	open  map[string]int // for each node, the index of its current message in the out slice
+	open  map[string]int // index in outbox.out of the message being built for each node
 	bytes map[string]int // size of each node's current message
 }
 
@@ -29,8 +29,8 @@ func (p *outbox) messageFor(node string, size int) *clusterv1.Roll {
 	return p.out[i].message
 }
 
-// flush returns the messages that are due. They contain updates for watchers and eviction
-// requests.
+// flush returns the messages that are due. The messages contain eviction requests and
+// updates for watchers.
 func (r *registry) flush(now time.Time) []envelope[*clusterv1.Roll] {
 	p := &outbox{open: map[string]int{}, bytes: map[string]int{}}
 	for _, k := range slices.SortedFunc(maps.Keys(r.dirty), key.compare) {
@@ -85,9 +85,9 @@ func (r *registry) updateWatchers(now time.Time, p *outbox, k key, ro *roll, joi
 	}
 }
 
-// maxRepeats is the number of times that a checksum is repeated. The interval doubles each
-// time, so the repeats span about 30s. If 10% of messages are lost, a watcher misses fewer
-// than one update in a million. The next change reveals such a miss.
+// maxRepeats is the number of times that a checksum is resent. The interval doubles each
+// time, so the resends span about 30s. If 10% of messages are lost, a watcher misses fewer
+// than one update in a million. A missed update is detected at the next change.
 const maxRepeats = 6
 
 // repeatChecksums resends the checksums of recently changed rolls.

@@ -27,7 +27,7 @@ type authentication struct {
 var _ server.Authentication = (*authentication)(nil)
 
 // installAuthentication adds the custom authentication to options. Before starting the
-// server, the caller must set the server field of the returned value.
+// server, the caller must set authentication.server in the returned value.
 func (e *Server) installAuthentication(options *server.Options) *authentication {
 	a := &authentication{user: e.cfg.User, password: e.cfg.Password, token: e.cfg.Token, secret: e.secret}
 	options.CustomClientAuthentication = a

@@ -14,9 +14,9 @@ import (
 // A JetStream Raft group does not start until its server has connected to another server
 // (see run in raft.go, nats-server 2.15.2). If the last node of a cluster restarts after
 // all other nodes have been removed, there is no other server to connect to. The node
-// therefore runs a companion, a second in-process server that stores nothing, until its own
-// server has elected itself leader. A new cluster always starts with at least two members,
-// so a node cannot use this mechanism to form a cluster alone.
+// therefore runs a companion, which is a second in-process server without storage, until
+// its own server has elected itself leader. A new cluster always starts with at least two
+// members, so a node cannot use this mechanism to form a cluster alone.
 
 // companionInterval is how often companionLoop checks whether a companion is needed.
 const companionInterval = time.Second
@@ -28,7 +28,7 @@ func (e *Server) companionLoop(ctx context.Context) {
 	defer func() { stop(companion) }()
 	for range ticks.Each(ctx, companionInterval) {
 		if companion == nil && (!e.running.Load() || e.server.NumRoutes() > 0) {
-			continue // the usual case: the server has peers
+			continue // usual case, in which the server has peers
 		}
 		switch alone := e.isStuckAlone(); {
 		case alone && companion == nil:
@@ -66,7 +66,7 @@ func (e *Server) startCompanion() (*server.Server, error) {
 	}
 	s, err := server.NewServer(&server.Options{
 		ServerName: own.ServerName + "-companion", NoSigs: true, NoLog: true,
-		Host: "127.0.0.1", Port: server.RANDOM_PORT, CustomClientAuthentication: denyAll{}, // routes start only after the client listener
+		Host: "127.0.0.1", Port: server.RANDOM_PORT, CustomClientAuthentication: denyAll{}, // a client listener is required before routes can start
 		Cluster: server.ClusterOpts{Name: own.Cluster.Name, Host: "127.0.0.1", Port: server.RANDOM_PORT,
 			Username: own.Cluster.Username, Password: own.Cluster.Password},
 		Routes: []*url.URL{route},

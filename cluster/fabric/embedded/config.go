@@ -26,14 +26,14 @@ type Config struct {
 	// the other mode.
 	StoreDir string
 	// AcceptFreshStore allows the server to start with an empty store even though the other
-	// mode's store contains streams. Those streams are not served. The setting is needed
-	// only once, because the choice is recorded in the store.
+	// mode's store contains streams. Those streams are then unavailable. The setting is
+	// needed only once, because the choice is recorded in the store.
 	AcceptFreshStore bool
 	// MaxMemoryBytes and MaxStoreBytes limit the total size of streams in memory and on
 	// disk. The defaults are 256 MiB and 10 GiB. A value of 0 selects the NATS default,
 	// which is 75% of the machine's memory or free disk space.
 	MaxMemoryBytes, MaxStoreBytes int64
-	// SyncInterval is the longest time before an acknowledged message is synced to disk.
+	// SyncInterval is the maximum delay before an acknowledged message is synced to disk.
 	// The default is 2 minutes. If it is 0, every write is synced before it is
 	// acknowledged.
 	SyncInterval time.Duration
@@ -48,7 +48,7 @@ type Config struct {
 
 // Cluster configures the routes between embedded servers.
 type Cluster struct {
-	Name   string // name of the NATS cluster; empty means standalone
+	Name   string // name of the NATS cluster; empty for a standalone server
 	Listen string // host:port for incoming routes
 	// Advertise is the host:port that other servers connect to when they learn about this
 	// server from a third server. If it is empty, they use the source address of this

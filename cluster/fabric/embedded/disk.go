@@ -22,7 +22,7 @@ import (
 
 // Space describes the capacity of a file system, in bytes.
 type Space struct {
-	Free   uint64 // available to unprivileged processes
+	Free   uint64 // space available to unprivileged processes
 	Total  uint64
 	Device uint64 // device number of the file system
 }
@@ -36,7 +36,7 @@ const (
 )
 
 // Full reports whether the free space is below the reserve. If the disk was already full,
-// it remains full until twice the reserve is free, which prevents flapping.
+// it is considered full until twice the reserve is free, which prevents flapping.
 func (s Space) Full(was bool) bool {
 	reserve := min(maxReserve, s.Total/reservePart)
 	if was {
@@ -58,7 +58,7 @@ const (
 // disk holds the state of the disk that stores the streams.
 type disk struct {
 	full      atomic.Bool // JetStream is stopped because the disk is full
-	halted    atomic.Bool // the disk is full, or was full and the streams have not all been rechecked
+	halted    atomic.Bool // the disk is full, or some streams have not been rechecked since it was
 	sawENOSPC atomic.Bool // the server has logged an ENOSPC error
 	removed   atomic.Bool // JetStream is stopped because the server was removed from the cluster
 
@@ -96,7 +96,7 @@ func (e *Server) checkDisk(now time.Time, reader StreamReader) {
 	}
 	space, err := SpaceOf(e.store.dir)
 	if err != nil {
-		return // NATS still detects a full disk when a write fails
+		return // ignore the error; NATS still detects a full disk when a write fails
 	}
 	if e.guardDisk(now, space) {
 		reader.Invalidate()
@@ -110,7 +110,7 @@ func (e *Server) checkDisk(now time.Time, reader StreamReader) {
 	}
 }
 
-// guardDisk stops or restarts JetStream if necessary, and reports whether it did.
+// guardDisk stops or restarts JetStream if necessary, and reports whether it did either.
 func (e *Server) guardDisk(now time.Time, space Space) bool {
 	d := &e.disk
 	full := space.Full(d.full.Load())
@@ -151,7 +151,7 @@ func (e *Server) reopen() bool {
 	err := e.server.EnableJetStream(&config)
 	d.stuck.Report(err)
 	if err != nil {
-		_ = e.server.ShutdownJetStream() // it may have started partially
+		_ = e.server.ShutdownJetStream() // JetStream may have started partially
 		d.stoppedAt, d.backoff = time.Now(), min(2*max(d.backoff, reopenAfter), maxReopenBackoff)
 		return false
 	}
@@ -163,8 +163,8 @@ func (e *Server) reopen() bool {
 // ErrDiskFull is returned for channels with history while the disk is full.
 var ErrDiskFull = status.Unavailable("the disk is full; channels with history are unavailable until space is freed")
 
-// IsHalted reports whether JetStream is stopped because the disk is full. It also returns
-// true until the streams have recovered from such a stop.
+// IsHalted reports whether JetStream is stopped because the disk is full. It continues to
+// return true after a restart until the streams have recovered.
 func (e *Server) IsHalted() bool { return e != nil && e.disk.halted.Load() }
 
 // removedLine is the message that nats-server 2.15.2 logs when it has been removed from the

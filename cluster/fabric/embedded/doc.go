@@ -31,5 +31,5 @@
 // # Store safety
 //
 // The server refuses to start if its store was written in the other mode or is in use by
-// another process. Either would cause streams to be lost.
+// another process. Starting in either situation would cause streams to be lost.
 package embedded

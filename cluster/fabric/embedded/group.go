@@ -18,10 +18,10 @@ type Group struct {
 
 // GroupServer is a member of a Group.
 type GroupServer struct {
-	Node string // empty if the member has been down ever since this server started
+	Node string // node ID; empty if the member has been down ever since this server started
 	Peer string // NATS peer ID
 	Up   bool
-	Ours bool // sent a recent heartbeat and is not in another hawser cluster
+	Ours bool // the server sent a recent heartbeat and is not in another hawser cluster
 }
 
 // Up returns the number of servers that are up.
@@ -49,8 +49,8 @@ func (g *Group) find(peer string) *GroupServer {
 // Group returns the members of the JetStream cluster as seen by this server. It does not
 // send a request. It returns nil if NATS is external, standalone or not started yet.
 //
-// nodes lists the IDs of the nodes that may be members. The list is needed because NATS
-// identifies an offline server only by a hash of its name.
+// The nodes parameter lists the IDs of the nodes that may be members. The list is needed
+// because NATS identifies an offline server only by a hash of its name.
 func (e *Server) Group(nodes []string) *Group {
 	if e == nil || !e.clustered || !e.running.Load() {
 		return nil

@@ -17,8 +17,9 @@ import (
 // ErrHeld is returned for any attempt to use a server that is still waiting for Admit.
 var ErrHeld = errors.New("embedded NATS: waiting for the cluster to admit this node")
 
-// reservePort binds the client address while the server is waiting for Admit. This detects
-// a port conflict at startup and lets URL report an automatically chosen port.
+// reservePort binds the client address while the server is waiting for Admit. Binding early
+// detects a port conflict at startup and lets the URL method report an automatically chosen
+// port.
 func (e *Server) reservePort(ctx context.Context) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()

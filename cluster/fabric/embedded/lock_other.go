@@ -4,8 +4,8 @@ package embedded
 
 import "os"
 
-// lockStore opens path without locking it. This system has no flock, so concurrent use of a
-// store by two processes is not detected.
+// lockStore opens path without locking it. This platform does not support flock, so
+// concurrent use of a store by two processes is not detected.
 func lockStore(path string) (*os.File, error) {
 	return os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 }

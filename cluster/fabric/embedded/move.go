@@ -13,14 +13,14 @@ import (
 )
 
 // ErrMoveRejected is returned by MoveReplica if the move has definitely not started.
-var ErrMoveRejected = errors.New("NATS rejected the move")
+var ErrMoveRejected = errors.New("NATS rejected the request to move the replica")
 
 // Placement describes where the replicas of a stream are, as reported by its leader.
 type Placement struct {
 	Leader  string
-	Servers []string // including the leader
-	// Complete is true if the stream has its full number of replicas and all of them are
-	// online and current.
+	Servers []string // names of the servers that store a replica, including the leader
+	// Complete is true if the stream has the configured number of replicas and all of them
+	// are online and up to date.
 	Complete bool
 	// Changing is true while NATS is adding or removing a replica.
 	Changing bool
@@ -30,13 +30,13 @@ type Placement struct {
 // hex-encoded because NATS ignores case when it compares tags.
 func serverTag(name string) string { return "hawser-server:" + hex.EncodeToString([]byte(name)) }
 
-// maxCurrentLag is the number of operations by which a replica may lag and still count as
-// current. The replicas of a busy stream always lag slightly. This tolerance is safe,
-// because NATS waits for the replicas to catch up before it removes one.
+// maxCurrentLag is the number of operations by which a replica may lag and still be
+// considered up to date. The replicas of a busy stream always lag slightly. This tolerance
+// is safe, because NATS waits for the replicas to catch up before it removes any of them.
 const maxCurrentLag = 10_000
 
 // Placement queries the leader of a stream for the location of the stream's replicas. The
-// user connection must belong to the account that owns the stream.
+// given connection must belong to the NATS account that owns the stream.
 func (e *Server) Placement(ctx context.Context, user *nats.Conn, stream string) (Placement, error) {
 	var response server.JSApiStreamInfoResponse
 	if err := requestJetStream(ctx, user, fmt.Sprintf(server.JSApiStreamInfoT, stream), struct{}{}, &response); err != nil {
@@ -72,7 +72,7 @@ func (e *Server) MoveReplica(ctx context.Context, stream, from, to string) error
 	case failure == nil:
 		return err
 	case failure.Code == streams.CodeNoPeers:
-		return fmt.Errorf("%w: check that %s runs this version of hawser and has enough space under nats.max_store and nats.max_memory: %s", ErrMoveRejected, to, failure.Description)
+		return fmt.Errorf("%w: %[3]s; check that %[2]s runs the same version of hawser and that its nats.max_store and nats.max_memory limits leave enough space", ErrMoveRejected, to, failure.Description)
 	}
 	return fmt.Errorf("%w: %s", ErrMoveRejected, failure.Description)
 }

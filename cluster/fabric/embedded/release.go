@@ -11,9 +11,9 @@ import (
 // server. It returns the number of connections closed. The node's own in-process
 // connections stay open.
 //
-// New connections are still accepted, because the only way to reject them is with an
-// authorization error. nats.go stops reconnecting after it receives the same authorization
-// error twice.
+// New connections are still accepted. They could be rejected only with an authorization
+// error, and nats.go stops reconnecting after it receives the same authorization error
+// twice.
 func (e *Server) ReleaseClients() (released int, err error) {
 	if e == nil || !e.running.Load() {
 		return 0, nil
@@ -23,7 +23,7 @@ func (e *Server) ReleaseClients() (released int, err error) {
 		return 0, fmt.Errorf("embedded NATS: cannot list connections: %w", err)
 	}
 	for _, c := range open.Conns {
-		if c.Port != 0 && e.server.DisconnectClientByID(c.Cid) == nil { // an error means that the connection is already closed
+		if c.Port != 0 && e.server.DisconnectClientByID(c.Cid) == nil { // fails only if the connection is already closed
 			released++
 		}
 	}

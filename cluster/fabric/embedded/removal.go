@@ -18,9 +18,9 @@ import (
 // RemovalBlockedError explains why a server cannot be removed from the JetStream cluster yet.
 type RemovalBlockedError struct {
 	Reason string
-	// LosesData is true if removing the server would lose publications that exist on no
-	// other running server. The removal is blocked until another server has those
-	// publications or the operator abandons them.
+	// LosesData is true if removing the server would lose publications that are not stored
+	// on any other running server. The removal is blocked until another server has a copy
+	// of those publications or the operator accepts their loss.
 	LosesData bool
 	// InProgress is true if the removal is in progress or is waiting for a leader election.
 	InProgress bool
@@ -43,7 +43,7 @@ type RemovalOptions struct {
 }
 
 // RemoveServer removes a former node's server from the JetStream cluster and from every
-// stream. The user connection must belong to the account that owns the streams. See
+// stream. The given connection must belong to the NATS account that owns the streams. See
 // fabric.Fabric.RemoveServer for details.
 func (e *Server) RemoveServer(ctx context.Context, user *nats.Conn, node string, how RemovalOptions) error {
 	group, peer := e.Group([]string{node}), cmp.Or(how.Peer, PeerID(node))
@@ -141,7 +141,7 @@ func (x *removal) run(ctx context.Context) error {
 func (x *removal) checkSafe(streams []listedStream) error {
 	left := len(x.group.Servers) - 1
 	if x.up && x.group.Up()-1 < left/2+1 {
-		return &RemovalBlockedError{Reason: fmt.Sprintf("the NATS server on %s is needed for quorum because only %d of the %d other servers are up; start them, or first remove any that are permanently lost",
+		return &RemovalBlockedError{Reason: fmt.Sprintf("the NATS server on %s is needed for quorum because only %d of the %d other servers are up; start the offline servers, or first remove any that are permanently lost",
 			x.node, x.group.Up()-1, left)}
 	}
 	if x.Abandon || x.up { // a running server moves its replicas away first
@@ -156,14 +156,14 @@ func (x *removal) checkSafe(streams []listedStream) error {
 	if len(lost) == 0 {
 		return nil
 	}
-	return &RemovalBlockedError{LosesData: true, Reason: fmt.Sprintf("the NATS server on %s has publications that no running server has, in these streams: %s; start %[1]s or another server with a replica",
+	return &RemovalBlockedError{LosesData: true, Reason: fmt.Sprintf("the NATS server on %s stores publications that are not available on any running server (streams: %s); start %[1]s or another server that stores a replica",
 		x.node, strings.Join(lost, ", "))}
 }
 
 // forceElection makes the running servers elect a leader when exactly half of all servers
-// are up, which is one short of a quorum. This is safe if all running servers take part,
-// because any half of the servers overlaps with every majority. Removing one of the offline
-// servers then restores a normal quorum.
+// are up, which is one server short of a quorum. The election is safe if all running
+// servers take part, because any half of the servers overlaps with every majority. Removing
+// one of the offline servers then restores a normal quorum.
 func (x *removal) forceElection(ctx context.Context) error {
 	all, up := len(x.group.Servers), x.group.Up()
 	if up >= x.group.Quorum {
@@ -171,7 +171,7 @@ func (x *removal) forceElection(ctx context.Context) error {
 	}
 	enough := all - all/2
 	if up < enough && !x.Abandon {
-		return &RemovalBlockedError{LosesData: true, Reason: fmt.Sprintf("only %d of %d NATS servers are up, and the others may have publications that exist nowhere else; start more servers", up, all)}
+		return &RemovalBlockedError{LosesData: true, Reason: fmt.Sprintf("only %d of %d NATS servers are up, and the offline servers may store the only copies of some publications; start more servers", up, all)}
 	}
 	if x.DryRun || x.Prepare {
 		return nil
@@ -260,7 +260,7 @@ func (x *removal) listStreams(ctx context.Context) (all []listedStream, err erro
 			return nil, fmt.Errorf("fabric: cannot list streams: %s", page.Error.Description)
 		}
 		all = append(all, page.Streams...)
-		for _, name := range page.Missing { // streams whose replicas are all down are still listed
+		for _, name := range page.Missing { // include the streams whose replicas are all down
 			if !slices.ContainsFunc(all, func(s listedStream) bool { return s.Config.Name == name }) {
 				return nil, errors.New("fabric: stream " + name + " is not responding; check that it has a leader")
 			}
@@ -271,7 +271,7 @@ func (x *removal) listStreams(ctx context.Context) (all []listedStream, err erro
 	}
 }
 
-// replicaPeers returns the peer IDs of the servers that have a replica of the stream.
+// replicaPeers returns the peer IDs of the servers that store a replica of the stream.
 func (s listedStream) replicaPeers() (peers []string) {
 	if s.Cluster.Leader != "" {
 		peers = append(peers, PeerID(s.Cluster.Leader))
@@ -284,17 +284,17 @@ func (s listedStream) replicaPeers() (peers []string) {
 	return peers
 }
 
-// survives reports whether all acknowledged messages would remain after the removal of an
-// offline server. peer is that server's peer ID.
+// survives reports whether all acknowledged messages would remain after the removal of the
+// offline server with the given peer ID.
 func (s listedStream) survives(peer string, group *Group) bool {
 	up := func(peer string) bool { server := group.find(peer); return server != nil && server.Up }
 	if s.Cluster.Leader != "" && up(PeerID(s.Cluster.Leader)) {
-		return true // the leader has every message
+		return true // the leader stores every acknowledged message
 	}
-	// Every acknowledged message is on a majority of the replicas, so any half of the
-	// replicas includes at least one copy. NATS does not list replicas on servers that have
-	// been down ever since the leader started. If no replicas are listed, the server being
-	// removed may have the only one.
+	// Every acknowledged message is stored on a majority of the replicas, so any half of
+	// the replicas includes at least one copy. NATS does not list replicas on servers that
+	// have been down ever since the leader started. If the list is empty, the server being
+	// removed may store the only replica.
 	copies := s.replicaPeers()
 	whole := 0
 	for _, p := range copies {

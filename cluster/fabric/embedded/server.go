@@ -25,7 +25,7 @@ import (
 const startTimeout = 10 * time.Second
 
 // Server is the NATS server embedded in a node. A nil *Server represents an external
-// server. Its Ready method returns nil, and its IsAlone method returns false.
+// server, for which Ready returns nil and IsAlone returns false.
 type Server struct {
 	// Immutable after Start.
 	cfg       Options
@@ -47,7 +47,7 @@ type Server struct {
 	mu           sync.Mutex   // held by start and Close
 	reservedPort net.Listener // keeps the client port bound until Admit; guarded by mu
 	waiting      []*nats.Conn // connections opened before Admit; guarded by mu
-	ended        bool         // guarded by mu
+	ended        bool         // Close has been called; guarded by mu
 }
 
 // Options combines Config with settings from the node.
@@ -234,9 +234,9 @@ func startError(cfg Config, fatal string) error {
 	case fatal == "":
 		return nil
 	case strings.HasPrefix(fatal, "Error listening on port"):
-		return fmt.Errorf("fabric: cannot listen on %s for NATS clients (%s); stop the process that uses this address, change nats.listen, or set nats.url to use the existing NATS server", cfg.Listen, fatal)
+		return fmt.Errorf("fabric: cannot listen on %s for NATS clients (%s); change nats.listen, or set nats.url to use a NATS server that is already running at that address", cfg.Listen, fatal)
 	case strings.HasPrefix(fatal, "Error listening on router port"):
-		return fmt.Errorf("fabric: cannot listen on %s for NATS routes (%s); use a different cluster address", cfg.Cluster.Listen, fatal)
+		return fmt.Errorf("fabric: cannot listen on %s for connections from other NATS servers (%s); change nats.cluster_listen", cfg.Cluster.Listen, fatal)
 	}
 	return fmt.Errorf("fabric: embedded NATS failed to start: %s", fatal)
 }
@@ -329,7 +329,7 @@ func (e *Server) checkHealth(now time.Time) error {
 	case e.store == nil:
 		return nil
 	case !e.server.JetStreamEnabled() && e.disk.full.Load():
-		if e.clustered { // other servers may have replicas; see Fabric.Halted
+		if e.clustered { // other servers may store replicas; see Fabric.Halted
 			return nil
 		}
 		return ErrDiskFull
@@ -341,9 +341,9 @@ func (e *Server) checkHealth(now time.Time) error {
 	return nil
 }
 
-// maxLeaderless is how long JetStream may be without a leader before the node becomes
-// unready. The leader is needed only to create or update streams. nats-server takes 4 to 9s
-// to detect that the leader has failed.
+// maxLeaderless is how long JetStream may be without a leader before the node reports that
+// it is not ready. The leader is needed only to create or update streams. nats-server takes
+// 4s to 9s to detect that the leader has failed.
 const maxLeaderless = 15 * time.Second
 
 // hadLeaderRecently reports whether JetStream has had a leader within maxLeaderless.
@@ -359,8 +359,8 @@ func (e *Server) hadLeaderRecently(now time.Time) bool {
 // canReachQuorum reports whether enough servers are sending heartbeats to elect a JetStream
 // leader. It returns false if JetStream has never had a leader.
 //
-// If the result is true but there is no leader, the cause is not a network partition.
-// Instead, JetStream has stopped on the other servers, for example because their disks are
+// If the result is true but there is no leader, the cause cannot be a network partition.
+// JetStream must have stopped on the other servers, for example because their disks are
 // full. Channels without history still work in that case.
 func (e *Server) canReachQuorum(now time.Time) bool {
 	if e.lastLeader.Load() == nil {
@@ -372,14 +372,15 @@ func (e *Server) canReachQuorum(now time.Time) bool {
 }
 
 // followsLeader reports whether JetStream has a leader and this server is in contact with
-// it. JetStreamIsCurrent is unsuitable for this, because it returns false while a change is
-// being written and returns true on a partitioned server.
+// that leader. JetStreamIsCurrent is unsuitable for this check, because it returns false
+// while a change is being written and returns true on a partitioned server.
 func followsLeader(s *server.Server) bool {
 	return s.Healthz(&server.HealthzOptions{JSMetaOnly: true}).Status == "ok"
 }
 
-// ownInterests is the number of this node's subscriptions that match a direct message: one
-// for delivery and one for the arbiter.
+// ownInterests is the number of this node's subscriptions that match a message to a user or
+// a session. One subscription is for delivery, and the other is for the queue group that
+// selects the arbiter.
 const ownInterests = 2
 
 // IsAlone reports whether this node is the only subscriber to subject, in which case the

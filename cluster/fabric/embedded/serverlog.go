@@ -15,7 +15,7 @@ import (
 )
 
 // serverLog forwards the nats-server log to the node's log. Notices are logged at debug
-// level, because they require no action.
+// level, because they do not require any action.
 type serverLog struct {
 	log *conditions.Log
 
@@ -29,9 +29,10 @@ var _ server.Logger = (*serverLog)(nil)
 // Noticef logs at debug level.
 func (l *serverLog) Noticef(format string, v ...any) { l.log.Debug("nats server", line(format, v)) }
 
-// harmless matches the warnings and errors of nats-server 2.15.2 that require no action.
-// They occur whenever a clustered server starts or stops, and more often on a busy machine.
-// If a real fault causes them, Ready and the stream checks report that fault.
+// harmless matches the warnings and errors of nats-server 2.15.2 that do not require any
+// action. These messages occur whenever a clustered server starts or stops, and more often
+// on a busy machine. If they are caused by a real fault, Ready and the stream checks report
+// that fault.
 var harmless = regexp.MustCompile(strings.Join([]string{
 	`^Waiting for routing to be established`,
 	`^JetStream (has not established contact|is not current) with (a|the) meta leader`,
@@ -71,6 +72,8 @@ func (l *serverLog) Errorf(format string, v ...any) {
 	switch unreachable := unreachableRoute.FindStringSubmatch(text); {
 	case unreachable != nil:
 		l.reportUnreachable(unreachable[1])
+	case routeRejected.MatchString(text):
+		l.log.Event(slog.LevelError, routeRejectedMessage, routeRejectedMessage, "line", text)
 	case harmless.MatchString(text):
 		l.log.Debug("nats server", "line", text)
 	default:
@@ -78,8 +81,15 @@ func (l *serverLog) Errorf(format string, v ...any) {
 	}
 }
 
-// digits matches numbers in a log line. They are removed so that lines about different
-// connections or attempts count as the same event.
+// routeRejected matches the errors that the accepting and the connecting server log when a
+// route fails to authenticate. "rid" identifies a route, whereas "cid" identifies a client.
+var routeRejected = regexp.MustCompile(`\brid:\d+ - (authentication error|Route Error 'Authorization Violation')`)
+
+const routeRejectedMessage = "authentication between NATS cluster peers failed; " +
+	"nats.user and nats.password (or nats.token) must match on all nodes"
+
+// digits matches numbers in a log line. The numbers are removed so that lines about
+// different connections or attempts are treated as the same event.
 var digits = regexp.MustCompile(`[0-9]+`)
 
 func (l *serverLog) logEvent(level slog.Level, text string) {
@@ -113,7 +123,7 @@ func (l *serverLog) reportUnreachable(why string) {
 		if l.routes == nil || len(l.routes) >= maxRoutes {
 			l.routes = make(map[string]*conditions.Condition)
 		}
-		c = l.log.New(conditions.Kind{Began: "NATS cluster peer unreachable; if it is permanently gone, remove it from nats.routes",
+		c = l.log.New(conditions.Kind{Began: "NATS cluster peer unreachable; if the peer is permanently gone, remove it from nats.routes",
 			Over: "NATS cluster peer reachable again", Grace: routeGrace, Quiet: routeQuiet}, "route", route)
 		l.routes[route] = c
 	}

@@ -53,6 +53,25 @@ func TestServerLog(t *testing.T) {
 	}
 }
 
+// TestRouteAuthenticationAdvice verifies that a route with the wrong password is logged once
+// with advice, and that a client with the wrong password does not trigger that advice.
+func TestRouteAuthenticationAdvice(t *testing.T) {
+	for line, want := range map[string]int{
+		`127.0.0.1:4%03d - rid:29 - authentication error - User "hawser"`:  1,
+		`127.0.0.1:4%03d - rid:29 - Route Error 'Authorization Violation'`: 1,
+		`127.0.0.1:4%03d - cid:29 - authentication error - User "hawser"`:  0,
+	} {
+		var text bytes.Buffer
+		l := &serverLog{log: conditions.NewLog(slog.New(slog.NewTextHandler(&text, nil)))}
+		for port := range 100 {
+			l.Errorf(line, port)
+		}
+		if got := strings.Count(text.String(), "nats.password (or nats.token) must match on all nodes"); got != want {
+			t.Errorf("%s: got the advice %d times, want %d:\n%s", line, got, want, &text)
+		}
+	}
+}
+
 // TestRouteToNobody verifies that an unreachable peer does not flood the log. NATS dials
 // the peer four times per second for as long as its route is configured.
 func TestRouteToNobody(t *testing.T) {

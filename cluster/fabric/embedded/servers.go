@@ -7,18 +7,18 @@ import (
 )
 
 // serverExpiry is how long a server may go without sending a heartbeat before it is no
-// longer counted. After that time, JetStream's own leader state is reliable.
+// longer counted. By then, JetStream's own information about its leader is reliable.
 const serverExpiry = 10 * time.Minute
 
 // Servers tracks the heartbeats of the embedded servers in a NATS cluster.
 //
 // During a network partition, a node on the minority side still receives its own canary
 // messages, and JetStream takes 10s to detect the partition (lostQuorumInterval in
-// nats-server). The heartbeats let such a node become unready sooner.
+// nats-server). The heartbeats let such a node report sooner that it is not ready.
 //
 // The majority is computed from the servers that have sent heartbeats, not from
-// Cluster.Routes. Plain NATS servers send no heartbeats, and one route may lead to many
-// servers. As in JetStream, one server out of two is not a majority.
+// Cluster.Routes. NATS servers outside hawser do not send heartbeats, and one route may
+// lead to many servers. As in JetStream, one server out of two is not a majority.
 type Servers struct {
 	// Immutable after newServers.
 	self    string
@@ -73,8 +73,8 @@ func (e *Server) checkMajority(now time.Time) error {
 	return e.servers.ready(now)
 }
 
-// IsUp reports whether a node's server is sending heartbeats. known is false if the server
-// has not sent a heartbeat within serverExpiry.
+// IsUp reports whether a node's server is sending heartbeats. The second result is false if
+// the server has not sent a heartbeat within serverExpiry.
 func (e *Server) IsUp(node string) (up, known bool) {
 	if e == nil {
 		return false, false
@@ -82,8 +82,8 @@ func (e *Server) IsUp(node string) (up, known bool) {
 	return e.servers.isUp(node, time.Now())
 }
 
-// pruneRemoved discards the servers that have stopped sending heartbeats and are not in
-// group.
+// pruneRemoved discards the servers that have stopped sending heartbeats and are not
+// members of the given group.
 func (s *Servers) pruneRemoved(group *Group, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -95,9 +95,10 @@ func (s *Servers) pruneRemoved(group *Group, now time.Time) {
 	}
 }
 
-// RecordHeartbeat records a heartbeat from a node. cluster is the ID of the node's hawser
-// cluster, or "" if the node has not joined one yet. The result is true if the node was
-// unreachable until now, in which case its publications may have been missed.
+// RecordHeartbeat records a heartbeat from a node. The cluster parameter is the ID of the
+// node's hawser cluster, or "" if the node has not joined a cluster yet. The result is true
+// if the node was unreachable until now, in which case its publications may have been
+// missed.
 func (s *Servers) RecordHeartbeat(node, cluster string, now time.Time) (back bool) {
 	if node == s.self {
 		return false
@@ -124,7 +125,7 @@ func (s *Servers) ready(now time.Time) error {
 	if 2*there > all {
 		return nil
 	}
-	return fmt.Errorf("embedded NATS: only %d of %d servers in the cluster are reachable, including this one, so messages do not reach the others; check the other nodes and the network", there, all)
+	return fmt.Errorf("embedded NATS: only %d of %d servers in the cluster are reachable (including this server), so messages cannot be delivered to the remaining servers; check the other nodes and the network", there, all)
 }
 
 // isUp implements Server.IsUp.

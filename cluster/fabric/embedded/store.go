@@ -11,8 +11,8 @@ import (
 	"hawser/proto/textfile"
 )
 
-// File names in the data directory. Each mode has its own subdirectory, which contains a
-// stamp file that records the mode.
+// File names in the data directory. Each mode (standalone or clustered) uses a separate
+// subdirectory, which contains a stamp file that records the mode.
 const (
 	dirStandalone = "nats-standalone"
 	dirCluster    = "nats-cluster"
@@ -33,7 +33,7 @@ type store struct {
 // stamp holds the contents of the stamp file.
 type stamp struct {
 	mode     string // "standalone" or "cluster:<name>"
-	accepted string // the other mode's directory, if its streams were deliberately abandoned
+	accepted string // the other mode's directory, if the operator chose to start without its streams
 }
 
 // openStore locks the store for the configured mode, creating it if necessary, and
@@ -62,7 +62,8 @@ func openStore(e Config) (*store, error) {
 // release unlocks the store.
 func (s *store) release() { _ = s.lock.Close() }
 
-// check compares the stamp with the current mode. If the store is new, it writes the stamp.
+// check compares the mode recorded in the stamp file with the current mode. If the store is
+// new, check writes the stamp file.
 func (s *store) check(mode, other string, accept bool) error {
 	have, err := readStamp(s.dir)
 	if err != nil {
@@ -78,7 +79,7 @@ func (s *store) check(mode, other string, accept bool) error {
 	}
 	if left && have.accepted != filepath.Base(other) {
 		if !accept {
-			return fmt.Errorf("fabric: %s contains streams that are not served in the current mode (%s); start in the previous mode, copy the streams (nats stream backup, nats stream restore), or set nats.accept_fresh_store once to start without them", other, mode)
+			return fmt.Errorf("fabric: %s contains streams that cannot be used in the current mode (%s). Start in the previous mode and copy the streams with \"nats stream backup\" and \"nats stream restore\", or set nats.accept_fresh_store once to start without the streams", other, mode)
 		}
 		want.accepted = filepath.Base(other)
 	}
@@ -94,14 +95,14 @@ func (s *store) checkMode(have stamp, mode string) error {
 		return nil
 	}
 	if have.mode != "" {
-		return fmt.Errorf("fabric: NATS store %s was written in mode %q but the current mode is %q, so NATS would delete its streams as orphans; start in the previous mode, or use another data directory and copy the streams (nats stream backup, nats stream restore)", s.dir, have.mode, mode)
+		return fmt.Errorf("fabric: NATS store %s was written in mode %q, but the current mode is %q, so NATS would delete its streams. Start in the previous mode, or use another data directory and copy the streams with \"nats stream backup\" and \"nats stream restore\"", s.dir, have.mode, mode)
 	}
 	streams, err := hasStreams(s.dir)
 	if err != nil {
 		return err
 	}
 	if streams {
-		return fmt.Errorf("fabric: NATS store %s contains streams but no %s, so its mode is unknown and NATS may delete the streams; if they were written in mode %q, add the line mode=%s to that file", s.dir, stampFile, mode, mode)
+		return fmt.Errorf("fabric: NATS store %s contains streams, but its mode is unknown because the file %s is missing. NATS may delete streams that were written in another mode. If the streams were written in mode %q, create that file with the line mode=%s", s.dir, stampFile, mode, mode)
 	}
 	return nil
 }
@@ -141,7 +142,7 @@ func readStamp(dir string) (stamp, error) {
 		}
 	}
 	if s.mode == "" {
-		return stamp{}, fmt.Errorf("fabric: %s has no mode= line; add mode=standalone or mode=cluster:NAME, depending on how the store was written", filepath.Join(dir, stampFile))
+		return stamp{}, fmt.Errorf("fabric: %s does not contain a mode= line; add mode=standalone or mode=cluster:NAME, depending on how the store was written", filepath.Join(dir, stampFile))
 	}
 	return s, nil
 }

@@ -101,7 +101,7 @@ func TestStoreRefusesToHideTheOtherModesStreams(t *testing.T) {
 	dir := t.TempDir()
 	mustOpen(t, standalone(dir))
 	fakeStream(t, dir, dirStandalone)
-	mustRefuse(t, clustered(dir, "c"), dirStandalone, "not served in the current mode", "nats.accept_fresh_store")
+	mustRefuse(t, clustered(dir, "c"), dirStandalone, "cannot be used in the current mode", "nats.accept_fresh_store")
 	accepting := clustered(dir, "c")
 	accepting.AcceptFreshStore = true
 	mustOpen(t, accepting)

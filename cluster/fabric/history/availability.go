@@ -19,7 +19,7 @@ type Fault struct {
 
 func (s *Stream) key() string { return s.Name + " " + s.Class.Pattern }
 
-// Faults returns the streams that this node cannot use. isUp has the same meaning as in
+// Faults returns the streams that this node cannot use. The isUp function is used as in
 // States.
 //
 // Faults does not block, but it schedules a check of each stream whose state is uncertain.
@@ -41,7 +41,7 @@ func (s *Stream) fault(isUp func(server string) (up, known bool)) Fault {
 	state, age := s.Report(), s.age()
 	copies := state.Replicas.WithLiveness(isUp)
 	_, heard := isUp(copies.Leader)
-	external := len(copies.Replicas) > 1 && !heard // external servers send no heartbeats, so they must be polled
+	external := len(copies.Replicas) > 1 && !heard // external servers do not send heartbeats, so they must be polled
 	if state.Err == nil && (copies.IsWorse(state.Replicas, age) || external && age >= streams.BrokenCheck) {
 		s.ScheduleCheck()
 	}
@@ -55,7 +55,7 @@ func (s *Stream) fault(isUp func(server string) (up, known bool)) Fault {
 const evidenceAge = 3 * time.Second
 
 // Serves reports whether the stream with the given Fault.Key passed a recent check. It also
-// schedules another check, so a caller that polls every second gets current results.
+// schedules another check, so the result stays current if the caller polls every second.
 func (h *History) Serves(key string, isUp func(server string) (up, known bool)) bool {
 	if h == nil {
 		return false

@@ -3,8 +3,8 @@ package history
 import "time"
 
 // NATS keeps an entry in memory for every channel in a stream, so clients that may publish
-// to arbitrary channel names could exhaust that memory. Once a stream has Class.MaxChannels
-// channels, clients can therefore publish only to existing channels.
+// to arbitrary channel names could exhaust the server's memory. To prevent this, clients
+// can publish only to existing channels once a stream contains Class.MaxChannels channels.
 
 // MaxChannelLookups is the maximum number of publications per stream that can wait for a
 // channel lookup. Further publications fail with ErrPublishFull. If edge.max_message_bytes

@@ -14,11 +14,12 @@ import (
 
 // Limits for classes.
 const (
-	maxClasses = 256 // each class with history needs a stream and a goroutine
+	maxClasses = 256 // each class with history requires a stream and a goroutine
 )
 
 // A Class defines how publications are handled on the channels that match a pattern. The
-// first matching class applies. A channel that matches no class has no history.
+// first matching class applies. History is disabled for channels that do not match any
+// class.
 type Class struct {
 	// Pattern selects channels according to names.Match, and is required. The patterns of
 	// classes with history must not overlap, because NATS does not allow two streams to
@@ -28,8 +29,8 @@ type Class struct {
 	// it is set.
 	History bool
 	// Name sets the stream name to HW_<prefix>_<Name>. If Name is empty, it is derived from
-	// the pattern. For example, "chat.>" becomes chat_all. A class with an explicit name
-	// keeps its stream when its pattern changes.
+	// the pattern. For example, "chat.>" becomes "chat_all". A class with an explicit name
+	// continues to use the same stream when its pattern changes.
 	Name string
 	// MaxMessages is the number of publications retained per channel. It is required, and
 	// it determines how far a client can fall behind and still recover.
@@ -45,10 +46,11 @@ type Class struct {
 	// the limit, clients can publish only to channels that already have history. The
 	// channels are counted every 30s, and more often near the limit.
 	MaxChannels int
-	// Replicas is the number of servers that store the stream. If it is 0, the stream gets
-	// 3 replicas in a NATS cluster. If the cluster has too few servers for 10s, the stream
-	// is created with fewer replicas and gains more as servers join. An automatic count is
-	// reduced only after there have been fewer embedded servers than replicas for a minute.
+	// Replicas is the number of servers that store the stream. If it is 0, the number is
+	// chosen automatically and is normally 3 in a NATS cluster. If the cluster has too few
+	// servers for 10s, the stream is created with fewer replicas, and more are added as
+	// servers join. The automatic number is reduced only after there have been fewer
+	// embedded servers than replicas for a minute.
 	Replicas int
 	// Memory stores the stream in memory. This is faster, but the history is lost if all
 	// servers that store the stream stop.
@@ -62,7 +64,7 @@ type Classes []Class
 // the accepted range.
 func (cs Classes) Validate() error {
 	if len(cs) > maxClasses {
-		return fmt.Errorf("fabric: Classes has %d entries: at most %d are allowed", len(cs), maxClasses)
+		return fmt.Errorf("fabric: Classes contains %d entries, but at most %d are allowed", len(cs), maxClasses)
 	}
 	for i, c := range cs {
 		if err := c.validate(); err != nil {
@@ -109,7 +111,7 @@ func (c Class) validate() error {
 // checkConflict returns an error if two classes with history cannot coexist.
 func (c Class) checkConflict(other Class) error {
 	if names.Overlap(c.Pattern, other.Pattern) {
-		return fmt.Errorf("patterns %q and %q overlap, but NATS can store a subject in only one stream; use patterns that do not overlap", other.Pattern, c.Pattern)
+		return fmt.Errorf("patterns %q and %q overlap; each channel can be stored in only one history stream, so use patterns that do not overlap", other.Pattern, c.Pattern)
 	}
 	if c.streamToken() == other.streamToken() {
 		return fmt.Errorf("patterns %q and %q both produce the stream name %q; give one of them an explicit name", other.Pattern, c.Pattern, c.streamToken())
@@ -128,8 +130,8 @@ func (c Class) streamToken() string {
 // StreamName returns the name of the JetStream stream for a class with history.
 func (c Class) StreamName(prefix string) string { return streams.Prefix(prefix) + c.streamToken() }
 
-// applyTo returns the configuration have, updated with the class's settings. It preserves
-// the operator's other settings, such as compression and placement.
+// applyTo returns the given stream configuration, updated with the class's settings. It
+// preserves any other settings made by the operator, such as compression and placement.
 func (c Class) applyTo(have jetstream.StreamConfig, prefix string) jetstream.StreamConfig {
 	want := have
 	want.Subjects = []string{prefix + ".pub.*." + c.Pattern}
@@ -154,7 +156,7 @@ func (c Class) applyTo(have jetstream.StreamConfig, prefix string) jetstream.Str
 }
 
 // isUsable reports whether this package can read a stream whose current configuration is
-// given by the first argument. The stream's limits do not matter.
+// given by the first argument. The stream's retention limits are ignored.
 func isUsable(have, want jetstream.StreamConfig) bool {
 	return slices.Equal(have.Subjects, want.Subjects) && have.AllowDirect && have.RePublish != nil && !have.RePublish.HeadersOnly &&
 		have.RePublish.Source == want.RePublish.Source && have.RePublish.Destination == want.RePublish.Destination &&

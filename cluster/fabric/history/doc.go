@@ -4,7 +4,7 @@
 // # Terms
 //
 //   - A class defines how publications are handled on the channels that match a pattern.
-//     Each class with history has one stream.
+//     Each class with history uses one stream.
 //   - An epoch is one lifetime of a stream. It ends when the stream is deleted or loses its
 //     latest messages. Every position includes the epoch, which the client protocol calls
 //     the incarnation.
@@ -14,7 +14,7 @@
 //     subscription or to repair a gap.
 //   - A page is a part of a channel's history that a client has requested.
 //   - A sweep is a single pass over a stream that serves the fetches of many channels.
-//   - A proof is the evidence that a result has no gaps. Streams remove their oldest
+//   - A proof is the evidence that a result is free of gaps. Streams remove their oldest
 //     messages first, so the usual proof is that the message at the position still exists.
 //
 // # Goroutines

@@ -26,12 +26,12 @@ type FetchRequest struct {
 	// different epoch.
 	Epoch     string
 	Since     uint64
-	SinceTime string // expected timestamp of message Since; empty means any
-	Through   uint64 // the channel has no messages between Since and Through; 0 if unknown
-	Target    uint64 // the result must reach this sequence number; 0 means any
-	// Splice is a sequence number after which the caller already has all messages. If the
-	// complete result would be too large, the result may end at Splice. If Splice is 0, the
-	// result must be complete.
+	SinceTime string // expected timestamp of the message at Since; not checked if empty
+	Through   uint64 // the channel contains no messages between Since and Through; 0 if unknown
+	Target    uint64 // sequence number that the result must reach; not checked if 0
+	// Splice is a sequence number after which the caller has already received all messages.
+	// If the complete result would be too large, the result may end at Splice. If Splice is
+	// 0, the result must be complete.
 	Splice uint64
 	Done   func(FetchResult)
 
@@ -45,8 +45,8 @@ type FetchResult struct {
 	Pubs      []*clientv1.Publication // shared; must not be modified
 	LastTime  string                  // timestamp of the last element of Pubs
 	Recovered bool                    // Pubs has no gaps and extends to the end of the channel, or at least to Splice
-	Trimmed   bool                    // not recovered, but Pubs has everything that the stream retains
-	Rewound   bool                    // the message at Since has been replaced by a different one
+	Trimmed   bool                    // recovery failed, but Pubs contains everything that the stream retains
+	Rewound   bool                    // the stream now stores a different message at position Since
 	Short     bool                    // the result ends before Target
 	Err       *status.Error           // if set, the other fields are meaningless
 }
@@ -76,7 +76,7 @@ type fetch struct {
 	target    uint64
 	messages  []streams.Message // at most Config.RecoveryMessages plus one page
 	bytes     int               // total payload size of messages
-	unlimited bool              // the last page had no new message, so omit the byte limit
+	unlimited bool              // omit the byte limit, because the last page contained no new message
 	attempts  int
 }
 
@@ -97,7 +97,7 @@ func (r *Reader) startRound(f *fetch) {
 	r.rounds++
 	f.collectRound()
 	f.stream.withEpoch(f.queuedAt, func(epoch string, err *status.Error) {
-		r.Do(func() { // if readLoop has stopped, shutdown fails the requests
+		r.Do(func() { // if readLoop has stopped, Reader.shutdown fails the requests
 			if f.filterByEpoch(epoch, err) {
 				f.readFrom(f.round[0].Since)
 			}
@@ -216,7 +216,7 @@ func (f *fetch) anchorBytes() int {
 func (f *fetch) isAnchored() bool { return len(f.messages) > 0 && f.messages[0].Seq == f.from }
 
 // retryPage requests the current page again, making at most fetchTries attempts. A nil err
-// means that the last response ended before the target.
+// indicates that the last response ended before the target.
 func (f *fetch) retryPage(err *status.Error) {
 	f.attempts++
 	if f.attempts < fetchTries {
@@ -231,12 +231,12 @@ func (f *fetch) retryPage(err *status.Error) {
 }
 
 // handleOverflow is called when the round exceeds the recovery limits. Requests that are
-// too far behind are completed as not recovered. A request with a Splice is instead served
-// when the read reaches the splice point, provided that the messages up to that point fit
-// within the limits.
+// too far behind are completed and marked as not recovered. A request that specifies Splice
+// is instead completed when the read reaches that position, provided that the messages read
+// up to then fit within the limits.
 //
 // Reading then restarts at the median position of the remaining requests, so that a large
-// number of lagging clients costs only a few reads.
+// number of lagging clients requires only a few reads.
 func (f *fetch) handleOverflow() {
 	f.round = slices.DeleteFunc(f.round, func(q *FetchRequest) bool {
 		switch splices := q.Splice > 0 && f.isAnchored(); {
@@ -260,8 +260,8 @@ func (f *fetch) handleOverflow() {
 }
 
 // restartPosition returns the position at which to restart reading. It never skips a
-// request with a Splice, because the read for such a request must start at exactly the
-// requested position.
+// request that specifies Splice, because the read for such a request must start at exactly
+// the requested position.
 func (f *fetch) restartPosition() uint64 {
 	i := len(f.round) / 2
 	if first := slices.IndexFunc(f.round, func(q *FetchRequest) bool { return q.Splice > 0 }); first >= 0 {
@@ -279,8 +279,8 @@ func (f *fetch) publications() []*clientv1.Publication {
 	return pubs
 }
 
-// completeRound serves the requests that the read has covered, and queues the others for
-// the next round.
+// completeRound completes the requests that the messages read so far can satisfy, and
+// queues the other requests for the next round.
 func (f *fetch) completeRound(short bool) {
 	pubs := f.publications()
 	round := f.round
@@ -342,7 +342,8 @@ func (f *fetch) fail(err *status.Error) {
 	f.endRound()
 }
 
-// endRound frees the round's slot, and queues another round if requests are pending.
+// endRound releases the round's concurrency slot and queues another round if requests are
+// pending.
 func (f *fetch) endRound() {
 	f.reader.rounds--
 	f.messages = nil

@@ -13,13 +13,13 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// StoredPublication describes one publication in a stream. The zero value means that none
-// was found.
+// StoredPublication describes one publication in a stream. The zero value indicates that
+// the publication was not found.
 type StoredPublication struct {
 	Stream string // name of the JetStream stream
 	Seq    uint64
-	Time   time.Time // when it was stored
-	ID     string    // its Nats-Msg-Id, if any
+	Time   time.Time // when the publication was stored
+	ID     string    // value of the Nats-Msg-Id header, if any
 	Sender string    // ID of the publishing user; empty for a backend
 	Bytes  int
 }
@@ -27,8 +27,8 @@ type StoredPublication struct {
 // findPages is the maximum number of pages that a search by message ID reads.
 const findPages = 100
 
-// FindStored implements Fabric.FindPublication. subject is the channel's subject in the
-// stream s.
+// FindStored implements Fabric.FindPublication for the channel that is stored under the
+// given subject in s.
 func (h *History) FindStored(ctx context.Context, s *Stream, subject string, seq uint64, ids ...string) (StoredPublication, error) {
 	if !h.AcquireSlot() {
 		return StoredPublication{}, status.ErrFetchesFull
@@ -57,7 +57,7 @@ type findQuery struct {
 	stream  *Stream
 	subject string
 	seq     uint64          // sequence number to find, or next position of a search by ID
-	ids     []string        // if empty, search by seq
+	ids     []string        // message IDs to search for; if empty, the search is by sequence number
 	result  chan findResult // capacity 1; receives exactly one value
 	release func()
 

@@ -17,9 +17,9 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// History maintains the history streams and reads them over a dedicated NATS link. On a
-// node without history channels, the History is nil. The methods that are called on such a
-// node accept a nil receiver.
+// History maintains the history streams and reads them over a dedicated NATS link. If
+// history is disabled for all channels, the node's History is nil. The methods that such a
+// node calls accept a nil receiver.
 type History struct {
 	// Immutable after Open.
 	classes Classes
@@ -31,7 +31,7 @@ type History struct {
 	api     jetstream.JetStream
 
 	Pending        atomic.Int64   // number of pending reads
-	Refused, Pages atomic.Uint64  // reads rejected at the limit, and page requests accepted
+	Refused, Pages atomic.Uint64  // reads rejected by Config.PendingFetches, and page requests accepted
 	loops          sync.WaitGroup // readLoop, streamLoops
 }
 
@@ -55,7 +55,7 @@ type Node struct {
 	OnChange func(*Stream) // called when a stream's epoch changes; must not block
 }
 
-// New returns a History for cfg, or nil if no class has history.
+// New returns a History for cfg, or nil if history is disabled for all classes.
 func New(cfg Config, f Node) *History {
 	h := &History{classes: cfg.Classes, max: int64(cfg.PendingFetches), domain: cfg.JetStreamDomain}
 	h.streams = make([]*Stream, len(h.classes))
@@ -68,7 +68,7 @@ func New(cfg Config, f Node) *History {
 		return nil
 	}
 	h.Link = &bus.Link{Name: "history", Log: f.Log, Outage: f.Outage, InOrder: true, OnConnect: h.handleConnect}
-	h.Link.OnSlow = func(*nats.Subscription) {} // the incomplete response is detected and retried
+	h.Link.OnSlow = func(*nats.Subscription) {} // nothing to do, because the reader retries incomplete responses
 	h.Reader = newReader(cfg, h.Link)
 	retirer := NewRetirer(cfg, f.Log)
 	for _, s := range h.All() {
@@ -100,7 +100,8 @@ func (h *History) All() []*Stream {
 	return all
 }
 
-// Find returns the stream that stores a channel, or nil if the channel has no history.
+// Find returns the stream that stores a channel, or nil if history is disabled for the
+// channel.
 func (h *History) Find(channel string) *Stream {
 	if h == nil {
 		return nil
@@ -149,7 +150,7 @@ type StreamState struct {
 	Pattern  string
 	Stream   string // name of the JetStream stream
 	Epoch    string // empty until the first successful check
-	Messages uint64 // count at the last check, which is normally at most 30s old
+	Messages uint64 // message count at the last check, which is normally at most 30s old
 	Bytes    uint64
 	FirstSeq uint64
 	LastSeq  uint64
@@ -157,8 +158,8 @@ type StreamState struct {
 	Err      error // why the stream is unusable, or nil
 }
 
-// States returns the state of each history stream, in class order. isUp is used to detect
-// servers that have gone down since the last check.
+// States returns the state of each history stream, in class order. The isUp function is
+// used to detect servers that have gone down since the last check.
 func (h *History) States(isUp func(server string) (up, known bool)) (all []StreamState) {
 	if h == nil {
 		return nil

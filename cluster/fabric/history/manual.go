@@ -14,9 +14,9 @@ import (
 type Wire interface {
 	// Read performs a direct get.
 	Read(stream string, q streams.Query, answer func(streams.Response))
-	// StreamInfo requests the state of a stream. If renew is not empty and equals the
-	// stream's epoch, the stream has lost its latest messages, and the implementation must
-	// give it a new epoch.
+	// StreamInfo requests the state of a stream. If the renew parameter is not empty and
+	// equals the stream's epoch, the stream has lost its latest messages, and the
+	// implementation must assign it a new epoch.
 	StreamInfo(stream, renew string, answer func(StreamInfo, bool))
 }
 
@@ -26,7 +26,7 @@ type StreamInfo struct {
 	Created           time.Time
 	FirstSeq, LastSeq uint64
 	MaxAge            time.Duration
-	MaxMessages       int64 // per subject
+	MaxMessages       int64 // maximum number of messages retained per subject
 }
 
 // A Manual drives a History step by step for the simulator, without NATS, goroutines or a
@@ -44,7 +44,7 @@ type Manual struct {
 type manualChecker struct {
 	stream  *Stream
 	next    time.Time // time of the next check
-	due     time.Time // deadline of the current check, or zero if there is none
+	due     time.Time // deadline of the current check, or zero if no check is running
 	number  int       // number of the most recent check
 	waiters []waiter
 }
@@ -62,7 +62,7 @@ func NewManual(h *History, wire Wire) *Manual {
 	return m
 }
 
-// Connect simulates a connect or reconnect to NATS.
+// Connect simulates connecting or reconnecting to NATS.
 func (m *Manual) Connect() {
 	if m != nil {
 		m.history.handleConnect()
@@ -149,7 +149,7 @@ func (m *Manual) finishCheck(l *manualChecker, v CheckResult, err error) {
 	l.next = m.history.Reader.Now().Add(l.stream.finishCheck(asks, v, err))
 }
 
-// read replaces Reader.request.
+// read replaces Reader.request in simulations.
 func (m *Manual) read(g *get) error {
 	r := m.history.Reader
 	id := g.id

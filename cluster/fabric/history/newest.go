@@ -12,20 +12,20 @@ import (
 //
 // A stream can count a channel's messages from a given sequence number onward, but it
 // cannot find the sequence number for a given count. An interpolation search finds that
-// number in two or three probes if the channel has a steady rate. The alternative is to
-// read the channel from its start, which would cost up to Class.MaxMessages messages per
-// page.
+// number in two or three probes if the channel receives messages at a steady rate. The
+// alternative would be to read the channel from its start, which would transfer up to
+// Class.MaxMessages messages for each page.
 const newestProbes = 12
 
 // A span is the range of sequence numbers in which a page of the newest messages must
-// start. Starting at lo would yield more messages than the page needs, and starting at hi
-// would yield fewer.
+// start. Starting at the lower bound would yield more messages than the page requires, and
+// starting at the upper bound would yield fewer.
 type span struct {
 	lo, hi           uint64
 	countLo, countHi uint64
 	probes           int
 	want             uint64 // number of messages to read
-	beyond           uint64 // messages at or after query.before, excluded from the counts
+	beyond           uint64 // number of messages at or after query.before, which the counts exclude
 }
 
 // findNewest finds the sequence number at which a page of the newest messages starts.
@@ -33,7 +33,7 @@ func (p *page) findNewest() {
 	p.reader.Last(p.stream, p.query.subject, func(a End, err *status.Error) {
 		p.messages, p.later = nil, false
 		switch {
-		case err == status.ErrStopping: // possibly on another goroutine; pages.fail ends the read
+		case err == status.ErrStopping: // may run on another goroutine, so let pages.fail end the read
 		case err != nil:
 			p.complete(nil, err)
 		case a.Seq == 0:
@@ -50,9 +50,9 @@ func (p *page) findNewest() {
 	})
 }
 
-// countBeyond counts the messages at or after query.before. It also uses the first of them
-// to estimate the message size. Without the estimate, a page of large messages could read a
-// thousand messages and return only a few.
+// countBeyond counts the messages at or after query.before. It also uses the first of those
+// messages to estimate the message size. Without the estimate, a request for a page of
+// large messages could read a thousand messages and return only a few.
 func (p *page) countBeyond() {
 	request := streams.Query{Seq: p.query.before, NextFor: p.query.subject, Batch: 1}
 	p.reader.get(p.stream, request, func(a streams.Response) {
@@ -78,7 +78,7 @@ func (p *page) handleProbe(seq uint64, a streams.Response) {
 		p.retryStep(a.Err, func() { p.probe(seq) })
 		return
 	}
-	if len(a.Messages) == 0 { // the messages were just removed, or the replica lags
+	if len(a.Messages) == 0 { // the messages were just removed, or the replica is lagging
 		p.retryStep(status.ErrReadBroken, p.findNewest)
 		return
 	}
@@ -97,10 +97,10 @@ func (p *page) handleProbe(seq uint64, a streams.Response) {
 	p.probe(begin)
 }
 
-// narrow updates the span with the result of a probe at seq. The probe found count
-// messages, starting at the sequence number first. If ok is true, next is the position at
-// which to start reading. Otherwise next is the position to probe. A starting position is
-// accepted if it yields up to twice as many messages as needed.
+// narrow updates the span with the result of a probe at seq, given the first sequence
+// number and the number of messages that the probe found. It returns the position at which
+// to start reading and true, or the next position to probe and false. A starting position
+// is accepted if it yields up to twice as many messages as needed.
 func (s *span) narrow(seq, first, count, want uint64) (next uint64, ok bool) {
 	switch {
 	case count < want && seq > 1:

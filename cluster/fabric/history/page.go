@@ -9,9 +9,9 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// pageBytes limits the payload of one history page. It is half of the default outbox size,
-// because JSON encoding increases the size by a third. A larger publication is returned
-// alone on a separate page.
+// pageBytes limits the payload of one history page. It is half the default size of a
+// connection's send queue (outbox), because JSON encoding increases the size by a third. A
+// publication that exceeds the limit is returned alone on a separate page.
 const pageBytes = 128 << 10
 
 // AcquireSlot reserves one of the Config.PendingFetches slots. It returns false if none is
@@ -28,7 +28,8 @@ func (h *History) AcquireSlot() bool {
 // ReleaseSlot frees a slot reserved by AcquireSlot.
 func (h *History) ReleaseSlot() { h.Pending.Add(-1) }
 
-// Page implements Fabric.History. subject is the channel's subject in the stream s.
+// Page implements Fabric.History for the channel that is stored under the given subject in
+// s.
 func (h *History) Page(s *Stream, subject string, asked *clientv1.GetHistory, done func(*clientv1.History, error)) {
 	if !h.AcquireSlot() {
 		done(nil, status.ErrFetchesFull)
@@ -48,11 +49,11 @@ func (h *History) Page(s *Stream, subject string, asked *clientv1.GetHistory, do
 // A pageQuery identifies a page. It is used as a map key.
 type pageQuery struct {
 	subject, channel string
-	epoch            string // epoch of the since or before position
+	epoch            string // epoch of the position in the request's Since or Before field
 	since            uint64
-	after            bool // the since field is set
+	after            bool // the request specifies a Since position
 	newest           bool
-	before           uint64 // exclusive upper bound for a query of the newest messages; 0 means none
+	before           uint64 // exclusive upper bound when reading the newest messages; 0 if unbounded
 	limit            int
 }
 
@@ -69,8 +70,8 @@ func pageQueryOf(subject, channel string, q *clientv1.GetHistory) pageQuery {
 // rate limit and the concurrency limit (maxRounds). Fetches have priority, because
 // recovering a client is more urgent than browsing history.
 type pages struct {
-	waiting []*page             // not started yet; bounded by History.max
-	open    map[pageQuery]*page // waiting pages by query, so that equal requests share a read
+	waiting []*page             // reads that have not started yet; bounded by History.max
+	open    map[pageQuery]*page // waiting reads by query, so that identical requests share a read
 	reading map[*page]struct{}
 }
 
@@ -124,16 +125,16 @@ type page struct {
 	anchor    uint64 // expected sequence number of the first message, or 0
 	first     bool   // no response has been processed yet
 	cursor    uint64 // start of the next read, inclusive
-	unlimited bool   // the message at cursor fills a response, so omit the byte limit
+	unlimited bool   // omit the byte limit, because the message at the cursor fills a response
 	gap       bool
 	messages  []streams.Message
 	bytes     int // total payload size of messages
 	more      bool
 	attempts  int
 	span      span // search state for a page of the newest messages
-	// These fields are used if query.newest is set. The oldest field is the channel's
-	// oldest sequence number, or 0 if it has not been looked up. The later field is true if
-	// the channel has a message at or after query.before.
+	// The following fields are used if query.newest is set. p.oldest is the channel's
+	// oldest sequence number, or 0 if it has not been looked up. p.later is true if the
+	// channel contains a message at or after query.before.
 	oldest uint64
 	later  bool
 }
@@ -180,8 +181,8 @@ func (p *page) read() {
 }
 
 // handleResponse processes one read response. Every response after the first must start
-// with the last message of the previous one, which proves that nothing was removed in
-// between.
+// with the last message of the previous response. The overlap proves that no messages were
+// removed between the two reads.
 func (p *page) handleResponse(a streams.Response) {
 	messages := a.Messages
 	switch {
@@ -201,13 +202,13 @@ func (p *page) handleResponse(a streams.Response) {
 }
 
 // proveNoGap is called when there is no message at query.since. It determines whether any
-// later messages are missing. If the proof fails, the read is retried, because a lagging
-// replica briefly looks like a stream that has lost its latest messages.
+// later messages are missing. If it cannot rule out a gap, the read is retried, because a
+// lagging replica briefly looks like a stream that has lost its latest messages.
 func (p *page) proveNoGap(a streams.Response) {
 	count := len(a.Messages) + int(a.Pending)
 	p.reader.proveNoGap(p.stream, p.query.since, count, func(proven bool, err *status.Error) {
 		switch {
-		case err == status.ErrStopping: // possibly on another goroutine; pages.fail ends the read
+		case err == status.ErrStopping: // may run on another goroutine, so let pages.fail end the read
 		case err != nil:
 			p.retryStep(err, p.read)
 		case proven:
@@ -247,7 +248,7 @@ func (p *page) addMessages(messages []streams.Message, pending uint64) {
 		p.read()
 		return
 	}
-	if p.later { // the read ended before the bound, so this replica lags
+	if p.later { // the read ended before query.before, so this replica is lagging
 		p.retryStep(status.ErrReadBroken, p.findNewest)
 		return
 	}
@@ -273,8 +274,9 @@ func (p *page) appendMessage(m streams.Message) {
 	}
 }
 
-// retryStep retries step after a pause. After fetchTries attempts, it fails the page with
-// err. The error may be nil if the caller handles the last attempt itself.
+// retryStep calls the step function again after a pause. After fetchTries attempts, it
+// fails the page with err. The error may be nil if the caller handles the last attempt
+// itself.
 func (p *page) retryStep(err *status.Error, step func()) {
 	p.attempts++
 	if p.attempts < fetchTries {
@@ -289,7 +291,7 @@ func (p *page) retryStep(err *status.Error, step func()) {
 }
 
 // finish completes the page with the messages read so far. If the page is empty and the
-// query has no usable position, finish looks up the current end of the channel.
+// query does not include a usable position, finish looks up the current end of the channel.
 func (p *page) finish() {
 	switch n := len(p.messages); {
 	case n > 0:
@@ -307,7 +309,7 @@ func (p *page) finish() {
 // If a message has arrived in the meantime, the read starts again.
 func (p *page) handleEmpty(a End, err *status.Error) {
 	switch {
-	case err == status.ErrStopping: // possibly on another goroutine; pages.fail ends the read
+	case err == status.ErrStopping: // may run on another goroutine, so let pages.fail end the read
 	case err != nil:
 		p.complete(nil, err)
 	case a.Seq > 0:
@@ -340,7 +342,8 @@ func (p *page) isDone() bool {
 	return !reading
 }
 
-// complete frees the page's slot and calls the callbacks. Later calls do nothing.
+// complete releases the page's concurrency slot and runs the callbacks. Subsequent calls do
+// nothing.
 func (p *page) complete(h *clientv1.History, err *status.Error) {
 	if p.isDone() {
 		return

@@ -12,13 +12,13 @@ import (
 const maxClockSkew = 5 * time.Second
 
 // proveNoGap is used when there is no message at the given position. It determines whether
-// the stream still has all of the channel's later messages. count is the number of the
-// channel's messages after the position. done is called on readLoop.
+// the stream still contains all of the channel's later messages. The count parameter is the
+// number of messages in the channel after the position. The done callback is called on
+// readLoop.
 //
 // The proof requires all of the following:
 //
-//   - The oldest message in the stream is no later than the one directly after the
-//     position.
+//   - The sequence number of the stream's oldest message is at most position+1.
 //   - The channel has not reached its message limit.
 //   - No message after the position can have expired on any server, allowing for
 //     differences between the servers' clocks.
@@ -32,12 +32,13 @@ func (r *Reader) proveNoGap(s *Stream, position uint64, count int, done func(pro
 }
 
 // AllowAhead marks q as coming from a client that is ahead of this node, which happens when
-// the client got its position from another node. If q cannot be recovered from the stream,
-// it succeeds anyway with no publications. This is safe because the later publications have
-// not reached this node yet. If the node misses any of them, it reports the loss.
+// the client received its position from another node. If q cannot be recovered from the
+// stream, it succeeds anyway with an empty result. This is safe because the later
+// publications have not reached this node yet. If the node misses any of those
+// publications, it reports the loss.
 //
 // A position past the end of the stream is still not recovered, because such a position
-// means that the stream has lost messages.
+// indicates that the stream has lost messages.
 func (q *FetchRequest) AllowAhead() {
 	done := q.Done
 	q.Done = func(a FetchResult) {
@@ -71,7 +72,7 @@ func (r *Reader) evaluateProof(s *Stream, v CheckResult, err *status.Error, posi
 // maxClockSkew left before it expires. The message may belong to any channel.
 func isFarFromExpiry(a streams.Response, maxAge time.Duration, now time.Time) (bool, *status.Error) {
 	if a.Err == nil && len(a.Messages) == 0 {
-		a.Err = status.ErrReadBroken // the replica lags or the message was just removed, so retry
+		a.Err = status.ErrReadBroken // the replica is lagging or the message was just removed, so retry
 	}
 	if a.Err != nil {
 		return false, a.Err
@@ -80,10 +81,10 @@ func isFarFromExpiry(a streams.Response, maxAge time.Duration, now time.Time) (b
 	return err == nil && now.Sub(stored) < maxAge-maxClockSkew, nil
 }
 
-// Compare checks that the message at seq still has the given timestamp. The same result is
-// false if a different message now has that sequence number, and true if the message is
-// unchanged or has been removed. Compare must be called on readLoop, where it also calls
-// done.
+// Compare checks that the message at seq still has the given timestamp. The done callback
+// receives true if the message is unchanged or has been removed, and false if a different
+// message is now stored at that sequence number. Compare must be called on readLoop, and
+// the callback also runs there.
 func (r *Reader) Compare(s *Stream, subject string, seq uint64, time string, done func(same bool, err *status.Error)) {
 	r.get(s, streams.Query{Seq: seq, NextFor: subject, Batch: 1}, func(a streams.Response) {
 		other := len(a.Messages) > 0 && a.Messages[0].Seq == seq && a.Messages[0].Time != time

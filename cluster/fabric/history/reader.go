@@ -33,7 +33,7 @@ type Reader struct {
 	link    *bus.Link
 	prefix  string         // subject prefix of the JetStream API
 	inbox   string         // subject prefix for responses, with a trailing dot; set by open
-	replies chan *nats.Msg // never closed; if it overflows, the read is retried
+	replies chan *nats.Msg // never closed; if the buffer overflows, the affected read is retried
 	kick    chan struct{}  // wakes readLoop; capacity 1, never closed
 	limiter *rate.Limiter  // limits the rate of direct gets
 	Now     func() time.Time
@@ -45,8 +45,8 @@ type Reader struct {
 	// Owned by readLoop.
 	next           uint64
 	inFlight       map[uint64]*get
-	started        []*get // sent requests, oldest first; may include completed ones
-	queue          []*get // waiting for the rate limiter
+	started        []*get // requests that have been sent, oldest first; some may have completed
+	queue          []*get // requests waiting for the rate limiter
 	timers         timers
 	rounds         int // fetch rounds and page reads in progress
 	waiting        []*fetch
@@ -57,7 +57,7 @@ type Reader struct {
 	pages          pages
 
 	mu    sync.Mutex
-	tasks []func() // functions to run on readLoop; a few per channel or Fetch
+	tasks []func() // functions to run on readLoop; at most a few per channel or Fetch call
 	ended bool
 }
 
@@ -84,7 +84,7 @@ func newReader(cfg Config, l *bus.Link) *Reader {
 		Now:            now,
 		replies:        make(chan *nats.Msg, replyBacklog),
 		kick:           make(chan struct{}, 1),
-		limiter:        rate.NewLimiter(rate.Limit(cfg.FetchRate), max(1, cfg.FetchRate/10)), // allow bursts of a tenth of a second
+		limiter:        rate.NewLimiter(rate.Limit(cfg.FetchRate), max(1, cfg.FetchRate/10)), // allow a burst of 100ms worth of requests
 		limit:          readLimit{cfg.RecoveryMessages, cfg.RecoveryBytes},
 		SweepThreshold: defaultSweepThreshold,
 		inFlight:       make(map[uint64]*get),
@@ -96,7 +96,7 @@ func newReader(cfg Config, l *bus.Link) *Reader {
 	return r
 }
 
-// open subscribes to the responses.
+// open subscribes to the responses to direct get requests.
 func (r *Reader) open() error {
 	inbox := r.link.Connection.NewInbox()
 	r.inbox = inbox + "."
@@ -217,7 +217,7 @@ func (r *Reader) parseHeaders(h nats.Header) (*clientv1.Sender, map[string]strin
 	return bus.ReadHeaders(h, r.link.Log)
 }
 
-// get queues a direct get. done is called on readLoop.
+// get queues a direct get request. The done callback is called on readLoop.
 func (r *Reader) get(s *Stream, request streams.Query, done func(streams.Response)) {
 	r.getWithParser(s, request, r.parseHeaders, done)
 }
@@ -300,7 +300,7 @@ func (r *Reader) expire(now time.Time) {
 	}
 }
 
-// failAll fails all sent and queued requests. Their callbacks may queue new ones.
+// failAll fails all sent and queued requests. Their callbacks may queue new requests.
 func (r *Reader) failAll(why *status.Error) {
 	all := append(r.started, r.queue...)
 	r.started, r.queue = nil, nil
@@ -310,7 +310,7 @@ func (r *Reader) failAll(why *status.Error) {
 }
 
 // handleConnect fails the requests in progress, because a request that was sent before a
-// reconnect never gets a response.
+// reconnect never receives a response.
 func (r *Reader) handleConnect() {
 	r.Do(func() { r.failAll(status.ErrDown) })
 }

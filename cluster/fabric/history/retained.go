@@ -11,14 +11,15 @@ import (
 // Retained summarizes the publications that a stream retains for one channel.
 type Retained struct {
 	Stream    string    // name of the JetStream stream
-	Messages  uint64    // if 0, the remaining fields are zero
+	Messages  uint64    // number of publications; if 0, the remaining fields are zero
 	FirstSeq  uint64    // sequence number of the oldest publication
 	LastSeq   uint64    // sequence number of the newest publication
 	FirstTime time.Time // when the oldest publication was stored
 	LastTime  time.Time // when the newest publication was stored
 }
 
-// Retained implements Fabric.Retained. subject is the channel's subject in the stream s.
+// Retained implements Fabric.Retained for the channel that is stored under the given
+// subject in s.
 func (h *History) Retained(ctx context.Context, s *Stream, subject string) (Retained, error) {
 	if !h.AcquireSlot() {
 		return Retained{}, status.ErrFetchesFull

@@ -38,7 +38,7 @@ func NewRetirer(cfg Config, log *conditions.Log) *Retirer {
 func (r *Retirer) Loop(ctx context.Context, connection *nats.Conn) {
 	api, err := streams.NewJetStream(connection, r.domain)
 	if err != nil {
-		r.log.Error("cannot check for history streams of removed channel rules", "err", err)
+		r.log.Error("cannot check for history streams that belong to removed channel rules", "err", err)
 		return
 	}
 	ticker := time.NewTicker(streams.CheckEvery)
@@ -56,8 +56,8 @@ func (r *Retirer) Loop(ctx context.Context, connection *nats.Conn) {
 }
 
 // retire removes the subjects from streams whose class no longer exists. Otherwise those
-// streams would keep acknowledging publications that reach no subscriber. They would also
-// prevent other streams from using the subjects.
+// streams would continue to acknowledge publications that are never delivered. They would
+// also prevent other streams from using the subjects.
 //
 // The stored messages remain until an operator deletes the stream. If the class is
 // restored, the stream is reused with a new epoch, because it has missed publications in
@@ -94,7 +94,7 @@ func (r *Retirer) retireOne(ctx context.Context, api jetstream.JetStream, name s
 	if _, err := api.UpdateStream(ctx, withNewEpoch(config)); err != nil {
 		return fmt.Errorf("stream %s: %w", name, err)
 	}
-	r.log.Warn("history stream retired because no channel rule uses it; it can be deleted", "stream", name)
+	r.log.Warn("history stream retired because it is no longer used by any channel rule; the stream can be deleted", "stream", name)
 	return nil
 }
 

@@ -41,19 +41,19 @@ type Stream struct {
 	keeper streams.Keeper
 
 	mu           sync.Mutex
-	verified     bool   // epoch has been confirmed since the last invalidation
+	verified     bool   // the epoch has been confirmed since invalidate was last called
 	epoch        string // empty until the first successful check
 	created      time.Time
-	info         jetstream.StreamState // as of the last successful check
+	info         jetstream.StreamState // stream state as of the last successful check
 	checkedAt    time.Time             // time of the last successful check
 	scheduledAt  time.Time             // when ScheduleCheck last triggered a check
-	replicas     streams.ReplicaSet    // as of the last successful check
+	replicas     streams.ReplicaSet    // the stream's replicas as of the last successful check
 	maxMessages  int64                 // message limit per channel, as of the last successful check
 	problem      error                 // error from the last check, or nil
-	failingSince time.Time             // when checks started failing, excluding time without NATS
+	failingSince time.Time             // when checks started failing, excluding any NATS outage
 	waiters      []waiter
 	lookups      int       // client publications waiting for a channel lookup
-	uncounted    uint64    // client publications that the info field may not include yet
+	uncounted    uint64    // number of client publications that s.info may not include yet
 	recountedAt  time.Time // when recountIfFilling last triggered a check
 	rewound      bool      // sequence numbers were reused, so the epoch must change
 	closed       bool
@@ -66,7 +66,7 @@ type CheckResult struct {
 	State       jetstream.StreamState
 	replicas    streams.ReplicaSet
 	maxAge      time.Duration
-	maxMessages int64 // per channel
+	maxMessages int64 // maximum number of messages retained per channel
 }
 
 func newStream(class Class, prefix string, log *conditions.Log) *Stream {
@@ -80,16 +80,16 @@ func newStream(class Class, prefix string, log *conditions.Log) *Stream {
 }
 
 const (
-	// electionTime is how long a stream may need to elect a new leader. NATS starts the
-	// election 4 to 9s after the last message from the old leader. During this time,
-	// waiters stay queued even if checks fail. If the stream has been failing for longer,
-	// waiters fail after a single check.
+	// electionTime is how long a stream may take to elect a new leader. NATS starts the
+	// election 4s to 9s after the last message from the old leader. During this time,
+	// callbacks that are waiting for a check stay queued even if checks fail. If the stream
+	// has been failing for longer, they receive an error after a single failed check.
 	electionTime = 10 * time.Second
 	// waiterTimeout is how long a callback may wait for a stream check. It is less than the
 	// clients' 10s timeout, to leave time for the read that follows.
 	waiterTimeout = 8 * time.Second
-	// maxCheckBackoff is the longest pause between failed checks. It is short because it
-	// delays the waiters.
+	// maxCheckBackoff is the longest pause between failed checks. It is short because the
+	// pause delays the callbacks that are waiting for a check.
 	maxCheckBackoff = time.Second
 )
 
@@ -127,14 +127,14 @@ func (s *Stream) afterCheckSince(since time.Time, fn func(CheckResult, *status.E
 	s.waiters = append(s.waiters, waiter{since, fn})
 	failing := s.problem != nil
 	s.mu.Unlock()
-	if !failing { // after a failure, streamLoop retries on its own schedule
+	if !failing { // while the stream is failing, streamLoop retries without being woken
 		s.wake()
 	}
 }
 
 // withEpoch calls fn with the stream's epoch. It does so immediately if the epoch is
-// verified, and otherwise after the next check. The since parameter has the same meaning as
-// in afterCheckSince.
+// verified, and otherwise after the next check. For the since parameter, see
+// afterCheckSince.
 func (s *Stream) withEpoch(since time.Time, fn func(epoch string, err *status.Error)) {
 	s.mu.Lock()
 	epoch, known := s.epoch, s.verified && !s.closed
@@ -215,10 +215,10 @@ func (s *Stream) isBehind(upTo uint64) bool {
 	return upTo < s.info.LastSeq && s.now().Sub(s.checkedAt) > maxReplicaLag
 }
 
-// MarkRewound records that the stream has reused a sequence number, which means that it
-// lost its latest messages, for example in a power failure. The next check starts a new
-// epoch, unless the epoch has already changed. Positions in the old epoch are then
-// rejected.
+// MarkRewound records that the stream has reused a sequence number. Reuse indicates that
+// the stream lost its latest messages, for example in a power failure. The next check
+// starts a new epoch, unless the epoch has already changed. Positions in the old epoch are
+// then rejected.
 func (s *Stream) MarkRewound() {
 	s.mu.Lock()
 	s.rewound, s.verified = true, false
@@ -268,7 +268,7 @@ func (s *Stream) runCheck(ctx context.Context) time.Duration {
 	}
 }
 
-// expireWaiters fails the waiters that have timed out and returns the others.
+// expireWaiters fails the waiters that have timed out and returns the remaining waiters.
 func (s *Stream) expireWaiters(asks []waiter) []waiter {
 	now := s.now()
 	return slices.DeleteFunc(asks, func(a waiter) bool {
@@ -301,7 +301,7 @@ func (s *Stream) takeWaiters() []waiter {
 // finishCheck records the result of a check and notifies the waiters. It returns the time
 // until the next check.
 func (s *Stream) finishCheck(asks []waiter, view CheckResult, err error) time.Duration {
-	var why *status.Error // clients get a generic error, since they cannot act on details
+	var why *status.Error // clients receive a generic error, because they cannot act on the details
 	if err == nil {
 		s.recordSuccess(view)
 	} else {
@@ -341,13 +341,13 @@ func (s *Stream) recordSuccess(v CheckResult) {
 }
 
 // recordFailure records a failed check. It requeues the waiters that can wait for the next
-// check, and returns the others.
+// check and returns the remaining waiters.
 func (s *Stream) recordFailure(err error, asks []waiter) (ended []waiter) {
 	linked := !errors.Is(err, streams.ErrNotConnected)
 	s.mu.Lock()
 	now := s.now()
 	if s.problem == nil || errors.Is(s.problem, streams.ErrNotConnected) {
-		s.failingSince = now // NATS may have just come back and may need an election
+		s.failingSince = now // NATS may have just recovered and may still have to elect a leader
 	}
 	s.problem, s.verified = err, false
 	for _, a := range asks {

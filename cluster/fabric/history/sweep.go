@@ -23,13 +23,13 @@ const (
 	maxSweepBytes         = 32 << 20 // above this total, channels are read individually
 )
 
-// A sweep serves the fetches of many channels by reading their stream once, starting at the
-// oldest requested position. It is meant for the clients of a failed node, because it is
-// possible that no other node tracks their channels.
+// A sweep completes the fetches of many channels by reading their stream once, starting at
+// the oldest requested position. It is intended for the clients of a failed node, whose
+// channels may not be tracked by any other node.
 //
-// If the sweep cannot prove that a channel is complete, that channel is read individually.
-// If the sweep fails, all of its channels are read individually. A sweep is owned by
-// readLoop.
+// If the sweep cannot prove that it has read all messages of a channel, that channel is
+// read individually. If the sweep fails, all of its channels are read individually. A sweep
+// is owned by readLoop.
 type sweep struct {
 	reader *Reader
 	stream *Stream
@@ -43,7 +43,7 @@ type sweep struct {
 }
 
 // maybeStartSweep starts a sweep if enough waiting fetches use the same stream as the first
-// one.
+// fetch in the queue.
 func (r *Reader) maybeStartSweep() {
 	if r.sweep != nil || len(r.waiting) < r.SweepThreshold {
 		return
@@ -68,7 +68,7 @@ func (r *Reader) maybeStartSweep() {
 	w := &sweep{reader: r, stream: s}
 	r.sweep = w
 	s.withEpoch(members[0].queuedAt, func(epoch string, err *status.Error) {
-		r.Do(func() { w.startInEpoch(members, epoch, err) }) // if readLoop has stopped, shutdown fails the requests
+		r.Do(func() { w.startInEpoch(members, epoch, err) }) // if readLoop has stopped, Reader.shutdown fails the requests
 	})
 }
 
@@ -113,7 +113,7 @@ func (w *sweep) handleResponse(a streams.Response) {
 	page := a.Messages
 	if a.Err == nil && w.started {
 		if len(page) == 0 || page[0].Seq != w.cursor {
-			a.Err = status.ErrReadBroken // the replica lags, or the message was removed
+			a.Err = status.ErrReadBroken // the replica is lagging, or the message was removed
 		} else {
 			page = page[1:]
 		}
@@ -177,7 +177,8 @@ func (w *sweep) readIndividually() {
 	}
 }
 
-// finish serves the channels that are complete, and reads the others individually.
+// finish completes the fetches for the channels that were read in full, and reads the other
+// channels individually.
 func (w *sweep) finish() {
 	members := w.members
 	w.end()

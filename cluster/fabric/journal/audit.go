@@ -19,11 +19,11 @@ type SegmentReport struct {
 	State     string            // open, fenced or sealed
 	Opened    uint64            // connections opened, according to the last batch
 	Closed    uint64            // connections closed, according to the last batch
-	Forgotten uint64            // connections whose open record had already expired when the node failed
+	Forgotten uint64            // connections whose opening was no longer in the journal when the node failed
 	Causes    map[string]uint64 // number of retained close records, by cause
 	First     time.Time         // time of the oldest retained batch
 	Last      time.Time         // time of the newest batch
-	Trimmed   bool              // the stream's limits have removed the oldest batches
+	Trimmed   bool              // the oldest batches were removed by the stream's retention limits
 	Faults    []string          // inconsistencies found; at most maxFaults
 }
 
@@ -67,7 +67,8 @@ func (j *Journal) Audit(ctx context.Context) ([]*SegmentReport, error) {
 // errTooManyScans is shared and must not be modified.
 var errTooManyScans = status.Unavailable("too many journal scans are running on this node; try again later or use another node")
 
-// scanAll calls fn for every batch in the stream. At most maxScans scans can run at a time.
+// scanAll calls fn for every batch in the stream. At most maxScans scans can run
+// concurrently.
 func (j *Journal) scanAll(ctx context.Context, fn func(*storedBatch) error) error {
 	return j.scanLimited(ctx, streams.Query{Seq: 1}, fn)
 }
@@ -117,10 +118,10 @@ func newAuditor(c Segment, first *clusterv1.JournalBatch) *auditor {
 
 func (b *auditor) addBatch(m *clusterv1.JournalBatch) {
 	if m.GetNumber() != b.next {
-		b.addFault("batch %d follows batch %d", m.GetNumber(), b.next-1)
+		b.addFault("batch %d is out of order; the previous batch was %d", m.GetNumber(), b.next-1)
 	}
 	if b.State == stateName(clusterv1.JournalState_JOURNAL_STATE_SEALED) {
-		b.addFault("batch %d follows the seal", m.GetNumber())
+		b.addFault("batch %d was written after the segment was sealed", m.GetNumber())
 	}
 	b.next = m.GetNumber() + 1
 	for _, r := range m.GetRecords() {
@@ -165,13 +166,13 @@ func (b *auditor) markClosed(conn uint64) (before bool) {
 // finish verifies the totals.
 func (b *auditor) finish() {
 	if b.Closed+b.Forgotten > b.Opened {
-		b.addFault("only %d connections were opened, but %d were closed and %d forgotten", b.Opened, b.Closed, b.Forgotten)
+		b.addFault("only %d connections were opened, but %d were closed and another %d expired from the journal", b.Opened, b.Closed, b.Forgotten)
 	}
 	if b.State == stateName(clusterv1.JournalState_JOURNAL_STATE_SEALED) && b.Closed+b.Forgotten != b.Opened {
-		b.addFault("sealed with %d connections still open", b.Open())
+		b.addFault("the segment was sealed while %d connections were still open", b.Open())
 	}
 	if b.Forgotten > 0 && !b.Trimmed {
-		b.addFault("%d connections are counted as forgotten although the stream has all batches", b.Forgotten)
+		b.addFault("%d connections are reported as expired from the journal, although no batches have been removed", b.Forgotten)
 	}
 }
 
@@ -191,25 +192,26 @@ func stateName(s clusterv1.JournalState) string {
 	return "open"
 }
 
-// SessionRecord is one journal record of a session, together with its segment and its writer.
+// SessionRecord is one journal record of a session, together with its segment and the node
+// that wrote it.
 type SessionRecord struct {
 	Segment
-	Writer string // differs from Node if another node recorded the connection as lost
+	Writer string // node that wrote the record; differs from Node if another node recorded a loss
 	Record *clusterv1.JournalRecord
-	Break  cause.Break // why the TCP connection failed; close records only
+	Break  cause.Break // why the TCP connection failed; set only in close records
 	// Corrected is true if this close record replaces a node_lost record. This happens when
-	// other nodes presume that the connection is lost, and the node that handled it later
+	// other nodes presume that the connection is lost, and the connection's own node later
 	// reports the real cause.
 	Corrected bool
 }
 
 // maxSessionRecords is the maximum number of records returned for one session. If there are
-// more, the newest are returned.
+// more records, only the newest are returned.
 const maxSessionRecords = 1000
 
-// SessionHistory returns the journal records of a session in chronological order. The more
-// result is true if older records were omitted. Like Audit, it blocks, and it returns the
-// same errors.
+// SessionHistory returns the journal records of a session in chronological order. The
+// boolean result reports whether older records were omitted. SessionHistory blocks like
+// Audit and returns the same errors.
 func (j *Journal) SessionHistory(ctx context.Context, tenant, session string) (found []SessionRecord, more bool, err error) {
 	breaks := make(map[connKey]cause.Break) // only for this session's connections
 	amended := make(map[connKey]*clusterv1.JournalRecord)

@@ -11,8 +11,8 @@ import (
 // The information is dropped and counted in Stats.Unexplained in these cases:
 //
 //   - The connection belongs to an earlier segment.
-//   - Its open record is still queued.
-//   - Config.Queue is exceeded.
+//   - The record of the connection's opening has not been written yet.
+//   - The queue already contains Config.Queue TCP failures.
 func (j *Journal) RecordBreak(t *Ticket, how cause.Break) {
 	j.mu.Lock()
 	ok := t.segment != nil && t.segment == j.current && len(j.breaks) < j.cfg.Queue

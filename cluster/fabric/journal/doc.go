@@ -23,9 +23,9 @@
 //
 // Journal.Close waits for these goroutines:
 //
-//   - writeLoop appends one batch at a time and calls the callbacks of its open records. It
+//   - writeLoop appends one batch at a time and runs the callbacks of the records in it. It
 //     owns the write position of each segment.
-//   - timeoutLoop calls the callbacks of open records that have waited for Config.Wait.
+//   - timeoutLoop runs the callbacks of open records not written within Config.Wait.
 //   - checkLoop checks the stream. On the leader node, it also creates and updates the
 //     stream.
 //

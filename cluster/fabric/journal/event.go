@@ -25,16 +25,16 @@ type SessionEvent struct {
 	TimeMs int64  `json:"time_ms"`
 	// AppClaims holds the token claims selected by auth.app_claims.
 	AppClaims json.RawMessage `json:"app_claims,omitempty"`
-	// These fields are set for opened and moved events.
+	// These fields are set for "opened" and "moved" events.
 	Resumed bool   `json:"resumed,omitempty"`
 	From    string `json:"from,omitempty"`
 	Remote  string `json:"remote,omitempty"`
 	Client  string `json:"client,omitempty"`
 	Version string `json:"version,omitempty"`
-	// Restored is true in an opened event if the connection was reported as node_lost but
+	// Restored is true in an "opened" event if the connection was reported as node_lost but
 	// actually stayed open.
 	Restored bool `json:"restored,omitempty"`
-	// These fields are set for closed events.
+	// These fields are set for "closed" events.
 	Cause   string `json:"cause,omitempty"`
 	Code    uint32 `json:"code,omitempty"`
 	EndedBy string `json:"ended_by,omitempty"`
@@ -55,7 +55,7 @@ func (j *Journal) sendEvents(b *clusterv1.JournalBatch) {
 	}
 }
 
-// sendEvent sends the event for one record, and reports whether it was queued.
+// sendEvent sends the event for one record and reports whether the event was queued.
 func (j *Journal) sendEvent(b *clusterv1.JournalBatch, r *clusterv1.JournalRecord) bool {
 	e := eventOf(b, r)
 	data, err := json.Marshal(e)

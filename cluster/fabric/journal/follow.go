@@ -15,7 +15,7 @@ import (
 type Extent struct {
 	// Stream identifies this instance of the stream. It changes if the stream is recreated.
 	Stream string
-	// First and Last are the sequence numbers of the oldest and newest batch. First is
+	// First and Last are the sequence numbers of the oldest and newest batches. First is
 	// greater than Last if the stream is empty.
 	First, Last uint64
 }
@@ -39,9 +39,9 @@ func createdText(info *jetstream.StreamInfo) string {
 	return info.Created.UTC().Format("2006-01-02T15:04:05.000000000Z")
 }
 
-// Follow calls fn for every batch of every node in stream order, starting at the given
+// Follow calls fn for every batch from every node in stream order, starting at the given
 // sequence number. It returns when it reaches the end of the stream or when fn returns an
-// error. It may miss the newest batches, but a later call finds them.
+// error. Follow may miss the newest batches, but a later call will read them.
 func (j *Journal) Follow(ctx context.Context, from uint64, fn func(seq uint64, b *clusterv1.JournalBatch) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

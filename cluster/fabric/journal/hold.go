@@ -8,14 +8,14 @@ import (
 type holdKey struct{ tenant, channel string }
 
 // holds tracks the channels that this node subscribes to on behalf of its clients. Each
-// such subscription is called a hold. All holds end when the segment is sealed, so no
-// per-channel records are needed when a node fails. If a change is reverted before it is
-// written, it is never recorded. The fields are guarded by Journal.mu.
+// such subscription is called a hold. Sealing a segment implicitly ends all of its holds,
+// so per-channel records are unnecessary when a node fails. If a change is reverted before
+// it is written, it is never recorded. The fields are guarded by Journal.mu.
 type holds struct {
 	current map[holdKey]bool     // channels currently subscribed
 	written map[holdKey]bool     // channels recorded as subscribed in the current segment
-	due     map[holdKey]struct{} // channels for which the two maps above may differ
-	since   uint64               // the records of all written holds are at or after this stream sequence number
+	due     map[holdKey]struct{} // channels whose recorded state may be out of date
+	since   uint64               // lower bound on the stream sequence numbers of the subscription records
 }
 
 // RecordSubscription records that this node has subscribed to or unsubscribed from a
@@ -60,7 +60,7 @@ func (h *holds) rewriteAll() {
 	}
 }
 
-// takeDue returns at most the given number of pending changes, and marks them as written.
+// takeDue returns at most the given number of pending changes and marks them as written.
 func (h *holds) takeDue(most int) (all []*clusterv1.JournalHold) {
 	for key := range h.due {
 		if len(all) == most {
@@ -94,9 +94,9 @@ func (h *holds) undo(all []*clusterv1.JournalHold) {
 	}
 }
 
-// refreshHolds writes the current subscriptions again to keep their records from expiring.
-// It does so only if the stream has started to remove old batches and the records are in
-// its older half.
+// refreshHolds rewrites the records of the current subscriptions to prevent them from
+// expiring. It does so only if the stream has started to remove old batches and the records
+// are in the older half of the stream.
 func (j *Journal) refreshHolds(first, last uint64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -32,15 +32,17 @@ const (
 
 // Config configures a Journal. Use DefaultConfig as a starting point.
 type Config struct {
-	// Require rejects a connection if its open record cannot be written within Wait. By
-	// default the connection is accepted and the record is written later.
+	// Require causes a connection to be rejected if its opening cannot be recorded within
+	// the time set by Wait. By default, the connection is accepted, and the record is
+	// written later.
 	Require bool
-	// Wait is how long a new connection waits for its open record to be written. The
-	// default is 1s. With a shorter wait, a slow stream delays clients less. With a longer
-	// wait, fewer connections go unrecorded if a node fails while NATS is slow.
+	// Wait is how long a new connection waits for its opening to be recorded. The default
+	// is 1s. A shorter wait reduces the delay for clients when the stream is slow. A longer
+	// wait reduces the number of connections that go unrecorded if a node fails while NATS
+	// is slow.
 	//
-	// Unless Require is set, new connections skip the wait once a wait has timed out or the
-	// stream has lost its leader. Waiting resumes when the stream accepts records again.
+	// Unless Require is set, new connections stop waiting after the first timeout or after
+	// the stream loses its leader. Waiting resumes when the stream accepts records again.
 	Wait time.Duration
 	// MaxAge and MaxBytes limit the stream's retention. The oldest records are removed
 	// first. The defaults are 7 days and 256 MiB. To seal a failed node's segment, the
@@ -50,10 +52,10 @@ type Config struct {
 	MaxBytes int64
 	// Replicas is the number of servers that store the stream. See history.Class.Replicas.
 	Replicas int
-	// Queue is the maximum number of open records waiting to be written. The default is
-	// 65536, which takes about 30 MB. When the queue is full, new connections are rejected
-	// if Require is set. Otherwise they are accepted but not recorded. Both cases are
-	// counted in Stats.Unrecorded.
+	// Queue is the maximum number of new connections whose records are waiting to be
+	// written. The default is 65536, which uses about 30 MB of memory. When the queue is
+	// full, new connections are rejected if Require is set. Otherwise they are accepted but
+	// not recorded. Both cases are counted in Stats.Unrecorded.
 	Queue int
 	// Events enables sending a SessionEvent to backends for each record. The default is
 	// true.
@@ -62,8 +64,9 @@ type Config struct {
 	// default is 5000. Excess events are dropped and counted in Stats.EventsDropped.
 	EventRate int
 	// OnFenced, if set, is called when another node considers this node dead and has fenced
-	// one of its incarnations. Nothing more can be written under that incarnation. OnFenced
-	// is called once per incarnation, on a journal goroutine, and must not block.
+	// (locked) the segment of one of its incarnations. This node can no longer write to
+	// that segment. OnFenced is called once per incarnation, on a journal goroutine, and
+	// must not block.
 	OnFenced func(incarnation uint64)
 }
 
@@ -128,7 +131,7 @@ type Journal struct {
 	// it stops.
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
-	writing context.Context // canceled when Close runs out of time
+	writing context.Context // canceled when the context passed to Close expires
 	abandon context.CancelCauseFunc
 	loops   sync.WaitGroup // timeoutLoop, checkLoop
 	writes  sync.WaitGroup // writeLoop
@@ -140,13 +143,13 @@ type Journal struct {
 	holds       holds                      // channels that the node subscribes to
 	breaks      []*clusterv1.JournalBreak  // unwritten TCP failure records for the current segment
 	corrections []*clusterv1.JournalRecord // unwritten corrections for earlier segments
-	opens       int                        // number of unwritten open records
+	opens       int                        // number of new connections whose records have not been written yet
 	inFlight    int                        // number of records in the batch being written
-	waiting     []waiter                   // connections that may be waiting, oldest first
-	skipWait    bool                       // the stream is failing, so connections do not wait; never set with Require
+	waiting     []waiter                   // connections that may still be waiting for their records, oldest first
+	skipWait    bool                       // set while the stream is failing, unless Config.Require is set
 	problem     error                      // why the stream is unusable, or nil
 	leaderless  streams.Leaderless         // when the stream lost its leader
-	replicas    streams.ReplicaSet         // as of the last successful check
+	replicas    streams.ReplicaSet         // the stream's replicas as of the last successful check
 	checkedAt   time.Time                  // time of the last successful check
 }
 
@@ -158,25 +161,25 @@ type segmentState struct {
 	// Owned by writeLoop.
 	seq            uint64 // stream sequence number of the last batch
 	number         uint64 // number of that batch within the segment
-	opened, closed uint64 // record totals up to that batch
-	missing        uint64 // number of written batches that the stream no longer has
+	opened, closed uint64 // connections opened and closed, up to and including that batch
+	missing        uint64 // number of written batches that are missing from the stream
 
-	sealed bool // fenced by another node; guarded by Journal.mu
+	sealed bool // another node has fenced the segment; guarded by Journal.mu
 }
 
 // A Ticket represents one connection in the journal. It is deliberately small (32 bytes),
-// because it is kept for the life of the connection. Details about the client are stored
-// only in the record. The fields are guarded by Journal.mu.
+// because it is retained for the life of the connection. Details about the client are
+// stored only in the record. The fields are guarded by Journal.mu.
 type Ticket struct {
-	segment *segmentState // nil until the open record is added to a batch
+	segment *segmentState // nil until the connection's first record is added to a batch
 	conn    uint64        // connection number within the segment
-	done    func(error)   // nil after it has been called
+	done    func(error)   // callback passed to RecordOpen; set to nil once it has been called
 
 	network losses.Network // the client's network
 }
 
-// A waiter is a connection that is waiting for its open record to be written. It stops
-// waiting at the time in the due field.
+// A waiter is a connection that is waiting, until a deadline, for its opening to be
+// recorded.
 type waiter struct {
 	ticket *Ticket
 	due    time.Time
@@ -186,7 +189,7 @@ type waiter struct {
 type queuedRecord struct {
 	ticket   *Ticket
 	record   *clusterv1.JournalRecord
-	restores bool // added by Restore and possibly unnecessary
+	restores bool // queued by Restore; skipped if the connection is already in the current segment
 }
 
 // Node holds the dependencies that a Journal needs from its node.
@@ -203,7 +206,7 @@ type Node struct {
 
 // errJournalFull and errJournalWait are shared and must not be modified.
 var (
-	errJournalFull = status.Unavailable("the connection journal queue on this node is full")
+	errJournalFull = status.Unavailable("the connection cannot be recorded because this node's journal queue is full")
 	errJournalWait = status.Unavailable("timed out recording the connection in the journal")
 )
 
@@ -246,7 +249,7 @@ func newJournal(cfg Config, node Node) *Journal {
 	j.link = &bus.Link{Name: "journal", Log: node.Log, Outage: node.Outage, InOrder: true, OnConnect: j.handleConnect}
 	j.unusable = node.Log.New(conditions.Kind{Began: "journal stream unavailable; queueing connection records",
 		Over: "journal stream available again", Grace: conditions.DefaultGrace}, "stream", j.stream)
-	j.link.OnSlow = func(*nats.Subscription) {}                     // the affected read detects the loss
+	j.link.OnSlow = func(*nats.Subscription) {}                     // nothing to do, because the affected read detects the dropped messages
 	j.ctx, j.cancel = context.WithCancelCause(context.Background()) // canceled by Close
 	j.writing, j.abandon = context.WithCancelCause(context.Background())
 	return j
@@ -259,19 +262,20 @@ func (j *Journal) Begin(incarnation uint64) {
 	j.mu.Lock()
 	j.current = &segmentState{incarnation: incarnation, subject: j.subjectOf(j.node, incarnation)}
 	j.holds.startSegment()
-	j.breaks = nil // they belong to the previous segment
+	j.breaks = nil // these records belong to the previous segment
 	j.mu.Unlock()
 	wake(j.kick)
 }
 
-// RecordOpen records a new connection. r is the open record, to which the journal assigns a
-// connection number. The returned ticket is used to record the close. The ticket is nil if
-// the connection is not recorded.
+// RecordOpen records the opening of a connection. The journal assigns a connection number
+// to the record r. The returned ticket is used later to record the close. The ticket is nil
+// if the connection is not recorded.
 //
-// done is called exactly once, on any goroutine and possibly before RecordOpen returns, and
-// must not block. A nil error means that the connection may proceed, because the record has
-// been written or the wait has timed out. If Config.Require is set and the record cannot be
-// written in time, done receives a *status.Error with code 503.
+// The done callback is called exactly once, on any goroutine and possibly before RecordOpen
+// returns, and must not block. A nil error indicates that the connection may proceed,
+// because the record has been written or the wait has timed out. If Config.Require is set
+// and the record cannot be written in time, the callback receives a *status.Error with code
+// 503.
 func (j *Journal) RecordOpen(r *clusterv1.JournalRecord, done func(error)) *Ticket {
 	t := &Ticket{done: done, network: losses.NetworkOfText(r.GetRemote())}
 	r.Kind = clusterv1.JournalKind_JOURNAL_KIND_OPEN
@@ -312,10 +316,10 @@ func (j *Journal) errorIfRequired(why *status.Error) error {
 	return nil
 }
 
-// RecordClose records the end of a connection. r is the close record, in which the journal
-// sets the connection number. RecordClose must be called once for each non-nil ticket. It
-// does not block. Close records are never rejected, because there cannot be more of them
-// than open records.
+// RecordClose records the end of a connection. The journal sets the connection number in
+// the record r. RecordClose must be called once for each non-nil ticket. It does not block.
+// The record is never rejected, because the number of closes cannot exceed the number of
+// opens.
 func (j *Journal) RecordClose(t *Ticket, r *clusterv1.JournalRecord) {
 	r.Kind = clusterv1.JournalKind_JOURNAL_KIND_CLOSE
 	if losses.IsLoss(cause.Code(r.GetCause())) {
@@ -344,7 +348,7 @@ func (j *Journal) Close(ctx context.Context) error {
 	left := len(j.queue)
 	j.mu.Unlock()
 	if left > 0 {
-		return fmt.Errorf("fabric: journal: %d records were not written; the leader will close their connections as node_lost", left)
+		return fmt.Errorf("fabric: journal: %d records were not written; the leader node will record the affected connections as lost (node_lost)", left)
 	}
 	return nil
 }

@@ -20,12 +20,12 @@ type Cursor struct {
 func At(t time.Time) Cursor { return Cursor{time: t} }
 
 // Losses returns the connections that were lost on any node after the given cursor. It
-// returns at most 2*losses.MaxLosses of them, keeping the newest. total is the full count,
-// and next is the cursor for the following call. A node_lost record is omitted if the same
-// read finds that the connection was not lost after all.
+// returns at most the newest 2*losses.MaxLosses connections. It also returns the total
+// number of losses and the cursor for the following call. A node_lost record is omitted if
+// a later record in the same read shows that the connection was not actually lost.
 //
-// Like Audit, Losses blocks, and it returns the same errors. The returned cursor is valid
-// even after an error.
+// Losses blocks like Audit and returns the same errors. The returned cursor is valid even
+// after an error.
 func (j *Journal) Losses(ctx context.Context, from Cursor) (lost []losses.Loss, total int, next Cursor, err error) {
 	return j.readLosses(ctx, from, func(string) {})
 }
@@ -45,7 +45,7 @@ func (j *Journal) readLosses(ctx context.Context, from Cursor, onReplaced func(n
 		q.From = &from.time
 	}
 	next = from
-	var keys []connKey // parallel to lost
+	var keys []connKey // keys[i] identifies the connection in lost[i]
 	survived := make(map[connKey]bool)
 	err = j.scanLimited(ctx, q, func(b *storedBatch) error {
 		next = Cursor{seq: b.seq + 1}

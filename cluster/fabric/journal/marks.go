@@ -27,11 +27,12 @@ const (
 
 // ErrMarkConflict is returned by Marks.Save if another node has saved the reader's position
 // since this node loaded it.
-var ErrMarkConflict = errors.New("the position was saved concurrently by another node")
+var ErrMarkConflict = errors.New("another node saved the journal position concurrently")
 
-// Marks stores the positions of the journal's readers. It keeps the latest position of each
-// reader in a dedicated stream, which is created when it is first needed. The methods are
-// safe for concurrent use. Marks runs one goroutine, checkLoop, which Close waits for.
+// Marks stores the positions of the journal's readers. It stores the latest position of
+// each reader in a dedicated stream, which is created when it is first needed. The methods
+// are safe for concurrent use. Marks runs one goroutine, checkLoop, and Close waits for it
+// to exit.
 type Marks struct {
 	journal   *Journal
 	stream    string
@@ -113,7 +114,7 @@ func (m *Marks) checkStream(ctx context.Context) (next time.Duration, err error)
 }
 
 // State returns the stream's name and replicas, and an error if the stream is unusable. The
-// name is empty if the stream has not been needed yet.
+// name is empty if the stream has not been used yet.
 func (m *Marks) State() (stream string, copies streams.ReplicaSet, err error) {
 	select {
 	case <-m.needed:
@@ -140,7 +141,7 @@ func (m *Marks) desiredConfig(have jetstream.StreamConfig) jetstream.StreamConfi
 }
 
 // Load returns the value that a reader last saved, and the sequence number to pass to Save.
-// It returns nil and 0 if nothing has been saved. reader must be a valid token according to
+// It returns nil and 0 if nothing has been saved. The reader's name must satisfy
 // names.IsToken.
 func (m *Marks) Load(ctx context.Context, reader string) (text []byte, number uint64, err error) {
 	return m.journal.lastMessage(ctx, m.stream, m.subject+reader)

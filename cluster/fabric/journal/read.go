@@ -25,7 +25,8 @@ const maxScans = 2
 // when the stream's leader changes.
 const pageTries = 5
 
-// A page is requested up to maxHedges times, hedgeDelay apart, until a replica responds.
+// A page is requested up to maxHedges times, at intervals of hedgeDelay, until a replica
+// responds.
 const (
 	maxHedges  = 6
 	hedgeDelay = 120 * time.Millisecond
@@ -51,8 +52,8 @@ func (j *Journal) lastBatch(ctx context.Context, subject string) (*storedBatch, 
 	return decodeBatch(seq, data)
 }
 
-// lastMessage reads the last message on a subject from the stream's leader. seq is 0 if
-// there is none.
+// lastMessage reads the last message on a subject from the stream's leader. The returned
+// sequence number is 0 if there is no such message.
 func (j *Journal) lastMessage(ctx context.Context, stream, subject string) (data []byte, seq uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()
@@ -188,7 +189,7 @@ func (j *Journal) getPage(ctx context.Context, sub *nats.Subscription, reply str
 	}
 }
 
-// nextMessage returns the next message whose subject is accepted by the wanted function. It
+// nextMessage returns the next message whose subject satisfies the given predicate. It
 // discards late responses to other requests.
 func nextMessage(ctx context.Context, sub *nats.Subscription, wanted func(subject string) bool) (*nats.Msg, error) {
 	for {

@@ -7,17 +7,18 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// When a node is evicted, the leader closes the node's connections as node_lost and seals
-// its segment. A sealed segment never changes. If the evicted node is still alive, it
-// amends those records in its next segment in one of two ways:
+// When a node is evicted, the leader records the node's connections as closed with the
+// cause node_lost and seals the node's segment. A sealed segment never changes. If the
+// evicted node is still alive, it amends those records in its next segment in one of two
+// ways:
 //
-//   - A connection that is still open gets a new open record (see Restore).
-//   - A connection that has ended gets a correction with the real cause and time.
+//   - If a connection is still open, the node records its opening again (see Restore).
+//   - If a connection has ended, the node writes a correction with the real cause and time.
 
-// Restore moves an open connection to the current segment. r is the open record, to which
-// the journal assigns a connection number. Restore does nothing if the connection is
-// already in that segment. It does not block. It must not be called after RecordClose for
-// the same connection.
+// Restore moves an open connection to the current segment. The record r describes the
+// connection's opening, and the journal assigns it a new connection number. Restore does
+// nothing if the connection is already in the current segment. It does not block. It must
+// not be called after RecordClose for the same connection.
 func (j *Journal) Restore(t *Ticket, r *clusterv1.JournalRecord) {
 	r.Kind, r.Network = clusterv1.JournalKind_JOURNAL_KIND_OPEN, uint64(t.network)
 	j.mu.Lock()
@@ -26,9 +27,9 @@ func (j *Journal) Restore(t *Ticket, r *clusterv1.JournalRecord) {
 	wake(j.kick)
 }
 
-// prepareRestore converts an entry queued by Restore to an ordinary open record, and
-// reports whether the record needs to be written. The original open record was queued
-// earlier, so its segment is already known. The caller must hold mu.
+// prepareRestore converts an entry queued by Restore to an ordinary record of a new
+// connection, and reports whether the record needs to be written. The connection's original
+// record was queued earlier, so its segment is already known. The caller must hold mu.
 func (j *Journal) prepareRestore(e *queuedRecord) bool {
 	t := e.ticket
 	if t.segment == j.current {
@@ -41,8 +42,8 @@ func (j *Journal) prepareRestore(e *queuedRecord) bool {
 }
 
 // addCorrection queues a close record as a correction, because the connection's segment is
-// fenced and accepts no more records. If Config.Queue is exceeded, the record is dropped
-// and the cause remains node_lost. The caller must hold mu.
+// fenced and no longer accepts records. If Config.Queue is exceeded, the record is dropped,
+// and the recorded cause remains node_lost. The caller must hold mu.
 func (j *Journal) addCorrection(e *queuedRecord) {
 	if len(j.corrections) >= j.cfg.Queue {
 		j.count.uncorrected.Add(1)
@@ -70,7 +71,7 @@ type connKey struct {
 }
 
 // amendments returns the records in a batch that supersede a node_lost record in an earlier
-// segment. Each is paired with the key of the connection in that segment.
+// segment. Each record is paired with the connection's key in the earlier segment.
 func amendments(b *clusterv1.JournalBatch) iter.Seq2[connKey, *clusterv1.JournalRecord] {
 	return func(yield func(connKey, *clusterv1.JournalRecord) bool) {
 		for _, records := range [][]*clusterv1.JournalRecord{b.GetRecords(), b.GetCorrections()} {
@@ -84,9 +85,9 @@ func amendments(b *clusterv1.JournalBatch) iter.Seq2[connKey, *clusterv1.Journal
 }
 
 // amendHistory applies amendments to the records of a session, so that a restored
-// connection appears as a single connection. The node_lost record and the second open
-// record of that connection are omitted. Its close record gets the segment and number of
-// the first open record.
+// connection appears as a single connection. The connection's node_lost record and the
+// record of its restoration are omitted. Its close record is changed to use the original
+// segment and connection number.
 func amendHistory(found []SessionRecord, amended map[connKey]*clusterv1.JournalRecord) []SessionRecord {
 	first := make(map[connKey]connKey)
 	kept := found[:0]

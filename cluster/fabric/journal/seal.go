@@ -26,8 +26,8 @@ type Segment struct {
 }
 
 // Limits for a batch that closes a failed node's connections. sealBatch is the maximum
-// number of records. That many records take about 80 KB. sealClaims is the approximate
-// limit on the additional bytes used by token claims.
+// number of records, which corresponds to about 80 KB. sealClaims is the approximate limit
+// on the additional bytes used by token claims.
 const (
 	sealBatch  = 1000
 	sealClaims = 256 << 10
@@ -40,14 +40,14 @@ const sealTries = 20
 // sealCache caches the segments that are known to be sealed. Sealing is permanent.
 type sealCache struct {
 	mu    sync.Mutex
-	known map[Segment]bool // only segments that are still in the stream; guarded by mu
+	known map[Segment]bool // contains only segments that are still in the stream; guarded by mu
 }
 
 // Unsealed returns the segments that are not known to be sealed, in sorted order. It
 // requests the list of segments from the stream's leader.
 func (j *Journal) Unsealed(ctx context.Context) ([]Segment, error) {
-	// If the connection breaks, the request never gets a response. Without a timeout, the
-	// call would block until ctx is done.
+	// If the connection breaks, the request never receives a response. Without a timeout,
+	// the call would block until ctx is done.
 	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()
 	s, err := j.api.Stream(ctx, j.stream)
@@ -91,13 +91,14 @@ func (j *Journal) markSealed(c Segment) {
 	j.seals.known[c] = true
 }
 
-// Seal closes all open connections of a dead node's incarnation with the cause node_lost,
-// and returns the number closed. It fences the segment first, so that the node cannot write
-// to the segment even if the node is still alive. Each connection is closed only once, even
-// if several nodes seal a segment concurrently.
+// Seal records all open connections of a dead node's incarnation as closed with the cause
+// node_lost, and returns the number of those connections. It fences the segment first, so
+// that the node cannot write to the segment even if the node is still alive. Each
+// connection is closed only once, even if several nodes seal a segment concurrently.
 //
 // Seal blocks until it finishes, ctx is done, or there have been too many conflicts with
-// other writers. Partial progress is kept, and the next call continues from there.
+// other writers. Partial progress is preserved, so the next call continues where this call
+// stopped.
 func (j *Journal) Seal(ctx context.Context, c Segment) (closed int, err error) {
 	for range sealTries {
 		n, err := j.sealOnce(ctx, c)
@@ -109,9 +110,9 @@ func (j *Journal) Seal(ctx context.Context, c Segment) (closed int, err error) {
 	return closed, fmt.Errorf("journal: cannot seal segment %s/%d: too many conflicting writes", c.Node, c.Incarnation)
 }
 
-// sealOnce makes one attempt to seal a segment. It writes the fence first, because that is
-// quick, and then writes the close records. It returns errConflict if another node writes
-// in between.
+// sealOnce makes one attempt to seal a segment. It writes the fence first, because that
+// write is quick, and then writes the close records. It returns errConflict if another node
+// writes to the segment in the meantime.
 func (j *Journal) sealOnce(ctx context.Context, c Segment) (closed int, err error) {
 	subject := j.subjectOf(c.Node, c.Incarnation)
 	last, err := j.lastBatch(ctx, subject)
@@ -136,9 +137,9 @@ func (j *Journal) sealOnce(ctx context.Context, c Segment) (closed int, err erro
 }
 
 // appendAsSealer appends a batch to a segment that is being sealed, directly after the
-// given last batch. It uses a new nonce, because the segment may belong to this very
-// process if other nodes considered the process dead. writeLoop must then recognize the
-// batch as a fence and not as one of its own batches.
+// given last batch. It uses a new nonce, because the segment may belong to the current
+// process if other nodes considered the process dead. In that case, writeLoop must
+// recognize the batch as a fence rather than as one of its own batches.
 func (j *Journal) appendAsSealer(ctx context.Context, subject string, last *storedBatch, records []*clusterv1.JournalRecord, state clusterv1.JournalState) (*storedBatch, error) {
 	b := last.batch
 	next := &clusterv1.JournalBatch{Node: b.GetNode(), Incarnation: b.GetIncarnation(), Number: b.GetNumber() + 1, TimeMs: time.Now().UnixMilli(),
@@ -153,8 +154,8 @@ func (j *Journal) appendAsSealer(ctx context.Context, subject string, last *stor
 	return &storedBatch{seq: seq, batch: next}, nil
 }
 
-// findOpenRecords reads a segment up to the given sequence number. It returns the open
-// records that have no close record, ordered by connection.
+// findOpenRecords reads a segment up to the given sequence number. It returns the records
+// of the connections that were opened but not closed, ordered by connection number.
 func (j *Journal) findOpenRecords(ctx context.Context, subject string, through uint64) ([]*clusterv1.JournalRecord, error) {
 	open, seen := make(map[uint64]*clusterv1.JournalRecord), uint64(0)
 	err := j.scan(ctx, subject, 1, func(b *storedBatch) error {
@@ -181,7 +182,7 @@ func (j *Journal) findOpenRecords(ctx context.Context, subject string, through u
 	return left, nil
 }
 
-// closeAll appends a close record for each of the given open records, directly after the
+// closeAll appends a close record for each of the given connections, directly after the
 // given last batch. It then seals the segment.
 func (j *Journal) closeAll(ctx context.Context, c Segment, last *storedBatch, left []*clusterv1.JournalRecord) (closed int, err error) {
 	subject := j.subjectOf(c.Node, c.Incarnation)
@@ -218,7 +219,8 @@ func firstBatch(left []*clusterv1.JournalRecord) []*clusterv1.JournalRecord {
 	return left
 }
 
-// lostRecords returns a node_lost close record for each open record.
+// lostRecords returns a close record with the cause node_lost for each of the given
+// connections.
 func lostRecords(open []*clusterv1.JournalRecord) []*clusterv1.JournalRecord {
 	records := make([]*clusterv1.JournalRecord, len(open))
 	now := time.Now().UnixMilli()

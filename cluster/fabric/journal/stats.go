@@ -19,24 +19,24 @@ type journalCount struct {
 // Stats is a snapshot of a Journal's counters and state. Counters are cumulative since
 // Open.
 type Stats struct {
-	Opened     uint64 // connections that received a ticket
-	Closed     uint64 // connections with a ticket that have ended
-	Unrecorded uint64 // connections that got no ticket because the queue was full
+	Opened     uint64 // new connections accepted for recording
+	Closed     uint64 // recorded connections that have ended
+	Unrecorded uint64 // connections that were not recorded because the queue was full
 	Late       uint64 // connections that stopped waiting before their record was written
-	Batches    uint64 // batches written, including to other nodes' segments
+	Batches    uint64 // batches written, including those appended to other nodes' segments
 	Records    uint64 // records written for this node's connections
 	Retries    uint64 // failed attempts to write a batch
 	Fenced     uint64 // close records that arrived after their segment was fenced
 	Sealed     uint64 // segments of failed nodes that this node has sealed
-	NodeLost   uint64 // connections closed while sealing those segments
+	NodeLost   uint64 // connections recorded as lost while sealing the segments of failed nodes
 	Events     uint64 // events sent to backends
 	// EventsDropped is the number of events dropped because Config.EventRate was exceeded,
 	// the publish queue was full, or NATS was down.
 	EventsDropped uint64
 	Unexplained   uint64 // TCP failures that could not be recorded
-	Uncorrected   uint64 // node_lost corrections dropped because Config.Queue was reached
+	Uncorrected   uint64 // corrections of node_lost records that were dropped because the queue was full
 	Pending       int    // records waiting to be written
-	Waiting       int    // connections waiting for their open record to be written
+	Waiting       int    // connections waiting for their opening to be recorded
 	Usable        bool   // the stream is writable
 	Err           error  // why the stream is not usable, or nil
 	Stream        string

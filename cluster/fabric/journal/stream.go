@@ -37,7 +37,8 @@ func (j *Journal) checkLoop() {
 	}
 }
 
-// setProblem records why the stream is unusable. A nil err means that it is usable.
+// setProblem records why the stream is unusable. A nil err indicates that the stream is
+// usable.
 func (j *Journal) setProblem(err error) {
 	j.mu.Lock()
 	j.problem = err
@@ -55,8 +56,8 @@ func (j *Journal) setReplicas(c streams.ReplicaSet) {
 	j.replicas, j.checkedAt = c, time.Now()
 }
 
-// Ready returns an error if Config.Require is set and the stream has had no leader for 30s.
-// In that state, the node rejects all connections.
+// Ready returns an error if Config.Require is set and the stream has been without a leader
+// for 30s. In that state, the node rejects all connections.
 func (j *Journal) Ready() error {
 	if !j.cfg.Require {
 		return nil

@@ -14,9 +14,9 @@ import (
 // The node then finds that its segment already exists.
 
 // IsTaken reports whether the segment for the given incarnation rejected the first batch
-// from this process. If so, the segment belongs to an earlier process. In that case, none
-// of this process's connections have been closed in the journal, and all records stay
-// queued until the next call to Begin.
+// from this process. If so, the segment belongs to an earlier process. In that case, the
+// journal has not recorded any of this process's connections as closed, and all records
+// stay queued until the next call to Begin.
 func (j *Journal) IsTaken(incarnation uint64) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()

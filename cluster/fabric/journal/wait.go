@@ -2,8 +2,7 @@ package journal
 
 import "time"
 
-// timeoutLoop releases the connections whose open record was not written within
-// Config.Wait.
+// timeoutLoop releases the connections whose opening was not recorded within Config.Wait.
 func (j *Journal) timeoutLoop() {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
@@ -54,9 +53,9 @@ func (j *Journal) takeDue(now time.Time) (done func(error), next time.Duration) 
 }
 
 // stopWaiting releases all waiting connections when the stream loses its leader, because an
-// election takes seconds. It does not apply while the stream is waiting to be created,
-// because creation is much quicker. With Config.Require, connections keep waiting, because
-// the alternative is to reject them.
+// election takes several seconds. Connections are not released while the stream is waiting
+// to be created, because creation is much quicker. If Config.Require is set, connections
+// continue to wait, because they would otherwise have to be rejected.
 func (j *Journal) stopWaiting() {
 	j.mu.Lock()
 	j.skipWait = !j.cfg.Require && len(j.replicas.Replicas) > 0
@@ -70,7 +69,7 @@ func (j *Journal) dropWaiting() {
 	j.waiting = j.waiting[1:]
 }
 
-// release calls the callback of a connection whose open record has been written.
+// release calls the callback of a connection whose opening has been recorded.
 func (j *Journal) release(t *Ticket) {
 	j.mu.Lock()
 	done := t.done

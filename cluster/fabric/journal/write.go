@@ -17,12 +17,12 @@ import (
 
 // Limits and timing for writes.
 const (
-	// journalBatch is the maximum number of records in a batch. A full batch takes about 30
+	// journalBatch is the maximum number of records in a batch. A full batch is about 30
 	// KB.
 	journalBatch = 256
 	// batchInterval is the minimum interval between batches that are not full. The first
 	// record after an idle period is written immediately. Batching pays off under load,
-	// because a large batch costs the stream about as much as a single record.
+	// because storing a large batch costs about as much as storing a single record.
 	batchInterval = 5 * time.Millisecond
 	// journalTimeout is the timeout for one attempt to append a batch.
 	journalTimeout    = 2 * time.Second
@@ -34,12 +34,12 @@ const (
 type batch struct {
 	segment *segmentState
 	entries []*queuedRecord
-	opens   uint64 // number of open records in entries
+	opens   uint64 // number of entries that record a new connection
 	message *clusterv1.JournalBatch
 }
 
 // errFenced indicates that another node has fenced this node's segment.
-var errFenced = errors.New("this incarnation has been fenced by another node")
+var errFenced = errors.New("another node has locked this node's journal segment")
 
 // writeLoop appends the queued records, one batch at a time. After Close is called, it
 // writes the remaining records and seals the segment.
@@ -172,8 +172,8 @@ func (e *queuedRecord) isOpen() bool {
 	return e.record.GetKind() == clusterv1.JournalKind_JOURNAL_KIND_OPEN
 }
 
-// add appends a record to the batch. An open record is assigned the segment's next
-// connection number.
+// add appends a record to the batch. If the record is for a new connection, it is assigned
+// the segment's next connection number.
 func (b *batch) add(e *queuedRecord) {
 	if e.isOpen() {
 		e.ticket.segment = b.segment
@@ -245,7 +245,7 @@ func (j *Journal) appendOwn(ctx context.Context, c *segmentState, m *clusterv1.J
 		return err
 	}
 	if c.missing > 0 { // a quorum accepted the append, which confirms the loss
-		j.log.Error("journal stream lost records from this node; a NATS server may have lost power", "stream", j.stream, "batches", c.missing)
+		j.log.Error("the journal stream lost records written by this node; a NATS server may have lost power", "stream", j.stream, "batches", c.missing)
 	}
 	c.seq, c.number, c.opened, c.closed, c.missing = seq, m.GetNumber(), m.GetOpened(), m.GetClosed(), 0
 	return nil
@@ -267,7 +267,7 @@ func (j *Journal) resolveConflict(ctx context.Context, c *segmentState, m *clust
 		return 0, errFenced
 	case last.batch.GetNumber() == m.GetNumber():
 		c.missing = 0
-		return last.seq, nil // an earlier attempt succeeded, but its ack was lost
+		return last.seq, nil // an earlier attempt succeeded, but its acknowledgement was lost
 	default:
 		c.seq, c.missing = last.seq, c.number-min(c.number, last.batch.GetNumber())
 	}
@@ -281,7 +281,7 @@ var errConflict = errors.New("the journal segment has an unexpected last sequenc
 // JetStream API error codes, from errors.json in nats-server.
 const (
 	apiWrongLast     = 10071 // wrong last sequence
-	apiWrongLastFast = 10164 // variant without the actual sequence number
+	apiWrongLastFast = 10164 // same error, but without the actual sequence number
 )
 
 // isWrongLast reports whether err is a JetStream "wrong last sequence" error.
@@ -350,15 +350,15 @@ func (j *Journal) requeue(b *batch) {
 	}
 }
 
-// handleFenced abandons a segment that another node has fenced. The other node closes the
-// segment's connections. The open records in b were never written, so they go into the next
-// segment.
+// handleFenced abandons a segment that another node has fenced. The other node records the
+// segment's connections as closed. The new connections in b were never written, so they are
+// recorded in the next segment.
 func (j *Journal) handleFenced(b *batch) {
 	j.mu.Lock()
 	b.segment.sealed = true
 	j.mu.Unlock()
 	j.requeue(b)
-	j.log.Warn("other nodes recorded the connections of this node as lost; the journal is corrected after the node has rejoined",
+	j.log.Warn("other nodes recorded this node's connections as lost; the journal will be corrected after this node rejoins the cluster",
 		"node", j.node, "incarnation", b.segment.incarnation)
 	if j.cfg.OnFenced != nil {
 		j.cfg.OnFenced(b.segment.incarnation)

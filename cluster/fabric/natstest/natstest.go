@@ -30,7 +30,7 @@ func Eventually(t *testing.T, what string, condition func() bool) {
 	testkit.Eventually(t, what, condition)
 }
 
-// Take receives a value from c, and fails the test if none arrives in time.
+// Take receives a value from c. It fails the test if a value does not arrive in time.
 func Take[T any](t *testing.T, what string, c <-chan T) T {
 	t.Helper()
 	select {
@@ -62,7 +62,7 @@ func Flush(t *testing.T, connection *nats.Conn) {
 	}
 }
 
-// Service calls answer for each request on subject until the test ends.
+// Service calls the given handler for each request on subject until the test ends.
 func Service(t *testing.T, connection *nats.Conn, subject string, answer func(*nats.Msg)) {
 	t.Helper()
 	if _, err := connection.Subscribe(subject, answer); err != nil {
@@ -118,7 +118,7 @@ func (b *Log) Logger() *slog.Logger {
 	return slog.New(slog.NewTextHandler(b, nil))
 }
 
-// StacksWith returns the number of goroutines whose stack trace contains part.
+// StacksWith returns the number of goroutines whose stack trace contains the given text.
 func StacksWith(part string) int {
 	n := 0
 	for stack := range strings.SplitSeq(stacks(), "\n\n") {

@@ -1,4 +1,4 @@
-// Package status defines the errors returned by package fabric. Each error has an HTTP
+// Package status defines the errors returned by package fabric. Each error includes an HTTP
 // status code, a message for the client, and a flag that indicates whether a retry may
 // succeed.
 package status

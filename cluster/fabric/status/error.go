@@ -13,7 +13,7 @@ import (
 const (
 	CodeBadName     = status.BadRequest  // invalid tenant, channel, method, user or session name
 	CodeForbidden   = status.Forbidden   // NATS denies this node access to the subject
-	CodeNotFound    = status.NotFound    // the channel has no history
+	CodeNotFound    = status.NotFound    // history is not enabled for the channel
 	CodeTooLarge    = status.TooLarge    // the payload exceeds the server's max_payload
 	CodeService     = status.Internal    // a service failed without a valid error code
 	CodeUnavailable = status.Unavailable // NATS or the service is unavailable, or a queue is full
@@ -22,7 +22,7 @@ const (
 
 // Error is an error that can be sent to a client. Fabric methods return errors of this type
 // and pass them to callbacks. The type is distinct from the shared status.Error so that
-// callers can use errors.As to recognize a failure of NATS or of a NATS service.
+// callers can use errors.As to recognize a failure in NATS or in a NATS service.
 type Error struct {
 	Code      uint32 // HTTP status code
 	Message   string // shown to the client, so it must not reveal internals
@@ -52,14 +52,14 @@ var (
 	ErrRequestsFull = Unavailable("too many requests in flight on this node")
 	ErrInterestFull = Unavailable("this node has reached its channel limit")
 	ErrLaneFull     = Unavailable("this node has reached its NATS subscription limit")
-	ErrChannelsFull = Unavailable("too many channels have history; publish to an existing channel or try again later")
+	ErrChannelsFull = Unavailable("the maximum number of channels with history has been reached; publish to an existing channel or try again later")
 	ErrFetchesFull  = Unavailable("too many pending history requests on this node")
 	ErrNoSubscriber = Unavailable("the publication was not delivered because no backend is subscribed to receive it")
 	ErrNoStream     = Unavailable("the channel's history stream is not responding")
 	ErrUnusable     = Unavailable("the channel's history is temporarily unavailable")
 	ErrReadBroken   = Unavailable("cannot read the channel's history stream")
 	ErrReadTimeout  = Unavailable("timed out reading the channel's history stream")
-	ErrAckLost      = Unavailable("the NATS connection was lost before the publication was acknowledged; it may or may not have been stored")
+	ErrAckLost      = Unavailable("the NATS connection was lost before the publication was acknowledged; the publication may or may not have been stored")
 	ErrAckUnknown   = Unavailable("the publication was not acknowledged in time; it may or may not have been stored")
 	ErrNoHistory    = &Error{Code: CodeNotFound, Message: "the channel has no history"}
 	ErrDenied       = &Error{Code: CodeForbidden, Message: "this node does not have NATS permission to subscribe to the channel"}
@@ -80,7 +80,7 @@ func BadName(err error) *Error {
 	return &Error{Code: CodeBadName, Message: err.Error()}
 }
 
-// TooLarge returns an error with code 413. Its arguments are the size of the message and
+// TooLarge returns an error with code 413. The arguments are the size of the message and
 // the limit, both in bytes.
 func TooLarge(size, most int64) *Error {
 	return &Error{Code: CodeTooLarge, Message: fmt.Sprintf("message of %d bytes exceeds the NATS limit of %d bytes", size, most)}

@@ -16,7 +16,7 @@ const (
 	// CheckEvery is the interval between routine checks of a healthy stream.
 	CheckEvery = 30 * time.Second
 	// CheckTimeout is the timeout for one check. A stream that has lost its leader responds
-	// again after about 6s, so a later check succeeds.
+	// again after about 6s, so the first check may time out and a later check succeed.
 	CheckTimeout = 3 * time.Second
 	// RetryFirst and RetryMax are the initial and maximum backoff after a failed check.
 	RetryFirst = 250 * time.Millisecond
@@ -39,12 +39,12 @@ func HasCode(err error, code jetstream.ErrorCode) bool {
 	return errors.As(err, &api) && api.ErrorCode == code
 }
 
-// IsFromLeader reports whether stream info came from the stream's leader.
+// IsFromLeader reports whether the given stream information came from the stream's leader.
 //
 // While a stream has no leader, its followers respond instead (see jsStreamInfoRequest in
-// nats-server 2.15.2). A follower may lack the latest messages even though they still exist
-// on other replicas. A follower's response can be recognized because it lists the leader
-// among the other replicas.
+// nats-server 2.15.2). A follower may be missing the latest messages even though they still
+// exist on other replicas. A follower's response can be recognized because it lists the
+// leader among the other replicas.
 func IsFromLeader(c *jetstream.ClusterInfo) bool {
 	return c == nil || c.Leader != "" && !slices.ContainsFunc(c.Replicas, func(p *jetstream.PeerInfo) bool { return p.Name == c.Leader })
 }
@@ -57,8 +57,8 @@ var (
 	ErrNotConnected = errors.New("this node is not connected to NATS") // the link logs the cause
 )
 
-// isLeaderError reports whether err indicates a missing leader, as opposed to a problem
-// with the stream itself.
+// isLeaderError reports whether err indicates that there is no leader, as opposed to a
+// problem with the stream itself.
 func isLeaderError(err error) bool {
 	return errors.Is(err, ErrLeaderless) || errors.Is(err, errTimeout) || errors.Is(err, errNoAPI)
 }
@@ -77,12 +77,12 @@ func ExplainError(err error) error {
 	return err
 }
 
-// maxLeaderless is how long after a stream loses its leader the node becomes unready. An
-// election normally takes less than 10 seconds.
+// maxLeaderless is how long a stream may be without a leader before the node reports that
+// it is not ready. An election normally takes less than 10 seconds.
 const maxLeaderless = 30 * time.Second
 
-// Leaderless records when a stream lost its leader. The zero value means that the stream
-// has a leader or has never had one.
+// Leaderless records when a stream lost its leader. The zero value indicates that the
+// stream currently has a leader or has never had a leader.
 type Leaderless struct{ since time.Time }
 
 // Observe records the result of a stream check. The worked parameter is true if an earlier
@@ -96,12 +96,13 @@ func (l *Leaderless) Observe(err error, worked bool, now time.Time) {
 	}
 }
 
-// TooLong returns an error if the stream has had no leader for at least maxLeaderless.
+// TooLong returns an error if the stream has been without a leader for at least
+// maxLeaderless.
 func (l *Leaderless) TooLong(stream string, now time.Time) error {
 	if l.since.IsZero() || now.Sub(l.since) < maxLeaderless {
 		return nil
 	}
-	return fmt.Errorf("stream %s has had no leader for %s and cannot accept messages; check that a majority of the NATS servers with a replica are running and have free disk space",
+	return fmt.Errorf("stream %s has had no leader for %s and cannot accept messages; check that a majority of the NATS servers that store the stream are running and have free disk space",
 		stream, now.Sub(l.since).Round(time.Second))
 }
 

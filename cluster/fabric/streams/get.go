@@ -11,28 +11,29 @@ import (
 )
 
 // Limits for reading streams. Streams are read with direct get requests (ADR-31), which any
-// replica can serve, so no consumers are created.
+// replica can handle, so consumers are not needed.
 const (
-	ReadTimeout  = 2 * time.Second // for a complete response
+	ReadTimeout  = 2 * time.Second // timeout for receiving a complete response
 	PageMessages = 256             // messages per page; the fastest size in benchmarks
 	PageBytes    = 1 << 20         // bytes per page
 )
 
 // Message is a message stored in a stream.
 type Message struct {
-	Subject string // subject under which it is stored
+	Subject string // subject under which the message is stored
 	Seq     uint64
 	// Prev is the sequence number of the previous message on the same subject. It is 0 if
-	// the stream held no such message when it stored this one. Prev has this meaning only
-	// for live messages.
+	// the stream did not contain an earlier message on the subject when this message was
+	// stored. This definition applies only to live messages.
 	Prev uint64
 	// Time is the server's timestamp for the message, in time.RFC3339Nano format. After
-	// data loss, two messages can get the same sequence number, and Time distinguishes
-	// them.
+	// data loss, two messages can be assigned the same sequence number, and their
+	// timestamps distinguish them.
 	Time string
 	From *clientv1.Sender // nil if published by a backend
 	Tags map[string]string
-	// Trace is the trace carrier of a live message, or "" if it has none.
+	// Trace is the encoded trace context of a live message, or "" if the message is not
+	// traced.
 	Trace string
 	Data  []byte
 }
@@ -49,7 +50,7 @@ type Query struct {
 	MaxBytes  int        `json:"max_bytes,omitempty"` // 0 means no limit; the first message is always returned
 }
 
-// Response is the complete response to a Query, or the error that prevented it.
+// Response contains either the complete response to a Query or an error.
 type Response struct {
 	Messages []Message // in sequence order; empty if none matched
 	Pending  uint64    // number of matching messages that were not returned
@@ -77,7 +78,7 @@ func (r *ResponseBuilder) Add(m *nats.Msg) (a Response, whole bool) {
 		p.From, p.Tags = r.Headers(m.Header)
 	}
 	p.Subject = ServerHeader(m.Header, headerSubject)
-	r.broken = r.broken || p.Prev != r.last // here Prev is the previous message of the response
+	r.broken = r.broken || p.Prev != r.last // in a response, Prev refers to the preceding message of that response
 	r.last = p.Seq
 	r.messages = append(r.messages, p)
 	return Response{}, false
@@ -120,8 +121,8 @@ const (
 )
 
 // ServerHeader returns the value that the server set for a header. If the header has
-// several values, the last one is the server's, because the server appends its headers
-// after any that the publisher set.
+// several values, ServerHeader returns the last value, because the server appends its
+// headers after the publisher's.
 func ServerHeader(h nats.Header, key string) string {
 	values := h[key]
 	if len(values) == 0 {

@@ -30,8 +30,8 @@ func APIPrefix(domain string) string {
 // which are needed to read history.
 var minServerVersion = [2]int{2, 11}
 
-// CheckVersion returns an error if the server is too old to serve history. It returns nil
-// if there is no connection.
+// CheckVersion returns an error if the server is too old to support channel history. It
+// returns nil if there is no connection.
 func CheckVersion(connection *nats.Conn) error {
 	if connection == nil || !isTooOld(connection.ConnectedServerVersion()) {
 		return nil

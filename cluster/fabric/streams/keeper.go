@@ -27,10 +27,10 @@ type Keeper struct {
 	ReplicaCount int          // configured replica count; if 0, the replica policy chooses
 	Replicas     ReplicaPolicy
 	// Want returns the given configuration, updated with hawser's settings other than the
-	// name and the replica count. It preserves all of the operator's other settings.
+	// name and the replica count. It preserves any other settings made by the operator.
 	Want func(have jetstream.StreamConfig) jetstream.StreamConfig
-	// IsUsable reports whether a stream can be used although its configuration differs from
-	// the desired one. If IsUsable is nil, any configuration is usable.
+	// IsUsable reports whether a stream can be used even though it does not have the
+	// desired configuration. If IsUsable is nil, any configuration is usable.
 	IsUsable func(have, want jetstream.StreamConfig) bool
 	// FreeSubjects removes this stream's subjects from obsolete streams. It may be nil.
 	FreeSubjects func(context.Context) error
@@ -39,8 +39,8 @@ type Keeper struct {
 	rate RateMeter
 }
 
-// Reconcile creates or updates the stream if this node is the leader, and returns the
-// stream's current info.
+// Reconcile creates or updates the stream if this node is the leader. It returns the
+// current information about the stream.
 func (k *Keeper) Reconcile(ctx context.Context, now time.Time) (*jetstream.StreamInfo, error) {
 	if k.Check != nil {
 		if err := k.Check(); err != nil {
@@ -87,9 +87,9 @@ func (k *Keeper) Reconcile(ctx context.Context, now time.Time) (*jetstream.Strea
 // resendInterval is the interval between repeated info requests within one check.
 const resendInterval = time.Second
 
-// fetchStream requests the stream's info repeatedly until one request completes. A request
-// that is sent while there is no leader never gets a response, even after a new leader is
-// elected.
+// fetchStream requests information about the stream repeatedly until one request completes.
+// A request that is sent while there is no leader never receives a response, even after a
+// new leader is elected.
 func (k *Keeper) fetchStream(ctx context.Context) (stream jetstream.Stream, err error) {
 	found, once := make(chan struct{}), sync.Once{}
 	asking, cancel := context.WithCancel(ctx)
@@ -120,8 +120,8 @@ func (k *Keeper) Update(ctx context.Context, to jetstream.StreamConfig) (*jetstr
 	return changed.CachedInfo(), nil
 }
 
-// ReplicaSetAt returns the state of the replicas according to info. now is the time at
-// which info was fetched.
+// ReplicaSetAt returns the state of the replicas according to info, which was fetched at
+// the given time.
 func (k *Keeper) ReplicaSetAt(info *jetstream.StreamInfo, now time.Time) ReplicaSet {
 	return ReplicaSetOf(info, k.rate.Next(info.State, now))
 }
@@ -139,9 +139,9 @@ func isSame(a, b jetstream.StreamConfig) bool {
 	return reflect.DeepEqual(a, b)
 }
 
-// apply creates or updates the stream by calling send. If another stream uses the same
-// subjects, apply removes them from that stream and tries again. On success, it logs the
-// given message unless the message is empty.
+// apply creates or updates the stream by calling the send function. If another stream uses
+// the same subjects, apply removes the subjects from that stream and tries again. On
+// success, it logs the given message unless the message is empty.
 func (k *Keeper) apply(ctx context.Context, now time.Time, want jetstream.StreamConfig, least int,
 	send func(context.Context, jetstream.StreamConfig) (jetstream.Stream, error), done string) (*jetstream.StreamInfo, error) {
 	stream, err := k.Replicas.Apply(ctx, now, k.ReplicaCount, least, want, send)
@@ -169,9 +169,9 @@ func (k *Keeper) explainRejection(want jetstream.StreamConfig, err error) error 
 	}
 	switch api.ErrorCode {
 	case CodeOverlap:
-		return fmt.Errorf("stream %s: subjects %q overlap with a stream that hawser did not create; change that stream's subjects or delete it: %w", k.Name, strings.Join(want.Subjects, " "), err)
+		return fmt.Errorf("stream %s: subjects %q overlap with a stream that hawser did not create; delete the other stream or change its subjects: %w", k.Name, strings.Join(want.Subjects, " "), err)
 	case CodeNoResources, CodeOutOfStorage:
-		return fmt.Errorf("stream %s: NATS cannot reserve %d bytes; increase the NATS storage limit, reduce the stream's size limit, or delete streams that no channel rule uses: %w", k.Name, want.MaxBytes, err)
+		return fmt.Errorf("stream %s: NATS cannot reserve %d bytes of storage; increase the NATS storage limit, or free up storage by lowering stream size limits or deleting unused streams: %w", k.Name, want.MaxBytes, err)
 	case CodeNoPeers:
 		return fmt.Errorf("stream %s: not enough NATS servers are available: %w", k.Name, err)
 	case CodeNotClustered:

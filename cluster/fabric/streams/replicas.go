@@ -8,10 +8,10 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// AutoReplicas returns the replica count to request if none is configured. A NATS client
-// cannot reliably count the servers, because they may not advertise each other and may have
-// several addresses each. ReplicaPolicy.Apply handles clusters that turn out to be too
-// small.
+// AutoReplicas returns the replica count to request if the count is not configured. A NATS
+// client cannot reliably count the servers, because the servers may not advertise each
+// other, and each server may have several addresses. ReplicaPolicy.Apply handles clusters
+// that turn out to be too small.
 func AutoReplicas(connection *nats.Conn) int {
 	if connection.ConnectedClusterName() == "" {
 		return 1
@@ -26,15 +26,15 @@ const defaultReplicas = 3
 // with fewer replicas than AutoReplicas.
 const serverStartGrace = 10 * time.Second
 
-// shrinkDelay is how long a stream must have more replicas than there are servers before it
-// is scaled down. The delay allows time for a node to be replaced.
+// shrinkDelay is how long the number of servers must stay below a stream's replica count
+// before the count is reduced. The delay allows time for a node to be replaced.
 const shrinkDelay = time.Minute
 
 // ReplicaPolicy chooses the replica count of a stream, and falls back to a lower count if
 // NATS has too few servers.
 type ReplicaPolicy struct {
 	Number      func() int // normally calls AutoReplicas
-	Servers     func() int // counts the embedded servers; is nil or returns 0 if NATS is external
+	Servers     func() int // counts the embedded servers; may be nil or return 0 if NATS is external
 	shortSince  time.Time  // when placement first failed for lack of servers, or zero
 	shrinkSince time.Time  // when the server count fell below the replica count, or zero
 }
@@ -63,9 +63,9 @@ func (r *ReplicaPolicy) Want(configured, have int) int {
 	return servers
 }
 
-// Apply creates or updates a stream by calling send. If NATS is standalone or has had too
-// few servers for serverStartGrace, Apply retries with fewer replicas, down to the given
-// minimum. A later check adds replicas when more servers are available.
+// Apply creates or updates a stream by calling the send function. If NATS is standalone or
+// has had too few servers for serverStartGrace, Apply retries with fewer replicas, down to
+// the given minimum. A later check adds replicas when more servers are available.
 func (r *ReplicaPolicy) Apply(ctx context.Context, now time.Time, configured, least int, want jetstream.StreamConfig,
 	send func(context.Context, jetstream.StreamConfig) (jetstream.Stream, error)) (jetstream.Stream, error) {
 	done, err := send(ctx, want)

@@ -10,14 +10,14 @@ import (
 
 // ReplicaSet describes the replicas of a stream.
 type ReplicaSet struct {
-	Leader   string // name of the leader's server, or "" if there is none
+	Leader   string // name of the server that leads the stream, or "" if there is no leader
 	Want     int    // configured number of replicas
 	Replicas []Replica
 }
 
 // Replica describes one server's replica of a stream.
 type Replica struct {
-	Server  string // empty for a standalone NATS server
+	Server  string // server name; empty for a standalone NATS server
 	Up      bool
 	Lag     uint64 // number of operations behind the leader
 	Current bool   // online and caught up, apart from the latest writes
@@ -39,8 +39,9 @@ func (f *RateMeter) Next(state jetstream.StreamState, now time.Time) (perSecond 
 	return perSecond
 }
 
-// ReplicaSetOf returns the replicas listed in the leader's stream info. A replica counts as
-// current if it is online and lags by no more than the given number of operations.
+// ReplicaSetOf returns the replicas listed in the leader's stream information. A replica is
+// considered current if it is online and lags by no more than the given number of
+// operations.
 func ReplicaSetOf(info *jetstream.StreamInfo, late uint64) ReplicaSet {
 	c := ReplicaSet{Want: max(1, info.Config.Replicas)}
 	if info.Cluster == nil {
@@ -85,8 +86,9 @@ func (c ReplicaSet) countCurrent() (n int) {
 }
 
 // IsWorse reports whether the stream should be checked again because c is missing more
-// replicas than the last check found. NATS may have placed a replica on another server
-// since that check. IsWorse returns false if the check is more recent than BrokenCheck.
+// replicas than it was at the last check. NATS may have placed a replica on another server
+// since that check. IsWorse returns false if less than BrokenCheck has elapsed since the
+// check.
 func (c ReplicaSet) IsWorse(found ReplicaSet, age time.Duration) bool {
 	return c.Missing() > found.Missing() && age >= BrokenCheck
 }

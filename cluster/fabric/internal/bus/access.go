@@ -22,7 +22,7 @@ type Access struct {
 	Dialer          nats.CustomDialer // if nil, a net.Dialer is used
 }
 
-// TLS names the PEM files used to connect to an external NATS server. If all fields are
+// TLS specifies the PEM files used to connect to an external NATS server. If all fields are
 // empty, the URL scheme determines whether TLS is used, and the system's root certificates
 // are trusted.
 type TLS struct {
@@ -36,7 +36,7 @@ func (a Access) options() []nats.Option {
 		nats.CustomInboxPrefix("_INBOX." + a.NodeID),
 		nats.RetryOnFailedConnect(true), // nodes and NATS may start in any order
 		nats.MaxReconnects(-1),          // keep retrying throughout a NATS outage
-		nats.IgnoreAuthErrorAbort(),     // by default, two rejections close the connection permanently
+		nats.IgnoreAuthErrorAbort(),     // by default, two authentication failures close the connection permanently
 		nats.ReconnectWait(reconnectWait),
 		nats.ReconnectJitter(reconnectJitter, reconnectJitter),
 		nats.ReconnectBufSize(-1), // fail immediately instead of sending stale messages later

@@ -21,7 +21,7 @@ import (
 // response. The cached subjects are used to distinguish the acknowledgement from the
 // response.
 type Archives struct {
-	FetchInfo func(StreamID, func([]byte, error)) // requests a stream's info; calls back once
+	FetchInfo func(StreamID, func([]byte, error)) // requests information about a stream and calls the callback once
 
 	mu      sync.Mutex
 	Streams map[StreamID]*Archive // at most maxArchives entries
@@ -39,8 +39,8 @@ type Archive struct {
 }
 
 const (
-	// maxArchives is the maximum number of cached streams. Backends typically have only a
-	// few.
+	// maxArchives is the maximum number of cached streams. Backends typically use only a
+	// few streams.
 	maxArchives = 64
 	// archiveTTL is how long a stream's subjects are cached.
 	archiveTTL = time.Minute
@@ -49,8 +49,8 @@ const (
 	maxAck = 1 << 10
 )
 
-// parseAck parses data as a JetStream acknowledgement and returns the stream that it names.
-// It returns false if data is not an acknowledgement.
+// parseAck parses data as a JetStream acknowledgement and returns the ID of the stream that
+// sent it. It returns false if data is not an acknowledgement.
 func parseAck(data []byte) (StreamID, bool) {
 	if len(data) > maxAck || !bytes.HasPrefix(data, []byte("{")) || !bytes.Contains(data, []byte(`"stream":`)) {
 		return StreamID{}, false // fast path for ordinary responses
@@ -70,8 +70,8 @@ func parseAck(data []byte) (StreamID, bool) {
 func isOneToken(name string) bool { return name != "" && !strings.ContainsAny(name, ".*> \t\r\n\x00") }
 
 // lookup calls done once with the cache entry for the stream, fetching the entry if
-// necessary. done runs either on the caller's goroutine or on the goroutine that handles
-// responses.
+// necessary. The callback runs either on the caller's goroutine or on the goroutine that
+// handles responses.
 func (a *Archives) lookup(s StreamID, now time.Time, done func(*Archive)) {
 	a.mu.Lock()
 	entry := a.Streams[s]
@@ -127,12 +127,12 @@ func (a *Archive) stores(subject string) bool {
 }
 
 // handleStreamAck handles m if it looks like a JetStream acknowledgement, and reports
-// whether it did.
+// whether m was handled.
 //
-// If the named stream stores the request's subject, m is discarded and the request keeps
-// waiting for the service. Otherwise the service has forwarded an acknowledgement as its
-// own response, and m completes the request. While the stream is being looked up, m is kept
-// as a fallback in case no other response arrives.
+// If the stream identified in m stores the request's subject, m is discarded, and the
+// request continues to wait for the service. Otherwise the service has forwarded an
+// acknowledgement as its own response, and m completes the request. While the stream is
+// being looked up, m is retained as a fallback in case no other response arrives.
 func (r *Requests) handleStreamAck(id uint64, m *nats.Msg) bool {
 	if r.Archives == nil || len(m.Header) > 0 {
 		return false
@@ -164,7 +164,7 @@ func (r *Requests) subjectOf(id uint64) string {
 }
 
 // setFallback sets the response to use if the request reaches its deadline. Passing nil
-// clears it.
+// clears the fallback.
 func (r *Requests) setFallback(id uint64, data []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -16,10 +16,10 @@ const deliveryMark = "_"
 // Deliver publishes o and calls done once. The error is status.ErrNoSubscriber if the
 // subject had no subscribers. Subscribers do not have to reply.
 //
-// NATS reports a missing subscriber only if the message has a reply subject, and it never
-// reports success. Deliver therefore gives the message a reply subject and then sends an
-// empty message to that subject. The server processes the two messages in order. If the
-// empty message is the first to come back, there was a subscriber.
+// NATS reports a missing subscriber only if the message includes a reply subject, and it
+// never reports success. Deliver therefore adds a reply subject to the message and then
+// sends an empty message to that subject. The server processes the two messages in order.
+// If the empty message arrives without a preceding error, there was a subscriber.
 func (r *Requests) Deliver(o Outgoing, now time.Time, done func(error)) {
 	id, refused := r.register(&call{method: "NATS", delivery: true, done: func(_ []byte, err error) { done(err) }}, now)
 	if refused != nil {

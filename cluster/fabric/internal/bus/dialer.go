@@ -9,9 +9,9 @@ import (
 // abortingDialer creates TCP connections that discard unsent data when they are closed.
 //
 // When nats.go abandons an unresponsive connection, the kernel would normally keep
-// retransmitting its data for minutes. A publication to a channel without history could
-// then arrive after later publications that were sent over the next connection. A normal
-// shutdown loses nothing, because Fabric.Close flushes first.
+// retransmitting the connection's data for minutes. A publication to a channel without
+// history could then arrive after later publications that were sent over the next
+// connection. A normal shutdown does not lose any data, because Fabric.Close flushes first.
 type abortingDialer struct{ nats.CustomDialer }
 
 // Dial implements nats.CustomDialer.

@@ -36,8 +36,8 @@ type pendingDirect struct {
 	answered bool // this node has already responded
 }
 
-// NewPendingDirects returns an empty table whose entries expire after delay. wake is called
-// when an entry is added to an empty table, and must not block.
+// NewPendingDirects returns an empty table whose entries expire after the given delay. The
+// wake function is called when an entry is added to an empty table, and must not block.
 func NewPendingDirects(delay time.Duration, wake func()) *PendingDirects {
 	return &PendingDirects{delay: delay, wake: wake, open: make(map[string]*pendingDirect)}
 }
@@ -65,8 +65,8 @@ func (v *PendingDirects) Record(reply string, now time.Time, arbiter, answered b
 	d.answered = d.answered || answered
 }
 
-// Expire removes the expired entries and calls send for each one that needs a "gone"
-// response. It returns the next deadline, if there is one.
+// Expire removes the expired entries and calls the send function for each entry that
+// requires a "gone" response. It returns the next deadline, if any.
 func (v *PendingDirects) Expire(now time.Time, send func(reply string)) (next time.Time, more bool) {
 	for {
 		d, next, more := v.popExpired(now)

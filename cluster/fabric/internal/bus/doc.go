@@ -20,7 +20,7 @@
 //
 // # Goroutines
 //
-// This package starts no goroutines. The caller runs Lane.InterestLoop,
+// This package does not start any goroutines. The caller runs Lane.InterestLoop,
 // Publisher.PublishLoop, Requests.ReplyLoop and Nodes.ListenLoop, and waits for them to
 // return. Each table is guarded by its own mutex.
 //

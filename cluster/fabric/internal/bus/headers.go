@@ -13,7 +13,8 @@ import (
 	"hawser/proto/trace"
 )
 
-// ReadTrace returns the trace carrier of a message, or "" if it has none.
+// ReadTrace returns the encoded trace context of a message, or "" if the message is not
+// traced.
 func ReadTrace(h nats.Header) string {
 	if len(h) == 0 {
 		return ""
@@ -56,7 +57,7 @@ func readTags(h nats.Header, log *conditions.Log) map[string]string {
 }
 
 // ReadSender returns the sending client from a message's headers, or nil if the headers do
-// not specify one. Invalid headers are logged and ignored.
+// not specify a sender. Invalid headers are logged and ignored.
 func ReadSender(h nats.Header, log *conditions.Log) *clientv1.Sender {
 	if len(h) == 0 {
 		return nil

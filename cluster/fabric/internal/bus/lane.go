@@ -19,9 +19,9 @@ const confirmRetry = 100 * time.Millisecond
 // below the clients' 10s command timeout.
 const interestWait = 5 * time.Second
 
-// A Lane is a data link together with its message queue and its subscriptions. Two
-// goroutines serve it: InterestLoop and the fabric's dispatchLoop. Fabric.Close waits for
-// both.
+// A Lane is a data link together with its message queue and its subscriptions. It is used
+// by two goroutines: InterestLoop and the fabric's dispatchLoop. Fabric.Close waits for
+// both to exit.
 type Lane struct {
 	// Immutable after NewLane.
 	Link       *Link
@@ -31,21 +31,21 @@ type Lane struct {
 	count      *InterestCount  // shared by all lanes of the fabric
 	In         chan *nats.Msg  // never closed; a nil message stops dispatchLoop
 	kick       chan struct{}   // wakes InterestLoop; capacity 1, never closed
-	LastCanary atomic.Int64    // arrival of the last canary, in nanoseconds since the fabric started
+	LastCanary atomic.Int64    // when the last canary arrived, in nanoseconds since the fabric started
 	ctx        context.Context // stops InterestLoop when canceled
 	posts      taskQueue       // functions to run on dispatchLoop
 
 	History HistoryHandler // nil if no channel has history; must be set before messages arrive
 
 	// Owned by InterestLoop.
-	sent      []*interest // sent to NATS but not yet confirmed
-	due       time.Time   // deadline for confirming the interests in sent
-	confirmed uint64      // number of the last confirmed link session
+	sent      []*interest // subscriptions sent to NATS but not yet confirmed
+	due       time.Time   // deadline for the server to confirm the subscriptions already sent
+	confirmed uint64      // value of Link.session when the link was last confirmed
 
 	mu        sync.Mutex
 	interests map[string]*interest // keyed by subject
-	unsent    []*interest          // waiting for InterestLoop; at most len(interests)
-	idle      []idleEntry          // oldest first; at most one entry per interest
+	unsent    []*interest          // subscriptions waiting for InterestLoop; at most len(interests)
+	idle      []idleEntry          // unused interests, oldest first; at most one entry per interest
 	slow      map[*nats.Subscription]uint64
 	dropped   uint64 // total of the drop counts collected so far
 	closed    bool
@@ -54,7 +54,7 @@ type Lane struct {
 // LaneConfig configures a Lane.
 type LaneConfig struct {
 	Linger  time.Duration // how long an interest is kept after its last subscriber leaves
-	Wait    time.Duration // subscribe timeout; 0 means interestWait
+	Wait    time.Duration // timeout for subscribing; if 0, interestWait is used
 	Pending int           // capacity of the message queue
 	Now     func() time.Time
 }
@@ -62,9 +62,9 @@ type LaneConfig struct {
 // A HistoryHandler handles the channels with history on one lane. Its methods are called on
 // the lane's dispatch goroutine.
 type HistoryHandler interface {
-	// Receive handles a message on a live subject. foreign is true if the message did not
-	// come from one of hawser's streams. Both results are false if the channel is no longer
-	// tracked.
+	// Receive handles a message on a live subject. The second result is true if the message
+	// did not come from one of hawser's streams. Both results are false if the channel is
+	// no longer tracked.
 	Receive(m *nats.Msg) (taken, foreign bool)
 	// CheckAll compares every channel with its stream. It is called when messages may have
 	// been missed.
@@ -83,11 +83,11 @@ type HistoryChannel interface {
 	Untrack()
 }
 
-// An interest is a reference-counted NATS subscription. All fields except sub are guarded
-// by Lane.mu.
+// An interest is a reference-counted NATS subscription. Except for interest.sub, all fields
+// are guarded by Lane.mu.
 type interest struct {
 	subject   string
-	channel   HistoryChannel     // nil if the channel has no history
+	channel   HistoryChannel     // nil if history is not enabled for the channel
 	sub       *nats.Subscription // owned by InterestLoop
 	refs      int
 	live      bool // confirmed by the server
@@ -126,8 +126,8 @@ func (ls Lanes) IndexOf(subject string) int {
 // Of returns the lane that carries subject.
 func (ls Lanes) Of(subject string) *Lane { return ls[ls.IndexOf(subject)] }
 
-// NewLane returns a lane for l, which must not be open yet. All lanes of a node share
-// count. Canceling ctx stops InterestLoop.
+// NewLane returns a lane for the link l, which must not be open yet. All lanes of a node
+// must share the same InterestCount. Canceling ctx stops InterestLoop.
 func NewLane(ctx context.Context, cfg LaneConfig, l *Link, count *InterestCount) *Lane {
 	n := &Lane{
 		Link:      l,
@@ -150,8 +150,8 @@ func NewLane(ctx context.Context, cfg LaneConfig, l *Link, count *InterestCount)
 // made immediately if the result is already known, and otherwise from InterestLoop.
 //
 // If NATS is down, the callback receives an error before Subscribe returns. If NATS goes
-// down while the subscription is pending, the subscription succeeds when NATS comes back.
-// It fails if that takes longer than interestWait.
+// down while the subscription is pending, the subscription succeeds when NATS recovers. It
+// fails if the outage lasts longer than interestWait.
 //
 // If this is the first subscription to subject, the lane starts tracking c. For a channel
 // without history, c is nil.
@@ -170,7 +170,7 @@ func (n *Lane) Subscribe(subject string, c HistoryChannel, ready func(error)) {
 	ready(nil)
 }
 
-// addSubscriber is the part of Subscribe that runs with mu held. answered is false if the
+// addSubscriber is the part of Subscribe that runs with mu held. It returns false if the
 // ready callback was queued to be called later.
 func (n *Lane) addSubscriber(subject string, c HistoryChannel, ready func(error)) (answered bool, err error) {
 	if n.closed {
@@ -197,8 +197,8 @@ func (n *Lane) addSubscriber(subject string, c HistoryChannel, ready func(error)
 	return false, nil
 }
 
-// startTracking makes dispatchLoop track the channel of a new interest. This happens before
-// the subscription is sent to NATS. The caller must hold mu.
+// startTracking makes dispatchLoop track the channel of a new interest. Tracking starts
+// before the subscription is sent to NATS. The caller must hold mu.
 func (n *Lane) startTracking(it *interest) {
 	if it.channel != nil {
 		n.Post(it.channel.Track)
@@ -239,7 +239,7 @@ func (n *Lane) wake() {
 
 // InterestLoop creates and removes the lane's NATS subscriptions. These operations may
 // block on the socket. Running them on a single goroutine ensures that an old subscription
-// to a subject is removed before a new one is created.
+// to a subject is removed before a new subscription is created.
 func (n *Lane) InterestLoop() {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
@@ -260,15 +260,14 @@ func (n *Lane) InterestLoop() {
 }
 
 // ConfirmInterests sends the new subscriptions to NATS and confirms all pending
-// subscriptions with a single round trip. A false result means that the caller must retry
-// soon.
+// subscriptions with a single round trip. If it returns false, the caller must retry soon.
 func (n *Lane) ConfirmInterests() bool {
 	before := n.Link.Connection.LastError()
 	n.sendNew()
 	session, connected := n.Link.state()
 	if !connected {
 		n.failOverdue()
-		return len(n.sent) == 0 // a reconnect wakes the loop
+		return len(n.sent) == 0 // the loop is woken again when the link reconnects
 	}
 	if len(n.sent) == 0 && n.Link.IsConfirmed() {
 		return true
@@ -410,7 +409,7 @@ func (n *Lane) expireIdle(now time.Time) time.Duration {
 		gone := n.removeIfIdle(head.interest, now)
 		n.mu.Unlock()
 		if gone {
-			// This fails only if the connection is closed, which also ends the
+			// Unsubscribe fails only if the connection is closed, which also ends the
 			// subscription.
 			_ = head.interest.sub.Unsubscribe()
 		}
@@ -490,7 +489,8 @@ func (n *Lane) Drops() uint64 {
 	return n.dropped
 }
 
-// Sizes returns the number of interests, and how many of them have no subscribers.
+// Sizes returns the total number of interests and the number of interests without
+// subscribers.
 func (n *Lane) Sizes() (interests, lingering int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

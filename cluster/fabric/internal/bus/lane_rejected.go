@@ -9,9 +9,9 @@ import (
 )
 
 // wasDenied reports whether NATS has reported a new permission violation. The argument is
-// the connection's last error from before the operation. A round trip does not reveal a
-// violation, because the server sends -ERR and then a normal PONG. nats.go keeps only the
-// most recent error, but creates a new error value for each violation.
+// the last error that the connection reported before the operation. A round trip does not
+// reveal a violation, because the server sends -ERR and then a normal PONG. nats.go retains
+// only the most recent error, but creates a new error value for each violation.
 func (n *Lane) wasDenied(before error) bool {
 	last := n.Link.Connection.LastError()
 	return last != before && errors.Is(last, nats.ErrPermissionViolation)
@@ -41,8 +41,8 @@ func (n *Lane) probeSubscription() bool {
 }
 
 // sendEach resends the interests with one round trip each, and rejects any that NATS does
-// not accept. This is necessary because the error for a batch does not identify the failed
-// subscription. The extra round trips occur only if permissions are wrong or the
+// not accept. Separate round trips are necessary because the error for a batch does not
+// identify the failed subscription. They occur only if permissions are wrong or the
 // subscription limit is too low.
 func (n *Lane) sendEach(sent []*interest) (taken []*interest) {
 	for _, it := range sent {

@@ -19,11 +19,11 @@ import (
 // them, a connection gives up after 60 attempts, takes 4 minutes to detect a dead peer, and
 // waits a minute for a blocked socket.
 const (
-	DialTimeout     = 2 * time.Second        // per server address
-	pingInterval    = 5 * time.Second        // two missed pings detect a dead peer in 10 to 15s
-	writeTimeout    = 5 * time.Second        // per flush; the link reconnects on timeout
+	DialTimeout     = 2 * time.Second        // timeout for connecting to each server address
+	pingInterval    = 5 * time.Second        // a dead peer is detected after two missed pings (10s to 15s)
+	writeTimeout    = 5 * time.Second        // timeout for each flush, after which the link reconnects
 	reconnectWait   = 250 * time.Millisecond // pause after all servers have been tried
-	reconnectJitter = 750 * time.Millisecond // jitter, so that nodes do not all reconnect at once
+	reconnectJitter = 750 * time.Millisecond // prevents all nodes from reconnecting at the same time
 )
 
 // A Link is a NATS connection and its state. nats.go reports state changes in order on its
@@ -35,8 +35,8 @@ type Link struct {
 	Outage     *Outage // shared by all links; if nil, outages are not logged
 	Connection *nats.Conn
 	// InOrder is set if the link's subscriptions use the same connection as the messages
-	// that depend on them. Such a link needs no round trip and is confirmed as soon as it
-	// connects.
+	// that depend on them. Such a link does not need a round trip to the server and is
+	// confirmed as soon as it connects.
 	InOrder   bool
 	OnConnect func()                   // called after each connect; must not block
 	OnDown    func()                   // called after a disconnect, if not nil; must not block
@@ -47,7 +47,7 @@ type Link struct {
 	maxPayload atomic.Int64  // payload limit of the most recently connected server, in bytes
 
 	mu        sync.Mutex
-	session   uint64 // number of successful connects
+	session   uint64 // number of times that the link has connected
 	connected bool
 	confirmed bool // a round trip has completed since the last connect
 	since     time.Time
@@ -116,7 +116,7 @@ func (l *Link) confirm(session uint64) {
 }
 
 // IsConfirmed reports whether a round trip has completed since the link last connected. If
-// so, the server has all subscriptions that were sent before that round trip.
+// so, the server has registered all subscriptions that were sent before that round trip.
 func (l *Link) IsConfirmed() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -153,8 +153,8 @@ func (l *Link) Ready(now time.Time) error {
 // handleConnect is called by nats.go after a connect or reconnect.
 func (l *Link) handleConnect(connection *nats.Conn) { l.connect(connection, true) }
 
-// connect records that the connection is up. The first connect may be reported twice, once
-// by Open and once by nats.go.
+// connect records that the connection is up. The initial connection may be reported twice,
+// once by Open and once by nats.go.
 func (l *Link) connect(connection *nats.Conn, wake bool) {
 	l.maxPayload.Store(connection.MaxPayload())
 	l.mu.Lock()
@@ -211,8 +211,8 @@ func (l *Link) handleRetry(_ *nats.Conn, err error) {
 }
 
 // handleClosed is called when nats.go closes the connection permanently. This happens only
-// after Close and after a few protocol errors. The node then remains unready, so that a
-// supervisor can restart it.
+// after Close and after certain protocol errors. The node then reports that it is not
+// ready, so that a supervisor can restart it.
 func (l *Link) handleClosed(connection *nats.Conn) {
 	l.mu.Lock()
 	closing := l.closing
@@ -231,7 +231,7 @@ func (l *Link) handleClosed(connection *nats.Conn) {
 func (l *Link) handleError(_ *nats.Conn, sub *nats.Subscription, err error) {
 	if errors.Is(err, nats.ErrSlowConsumer) && sub != nil {
 		l.OnSlow(sub)
-		l.Log.Error("NATS messages dropped because this node is a slow consumer", "link", l.Name, "subject", sub.Subject)
+		l.Log.Error("NATS messages dropped because this node cannot process them fast enough (slow consumer)", "link", l.Name, "subject", sub.Subject)
 		return
 	}
 	if errors.Is(err, nats.ErrMaxSubscriptionsExceeded) {

@@ -8,8 +8,8 @@ import (
 
 // LaneWire replaces NATS for a ManualLane. Its methods must not call back synchronously.
 type LaneWire interface {
-	// Interest subscribes to a live subject or, if the on parameter is false, unsubscribes
-	// from it.
+	// Interest subscribes to a live subject if the boolean argument is true, and
+	// unsubscribes otherwise.
 	Interest(subject string, on bool)
 	// RoundTrip runs the given callback after the server has processed all earlier calls.
 	RoundTrip(back func())
@@ -24,7 +24,7 @@ type ManualLane struct {
 
 	subscribed map[string]bool // subjects for which the server has a subscription
 	waiting    []*interest     // interests waiting for the current round trip
-	trip       int             // number of the current round trip, or 0
+	trip       int             // number of the current round trip, or 0 if none is in progress
 	lastTrip   int
 }
 

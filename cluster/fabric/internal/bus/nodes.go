@@ -13,8 +13,8 @@ import (
 	"hawser/proto/names"
 )
 
-// maxInternal is the maximum number of messages and responses from other nodes that can
-// wait for ListenLoop. Even in a cluster of 1000 nodes, a voter receives only 1000
+// maxInternal is the maximum number of messages and responses from other nodes that can be
+// queued for ListenLoop. Even in a cluster of 1000 nodes, a voter receives only 1000
 // heartbeats per second, so a full queue indicates a blocked listener. New messages are
 // then dropped, logged and counted in Stats.Dropped.
 const maxInternal = 8192
@@ -24,7 +24,7 @@ const maxInternal = 8192
 const maxNodeRequests = 1024
 
 // Nodes carries messages between the nodes of a cluster. Its subjects start with an
-// underscore followed by the prefix, as in _hw. It uses the control link, which otherwise
+// underscore followed by the prefix, as in "_hw". It uses the control link, which otherwise
 // carries only responses and outgoing messages. A flood of incoming publications therefore
 // does not delay messages between nodes.
 type Nodes struct {
@@ -182,7 +182,8 @@ func (n *Nodes) Close() {
 	n.Requests.Close()
 }
 
-// Drops returns the number of messages that nats.go has dropped because In was full.
+// Drops returns the number of messages that nats.go has dropped because the n.In queue was
+// full.
 func (n *Nodes) Drops() uint64 {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -202,8 +203,8 @@ func droppedOf(sub *nats.Subscription) uint64 {
 }
 
 // checkInternal validates an internal subject. A valid subject is 1 to 200 bytes long and
-// consists of dot-separated tokens of [A-Za-z0-9_-]. A pattern may also contain * tokens
-// and end with >.
+// consists of dot-separated tokens of [A-Za-z0-9_-]. A pattern may also contain "*" tokens
+// and end with ">".
 func checkInternal(subject string, pattern bool) error {
 	if len(subject) > names.MaxChannelBytes {
 		return status.BadName(fmt.Errorf("subject is %d bytes long: must be between 1 and %d bytes", len(subject), names.MaxChannelBytes))
@@ -212,7 +213,7 @@ func checkInternal(subject string, pattern bool) error {
 	for i, token := range tokens {
 		wild := pattern && (token == "*" || token == ">" && i == len(tokens)-1)
 		if !wild && !names.IsToken(token) {
-			return status.BadName(fmt.Errorf("invalid subject %q: must be dot-separated tokens of letters, digits, _ and -", names.Clip(subject)))
+			return status.BadName(fmt.Errorf("invalid subject %q: must consist of dot-separated segments of letters, digits, _ and -", names.Clip(subject)))
 		}
 	}
 	return nil

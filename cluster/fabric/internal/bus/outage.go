@@ -10,8 +10,8 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// Outage logs one message for all links instead of one per link, because they all fail
-// together when NATS goes down.
+// Outage logs a single message for all links instead of one message per link, because the
+// links all fail together when NATS goes down.
 type Outage struct {
 	condition *conditions.Condition
 
@@ -36,7 +36,7 @@ func (o *Outage) markDown(link string, err error) {
 	case err == nil:
 		err = errors.New("connection closed")
 	case errors.Is(err, nats.ErrAuthorization), errors.Is(err, nats.ErrAuthExpired), errors.Is(err, nats.ErrAuthRevoked):
-		err = conditions.Permanent(fmt.Errorf("%w: set nats.user and nats.password, nats.token or nats.credentials_file to match the NATS server's configuration", err))
+		err = conditions.Permanent(fmt.Errorf("%w: check that the credentials (nats.user and nats.password, nats.token or nats.credentials_file) match the NATS server's configuration", err))
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()

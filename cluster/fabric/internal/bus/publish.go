@@ -11,12 +11,12 @@ import (
 	"hawser/proto/trace"
 )
 
-// Headers that describe the client that sent a message. Messages to a backend always carry
-// them, except as noted below. Publications to subscribers carry the user and the claims if
-// the channel rule requires them. Backends may set the same headers on their own
-// publications.
+// Headers that describe the client that sent a message. Messages to a backend always
+// include these headers, except as noted below. Publications to subscribers include the
+// user and the claims if the channel rule requires them. Backends may set the same headers
+// on their own publications.
 const (
-	HeaderUser    = "Hw-User"    // for an anonymous user, omitted for backends and empty for subscribers
+	HeaderUser    = "Hw-User"    // if the user is anonymous: omitted for backends, empty for subscribers
 	HeaderSession = "Hw-Session" // sent only to backends
 	HeaderClaims  = "Hw-Claims"  // omitted if the user has no public claims
 	HeaderPath    = "Hw-Path"    // sent only with RPCs from a client that connected to a custom URL path
@@ -27,21 +27,21 @@ const (
 // Outgoing is a message waiting to be sent on the control link.
 type Outgoing struct {
 	Subject, Reply string
-	User, Session  string      // headers; omitted if empty, but User is always sent if Client is set
-	Claims, Tags   string      // headers; omitted if empty
-	Path           string      // header; omitted if empty
-	Trace          string      // carrier of the trace headers; omitted if empty
+	User, Session  string      // header values; omitted if empty, but User is always sent if Client is set
+	Claims, Tags   string      // header values; omitted if empty
+	Path           string      // header value; omitted if empty
+	Trace          string      // encoded trace context for the trace headers; omitted if empty
 	Client         bool        // the sender is a client, possibly anonymous
 	Header         nats.Header // if not nil, replaces the header fields above
 	Data           []byte      // copied by Publisher.Push
 	Echo           bool        // also send an empty message to Reply; see Requests.Deliver
-	Requests       *Requests   // notified if sending fails; nil if this is not a request
+	Requests       *Requests   // table to notify if sending fails; nil if the message is not a request
 	Request        uint64      // ID of the request in Requests
 	Sent           func(error) // if not nil, called after the send attempt
 }
 
 // AddHeader adds a header to o. The first call moves the individual header fields into
-// Header.
+// o.Header.
 func (o *Outgoing) AddHeader(name, value string) {
 	if o.Header == nil {
 		o.Header = make(nats.Header)
@@ -56,7 +56,7 @@ func (o *Outgoing) AddHeader(name, value string) {
 }
 
 // Fail reports that o could not be sent. It fails the associated request, if any, and calls
-// o.Sent if that is set.
+// o.Sent if it is not nil.
 func (o *Outgoing) Fail(why *status.Error) {
 	if o.Requests != nil {
 		o.Requests.fail(o.Request, why)
@@ -90,8 +90,8 @@ func (o *Outgoing) headerBytes() int {
 	return n
 }
 
-// A header is a single message header. It is omitted if its value is empty, unless the
-// always field is set.
+// A header is a single message header. It is omitted if its value is empty, unless
+// header.always is set.
 type header struct {
 	name, value string
 	always      bool
@@ -103,7 +103,7 @@ func (o *Outgoing) headers() [7]header {
 		{HeaderPath, o.Path, false}, {HeaderTrace, parent, false}, {trace.StateHeader, state, false}, {HeaderTags, o.Tags, false}}
 }
 
-// isPlain reports whether o has no headers other than the ones in Header.
+// isPlain reports whether all of the headers of o, if any, are in o.Header.
 func (o *Outgoing) isPlain() bool {
 	return o.Session == "" && !o.Client && o.Path == "" && o.Trace == "" && o.Tags == ""
 }
@@ -114,18 +114,18 @@ type Publisher struct {
 	// Immutable after NewPublisher.
 	link               *Link
 	maxCount, maxBytes int
-	kick               chan struct{} // capacity 1; never closed
+	kick               chan struct{} // wakes PublishLoop; capacity 1, never closed
 
 	// Owned by PublishLoop.
 	message nats.Msg // reused for every message
 	header  nats.Header
 
 	Published, Refused, Lost atomic.Uint64
-	Full                     atomic.Uint64 // rejected because the queue was full; included in Refused
+	Full                     atomic.Uint64 // messages rejected because the queue was full; also counted in Refused
 
 	mu     sync.Mutex
 	queue  []Outgoing
-	bytes  int // total payload size of queue
+	bytes  int // total payload size of the queued messages
 	closed bool
 }
 
@@ -141,9 +141,9 @@ func NewPublisher(control *Link, maxCount, maxBytes int) *Publisher {
 	}
 }
 
-// Push queues o with a copy of its data. It never blocks. It returns an error and queues
-// nothing if NATS is down, the queue is full, or the message exceeds the server's maximum
-// payload.
+// Push queues o with a copy of its data. It never blocks. It returns an error without
+// queuing the message if NATS is down, the queue is full, or the message exceeds the
+// server's maximum payload size.
 func (p *Publisher) Push(o Outgoing) *status.Error {
 	if !p.link.IsConnected() {
 		p.Refused.Add(1)
@@ -215,7 +215,7 @@ func (p *Publisher) Take(batch []Outgoing) []Outgoing {
 	return full
 }
 
-// close makes later calls to Push fail, and reports whether the queue is empty.
+// close causes subsequent calls to Push to fail, and reports whether the queue is empty.
 func (p *Publisher) close() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -28,14 +28,14 @@ type Requests struct {
 	// Immutable after the first request.
 	publisher    *Publisher
 	max          int
-	errFull      *status.Error // returned when max is exceeded
+	errFull      *status.Error // returned when too many requests are in flight
 	timeout      time.Duration
 	Inbox        string                     // subject prefix for responses, with a trailing dot
 	Replies      chan *nats.Msg             // never closed; a nil message stops ReplyLoop
 	wake         func()                     // called when the first deadline is added to an empty table
 	NoResponders func(string) *status.Error // builds the error for a method that has no service
 
-	Archives *Archives // if nil, a JetStream acknowledgement counts as the response
+	Archives *Archives // if nil, a JetStream acknowledgement is treated as the response
 
 	Timeouts, Refused, Late atomic.Uint64
 
@@ -44,8 +44,8 @@ type Requests struct {
 	pending map[uint64]*list.Element // the elements hold *call values
 	order   list.List                // oldest first, which is also deadline order
 	closed  bool
-	// deliveries is the number of pending Deliver calls. They are limited separately from
-	// requests, so that slow services cannot block publications.
+	// deliveries is the number of pending Deliver calls. These calls are limited separately
+	// from requests, so that slow services cannot block publications.
 	deliveries int
 }
 
@@ -53,16 +53,17 @@ type Requests struct {
 type call struct {
 	id       uint64
 	method   string
-	subject  string // if empty, a JetStream acknowledgement counts as the response
+	subject  string // request subject; if empty, a JetStream acknowledgement is treated as the response
 	due      time.Time
 	done     func([]byte, error)
-	fallback []byte // response to use at the deadline; guarded by Requests.mu
+	fallback []byte // response to use if the deadline passes; guarded by Requests.mu
 
-	delivery bool // see Deliver
+	delivery bool // the call was made by Deliver
 }
 
 // NewRequests returns a table of requests with the given capacity and per-request timeout.
-// wake is called when a request is added to an empty table, and must not block.
+// The wake function is called when a request is added to an empty table, and must not
+// block.
 func NewRequests(p *Publisher, most int, timeout time.Duration, wake func()) *Requests {
 	return &Requests{
 		publisher:    p,
@@ -70,9 +71,9 @@ func NewRequests(p *Publisher, most int, timeout time.Duration, wake func()) *Re
 		errFull:      status.ErrRequestsFull,
 		timeout:      timeout,
 		NoResponders: func(method string) *status.Error { return status.Unavailable("no service is available for " + method) },
-		// The table can hold the full number of requests and equally many deliveries. The
-		// channel is twice that combined size, so that late or duplicate replies do not
-		// displace valid ones.
+		// The table can hold the maximum number of requests plus the same number of
+		// deliveries. The channel's capacity is twice that total, so that late or duplicate
+		// replies do not displace valid replies.
 		Replies: make(chan *nats.Msg, 4*most),
 		wake:    wake,
 		pending: make(map[uint64]*list.Element),
@@ -80,8 +81,8 @@ func NewRequests(p *Publisher, most int, timeout time.Duration, wake func()) *Re
 }
 
 // Send publishes o as a request and calls done once with the response or a *status.Error.
-// method is the name used in error messages. Send returns the request ID, or 0 if the
-// request failed immediately.
+// The method parameter identifies the request in error messages. Send returns the request
+// ID, or 0 if the request failed immediately.
 func (r *Requests) Send(o Outgoing, method string, now time.Time, done func([]byte, error)) uint64 {
 	return r.SendTo("", o, method, now, done)
 }
@@ -199,8 +200,8 @@ func (r *Requests) Finish(id uint64, m *nats.Msg) {
 	c.done(m.Data, nil)
 }
 
-// serviceError returns the error described by the headers of a response, or nil if there is
-// none.
+// serviceError returns the error described by the headers of a response, or nil if the
+// headers do not report an error.
 func serviceError(method string, m *nats.Msg) *status.Error {
 	if len(m.Header) == 0 {
 		return nil
@@ -264,7 +265,7 @@ func (r *Requests) popExpired(now time.Time) (due *call, next time.Time, more bo
 	return r.remove(front), time.Time{}, false
 }
 
-// Close fails all pending requests and rejects new ones.
+// Close fails all pending requests and rejects new requests.
 func (r *Requests) Close() {
 	r.mu.Lock()
 	r.closed = true

@@ -12,9 +12,9 @@ import (
 
 // Subjects builds and parses the NATS subjects under one prefix. It is immutable.
 type Subjects struct {
-	Fire, In, Rpc, User, Session string // prefixes, each with a trailing dot
+	Fire, In, Rpc, User, Session string // subject prefixes, each with a trailing dot
 	Pub, Live                    string // prefixes for a history stream's input and output
-	Canary                       string // complete subject
+	Canary                       string // full subject for this node's canary messages
 	Stray                        string // prefix with a trailing dot; see Fabric.mapStrays
 	Stream                       string // prefix of the names of hawser's JetStream streams
 }
@@ -48,9 +48,9 @@ const (
 	KindCanary
 )
 
-// Parse splits the subject of an incoming message. name is a channel, a user ID or a
-// session ID. Every part is validated, because the subject can be chosen by any NATS client
-// with permission to publish under the prefix.
+// Parse splits the subject of an incoming message. The returned name is a channel, a user
+// ID or a session ID. Every part is validated, because the subject can be chosen by any
+// NATS client with permission to publish under the prefix.
 func (s *Subjects) Parse(subject string) (k Kind, tenant, name string) {
 	switch {
 	case strings.HasPrefix(subject, s.Fire):
@@ -137,8 +137,8 @@ func CheckUser(user string) *status.Error {
 
 // IsInbox reports whether it is safe to send a response to subject. The publisher chooses
 // the reply subject, and this node has more permissions than the publisher. A reply to an
-// arbitrary subject could therefore reach another tenant's channels or $JS.API. NATS uses
-// the prefix _R_ for inboxes that cross accounts.
+// arbitrary subject could therefore reach another tenant's channels or the JetStream API.
+// NATS uses the prefix "_R_" for inboxes that cross accounts.
 func IsInbox(subject string) bool {
 	return strings.HasPrefix(subject, "_INBOX") || strings.HasPrefix(subject, "_R_.")
 }

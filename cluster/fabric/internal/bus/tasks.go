@@ -54,8 +54,8 @@ func (n *Lane) RunPosts() {
 	}
 }
 
-// takePosts removes and returns the posted functions. If end is true, later calls to Post
-// fail.
+// takePosts removes and returns the posted functions. If the end parameter is true,
+// subsequent calls to Post fail.
 func (n *Lane) takePosts(end bool) []func() {
 	n.posts.mu.Lock()
 	defer n.posts.mu.Unlock()
@@ -65,8 +65,8 @@ func (n *Lane) takePosts(end bool) []func() {
 	return list
 }
 
-// EndPosts runs the remaining posted functions and rejects new ones. It is called when the
-// lane stops.
+// EndPosts runs the remaining posted functions and causes subsequent calls to Post to fail.
+// It is called when the lane stops.
 func (n *Lane) EndPosts() {
 	for _, fn := range n.takePosts(true) {
 		fn()

@@ -14,22 +14,23 @@ import (
 )
 
 const (
-	// MaxLosses is the maximum number of losses that Groups analyzes. If there are more,
-	// Groups uses the newest.
+	// MaxLosses is the maximum number of losses that Groups analyzes. If there are more
+	// losses, Groups uses only the newest.
 	MaxLosses = 20_000
-	// A group needs at least leastLosses losses and at least 1/leastShare of all losses.
-	// Smaller groups are treated as coincidence.
+	// A group must contain at least leastLosses losses and at least 1/leastShare of all
+	// losses. Smaller groups are treated as coincidences.
 	leastLosses, leastShare = 10, 100
 	// A network is considered the cause of one kind of loss only if it accounts for at
-	// least 1/networkShare of those losses. The threshold is needed because a failed node
-	// loses some clients from every large network.
+	// least 1/networkShare of those losses. The threshold is needed because a node failure
+	// disconnects some clients in every large network.
 	networkShare = 20
 	// maxPoints limits the cost of clustering, which compares every pair of points of the
 	// same kind and provider. Above the limit, points are merged by coarsening durations
 	// first, then ignoring nodes, and finally coarsening networks.
 	maxPoints = 2000
-	// finest is the initial number of buckets for each doubling of the duration. coarsest
-	// is the number of merge rounds after which each point covers a whole provider.
+	// finest is the initial number of buckets for each doubling of the connection lifetime.
+	// coarsest is the number of merge rounds after which each point covers a provider's
+	// entire address range.
 	finest, coarsest = 8, 7
 	// maxDistance is the greatest distance at which two losses are neighbors.
 	maxDistance = 0.3
@@ -44,13 +45,13 @@ type Group struct {
 	Nodes    map[string]int // number of losses per node
 	From, To time.Time      // times of the first and last loss
 	Shortest time.Duration  // 5th percentile of the connection lifetimes
-	Longest  time.Duration  // 95th percentile; negative if unknown
+	Longest  time.Duration  // 95th percentile of the connection lifetimes; negative if unknown
 
 	// Spread is the time span in which the connections ended, excluding the earliest 5% and
 	// the latest 5%.
 	Spread time.Duration
-	// Successive is true if many connections started after many others had ended, so that a
-	// single event cannot explain all of them.
+	// Successive is true if many of the connections started after many others had ended. In
+	// that case, a single event cannot explain all of the losses.
 	Successive bool
 }
 
@@ -65,7 +66,7 @@ type point struct {
 	kind
 	network  Network
 	node     string
-	duration int // logarithmic bucket; represents about 2^(duration/steps) seconds
+	duration int // bucket number for a lifetime of about 2^(duration/steps) seconds
 }
 
 // Groups clusters similar losses and returns the groups, largest first. It first looks for
@@ -138,8 +139,8 @@ func cluster(k kind, all []Loss, least int, byNetwork bool) (groups []Group, lef
 	return groups, left
 }
 
-// mergePoints merges equivalent losses into points. steps is the resulting number of
-// buckets for each doubling of the duration.
+// mergePoints merges equivalent losses into points. It also returns the resulting number of
+// buckets for each doubling of the connection lifetime.
 func mergePoints(k kind, all []Loss, byNetwork bool) (points map[point][]Loss, steps float64) {
 	for coarse := 0; ; coarse++ {
 		points, steps = make(map[point][]Loss), float64(max(1, finest>>coarse))
@@ -262,8 +263,8 @@ func trimmedRange(all []time.Duration, part int) (low, high time.Duration) {
 // tenths of the group's connections must have been on that node.
 const dominantTenths = 9
 
-// Node returns the node that had at least 90% of the group's connections, or "" if there is
-// none.
+// Node returns the node that handled at least 90% of the group's connections, or "" if
+// there is no such node.
 func (g Group) Node() string {
 	for node, n := range g.Nodes {
 		if n*10 >= g.Count*dominantTenths {
@@ -273,13 +274,14 @@ func (g Group) Node() string {
 	return ""
 }
 
-// instant is the greatest Spread at which connections count as lost simultaneously.
+// instant is the greatest Spread at which connections are considered to have been lost
+// simultaneously.
 const instant = 5 * time.Second
 
 // isSimultaneous reports whether the connections ended at the same time.
 func (g Group) isSimultaneous() bool { return g.Spread <= instant && !g.Successive }
 
-// hasUniformLifetime reports whether the connections all lasted about equally long, which
+// hasUniformLifetime reports whether the connections all had about the same lifetime, which
 // suggests a timeout. It returns false if they ended simultaneously. It also returns false
 // if their recorded end is only the time at which a node failure was detected.
 func (g Group) hasUniformLifetime() bool {
@@ -287,9 +289,10 @@ func (g Group) hasUniformLifetime() bool {
 }
 
 // suggestsTimeout reports whether a timeout explains a uniform lifetime at least as well as
-// a single event would. Only connections closed from the client's side count. The node
-// detects dead connections with timers that run from the start of each connection, so its
-// own closes would produce the same pattern.
+// a single event would. This applies only to connections that were closed from the client's
+// side. The node detects dead connections with timers that run from the start of each
+// connection, so connections closed by the node would have uniform lifetimes in either
+// case.
 func (g Group) suggestsTimeout() bool {
 	return (g.End == cause.EndFIN || g.End == cause.EndReset) && g.Spread >= g.Longest-g.Shortest
 }
@@ -316,18 +319,18 @@ func (g Group) Key() string {
 
 // phrases describes each way in which a connection can be lost.
 var phrases = map[cause.End]string{
-	cause.EndFIN:         "after a FIN without a close frame",
+	cause.EndFIN:         "after a TCP FIN without a WebSocket close frame",
 	cause.EndReset:       "after a TCP reset",
 	cause.EndUnacked:     "after data went unacknowledged",
-	cause.EndKeepalive:   "after unanswered keepalive probes",
+	cause.EndKeepalive:   "after TCP keepalive probes went unanswered",
 	cause.EndSilence:     "after they stopped responding",
 	cause.EndUnreachable: "after they became unreachable",
 	cause.EndDestroyed:   "after their sockets were destroyed",
 	cause.EndRelay:       "after a connection between nodes failed",
 }
 
-// String describes the group in a phrase, such as "412 clients in 203.0.113.0/24 lost after
-// a TCP reset since 2026-12-20 14:02:07 UTC, all on node-2".
+// String describes the group, for example "412 clients in 203.0.113.0/24 were disconnected
+// after a TCP reset, starting at 2026-12-20 14:02:07 UTC, all on node-2".
 func (g Group) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d clients", g.Count)
@@ -335,13 +338,13 @@ func (g Group) String() string {
 		fmt.Fprintf(&b, " in %s", g.Network)
 	}
 	if how := phrases[g.End]; how != "" {
-		fmt.Fprintf(&b, " lost %s", how)
+		fmt.Fprintf(&b, " were disconnected %s", how)
 	} else if g.End == cause.EndNodeLost {
-		b.WriteString(" presumed lost because their node stopped responding")
+		b.WriteString(" were presumed lost because their node stopped responding")
 	} else {
-		fmt.Fprintf(&b, " closed with %s", g.Code)
+		fmt.Fprintf(&b, " were disconnected with the cause %s", g.Code)
 	}
-	fmt.Fprintf(&b, " since %s UTC", g.From.UTC().Format(time.DateTime))
+	fmt.Fprintf(&b, ", starting at %s UTC", g.From.UTC().Format(time.DateTime))
 	switch node := g.Node(); {
 	case node == "":
 	case g.Nodes[node] == g.Count:
@@ -356,7 +359,7 @@ func (g Group) String() string {
 	case g.hasUniformLifetime() && g.Successive:
 		fmt.Fprintf(&b, ", each after about %s", typical)
 	case g.hasUniformLifetime() && g.suggestsTimeout():
-		fmt.Fprintf(&b, ", each after about %s (either a timeout or a single event, because all were open at the same time)", typical)
+		fmt.Fprintf(&b, ", each after about %s (all were connected at the same time, so the cause is either a timeout or a single event)", typical)
 	}
 	return b.String()
 }

@@ -50,10 +50,10 @@ func TestGroups_Planted(t *testing.T) {
 	began := time.Now()
 	groups := Groups(all)
 	t.Logf("%d losses in %v", len(all), time.Since(began))
-	want := []string{" in 100.64.0.0/20 lost after a TCP reset since 2026-12-20 14:02:00 UTC, each after about 5m0s",
-		" lost after a FIN without a close frame since 2026-12-20 14:02:00 UTC, each after about 1m1s",
-		" lost after data went unacknowledged since 2026-12-20 14:02:00 UTC, nearly all on node-3",
-		" in 203.0.113.0/24 lost after data went unacknowledged since 2026-12-20 14:02:00 UTC, all on node-2"}
+	want := []string{" in 100.64.0.0/20 were disconnected after a TCP reset, starting at 2026-12-20 14:02:00 UTC, each after about 5m0s",
+		" were disconnected after a TCP FIN without a WebSocket close frame, starting at 2026-12-20 14:02:00 UTC, each after about 1m1s",
+		" were disconnected after data went unacknowledged, starting at 2026-12-20 14:02:00 UTC, nearly all on node-3",
+		" in 203.0.113.0/24 were disconnected after data went unacknowledged, starting at 2026-12-20 14:02:00 UTC, all on node-2"}
 	if len(groups) != len(want) {
 		t.Fatalf("got %v, want 4 groups", groups)
 	}
@@ -80,10 +80,10 @@ func TestGroups_Few(t *testing.T) {
 	if got := Groups(lost(leastLosses-1, "192.0.2.1")); len(got) != 0 {
 		t.Errorf("of too few: got %v", got)
 	}
-	if got, want := fmt.Sprint(Groups(lost(leastLosses, "[2001:db8:1:2::3]:4000"))), "[10 clients in 2001:db8:1::/48 lost after a TCP reset since 2026-12-20 14:02:00 UTC, all on n1, within about 1s of each other]"; got != want {
+	if got, want := fmt.Sprint(Groups(lost(leastLosses, "[2001:db8:1:2::3]:4000"))), "[10 clients in 2001:db8:1::/48 were disconnected after a TCP reset, starting at 2026-12-20 14:02:00 UTC, all on n1, within about 1s of each other]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	if got, want := fmt.Sprint(Groups(lost(leastLosses, ""))), "[10 clients lost after a TCP reset since 2026-12-20 14:02:00 UTC, all on n1, within about 1s of each other]"; got != want {
+	if got, want := fmt.Sprint(Groups(lost(leastLosses, ""))), "[10 clients were disconnected after a TCP reset, starting at 2026-12-20 14:02:00 UTC, all on n1, within about 1s of each other]"; got != want {
 		t.Errorf("of an unknown network: got %s, want %s", got, want)
 	}
 }
@@ -132,8 +132,8 @@ func TestTimeoutNeedsEvidence(t *testing.T) {
 	}{
 		{"reset in one instant", cause.EndReset, 200 * time.Millisecond, 14 * time.Second, "all on n1, within about 1s of each other"},
 		{"black hole, found by pings", cause.EndUnacked, 10 * time.Second, 35 * time.Second, "all on n1"},
-		{"evicted node", cause.EndNodeLost, 0, 21 * time.Second, "presumed lost because their node stopped responding since 2026-12-20 14:02:00 UTC, all on n1"},
-		{"one generation", cause.EndReset, 20 * time.Second, time.Minute, "(either a timeout or a single event, because all were open at the same time)"},
+		{"evicted node", cause.EndNodeLost, 0, 21 * time.Second, "presumed lost because their node stopped responding, starting at 2026-12-20 14:02:00 UTC, all on n1"},
+		{"one generation", cause.EndReset, 20 * time.Second, time.Minute, "(all were connected at the same time, so the cause is either a timeout or a single event)"},
 		{"idle timeout", cause.EndReset, 10 * time.Minute, time.Minute, "each after about 1m0s"},
 		{"NAT that drops silently", cause.EndUnacked, 10 * time.Minute, time.Minute, "each after about 1m0s"},
 	} {

@@ -41,9 +41,9 @@ func IsLoss(code cause.Code) bool {
 // stored in the journal.
 type Network uint64
 
-// The bits constants are the prefix lengths of a network. The near constants are the prefix
-// lengths of the address range attributed to one provider. A Network holds the first 48
-// bits of the address in its low bits, with a marker for the address family above them.
+// The bits* constants are the prefix lengths of a network. The near* constants are the
+// prefix lengths of the address range attributed to one provider. A Network stores the
+// first 48 bits of the address in its low bits. A higher bit identifies the address family.
 const (
 	bits4, near4 = 24, 16
 	bits6, near6 = 48, 32
