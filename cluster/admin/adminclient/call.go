@@ -33,12 +33,12 @@ type request struct {
 	body   []byte // nil if there is no body
 	media  string // media type of body; JSON by default
 	accept string
-	key    string // idempotency key, set for changes
+	key    string // idempotency key; set only for requests that make changes
 	option options
 
 	lastEvent string // value of the Last-Event-ID header
-	attempts  int    // 0 selects Config.Attempts
-	once      bool   // the request is not idempotent
+	attempts  int    // maximum number of attempts; if 0, Config.Attempts applies
+	once      bool   // true if the request is not idempotent and must not be resent
 }
 
 // call sends a request and decodes the JSON response.
@@ -157,7 +157,7 @@ func (c *Client) build(ctx context.Context, r *request, at string) (*http.Reques
 	set("Idempotency-Key", r.key)
 	set("Last-Event-ID", r.lastEvent)
 	if r.once {
-		request.GetBody = nil // otherwise net/http resends a request with an idempotency key
+		request.GetBody = nil // otherwise, net/http may resend any request that has an idempotency key
 	}
 	if r.body != nil {
 		set("Content-Type", cmp.Or(r.media, "application/json"))
@@ -204,6 +204,9 @@ func (f *responseError) Error() string { return f.apiErr.Error() }
 // Unwrap returns the underlying *api.Error.
 func (f *responseError) Unwrap() error { return f.apiErr }
 
+// plainHTTPResponse is the response of net/http to a plain HTTP request on a TLS port.
+const plainHTTPResponse = "Client sent an HTTP request to an HTTPS server"
+
 // readError parses an error response. It also handles responses in other formats, such as
 // those from a proxy.
 func readError(response *http.Response) error {
@@ -213,6 +216,9 @@ func readError(response *http.Response) error {
 		proxy := response.StatusCode == 502 || response.StatusCode == 503 || response.StatusCode == 504
 		f.Error = api.Error{Code: response.StatusCode, Reason: api.ReasonUnavailable, Temporary: proxy,
 			Message: fmt.Sprintf("response %s did not come from hawser: %s", response.Status, strings.TrimSpace(string(text[:min(len(text), 200)])))}
+		if bytes.HasPrefix(text, []byte(plainHTTPResponse)) {
+			f.Error.Message = "this port uses TLS; change the admin URL from http:// to https://"
+		}
 	}
 	seconds, _ := strconv.Atoi(response.Header.Get("Retry-After"))
 	return &responseError{&f.Error, time.Duration(max(0, seconds)) * time.Second}
@@ -243,7 +249,7 @@ func untrusted(err error) bool {
 }
 
 // nextAddress returns the address for the next attempt. It prefers the leader's address if
-// err names one.
+// err includes that address.
 func (c *Client) nextAddress(at string, err error) string {
 	var f *responseError
 	if errors.As(err, &f) && f.apiErr.LeaderURL != "" && f.apiErr.LeaderURL != at && c.trusts(f.apiErr.LeaderURL) {

@@ -47,7 +47,8 @@ func ringQuery(from uint64, wait time.Duration) url.Values {
 	return query
 }
 
-// Lookup returns the first n nodes that own a session's key. If n is 0, it returns up to 3.
+// Lookup returns the first n nodes that own a session's key, in order of preference. If n
+// is 0, it returns up to three nodes.
 func (c *Client) Lookup(ctx context.Context, tenant, session string, n int, opts ...Option) (*api.Lookup, error) {
 	query := key(tenant, session)
 	if n > 0 {
@@ -56,12 +57,13 @@ func (c *Client) Lookup(ctx context.Context, tenant, session string, n int, opts
 	return call[api.Lookup](ctx, c, get, "/v1/ring/lookup", query, nil, opts)
 }
 
-// Simulate computes how many keys the changes would move, without applying them.
+// Simulate computes how much of the placement ring the given changes would reassign,
+// without applying the changes.
 func (c *Client) Simulate(ctx context.Context, changes []api.Change, opts ...Option) (*api.Simulation, error) {
 	return call[api.Simulation](ctx, c, post, "/v1/ring/simulate", nil, api.Simulate{Changes: changes}, opts)
 }
 
-// Explain returns the reasons for a session's placement.
+// Explain returns an explanation of why a session is placed on its node.
 func (c *Client) Explain(ctx context.Context, tenant, session string, opts ...Option) (*ring.Explanation, error) {
 	return call[ring.Explanation](ctx, c, get, "/v1/explain", key(tenant, session), nil, opts)
 }
@@ -146,7 +148,8 @@ func (c *Client) SetHealthPolicy(ctx context.Context, policy api.HealthPolicy, o
 	return call[api.Outcome](ctx, c, put, "/v1/config/health", nil, policy, opts)
 }
 
-// SetCommandSet enables a newer Raft command set. This cannot be undone.
+// SetCommandSet enables a newer set of Raft commands for the cluster. This change cannot be
+// undone.
 func (c *Client) SetCommandSet(ctx context.Context, set uint32, opts ...Option) (*api.Outcome, error) {
 	return call[api.Outcome](ctx, c, put, "/v1/cluster/command-set", nil, api.CommandSet{CommandSet: set}, opts)
 }
@@ -172,8 +175,8 @@ func (c *Client) Rebalance(ctx context.Context, opts ...Option) (*api.RebalanceS
 	return call[api.RebalanceStatus](ctx, c, get, "/v1/rebalance", nil, nil, opts)
 }
 
-// PlanRebalance returns the moves that a rebalance would make. A rate of 0 selects the
-// default.
+// PlanRebalance returns a plan that shows how many sessions a rebalance would move between
+// nodes. If rate is 0, the default rate is used.
 func (c *Client) PlanRebalance(ctx context.Context, rate uint32, opts ...Option) (*api.RebalancePlan, error) {
 	return call[api.RebalancePlan](ctx, c, post, "/v1/rebalance/plan", nil, api.StartRebalance{Rate: rate}, opts)
 }
@@ -183,17 +186,20 @@ func (c *Client) StartRebalance(ctx context.Context, start api.StartRebalance, o
 	return call[api.Outcome](ctx, c, post, "/v1/rebalance", nil, start, opts)
 }
 
-// PauseRebalance pauses a rebalance. An empty id selects the current rebalance.
+// PauseRebalance pauses the rebalance with the given ID. If id is empty, it pauses the
+// current rebalance.
 func (c *Client) PauseRebalance(ctx context.Context, id string, opts ...Option) (*api.Outcome, error) {
 	return call[api.Outcome](ctx, c, post, "/v1/rebalance/pause", nil, api.RebalanceRef{ID: id}, opts)
 }
 
-// ResumeRebalance resumes a paused rebalance. An empty id selects the current rebalance.
+// ResumeRebalance resumes the paused rebalance with the given ID. If id is empty, it
+// resumes the current rebalance.
 func (c *Client) ResumeRebalance(ctx context.Context, id string, opts ...Option) (*api.Outcome, error) {
 	return call[api.Outcome](ctx, c, post, "/v1/rebalance/resume", nil, api.RebalanceRef{ID: id}, opts)
 }
 
-// CancelRebalance cancels a rebalance. An empty id selects the current rebalance.
+// CancelRebalance cancels the rebalance with the given ID. If id is empty, it cancels the
+// current rebalance.
 func (c *Client) CancelRebalance(ctx context.Context, id string, opts ...Option) (*api.Outcome, error) {
 	return call[api.Outcome](ctx, c, post, "/v1/rebalance/cancel", nil, api.RebalanceRef{ID: id}, opts)
 }

@@ -13,8 +13,8 @@ func channelPath(tenant, channel, rest string) string {
 	return "/v1/channels/" + url.PathEscape(tenant) + "/" + url.PathEscape(channel) + rest
 }
 
-// Channels returns the busiest channels that have subscribers. An empty tenant selects all
-// tenants. If limit is 0, it returns up to 50 channels.
+// Channels returns the busiest channels that have subscribers. If tenant is empty, the
+// result covers all tenants. If limit is 0, the result includes up to 50 channels.
 func (c *Client) Channels(ctx context.Context, tenant string, limit int, opts ...Option) (*api.Channels, error) {
 	query := url.Values{}
 	if tenant != "" {
@@ -42,7 +42,7 @@ func (c *Client) TraceMessage(ctx context.Context, tenant, channel string, seq u
 }
 
 // Messages returns the most recent publications in a channel's history. If limit is 0, it
-// returns up to 20.
+// returns up to 20 publications.
 func (c *Client) Messages(ctx context.Context, tenant, channel string, limit int, opts ...Option) (*api.Messages, error) {
 	query := url.Values{}
 	if limit > 0 {

@@ -42,8 +42,8 @@ func (c *Client) Autopsy(ctx context.Context, tenant, id string, opts ...Option)
 	return call[api.Autopsy](ctx, c, get, session(tenant, id, "/autopsy"), nil, nil, opts)
 }
 
-// Losses groups recently lost connections by their common factors. The since argument sets
-// how far back to look. If it is 0, the result covers the last hour.
+// Losses groups recently lost connections by what they have in common. The since argument
+// specifies how far back to look. If it is 0, the result covers the last hour.
 func (c *Client) Losses(ctx context.Context, since time.Duration, opts ...Option) (*api.Losses, error) {
 	query := url.Values{}
 	if since != 0 {

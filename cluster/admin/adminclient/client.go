@@ -14,7 +14,7 @@ import (
 
 // Default values for Config.
 const (
-	DefaultAttempts = 8                      // about 10s including delays, which outlasts an election
+	DefaultAttempts = 8                      // about 10s in total, which is longer than a leader election
 	DefaultPause    = 200 * time.Millisecond // delay before the first retry
 	maxPause        = 3 * time.Second
 )
@@ -22,15 +22,16 @@ const (
 // Config specifies how to reach a cluster.
 type Config struct {
 	// URLs lists the admin addresses of one or more nodes, such as http://127.0.0.1:8090.
-	// One address is enough, but more allow the client to fail over.
+	// One address is enough, but additional addresses allow the client to fail over.
 	URLs []string
 	// Token is the bearer token. If it is empty, no Authorization header is sent.
 	Token string
-	// ClusterID, if set, causes any other cluster to reject changes from this client.
+	// ClusterID is the ID of the intended cluster. If it is set, a cluster with a different
+	// ID rejects changes from this client.
 	ClusterID string
-	// HTTP sends the requests. Its Transport may present a client certificate. Its Timeout
-	// must be 0 for event streams and long polls to work. The default is
-	// http.DefaultClient.
+	// HTTP is the client that sends the requests. Its Transport may present a client
+	// certificate. Its Timeout must be 0 for event streams and long polls to work. The
+	// default is http.DefaultClient.
 	HTTP *http.Client
 	// Attempts is the maximum number of attempts per call. The default is 8.
 	Attempts int
@@ -49,7 +50,7 @@ type Client struct {
 	next atomic.Uint32 // index of the address that most recently responded
 }
 
-// New validates cfg and returns a Client. It sends no requests.
+// New validates cfg and returns a Client. It does not send any requests.
 func New(cfg Config) (*Client, error) {
 	c := &Client{cfg: cfg, http: cfg.HTTP}
 	if len(cfg.URLs) == 0 {
@@ -85,23 +86,24 @@ type options struct {
 	recent      int
 }
 
-// DryRun validates a change and returns its effect without applying it.
+// DryRun makes a call validate a change and return its effect without applying the change.
 func DryRun() Option { return func(o *options) { o.dryRun = true } }
 
-// IfMatch makes a change conditional on a modify_index. For a change to a node, this is the
-// index of the node's record. Otherwise it is the index of the cluster state. A value of 0
-// sets no condition.
+// IfMatch makes a change succeed only if the current modify_index equals the given value.
+// For a change to a node, the index of the node's record is compared. For any other change,
+// the index of the cluster state is compared. If the value is 0, the change is
+// unconditional.
 func IfMatch(modifyIndex uint64) Option { return func(o *options) { o.ifMatch = modifyIndex } }
 
 // Consistency sets the consistency level of a read to "stale", "leader" or "linearizable".
-// By default, the leader responds if there is one.
+// By default, the leader serves the read if the cluster has a leader.
 func Consistency(c string) Option { return func(o *options) { o.consistency = c } }
 
-// IdempotencyKey sets the idempotency key of a change. A later call with the same key
-// counts as a retry, even if it comes from another process. By default, each call generates
-// a random key.
+// IdempotencyKey sets the idempotency key of a change. A later call with the same key is
+// treated as a retry, even if it comes from another process. By default, each call
+// generates a random key.
 func IdempotencyKey(key string) Option { return func(o *options) { o.key = key } }
 
-// Recent makes Events start with up to n past events, if the node still has them. By
-// default, Events delivers only new events.
+// Recent makes [Client.Events] start with up to n past events, if the node still retains
+// them. By default, only new events are delivered.
 func Recent(n int) Option { return func(o *options) { o.recent = n } }

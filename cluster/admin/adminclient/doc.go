@@ -1,7 +1,7 @@
 // Package adminclient is the Go client for the hawser admin API. It is used by the command
 // line, by joining nodes and by operators' own programs.
 //
-// A [Client] has the addresses of one or more nodes of a cluster. An [Option] modifies a
+// A [Client] uses the addresses of one or more nodes of a cluster. An [Option] modifies a
 // single call, for example to request a dry run, an If-Match condition or a consistency
 // level.
 //
@@ -10,8 +10,8 @@
 // A call consists of one or more attempts that share an idempotency key, so a change is
 // applied only once even if a response is lost.
 //
-// If an attempt cannot connect or gets a temporary error, the client retries at the next
-// address, or at the leader's address if the response names it. The delay between attempts
+// If an attempt cannot connect or receives a temporary error, the client retries at the next
+// address, or at the leader's address if the response includes it. The delay between attempts
 // grows exponentially and is capped by the response's Retry-After header. Any other error
 // ends the call. Use errors.As to obtain the *api.Error.
 //

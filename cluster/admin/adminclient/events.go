@@ -16,18 +16,18 @@ import (
 // transfers.
 const maxEvent = 8 << 20 // bytes
 
-// Events calls fn for each cluster event until fn returns an error, the stream fails or ctx
-// ends. It always returns a non-nil error.
+// Events calls fn for each cluster event until fn returns an error, the stream fails, or
+// ctx is done. It always returns a non-nil error.
 //
-// The last argument is "" for a new stream. To resume after an error, call Events again and
-// set that argument to the ID of the most recent event received. Event IDs are specific to
-// one node. A reset event means that events may have been missed.
+// To start a new stream, set the "last" argument to "". To resume after an error, call
+// Events again with that argument set to the ID of the most recent event received. Event
+// IDs are specific to one node. A reset event indicates that events may have been missed.
 func (c *Client) Events(ctx context.Context, last string, fn func(api.Event) error, opts ...Option) error {
 	return stream(ctx, c, "/v1/events", nil, last, fn, opts)
 }
 
 // Trace calls fn for each event that concerns the given user, session or channel. It runs
-// until fn returns an error, the stream fails or ctx ends. It always returns a non-nil
+// until fn returns an error, the stream fails, or ctx is done. It always returns a non-nil
 // error.
 func (c *Client) Trace(ctx context.Context, q api.TraceQuery, fn func(api.TraceEvent) error, opts ...Option) error {
 	query := url.Values{"tenant": {q.Tenant}}
@@ -39,8 +39,8 @@ func (c *Client) Trace(ctx context.Context, q api.TraceQuery, fn func(api.TraceE
 	return stream(ctx, c, "/v1/trace", query, "", fn, opts)
 }
 
-// stream reads server-sent events from one node, starting after the event whose ID is given
-// in the last argument.
+// stream reads server-sent events from one node. It starts after the event whose ID is
+// given in the "last" argument.
 func stream[E any](ctx context.Context, c *Client, path string, query url.Values, last string, fn func(E) error, opts []Option) error {
 	r := request{method: get, path: path, query: query, accept: "text/event-stream", lastEvent: last, attempts: len(c.urls)}
 	for _, o := range opts {

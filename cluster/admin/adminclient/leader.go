@@ -19,8 +19,8 @@ const leaderPatience = 400 * time.Millisecond
 // outdated state.
 //
 // If none of the responding nodes is in contact with a leader, later calls start at one of
-// them, and PreferLeader returns that node's ID. Otherwise it returns "". Errors are
-// ignored, because the next call reports them.
+// those nodes, and PreferLeader returns its ID. Otherwise, PreferLeader returns "". It
+// ignores errors, because the next call will report them.
 func (c *Client) PreferLeader(ctx context.Context) (leaderless string) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -18,17 +18,18 @@ import (
 const (
 	// headStart is how long the preferred node has to respond before other nodes are checked.
 	headStart = 200 * time.Millisecond
-	// stagger is the delay between the checks of the other nodes, so that earlier addresses
-	// are usually preferred.
+	// stagger is the delay between the liveness checks of the remaining nodes. It gives
+	// preference to addresses that appear earlier in the list.
 	stagger = 50 * time.Millisecond
-	// bodyPatience replaces headStart once a response has started, because abandoning a
-	// stream or a download costs more than repeating a request.
+	// bodyPatience is used instead of headStart once the response has started to arrive. It
+	// is longer because abandoning a stream or a download costs more than repeating a
+	// request.
 	bodyPatience = 2 * time.Second
 )
 
 // ErrUnresponsive indicates that a read or a stream was abandoned because its node stopped
-// responding while another node was available. The next call starts at that other node.
-// Test for it with errors.Is.
+// responding while another node was available. The next call starts at the available node.
+// Use errors.Is to test for this error.
 var ErrUnresponsive = errors.New("the node is not responding")
 
 type unresponsiveError struct{ at, instead string }
@@ -92,8 +93,8 @@ func (c *Client) findFirst(ctx context.Context, preferred string, patience time.
 	return ""
 }
 
-// isAlive reports whether a node is serving the address. A 5xx status means that a proxy
-// responded but could not reach the node.
+// isAlive reports whether a node is serving the given address. A 5xx status indicates that
+// a proxy responded but could not reach the node.
 func (c *Client) isAlive(ctx context.Context, at string) bool {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, at+"/livez", nil)
 	if err != nil {
@@ -161,7 +162,7 @@ func (b *watchedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Close closes the body and waits for the liveness checks.
+// Close closes the body and waits for the liveness checks to finish.
 func (b *watchedBody) Close() error {
 	defer b.stop()
 	return b.ReadCloser.Close()
@@ -172,8 +173,8 @@ func (b *watchedBody) stop() {
 	b.watcher.Wait()
 }
 
-// explain returns the ErrUnresponsive error if the request was abandoned, and err
-// otherwise.
+// explain returns an error that wraps ErrUnresponsive if the request was abandoned.
+// Otherwise, it returns err.
 func (b *watchedBody) explain(err error) error {
 	if cause := context.Cause(b.ctx); errors.Is(cause, ErrUnresponsive) {
 		return cause

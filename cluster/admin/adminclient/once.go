@@ -13,9 +13,9 @@ import (
 )
 
 // ErrUnknownOutcome indicates that a change may have been executed and was not retried
-// because it is not idempotent. This applies to publications, webhook replays, leadership
-// transfers without a target, and restarts without an incarnation. Test for it with
-// errors.Is.
+// because it is not idempotent. The changes that are not idempotent are publications,
+// webhook replays, leadership transfers that do not specify a target, and restarts that do
+// not specify an incarnation. Use errors.Is to test for this error.
 var ErrUnknownOutcome = errors.New("the request may or may not have been executed")
 
 // isIdempotent reports whether a change is safe to execute twice, either inherently or
@@ -46,7 +46,7 @@ func (c *Client) tryChange(ctx context.Context, r *request, at string) (*http.Re
 	}
 	var f *responseError
 	if errors.As(err, &f) && f.apiErr.Code != http.StatusBadGateway && f.apiErr.Code != http.StatusGatewayTimeout {
-		return nil, err // the node rejected it
+		return nil, err // the node rejected the change
 	}
 	return nil, fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
 }

@@ -25,8 +25,8 @@ func newConfigStarter() *cobra.Command {
 		Short: "Create a short configuration file for a small production setup",
 		Long: "Print a configuration that enables token authentication, the HTTP API and history. The channel\n" +
 			"\"chat\" and the channels that match \"public.>\" are open to every client. For all other channels,\n" +
-			"the client's token must grant access. The command also generates an API key and prints it once\n" +
-			"to standard error. The configuration contains only the key's hash.\n\n" +
+			"the client's token must grant access. The command also generates an API key and prints the key\n" +
+			"once to standard error. The configuration contains only the key's hash.\n\n" +
 			"With --out FILE, the configuration is written to FILE. The secret for signing tokens and the API\n" +
 			"key are written to files named \"secret\" and \"api-key\" in the same directory. Only you can read\n" +
 			"these two files. Existing files are never overwritten.",
@@ -43,7 +43,7 @@ func newConfigStarter() *cobra.Command {
 			if _, err := io.WriteString(cmd.OutOrStdout(), config.StarterWithKey(bearer)); err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.ErrOrStderr(), "API key: %s\nSave it now: the configuration contains only its hash.\n", bearer)
+			fmt.Fprintf(cmd.ErrOrStderr(), "API key: %s\nSave this key now, because the configuration contains only its hash.\n", bearer)
 			return nil
 		},
 	}
@@ -52,8 +52,8 @@ func newConfigStarter() *cobra.Command {
 }
 
 // writeStarter writes the starter files and prints their paths to w. It writes the
-// configuration last, so the command can be rerun after a failure. A rerun reuses the
-// existing secrets.
+// configuration file last, so that the command can be run again after a failure. The second
+// run reuses any secrets that the first run wrote.
 func writeStarter(w, messages io.Writer, path, bearer string) error {
 	if _, err := os.Lstat(path); err == nil {
 		return fmt.Errorf("%s already exists; choose another name or remove the file", path)
@@ -78,12 +78,13 @@ func writeStarter(w, messages io.Writer, path, bearer string) error {
 	}
 	fmt.Fprintln(w, path)
 	if created {
-		fmt.Fprintf(messages, "API key: %s\nIt is saved in %s for your application; %s contains only its hash.\n", bearer, keyFile, path)
+		fmt.Fprintf(messages, "API key: %s\nThe key is saved in %s for your application to use; %s contains only its hash.\n", bearer, keyFile, path)
 	}
 	return nil
 }
 
-// createSecretFile writes a file that only its owner can read, unless the file exists.
+// createSecretFile creates a file that only its owner can read. If the file already exists,
+// it is left unchanged.
 func createSecretFile(w io.Writer, path, text string) (created bool, err error) {
 	switch err := command.WriteNew(path, text, 0o600); {
 	case errors.Is(err, fs.ErrExist):
@@ -96,8 +97,8 @@ func createSecretFile(w io.Writer, path, text string) (created bool, err error) 
 	return true, nil
 }
 
-// readAPIKey reads the API key from an earlier run. It rejects keys that are shorter than a
-// generated key, such as the key of hawser dev.
+// readAPIKey reads the API key that an earlier run of the command saved. It rejects any key
+// that is shorter than a generated key, such as the key that hawser dev uses.
 func readAPIKey(path string, minBytes int) (string, error) {
 	text, err := textfile.Read(path)
 	if err != nil {

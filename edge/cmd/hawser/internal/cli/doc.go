@@ -13,11 +13,11 @@
 //
 // # Design rules
 //
-//   - Commands make no decisions about nodes or the placement ring. The cluster does.
-//   - A command reads a configuration file only if a flag or an environment variable names
+//   - The cluster, not the command, makes all decisions about nodes and the ring.
+//   - A command reads a configuration file only if a flag or an environment variable specifies
 //     it.
 //   - Avoid secrets in arguments, because all users of the machine can see them. The help
 //     for --token warns about this.
-//   - Output contains no colors or cursor movement, so it is the same in a file and on a
+//   - Output does not use colors or cursor movement, so it is the same in a file and on a
 //     terminal.
 package cli

@@ -32,7 +32,7 @@ const (
 	frontTimeout = 75 * time.Second
 	// frontWait is the timeout of one long poll for ring changes.
 	frontWait = 10 * time.Second
-	// frontPause is the delay before a retry after a failure.
+	// frontPause is the delay before a failed update is retried.
 	frontPause = 2 * time.Second
 )
 
@@ -48,9 +48,9 @@ type balancerFile struct {
 	out, run   string
 	follow     bool
 	configured config.Config
-	runPending bool // whether the --run command has yet to succeed for the current --out file
+	runPending bool // true until the --run command has succeeded for the current --out file
 
-	// Used only for nginx with --follow.
+	// The following fields are used only for nginx with --follow.
 	monitor front.Monitor
 	last    front.Plan // most recently written plan
 }
@@ -67,7 +67,7 @@ func newFront(p command.Process) *cobra.Command {
 			"envoy, use --follow to rewrite the file whenever the cluster changes, and --run to reload the\n" +
 			"load balancer. For nginx, --follow also checks each node's client port and marks full or\n" +
 			"unreachable nodes as backup servers.\n\n" +
-			"See deploy/manual/operate/balancers.md.",
+			"Regenerating a file with --out discards any manual edits. See deploy/manual/operate/balancers.md.",
 		Example: "  hawser front haproxy --config hawser.yml\n" +
 			"  hawser front nginx --config hawser.yml --node node-1=10.0.0.1 --node node-2=10.0.0.2\n" +
 			"  hawser front nginx --config hawser.yml --check /etc/nginx/conf.d/hawser.conf",
@@ -76,9 +76,9 @@ func newFront(p command.Process) *cobra.Command {
 	}
 	f := cmd.Flags()
 	b.sources.AddFileFlag(cmd)
-	f.StringArrayVar(&b.nodeFlags, "node", nil, "node to include, in the form `ID=ADDRESS`; the cluster is then not queried (repeatable)")
+	f.StringArrayVar(&b.nodeFlags, "node", nil, "node to include, in the form `ID=ADDRESS`; if set, the command does not query the cluster (repeatable)")
 	f.StringVar(&b.check, "check", "", "report problems in this existing configuration `file`")
-	f.StringVar(&b.out, "out", "", "write to this `file` instead of standard output")
+	f.StringVar(&b.out, "out", "", "write the configuration to this `file` instead of standard output; an existing file is overwritten, including any manual edits")
 	f.BoolVar(&b.follow, "follow", false, "keep running and rewrite the --out file whenever the placement ring changes")
 	f.StringVar(&b.run, "run", "", "shell `command` to run each time the --out file is written, such as \"nginx -s reload\"")
 	b.remote = remote.New(p, cmd)
@@ -92,7 +92,7 @@ func newFront(p command.Process) *cobra.Command {
 			return command.Usage(errors.New("--follow and --run require --out"))
 		}
 		if b.follow && len(b.nodeFlags) > 0 {
-			return command.Usage(errors.New("--follow cannot be combined with --node, because it needs a running cluster"))
+			return command.Usage(errors.New("--follow cannot be combined with --node, because --follow reads the list of nodes from a running cluster"))
 		}
 		if b.configured, err = b.sources.Load(); err != nil {
 			return err
@@ -133,9 +133,16 @@ func (b *balancerFile) checkFile() error {
 	return command.ExitCode(command.ExitFailed)
 }
 
-// plan returns a plan with the settings from the node configuration, but no nodes.
+// plan returns a plan that contains the settings from the node configuration. The caller
+// adds the nodes.
 func (b *balancerFile) plan() (p front.Plan, err error) {
 	edge := b.configured.Edge
+	if b.kind != "nginx" && edge.BalancerListen == "" { // nginx does not query the nodes
+		if b.sources.Path() == "" {
+			return p, command.Usage(errors.New("edge.balancer_listen is not set, and no configuration file was specified; pass the nodes' configuration file with --config"))
+		}
+		return p, command.Usage(errors.New("edge.balancer_listen is not set, but the load balancer requires it for health checks; set it to an address such as :8091"))
+	}
 	p = front.Plan{Timeout: edge.BalancerTimeout, Proxy: len(edge.ProxyProtocolFrom) > 0}
 	if p.Timeout == 0 {
 		p.Timeout = max(frontTimeout, 2*(edge.PingInterval+edge.PongTimeout)).Round(time.Second)
@@ -144,13 +151,9 @@ func (b *balancerFile) plan() (p front.Plan, err error) {
 	if p.Clients, err = portOf("edge.listen", edge.Listen); err != nil {
 		return p, err
 	}
-	if b.kind == "nginx" { // nginx does not query the nodes
-		return p, nil
+	if b.kind != "nginx" {
+		p.State, err = portOf("edge.balancer_listen", edge.BalancerListen)
 	}
-	if edge.BalancerListen == "" {
-		return p, command.Usage(errors.New("edge.balancer_listen is not set; the load balancer needs it for health checks, so set it to an address such as :8091"))
-	}
-	p.State, err = portOf("edge.balancer_listen", edge.BalancerListen)
 	return p, err
 }
 
@@ -158,7 +161,7 @@ func portOf(key, address string) (int, error) {
 	_, text, err := net.SplitHostPort(address)
 	port, bad := strconv.Atoi(text)
 	if err != nil || bad != nil || port == 0 {
-		return 0, command.Usagef("%s %s: must have a fixed port for the load balancer to use", key, address)
+		return 0, command.Usagef("%s %s: must specify a fixed port that the load balancer can connect to", key, address)
 	}
 	return port, nil
 }
@@ -177,9 +180,9 @@ func (b *balancerFile) writeGiven(ctx context.Context) error {
 	return b.write(ctx, state, hosts)
 }
 
-// writeRing waits for a placement ring with a modify index greater than the from argument,
-// and writes the configuration for that ring. The wait argument is the time limit. It
-// returns the latest modify index.
+// writeRing waits for a placement ring whose modify index is greater than the from
+// argument, and then writes the configuration for that ring. The wait argument limits how
+// long it waits. It returns the latest modify index.
 func (b *balancerFile) writeRing(ctx context.Context, from uint64, wait time.Duration) (uint64, error) {
 	var update *clusterv1.RingUpdate
 	err := b.remote.Call(ctx, func(ctx context.Context, c *adminclient.Client) (err error) {
@@ -221,7 +224,8 @@ func catchUpWithLeader(ctx context.Context, c *adminclient.Client, update *clust
 	return update
 }
 
-// write writes the configuration for all nodes in state that have not left the cluster.
+// write writes a configuration that lists every node in the given cluster state, except for
+// nodes that have left the cluster.
 func (b *balancerFile) write(ctx context.Context, state *clusterv1.State, hosts map[string]string) error {
 	plan, err := b.plan()
 	if err != nil {
@@ -238,8 +242,8 @@ func (b *balancerFile) write(ctx context.Context, state *clusterv1.State, hosts 
 	return b.render(ctx, plan)
 }
 
-// checkNodes runs health checks on the nodes of the last plan. It rewrites the file if any
-// result has changed.
+// checkNodes runs health checks on the nodes in the most recent plan. It rewrites the file
+// if the health of any node has changed.
 func (b *balancerFile) checkNodes(ctx context.Context) error {
 	if len(b.last.Nodes) == 0 {
 		return nil
@@ -268,7 +272,7 @@ func (b *balancerFile) render(ctx context.Context, plan front.Plan) error {
 func (b *balancerFile) replace(ctx context.Context, text []byte) error {
 	if old, err := os.ReadFile(b.out); err != nil || !bytes.Equal(old, text) {
 		if _, err := os.Stat(filepath.Dir(b.out)); err != nil {
-			return err // Replace would create the directory of a mistyped path
+			return err // otherwise, Replace would create a mistyped directory
 		}
 		if err := errors.Join(textfile.Replace(b.out, text), os.Chmod(b.out, 0o644)); err != nil {
 			return err

@@ -13,7 +13,7 @@ import (
 	"hawser/proto/cause"
 )
 
-// causeRow is the JSON form of a close cause.
+// causeRow is the JSON representation of a close cause.
 type causeRow struct {
 	Code     cause.Code   `json:"code"`
 	Name     string       `json:"name"`

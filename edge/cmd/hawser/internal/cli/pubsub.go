@@ -30,14 +30,14 @@ const (
 type cliClient struct {
 	url, tokenFile string
 	stderr         io.Writer
-	connected      bool   // whether it has ever connected; used only by the client's handlers
+	connected      bool   // whether the client has ever connected; used only by its handlers
 	lastReason     string // last reported disconnect reason; used only by the client's handlers
 }
 
 func newCLIClient(p command.Process, cmd *cobra.Command) *cliClient {
 	v := &cliClient{stderr: p.Stderr}
 	cmd.Flags().StringVar(&v.url, "url", defaultSocket, "WebSocket URL of a node, without a path")
-	cmd.Flags().StringVar(&v.tokenFile, "token-file", "", "`file` with a client token from hawser token gen (not needed for hawser dev)")
+	cmd.Flags().StringVar(&v.tokenFile, "token-file", "", "`file` that contains a client token, such as one from hawser token gen (not required for hawser dev)")
 	return v
 }
 
@@ -47,7 +47,7 @@ func (v *cliClient) printStatus(format string, args ...any) {
 }
 
 // connect returns a connected client, which the caller must close. It calls the end
-// function if retrying is pointless, either because the node rejected the client
+// callback if the client should not retry, either because the node rejected the client
 // permanently or because the first dial failed.
 func (v *cliClient) connect(ctx context.Context, tenant string, end context.CancelCauseFunc) (*client.Client, error) {
 	if err := names.CheckTenant(tenant); err != nil {
@@ -81,8 +81,9 @@ func (v *cliClient) connect(ctx context.Context, tenant string, end context.Canc
 	return c, nil
 }
 
-// handleStateChange reports disconnects and reconnects. It prints nothing before the first
-// successful connection, because the connect method returns any error until then.
+// handleStateChange reports disconnects and reconnects. It does not print anything before
+// the first successful connection, because errors up to that point are returned by the
+// connect method.
 func (v *cliClient) handleStateChange(change client.StateChange, end context.CancelCauseFunc) {
 	var dial *net.OpError
 	switch {
@@ -94,17 +95,19 @@ func (v *cliClient) handleStateChange(change client.StateChange, end context.Can
 	case change.To == client.Failed:
 		end(change.Err)
 	case change.To == client.Suspended && !v.connected && errors.As(change.Err, &dial) && dial.Op == "dial":
-		end(fmt.Errorf("%w; check that the node is running and that --url is its client address", dial))
+		end(fmt.Errorf("%w; check that the node is running and that --url points to its client port", dial))
 	case change.To == client.Suspended && v.connected && change.Err.Error() != v.lastReason: // report each reason once, because an outage may be long
 		v.lastReason = change.Err.Error()
 		v.printStatus("connection lost, reconnecting: %v", change.Err)
 	}
 }
 
-// errCounted stops sub after --count publications.
+// errCounted stops the sub command once it has printed the number of publications set by
+// --count.
 var errCounted = errors.New("publication count reached")
 
-// closeClient closes c. If that times out, the socket is closed when the process exits.
+// closeClient closes c. If closing times out, the socket stays open until the process
+// exits.
 func closeClient(c *client.Client) {
 	ctx, cancel := context.WithTimeout(context.Background(), clientTimeout)
 	defer cancel()
@@ -148,7 +151,7 @@ func newSub(p command.Process) *cobra.Command {
 		Args:    cobra.ExactArgs(2),
 	}
 	cmd.Flags().IntVar(&count, "count", 0, "exit after this many publications (0 means no limit)")
-	cmd.Flags().IntVar(&history, "history", 0, "first print this many recent publications from the channel's history")
+	cmd.Flags().IntVar(&history, "history", 0, "number of recent publications to print from the channel's history before new publications")
 	v := newCLIClient(p, cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, end := context.WithCancelCause(cmd.Context())
@@ -182,7 +185,8 @@ func newSub(p command.Process) *cobra.Command {
 	return cmd
 }
 
-// subExitError returns the error that sub exits with. Reaching --count is not an error.
+// subExitError returns the error that the sub command exits with. Reaching the --count
+// limit is not an error.
 func subExitError(err error) error {
 	if errors.Is(err, errCounted) {
 		return nil

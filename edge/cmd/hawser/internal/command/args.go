@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// sessionIDLen is the length of 128 bits in base64url.
+// sessionIDLen is the length of a 128-bit session ID in base64url encoding.
 const sessionIDLen = 22 // characters
 
 // escapeSessionIDs lets commands accept session IDs that start with '-', which pflag would

@@ -9,7 +9,8 @@ import (
 	"hawser/proto/textfile"
 )
 
-// ReadSecret reads the file named by a flag and trims surrounding white space.
+// ReadSecret reads a secret from the file at path and trims surrounding white space. The
+// flag name is used in error messages.
 func ReadSecret(flag, path string) (string, error) {
 	text, err := textfile.Read(path)
 	if err != nil {
@@ -21,8 +22,8 @@ func ReadSecret(flag, path string) (string, error) {
 	return text, nil
 }
 
-// WriteNew creates a file. It fails if the file exists, because that file may be the only
-// copy of a key.
+// WriteNew creates a file that contains text. It fails if the file already exists, because
+// the existing file may be the only copy of a key.
 func WriteNew(path, text string, mode os.FileMode) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, mode)
 	if err != nil {

@@ -37,7 +37,7 @@ func Instant(t time.Time) string {
 	return t.UTC().Format(time.RFC3339)
 }
 
-// Limit formats a limit, where 0 means no limit.
+// Limit formats n as a decimal number, or returns "no limit" if n is 0.
 func Limit(n uint64) string {
 	if n == 0 {
 		return "no limit"

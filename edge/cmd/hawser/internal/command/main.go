@@ -22,8 +22,8 @@ const (
 	// able to tell the two cases apart: it should restart the process after a crash, but
 	// not after a configuration error.
 	exitConfig = 78
-	// ExitRestart (EX_TEMPFAIL) means that an operator requested a restart. It is nonzero
-	// because some restart policies restart only failed processes.
+	// ExitRestart (EX_TEMPFAIL) indicates that an operator requested a restart. It is
+	// nonzero because some supervisors restart a process only if it has failed.
 	ExitRestart = 75
 )
 
@@ -40,8 +40,8 @@ type usageError struct{ error }
 
 func (e usageError) Unwrap() error { return e.error }
 
-// Usage marks err as an error in flags, arguments or configuration. It implies that the
-// command changed nothing.
+// Usage marks err as an error in flags, arguments or configuration. Use it only if the
+// command has not changed anything.
 func Usage(err error) error { return usageError{err} }
 
 // Usagef is like Usage, but formats a new error.
@@ -61,7 +61,7 @@ func Run(p Process, commands ...*cobra.Command) int {
 	if err == nil {
 		return ExitOK
 	}
-	for line := range strings.Lines(err.Error()) { // an ExitCode has no lines
+	for line := range strings.Lines(err.Error()) { // an ExitCode has an empty message
 		fmt.Fprintln(p.Stderr, "hawser:", Printable(strings.TrimSuffix(line, "\n")))
 	}
 	if code := ExitCode(0); errors.As(err, &code) {
@@ -132,8 +132,8 @@ func commandNames(parent *cobra.Command) []string {
 	return names
 }
 
-// markRun wraps each command so that it sets *ran when it starts. An error before that
-// point comes from cobra and concerns flags or arguments.
+// markRun wraps each command so that it sets *ran when it starts. Any error that occurs
+// before a command starts is a flag or argument error from cobra.
 func markRun(cmd *cobra.Command, ran *bool) {
 	if run := cmd.RunE; run != nil {
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -146,8 +146,9 @@ func markRun(cmd *cobra.Command, ran *bool) {
 	}
 }
 
-// suggestFlag adds the closest valid flag to cobra's error about an unknown flag. If the
-// flag follows an unknown subcommand, it reports the subcommand instead.
+// suggestFlag adds the most similar valid flag to cobra's error about an unknown flag. If
+// the flag follows an unknown subcommand, suggestFlag reports the unknown subcommand
+// instead.
 func suggestFlag(cmd *cobra.Command, err error) error {
 	var unknown *pflag.NotExistError
 	if !errors.As(err, &unknown) {

@@ -25,7 +25,8 @@ func (o *Output) AddFlag(cmd *cobra.Command) {
 	cmd.Flags().StringVarP(&o.Format, "output", "o", Formats[0], "output format: "+strings.Join(Formats, ", "))
 }
 
-// Check returns a usage error if the format is unknown. Call it before making any change.
+// Check returns a usage error if the output format is unknown. Commands must call Check
+// before they make any changes.
 func (o *Output) Check() error {
 	return CheckFormat(o.Format, Formats)
 }
@@ -69,8 +70,8 @@ func EncodeJSON(v any, indent string) (string, error) {
 	return PrintableLines(b.String()), err
 }
 
-// WriteYAML writes v as YAML. It converts from JSON, so that both formats have the same
-// field names and order.
+// WriteYAML writes v as YAML. It encodes v as JSON first, so that both formats use the same
+// field names and field order.
 func WriteYAML(w io.Writer, v any) error {
 	text, err := EncodeJSON(v, "")
 	if err != nil {
@@ -103,8 +104,9 @@ func blockStyle(n *yaml.Node) {
 	}
 }
 
-// needsQuotes reports whether a YAML string must be quoted. It relies on the encoder, which
-// handles the YAML 1.1 rules. For example, PyYAML parses yes as true and 1:20 as 80.
+// needsQuotes reports whether a YAML string must be quoted. It leaves the decision to the
+// YAML encoder, which also quotes strings that are ambiguous in YAML 1.1. For example,
+// PyYAML parses "yes" as true and "1:20" as 80.
 func needsQuotes(text string) bool {
 	if strings.ContainsFunc(strings.ReplaceAll(text, "\n", ""), Unprintable) {
 		return true

@@ -41,7 +41,7 @@ func Printable(text string) string {
 // Unprintable reports whether a terminal might interpret r instead of displaying it.
 func Unprintable(r rune) bool {
 	return unicode.In(r, unicode.Cc, unicode.Bidi_Control, unicode.Zl, unicode.Zp) ||
-		r == '\ufeff' || r == '\ufffe' || r == '\uffff' // YAML parsers reject these
+		r == '\ufeff' || r == '\ufffe' || r == '\uffff' // YAML parsers reject these characters
 }
 
 // PrintableLines applies Printable to each line of text.
@@ -54,9 +54,9 @@ func PrintableLines(text string) string {
 	return b.String()
 }
 
-// Lines returns a writer that applies Printable to the tab-separated cells of each Write.
-// It preserves leading and trailing newlines. Any other newline is assumed to be part of a
-// value and is escaped.
+// Lines returns a writer that applies Printable to each tab-separated cell of its input.
+// Newlines at the start and end of a Write call are preserved. Any other newline is assumed
+// to be part of a value and is escaped.
 func Lines(w io.Writer) io.Writer { return lineWriter{w} }
 
 type lineWriter struct{ w io.Writer }

@@ -10,10 +10,10 @@ import (
 )
 
 // Process holds a command's arguments, environment, standard streams and signals. Commands
-// access them only through Process, so tests can replace them.
+// access these resources only through Process, so that tests can replace them.
 type Process struct {
-	Args    []string // without the program name
-	Environ []string // NAME=value
+	Args    []string // arguments, excluding the program name
+	Environ []string // variables in the form NAME=value
 	Stdin   io.Reader
 	Stdout  io.Writer
 	Stderr  io.Writer
@@ -31,7 +31,8 @@ func Getenv(environ []string, name string) string {
 	return ""
 }
 
-// ErrInterrupted is the cause of an Interruptible context that was canceled by a signal.
+// ErrInterrupted is the cancellation cause of a context from Interruptible when the process
+// receives a signal.
 var ErrInterrupted = errors.New("interrupted")
 
 // Interruptible returns a context that is canceled with ErrInterrupted on SIGINT or

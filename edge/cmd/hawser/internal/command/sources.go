@@ -20,9 +20,9 @@ type Sources struct {
 	Environ []string
 	Adapt   func(*config.Config)      // optional; modifies the configuration before Check
 	Check   func(config.Config) error // optional additional validation
-	Foreign bool                      // the configuration is for other machines, so secret files are not read
+	Foreign bool                      // skip reading secret files, because the configuration is for other machines
 	File    string
-	Flags   map[string]string // raw flag values by key path
+	Flags   map[string]string // unparsed flag values, indexed by configuration key
 
 	envFileRemoved bool     // whether the variables from node.env have been removed from Environ
 	warnings       []string // warnings from the last load
@@ -66,8 +66,8 @@ func (s *Sources) Load() (config.Config, error) {
 	return cfg, nil
 }
 
-// Settings returns the sources in the form that package config uses. It removes the
-// variables that systemd loaded from node.env at startup, because they would override
+// Settings converts s to a config.Sources value. It omits the environment variables that
+// systemd loaded from node.env at startup, because their old values would override any
 // changes to that file on reload.
 func (s *Sources) Settings() config.Sources {
 	file := s.Path()
@@ -98,9 +98,10 @@ func (s *Sources) Path() string {
 	return ""
 }
 
-// Replay returns a shell command line that runs the given hawser arguments with the same
-// configuration. The command must accept --config. Users may share the command line, so
-// Replay omits environment variables that hold secrets or URLs with passwords.
+// Replay returns a shell command line that runs hawser with the given arguments and the
+// current configuration. The subcommand must accept --config. Because users may share the
+// command line, Replay omits environment variables that contain secrets or URLs with
+// passwords.
 func (s *Sources) Replay(words []string) string {
 	if path := s.Path(); path != "" {
 		words = append(words, "--"+ConfigFlag, path)
@@ -125,7 +126,7 @@ func hasPassword(value string) bool {
 	return strings.Contains(value, "://") && strings.Contains(value, "@")
 }
 
-// plainWord matches words that need no shell quoting.
+// plainWord matches words that do not need to be quoted in a shell.
 var plainWord = regexp.MustCompile(`^[A-Za-z0-9_./:,@%+=-]+$`)
 
 // shellWord quotes text as a single POSIX shell word.
@@ -136,8 +137,9 @@ func shellWord(text string) string {
 	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
 
-// keyFlag is the flag for one configuration key. It stores only the raw text, which
-// config.Load parses like any other source. The flag for a list can be repeated.
+// keyFlag is the command-line flag for one configuration key. It stores only the raw text,
+// which config.Load parses in the same way as values from other sources. If the key is a
+// list, the flag can be repeated.
 type keyFlag struct {
 	key    config.Key
 	values map[string]string

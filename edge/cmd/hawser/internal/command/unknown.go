@@ -21,6 +21,13 @@ var synonyms = map[string][]string{
 	"start": {"apply"}, "stop": {"cancel", "drain"}, "abort": {"cancel"}, "watch": {"events"}, "log": {"events"}, "logs": {"events"},
 }
 
+// tasks maps common task names to the nested commands that perform them. The suggestions
+// apply only at the top level.
+var tasks = map[string]string{
+	"backup": "raft snapshot save", "snapshot": "raft snapshot", "restore": "raft restore",
+	"drain": "node drain", "status": "cluster status", "upgrade": "cluster restart",
+}
+
 // unknownCommand returns the error for an unknown subcommand of group, with a suggestion if
 // possible.
 func unknownCommand(group *cobra.Command, word string) error {
@@ -31,6 +38,9 @@ func unknownCommand(group *cobra.Command, word string) error {
 			hint = spell.DidYouMean(name, []string{name})
 			break
 		}
+	}
+	if path, ok := tasks[word]; ok && !group.HasParent() {
+		hint = " (did you mean " + group.Name() + " " + path + "?)"
 	}
 	return Usagef("unknown command %q for %q%s", word, group.CommandPath(), hint)
 }

@@ -64,7 +64,7 @@ func (f *Cluster) Run(words ...string) Result {
 	return f.program.Run(append([]string{"HAWSER_ADMIN=" + strings.Join(f.URLs, ",")}, words...)...)
 }
 
-// TickUntil advances session moves until ctx is done.
+// TickUntil simulates sessions moving between nodes until ctx is done.
 func (f *Cluster) TickUntil(ctx context.Context) {
 	ticker := time.NewTicker(20 * time.Millisecond)
 	defer ticker.Stop()

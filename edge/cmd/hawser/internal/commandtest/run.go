@@ -16,8 +16,8 @@ type Result struct {
 	Stdout, Stderr string
 }
 
-// Run runs the program with words as its arguments. Leading words that start with HAWSER_
-// become its environment.
+// Run runs the program with the given arguments. Any leading arguments that start with
+// HAWSER_ are passed as environment variables instead.
 func (p Program) Run(words ...string) Result {
 	var environ []string
 	for len(words) > 0 && strings.HasPrefix(words[0], "HAWSER_") {

@@ -10,7 +10,8 @@ import (
 	"hawser/edge/cmd/hawser/internal/command"
 )
 
-// Running is a long-running command, such as serve, that stops on a signal.
+// Running represents a long-running command, such as serve, that stops when it receives a
+// signal.
 type Running struct {
 	Signals chan<- os.Signal
 	Stdout  *bufio.Scanner
@@ -20,14 +21,14 @@ type Running struct {
 	exit chan int
 }
 
-// Start starts a command and waits until it has registered for signals.
+// Start starts a command and waits until it has installed its signal handler.
 func (p Program) Start(t *testing.T, environ, args []string) *Running {
 	t.Helper()
 	notified := make(chan chan<- os.Signal, 1)
 	out, stdout := Pipe(t)
 	logs, stderr := Pipe(t)
 	r := &Running{Stdout: bufio.NewScanner(out), Log: bufio.NewScanner(logs), exit: make(chan int, 1)}
-	go func() { // joined by Wait
+	go func() { // Wait waits for this goroutine
 		code := p(command.Process{
 			Args: args, Environ: environ, Stdin: strings.NewReader(""), Stdout: stdout, Stderr: stderr,
 			Notify: func(c chan<- os.Signal, _ ...os.Signal) { notified <- c },

@@ -12,10 +12,10 @@ import (
 
 // Times holds the node timeouts that a load balancer must be compatible with.
 type Times struct {
-	// Ping and Pong are edge.ping_interval and edge.pong_timeout. A healthy connection can
-	// be idle for their sum.
+	// Ping and Pong are the values of edge.ping_interval and edge.pong_timeout. A healthy
+	// connection can stay idle for as long as the sum of the two.
 	Ping, Pong time.Duration
-	// Cut is edge.balancer_timeout, or 0 if that key is not set.
+	// Cut is the value of edge.balancer_timeout, or 0 if that key is not set.
 	Cut time.Duration
 }
 
@@ -43,9 +43,9 @@ type dialect struct {
 
 // requirement is a setting that must be present or absent for clients to work.
 type requirement struct {
-	pattern *regexp.Regexp // required setting; if nil, any match of the with field is an error
+	pattern *regexp.Regexp // the required setting; if nil, the setting that "with" matches is forbidden
 	advice  string
-	with    *regexp.Regexp // the requirement applies only if this matches; nil means always
+	with    *regexp.Regexp // if not nil, the requirement applies only to files that match this pattern
 }
 
 var dialects = map[string]dialect{
@@ -56,11 +56,11 @@ var dialects = map[string]dialect{
 	"nginx": {timeouts: []string{"proxy_read_timeout", "proxy_send_timeout"}, initial: time.Minute, unit: time.Second, requirements: []requirement{
 		{pattern: regexp.MustCompile(`(?i)proxy_set_header\s+Upgrade\s+\$http_upgrade\s*;`), advice: "WebSocket upgrades fail: add proxy_set_header Upgrade $http_upgrade;"},
 		{pattern: regexp.MustCompile(`(?i)proxy_set_header\s+Connection\s+("?upgrade"?|\$\w+)\s*;`), advice: "WebSocket upgrades fail: add proxy_set_header Connection upgrade;"},
-		{pattern: regexp.MustCompile(`proxy_http_version\s+1\.1\s*;`), advice: "WebSocket upgrades fail before nginx 1.29.7: add proxy_http_version 1.1;"},
+		{pattern: regexp.MustCompile(`proxy_http_version\s+1\.1\s*;`), advice: "WebSocket upgrades fail in nginx versions before 1.29.7: add proxy_http_version 1.1;"},
 		{pattern: regexp.MustCompile(`(?i)proxy_set_header\s+Host\s+"?\$(http_)?host"?\s*;`),
-			advice: "pages from this host get status 403 unless edge.origins is set: add proxy_set_header Host $http_host;"},
+			advice: "web pages served from this host are rejected with status 403 unless edge.origins is set: add proxy_set_header Host $http_host;"},
 		{pattern: regexp.MustCompile(`(?i)proxy_set_header\s+Early-Data\s+\$ssl_early_data\s*;`), with: regexp.MustCompile(`ssl_early_data\s+on\s*;`),
-			advice: "TLS early data can be replayed, and the nodes cannot detect it: add proxy_set_header Early-Data $ssl_early_data;"},
+			advice: "TLS early data can be replayed, and the nodes cannot tell which requests use it: add proxy_set_header Early-Data $ssl_early_data;"},
 		{with: regexp.MustCompile(`proxy_next_upstream\s[^;]*\bnon_idempotent\b`), advice: "proxy_next_upstream can repeat a POST that was already executed: remove non_idempotent"},
 	}},
 	"envoy": {timeouts: []string{"stream_idle_timeout:"}, initial: 5 * time.Minute, unit: time.Second, requirements: []requirement{

@@ -34,7 +34,8 @@ func checkEnvoyLimits(text string) (found []Finding) {
 	return found
 }
 
-// clientClusters returns the names of the clusters to which a request for /ws/ can be routed.
+// clientClusters returns the names of the Envoy clusters that a request for /ws/ can be
+// routed to.
 func clientClusters(file any) (names []any) {
 	const path = "/ws/"
 	for _, routes := range findAll(file, "routes") {
@@ -55,8 +56,9 @@ func clientClusters(file any) (names []any) {
 	return names
 }
 
-// lowThresholds returns the circuit breaker limits that have not been raised for an Envoy
-// cluster's default priority.
+// lowThresholds returns the names of the circuit breaker limits that have not been raised
+// above Envoy's default. It considers only the thresholds for the cluster's default routing
+// priority.
 func lowThresholds(cluster any) (low []string) {
 	var limits any
 	for _, t := range items(field(field(cluster, "circuit_breakers"), "thresholds")) {

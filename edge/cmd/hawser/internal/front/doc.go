@@ -1,8 +1,8 @@
 // Package front generates load balancer configurations for a cluster and checks existing
-// ones. Each load balancer has a template in this directory. The directory deploy/front
-// contains the output for three nodes.
+// configurations. This directory contains a template for each load balancer, and
+// deploy/front contains sample output for three nodes.
 //
 // The caller provides a [Plan]. [Write] rejects node IDs and host names that could inject
-// configuration directives. Only [Monitor] uses the network: it checks the nodes' client
-// ports for nginx, which has no active health checks.
+// configuration directives. Only [Monitor] uses the network. It checks the nodes' client
+// ports on behalf of nginx, which does not support active health checks.
 package front

@@ -13,14 +13,15 @@ const (
 	// CheckInterval is how often Monitor.Check should be called.
 	CheckInterval = time.Second
 	checkTimeout  = 2 * time.Second
-	// checkFailures is how many consecutive checks must fail before a node is Failing.
+	// checkFailures is the number of consecutive failed checks after which a node is marked
+	// as failing.
 	checkFailures = 2
 
-	// A Failing node recovers once it has passed every check for a whole recovery period.
-	// The period starts at minRecovery and doubles each time the node fails again. The
-	// backoff is needed because every change reloads nginx, whose old workers keep running
-	// until their connections close. The period resets after the node has been healthy for
-	// twice maxRecovery.
+	// A failing node recovers once it has passed every check for a full recovery period.
+	// The period starts at minRecovery and doubles each time the node fails again. This
+	// backoff is necessary because every change reloads nginx, and the old nginx workers
+	// keep running until their connections close. The period is reset after the node has
+	// been healthy for 2*maxRecovery.
 	minRecovery = 5 * time.Second
 	maxRecovery = 5 * time.Minute
 )
@@ -36,8 +37,8 @@ type nodeHealth struct {
 	recovery    time.Duration
 }
 
-// Check runs a health check on each node in p that accepts clients, and updates its Failing
-// field.
+// Check runs a health check on each node in p that accepts clients, and updates the node's
+// Failing field.
 func (m *Monitor) Check(ctx context.Context, p Plan) {
 	passed := make([]bool, len(p.Nodes))
 	var checks sync.WaitGroup

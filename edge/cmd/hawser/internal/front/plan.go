@@ -36,11 +36,11 @@ type Node struct {
 	// port.
 	Host string
 	// Percent is the node's weight as a percentage of the highest weight in the placement
-	// ring. If it is 0, the node gets no clients.
+	// ring. If it is 0, the node does not receive any clients.
 	Percent int
 	// Points is the node's number of points in the placement ring.
 	Points int
-	// Failing is true if the node fails the checks of a Monitor.
+	// Failing is true if a Monitor has found the node to be unhealthy.
 	Failing bool
 }
 
@@ -56,7 +56,7 @@ var templates = template.Must(template.New("").Funcs(template.FuncMap{
 	"join":    func(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) },
 }).ParseFS(files, "*.tmpl"))
 
-// Write writes the configuration of a balancer of the given kind.
+// Write writes the configuration for the given kind of load balancer to w.
 func Write(w io.Writer, kind string, p Plan) error {
 	if !slices.Contains(Kinds, kind) {
 		return fmt.Errorf("unknown load balancer %q: must be one of %s", kind, strings.Join(Kinds, ", "))
@@ -79,14 +79,15 @@ func (p Plan) Sum() (points int) {
 	return points
 }
 
-// Takes reports whether any node accepts clients. If none does, the templates keep nodes
-// with weight 0, because the load balancer would otherwise reject every client.
+// Takes reports whether any node accepts clients. If no node does, the templates leave the
+// nodes with weight 0 enabled, because the load balancer would otherwise reject every
+// client.
 func (p Plan) Takes() bool {
 	return slices.ContainsFunc(p.Nodes, func(n Node) bool { return n.Percent > 0 })
 }
 
-// IsBackup reports whether n should get clients only when the other nodes reject them. This
-// is the case if n is failing and at least one healthy node accepts clients.
+// IsBackup reports whether n should receive clients only when the other nodes reject them.
+// This is the case if n is failing and at least one healthy node accepts clients.
 func (p Plan) IsBackup(n Node) bool {
 	return n.Failing && n.Percent > 0 && slices.ContainsFunc(p.Nodes, func(n Node) bool { return n.Percent > 0 && !n.Failing })
 }
@@ -98,7 +99,7 @@ var (
 
 func (p Plan) validate() error {
 	if len(p.Nodes) == 0 {
-		return fmt.Errorf("a load balancer needs at least one node")
+		return fmt.Errorf("a load balancer configuration requires at least one node")
 	}
 	for _, n := range p.Nodes {
 		if !nodeID.MatchString(n.ID) {

@@ -43,7 +43,7 @@ func newCertCA() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&name, "name", "hawser cluster CA", "common name of the CA")
-	cmd.Flags().DurationVar(&valid, "valid", caValid, "validity period")
+	cmd.Flags().DurationVar(&valid, "valid", caValid, "how long the certificate is valid")
 	return cmd
 }
 
@@ -54,10 +54,10 @@ func newCertNode() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "node DIR ID",
 		Short: "Create a node certificate",
-		Long: "Create DIR/ID.crt and DIR/ID.key, signed by the CA in DIR. Use them as cluster.tls_cert_file and\n" +
-			"cluster.tls_key_file. Nodes verify each other by node ID rather than by host name. You need\n" +
-			"--host only if other programs also verify the certificate, such as browsers that open the admin\n" +
-			"endpoint. Existing files are never overwritten.",
+		Long: "Create DIR/ID.crt and DIR/ID.key, signed by the CA in DIR. Set cluster.tls_cert_file and\n" +
+			"cluster.tls_key_file to these files. Nodes verify each other by node ID rather than by host name.\n" +
+			"You need --host only if other programs also verify the certificate, such as browsers that open\n" +
+			"the admin endpoint. Existing files are never overwritten.",
 		Example: "  hawser cert ca ./pki\n  hawser cert node ./pki node-1 --host 10.0.0.1 --host node-1.example.org",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -68,7 +68,7 @@ func newCertNode() *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&cluster, "cluster", config.Default().Cluster.Name, "cluster name, as set in cluster.name")
 	f.StringSliceVar(&hosts, "host", nil, "host name or IP address of the node (repeatable)")
-	f.DurationVar(&valid, "valid", nodeValid, "validity period; the certificate expires no later than the CA")
+	f.DurationVar(&valid, "valid", nodeValid, "how long the certificate is valid; it never expires later than the CA certificate")
 	return cmd
 }
 
@@ -77,10 +77,10 @@ func newCertClient() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "client DIR NAME",
 		Short: "Create a client certificate for an operator",
-		Long: "Create DIR/NAME.crt and DIR/NAME.key, signed by the CA in DIR. Pass them to --cert and --key\n" +
-			"instead of an admin token. For the nodes to accept the certificate, add CN:NAME:ROLE to\n" +
-			"admin.certificates and set admin.tls_client_ca_file to the CA's ca.crt. Existing files are never\n" +
-			"overwritten.",
+		Long: "Create DIR/NAME.crt and DIR/NAME.key, signed by the CA in DIR. Pass these files to --cert and\n" +
+			"--key instead of using an admin token. For the nodes to accept the certificate, add CN:NAME:ROLE\n" +
+			"to admin.certificates and set admin.tls_client_ca_file to the CA's ca.crt. Existing files are\n" +
+			"never overwritten.",
 		Example: "  hawser cert client ./pki ann\n  hawser node ls --cert ./pki/ann.crt --key ./pki/ann.key --ca ./pki/ca.crt",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -88,7 +88,7 @@ func newCertClient() *cobra.Command {
 			return printFiles(cmd.OutOrStdout(), files, err)
 		},
 	}
-	cmd.Flags().DurationVar(&valid, "valid", nodeValid, "validity period; the certificate expires no later than the CA")
+	cmd.Flags().DurationVar(&valid, "valid", nodeValid, "how long the certificate is valid; it never expires later than the CA certificate")
 	return cmd
 }
 

@@ -27,8 +27,8 @@ func newToken(p command.Process) *cobra.Command {
 	}, newTokenGen(p), newTokenKeygen(), newTokenCheck(p), newTokenJoin(p), newTokenList(p), newTokenRevoke(p), newTokenAdmin(), newTokenApp(), newTokenWebhook())
 }
 
-// keySources returns the configuration sources of the token commands. Unlike a node, these
-// commands accept a configuration without any key.
+// keySources returns the configuration sources for the token commands. Unlike a node, these
+// commands accept a configuration that does not include a signing key.
 func keySources(p command.Process) *command.Sources {
 	base := config.Default()
 	base.Auth.AllowAnonymous = true
@@ -60,16 +60,16 @@ func newTokenGen(p command.Process) *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&opts.Tenant, "tenant", "", "tenant of the token (required unless auth.tenant is configured)")
-	f.StringVar(&opts.User, "user", "", "user ID for the sub claim (required)")
+	f.StringVar(&opts.Tenant, "tenant", "", "tenant that the token is valid for (required unless auth.tenant is configured)")
+	f.StringVar(&opts.User, "user", "", "user ID to put in the \"sub\" claim (required)")
 	f.DurationVar(&opts.TTL, "ttl", auth.DefaultTTL, "lifetime of the token")
 	f.StringSliceVar(&opts.Subscribe, "sub", nil, "channel patterns that the user may subscribe to")
 	f.StringSliceVar(&opts.Publish, "pub", nil, "channel patterns that the user may publish to")
-	f.StringVar(&opts.Issuer, "issuer", "", "iss claim (default: the first entry of auth.issuer)")
-	f.StringVar(&opts.Audience, "audience", "", "value to add to the aud claim besides the tenant (default: the first entry of auth.audience)")
+	f.StringVar(&opts.Issuer, "issuer", "", "value of the \"iss\" claim (default: the first entry of auth.issuer)")
+	f.StringVar(&opts.Audience, "audience", "", "value to include in the \"aud\" claim in addition to the tenant (default: the first entry of auth.audience)")
 	f.StringVar(&opts.KeyID, "kid", "", "key ID (default: the thumbprint of --key)")
-	f.StringVar(&keyFile, "key", "", "PEM private key file; its type selects RS256, ES256 or EdDSA")
-	f.StringVar(&secretFile, "secret-file", "", "file with a secret for HS256")
+	f.StringVar(&keyFile, "key", "", "private key file in PEM format; the key type determines the algorithm (RS256, ES256 or EdDSA)")
+	f.StringVar(&secretFile, "secret-file", "", "file that contains an HS256 secret")
 	s.AddFileFlag(cmd)
 	return cmd
 }
@@ -104,7 +104,7 @@ func findKey(s *command.Sources, opts *auth.MintOptions, keyFile, secretFile str
 		opts.Secret = cfg.Auth.HMACSecret.Reveal()
 		return nil
 	}
-	return errors.New("no signing key; use --key, --secret-file, --config or HAWSER_AUTH_HMAC_SECRET")
+	return errors.New("no signing key was provided; use --key, --secret-file, --config or HAWSER_AUTH_HMAC_SECRET")
 }
 
 func newTokenKeygen() *cobra.Command {
@@ -141,7 +141,7 @@ func newTokenKeygen() *cobra.Command {
 	return cmd
 }
 
-// writeKey writes the files of a key and prints their paths.
+// writeKey writes the files for a generated key and prints their paths.
 func writeKey(w io.Writer, name string, pair auth.KeyPair) error {
 	if pair.Secret != "" {
 		name = strings.TrimSuffix(name, ".secret")
@@ -157,7 +157,8 @@ func writeKey(w io.Writer, name string, pair auth.KeyPair) error {
 	})
 }
 
-// keyFile is one output file of keygen. It is skipped if text is empty.
+// keyFile describes one output file of the keygen command. The file is not written if its
+// text is empty.
 type keyFile struct {
 	suffix, text string
 	mode         os.FileMode
@@ -176,7 +177,8 @@ func writeFiles(w io.Writer, name string, files []keyFile) error {
 	return nil
 }
 
-// inspectTimeout is how long token check waits for auth.jwks_url.
+// inspectTimeout is how long the token check command waits to fetch keys from
+// auth.jwks_url.
 const inspectTimeout = 10 * time.Second
 
 func newTokenCheck(p command.Process) *cobra.Command {
@@ -197,8 +199,9 @@ func newTokenCheck(p command.Process) *cobra.Command {
 			if err != nil {
 				return command.Usage(err)
 			}
-			// The log shows why keys could not be fetched. The error that clients get omits
-			// this reason.
+			// Log warnings so that the user can see why keys could not be fetched. The
+			// verification error does not include that reason, because it is meant for
+			// clients.
 			log := slog.New(slog.NewTextHandler(command.Lines(cmd.ErrOrStderr()), &slog.HandlerOptions{Level: slog.LevelWarn}))
 			in, err := inspect(cmd.Context(), s, log, tenant, token)
 			if err != nil {
@@ -231,7 +234,7 @@ func readToken(stdin io.Reader, args []string) (string, error) {
 		return "", fmt.Errorf("standard input: %w", err)
 	}
 	if text = strings.TrimSpace(text); text == "" {
-		return "", errors.New("no token; pass it as an argument or on standard input")
+		return "", errors.New("no token was provided; pass the token as an argument or on standard input")
 	}
 	return text, nil
 }
@@ -273,10 +276,13 @@ func inspectionTable(w io.Writer, in auth.Inspection) {
 	command.Row(w, "expires", timeText(in.Expires))
 	command.Row(w, "subscribe", strings.Join(in.Subscribe, ", "))
 	command.Row(w, "publish", strings.Join(in.Publish, ", "))
+	if isUsable(in) && len(in.Subscribe)+len(in.Publish) == 0 {
+		command.Row(w, "grants", `none; to grant access to channels, list them under "sub" or "pub" in the permissions claim ("hw" by default)`)
+	}
 	for _, c := range in.Checks {
 		command.Row(w, "check "+c.Name, checkText(c))
 	}
-	command.Row(w, "verdict", in.Message)
+	command.Row(w, "verdict", strings.Replace(in.Message, auth.ReasonOK.Description(), "the token is valid", 1))
 }
 
 func timeText(t *time.Time) string {
@@ -293,10 +299,15 @@ func checkText(c auth.Check) string {
 	return "failed: " + c.Detail
 }
 
-// verdict returns an error if the token is invalid. If no key was available for
-// verification, any well-formed token is accepted.
+// isUsable reports whether the token passed inspection. If no key was available for
+// verification, any well-formed token passes.
+func isUsable(in auth.Inspection) bool {
+	return in.Accepted || !in.Verified && in.Reason == auth.ReasonOK.String()
+}
+
+// verdict returns an error if the token did not pass inspection.
 func verdict(in auth.Inspection) error {
-	if in.Accepted || !in.Verified && in.Reason == auth.ReasonOK.String() {
+	if isUsable(in) {
 		return nil
 	}
 	return fmt.Errorf("token rejected: %s", in.Reason)

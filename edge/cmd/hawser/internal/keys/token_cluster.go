@@ -28,7 +28,7 @@ func newTokenJoin(p command.Process) *cobra.Command {
 		Use:   "join",
 		Short: "Create a token that lets new nodes join the cluster",
 		Long: "Create a join token and print it. The token is shown only once, because the cluster stores only\n" +
-			"its SHA-256 hash. Pass it to the new node in cluster.join_token_file or\n" +
+			"its SHA-256 hash. Pass the token to the new node in cluster.join_token_file or\n" +
 			"HAWSER_CLUSTER_JOIN_TOKEN.",
 		Example: "  hawser token join --uses 3 --ttl 30m",
 		Args:    cobra.NoArgs,
@@ -60,8 +60,8 @@ func newTokenList(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ls",
 		Short: "List the valid join tokens",
-		Long: "List the valid tokens created by hawser token join, without their secrets. Admin tokens are not\n" +
-			"listed, because they are configured in admin.tokens.",
+		Long: "List the valid tokens created by hawser token join. Their secrets are not shown. Admin tokens are\n" +
+			"not listed, because they are configured in admin.tokens.",
 		Args: cobra.NoArgs,
 	}
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.Tokens, error) {
@@ -78,8 +78,8 @@ func newTokenRevoke(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "revoke ID",
 		Short: "Revoke a join token",
-		Long: "Revoke a join token. Nodes that have already joined with it remain in the cluster. You can find\n" +
-			"the ID with hawser token ls, or in the token itself, which has the form hwj_ID_SECRET.",
+		Long: "Revoke a join token. Nodes that have already joined with the token remain in the cluster. You can\n" +
+			"find the ID with hawser token ls, or in the token itself, which has the form hwj_ID_SECRET.",
 		Args: cobra.ExactArgs(1),
 	}
 	return remote.Change(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string, opts []adminclient.Option) (*api.Outcome, error) {
@@ -123,7 +123,7 @@ func newTokenAdmin() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&role, "role", roles[0], "role of the token: "+strings.Join(roles, ", "))
+	cmd.Flags().StringVar(&role, "role", roles[0], "role to grant to the token: "+strings.Join(roles, ", "))
 	out.AddFlag(cmd)
 	return cmd
 }

@@ -122,7 +122,7 @@ func frozen(is bool, reason string) string {
 	return "yes: " + reason
 }
 
-// answeredBy describes which node responded and how current its state was.
+// answeredBy describes which node responded and how up to date its state was.
 func answeredBy(s api.Source) string {
 	if s.Consistency == "stale" {
 		return fmt.Sprintf("%s, stale by %v", s.Node, time.Duration(s.AgeMS)*time.Millisecond)
@@ -136,11 +136,11 @@ func newClusterFreeze(p command.Process) *cobra.Command {
 		Use:   "freeze",
 		Short: "Suspend automatic evictions and health-based weight changes",
 		Long: "Stop the cluster from changing the placement ring automatically, for example during network\n" +
-			"maintenance. Operators can still make any change. Use hawser cluster unfreeze to resume.",
+			"maintenance. Operators can still make changes manually. Use hawser cluster unfreeze to resume.",
 		Example: "  hawser cluster freeze --reason \"switch maintenance\"",
 		Args:    cobra.NoArgs,
 	}
-	cmd.Flags().StringVar(&reason, "reason", "", "reason to record in the audit log and show in the status")
+	cmd.Flags().StringVar(&reason, "reason", "", "reason for the change, shown in the audit log and in status output")
 	return remote.Change(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string, opts []adminclient.Option) (*api.Outcome, error) {
 		return c.Freeze(ctx, reason, opts...)
 	})
@@ -160,12 +160,12 @@ func newClusterEvents(p command.Process) *cobra.Command {
 		Short: "Stream cluster events",
 		Long: "Print one line for each cluster event until interrupted. Events cover nodes, the placement ring,\n" +
 			"leader changes, drains, rebalances and suspected failures. With --recent, the output starts with\n" +
-			"past events, if the responding node still has them. With -o json, each line is a JSON object.",
+			"past events, if the responding node still retains them. With -o json, each line is a JSON object.",
 		Example: "  hawser cluster events --recent 20",
 		Args:    cobra.NoArgs,
 	}
 	cmd.Flags().IntVar(&most, "count", 0, "exit after this many events (0 means no limit)")
-	cmd.Flags().IntVar(&recent, "recent", 0, "first print this many recent events")
+	cmd.Flags().IntVar(&recent, "recent", 0, "number of recent events to print before new events")
 	r := remote.New(p, cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := r.Out.Check(); err != nil {
@@ -188,10 +188,11 @@ type follower struct {
 	last string // ID of the last event
 }
 
-// errEnough stops an event stream after --count events.
+// errEnough stops the event stream once the --count limit is reached.
 var errEnough = errors.New("enough")
 
-// run prints events until --count is reached, no node responds, or ctx is done.
+// run prints events until the --count limit is reached, all nodes are unreachable, or ctx
+// is done.
 func (f *follower) run(ctx context.Context) error {
 	c, done, err := f.remote.Client()
 	if err != nil {
@@ -219,7 +220,7 @@ func (f *follower) run(ctx context.Context) error {
 // eventsPause is the delay before a broken event stream is reopened.
 const eventsPause = 500 * time.Millisecond
 
-// findResponsiveNode pauses briefly and then points the client at a node that responds.
+// findResponsiveNode pauses briefly and then switches the client to a node that responds.
 func (f *follower) findResponsiveNode(ctx context.Context, c *adminclient.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, f.remote.Timeout)
 	defer cancel()
@@ -248,7 +249,13 @@ func (f *follower) print(e api.Event) error {
 
 func (f *follower) write(e api.Event) error {
 	return writeEvent(f.w, f.remote.Out.Format, e, func(w io.Writer) error {
-		_, err := fmt.Fprintf(command.Lines(w), "%s  %-12s  %s\n", e.Time.UTC().Format("15:04:05.000"), e.Kind, describeEvent(e))
+		at, text := e.Time.UTC().Format("15:04:05.000"), describeEvent(e)
+		if e.Kind == api.EventReset && f.seen == 1 {
+			// Every stream starts with a reset event. Its time is omitted because the past
+			// events that follow are older.
+			at, text = "", "start of the event stream"
+		}
+		_, err := fmt.Fprintf(command.Lines(w), "%-12s  %-12s  %s\n", at, e.Kind, text)
 		return err
 	})
 }
@@ -302,8 +309,11 @@ func describeEvent(e api.Event) string {
 	case api.EventFrozen:
 		return "frozen: " + frozen(d.Frozen, d.Reason)
 	case api.EventRebalance:
-		return fmt.Sprintf("%s is %s, %d moved", d.ID, d.State, d.Moved)
+		return fmt.Sprintf("%s is %s, %d sessions moved", d.ID, d.State, d.Moved)
 	case api.EventLeader:
+		if d.Leader == nil || d.Leader == "" {
+			return "there is no leader"
+		}
 		return fmt.Sprintf("%v is the leader", d.Leader)
 	case api.EventHealth:
 		if d.Node == "" { // the event concerns several nodes

@@ -29,8 +29,8 @@ func newDoctor(p command.Process) *cobra.Command {
 		Short: "Check a cluster for problems",
 		Long: "Check the nodes, the leader, failure tolerance, streams, certificates, clocks, disks, limits,\n" +
 			"versions, the client and API ports, rejected and lost clients, and each --admin URL. Root causes\n" +
-			"are listed before their effects. Each finding names the relevant section of deploy/RUNBOOK.md.\n" +
-			"The command changes nothing.\n\n" +
+			"are listed before their effects. Each finding refers to the relevant section of\n" +
+			"deploy/RUNBOOK.md. The command does not change anything.\n\n" +
 			"The exit code is 1 if a problem is found, and 0 otherwise. Lines marked \"unsure\" report\n" +
 			"inconclusive checks and do not affect the exit code.",
 		Example: "  hawser doctor\n" +
@@ -106,7 +106,7 @@ func examineWithin(ctx context.Context, r *remote.Access, wait time.Duration) (*
 			return err
 		}
 		if s.Voters, err = c.RaftServers(ctx); err != nil {
-			s.Voters = new(api.RaftServers) // the node is outside the Raft group and has no leader
+			s.Voters = new(api.RaftServers) // the node is not in the Raft group and has no leader to query
 		}
 		return nil
 	})

@@ -15,14 +15,14 @@ import (
 )
 
 const (
-	// quickCheck is how long doctor waits for an --admin URL if another URL responds
-	// quickly.
+	// quickCheck is how long the doctor command waits for the remaining --admin URLs if one
+	// URL responds quickly.
 	quickCheck = 700 * time.Millisecond
-	// patientCheck replaces quickCheck for commands that abort when they find a problem. It
-	// is also the timeout if no URL responds.
+	// patientCheck is used instead of quickCheck by commands that abort when they find a
+	// problem. It is also the timeout that applies if none of the URLs responds.
 	patientCheck = 2 * remote.DialTimeout
-	// slowFactor extends the wait to a multiple of the fastest response time, for distant
-	// or busy clusters.
+	// slowFactor extends the wait to this multiple of the fastest response time, which
+	// allows for distant or busy clusters.
 	slowFactor = 4
 )
 
@@ -30,7 +30,7 @@ const (
 func checkURLs(ctx context.Context, r *remote.Access, wait time.Duration) (map[string]error, error) {
 	silent := make(map[string]error)
 	if len(r.Addresses()) == 1 {
-		return silent, nil // examine itself fails if the only URL is down
+		return silent, nil // if the only URL is down, examine reports the failure
 	}
 	transport, err := r.Transport()
 	if err != nil {
@@ -64,7 +64,8 @@ func checkURLs(ctx context.Context, r *remote.Access, wait time.Duration) (map[s
 	return silent, nil
 }
 
-// checkURL returns nil if the URL responds with any status. Its errors omit the URL.
+// checkURL returns nil if the URL responds, regardless of the HTTP status. Its errors do
+// not include the URL.
 func checkURL(ctx context.Context, transport http.RoundTripper, at string) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(at, "/")+"/livez", nil)
 	var withURL *url.Error

@@ -15,12 +15,13 @@ import (
 	"hawser/edge/cmd/hawser/internal/remote"
 )
 
-// pollInterval is how often drains and restarts are polled. It matches the nodes' heartbeat
-// interval.
+// pollInterval is how often the progress of a drain or restart is polled. It matches the
+// nodes' heartbeat interval.
 const pollInterval = time.Second
 
-// emptyPolls is the number of consecutive polls that must show an empty node. A single
-// report may predate a new client or the start of the drain.
+// emptyPolls is the number of consecutive polls that must show an empty node before a drain
+// is considered complete. One poll is not enough, because the node's report may have been
+// sent before the drain started or before a new client connected.
 const emptyPolls = 2
 
 // relayedPolls limits the wait for relayed clients. The wait ends after this many
@@ -37,10 +38,10 @@ func newNodeDrain(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "drain ID",
 		Short: "Move all sessions off a node",
-		Long: "Take a node out of the placement ring and move its sessions to nodes that have less than their\n" +
-			"share. Clients that use an SDK move transparently. The node keeps running without sessions until\n" +
-			"you stop it or run hawser node undrain. If you run the command again during a drain, it changes\n" +
-			"only the options that you specify.\n\n" +
+		Long: "Take a node out of the placement ring and move its sessions to nodes that are below their target\n" +
+			"share of sessions. Clients that use an SDK move transparently. The node keeps running without\n" +
+			"sessions until you stop it or run hawser node undrain. If you run the command again during a\n" +
+			"drain, only the options that you specify are changed.\n\n" +
 			"With --wait, the command shows progress and exits when the node is empty. Interrupting the\n" +
 			"command does not cancel the drain. If the only remaining clients are those that the node relays\n" +
 			"to other nodes, the command waits for at most 30 more seconds.",
@@ -49,10 +50,10 @@ func newNodeDrain(p command.Process) *cobra.Command {
 	}
 	when.AddFlags(cmd)
 	f := cmd.Flags()
-	f.Uint32Var(&rate, "rate", 0, "sessions to move per second (0 means 2% of the node's sessions or 50 sessions, whichever is greater)")
+	f.Uint32Var(&rate, "rate", 0, "number of sessions to move per second (0 means 2% of the node's sessions or 50 sessions, whichever is greater)")
 	f.DurationVar(&deadline, "deadline", 0, "disconnect the remaining clients after this time (0 means never)")
 	f.BoolVar(&leave, "leave", false, "make the node leave the cluster once it is empty")
-	f.StringVar(&start.Reason, "reason", "", "reason to record in the audit log and show in the status")
+	f.StringVar(&start.Reason, "reason", "", "reason for the change, shown in the audit log and in status output")
 	f.BoolVar(&wait, "wait", false, "show progress and wait until the node is empty")
 	r := remote.New(p, cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -89,7 +90,7 @@ func valueIfSet[T any](flags *pflag.FlagSet, name string, value T) *T {
 // drainWatcher implements drain --wait. In the table format, it prints progress lines. In
 // the other formats, it prints a single document at the end.
 type drainWatcher struct {
-	// Immutable.
+	// These fields never change.
 	remote *remote.Access
 	w      io.Writer
 	id     string
@@ -110,7 +111,7 @@ func (d *drainWatcher) run(ctx context.Context) error {
 			return err
 		})
 		if err != nil {
-			return fmt.Errorf("cannot get the drain's progress, but the drain continues: %w", err)
+			return fmt.Errorf("cannot retrieve the progress of the drain (the drain is still running): %w", err)
 		}
 		line, last, err := d.recordProgress(progress)
 		if err != nil {
@@ -142,8 +143,8 @@ func (d *drainWatcher) recordProgress(p *api.DrainProgress) (line string, last b
 		d.relayedOnly = 0
 	}
 	if d.relayedOnly == relayedPolls {
-		return fmt.Sprintf("%s has no sessions left (%d moved), but it still relays %d clients, which will be disconnected when it stops; "+
-			"configure their load balancer to check /readyz, or give the clients more addresses", p.Node, p.Done, p.Relayed), true, nil
+		return fmt.Sprintf("%s has no sessions left (%d moved), but it still relays %d clients, which will be disconnected when the node stops; "+
+			"configure the load balancer to check /readyz, or add other nodes to each client's URL list", p.Node, p.Done, p.Relayed), true, nil
 	}
 	return progressLine(p, d.empty == emptyPolls), d.empty == emptyPolls, nil
 }
@@ -174,7 +175,7 @@ func drained(p *api.DrainProgress) (bool, error) {
 	case "draining", "joining":
 		return p.Known && p.Pending == 0, nil
 	case "down":
-		return false, fmt.Errorf("%s went down before it was empty; its clients will reconnect to other nodes", p.Node)
+		return false, fmt.Errorf("%s went down before the drain finished; its clients will reconnect to other nodes", p.Node)
 	}
 	return false, fmt.Errorf("the drain of %s was canceled; the node is %s again", p.Node, p.State)
 }
@@ -194,5 +195,9 @@ func progressLine(p *api.DrainProgress, empty bool) string {
 	case p.Waiting > 0 && p.Waiting+p.Relayed == p.Pending:
 		rest = fmt.Sprintf("clients that do not move will be disconnected within %v", eta)
 	}
-	return fmt.Sprintf("%s %s: %d moved, %d to go, %.0f %%, %s", p.Node, p.State, p.Done, p.Pending, p.Percent, rest)
+	moved := fmt.Sprintf("%d of %d sessions moved", p.Done, p.Done+p.Pending-min(p.Relayed, p.Pending))
+	if p.Relayed > 0 {
+		moved += ", " + connections(int(p.Relayed)) + " still relayed"
+	}
+	return fmt.Sprintf("%s %s: %s; %s", p.Node, p.State, moved, rest)
 }

@@ -32,9 +32,9 @@ func newNodeList(p command.Process) *cobra.Command {
 func nodesTable(w io.Writer, all *api.Nodes) {
 	fmt.Fprintln(w, "NODE\tSTATE\tWEIGHT\tHEALTH\tSHARE\tSESSIONS\tREADY\tZONE\tVERSION\tREASON")
 	for _, n := range all.Nodes {
-		fmt.Fprintf(w, "%s%s\t%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", n.ID, leaderMark(n.Leader), n.State, n.Weight, command.Permille(n.HealthPermille),
+		fmt.Fprintf(w, "%s%s\t%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", n.ID, leaderMark(n.Leader), n.State, n.Weight, health(n),
 			command.Percent(n.SharePercent), status(n, func(s *api.NodeStatus) string { return strconv.Itoa(int(s.Sessions)) }),
-			status(n, readiness), command.Dash(n.Zone), command.Dash(n.Program), command.Dash(n.Reason))
+			readiness(n), command.Dash(n.Zone), command.Dash(n.Program), command.Dash(n.Reason))
 	}
 }
 
@@ -46,7 +46,8 @@ func leaderMark(leads bool) string {
 	return ""
 }
 
-// status returns a field from the node's last heartbeat, or "-" if there is no heartbeat.
+// status returns a field from the node's most recent heartbeat, or "-" if no heartbeat has
+// been received.
 func status(n api.Node, field func(*api.NodeStatus) string) string {
 	if n.Status == nil {
 		return "-"
@@ -54,11 +55,24 @@ func status(n api.Node, field func(*api.NodeStatus) string) string {
 	return field(n.Status)
 }
 
-func readiness(s *api.NodeStatus) string {
+// health formats the node's health level. It returns "-" if the node is down or has left,
+// because the level is no longer updated.
+func health(n api.Node) string {
+	if n.State == "down" || n.State == "left" {
+		return "-"
+	}
+	return command.Permille(n.HealthPermille)
+}
+
+// readiness describes whether the node is ready for new clients. A draining node is not
+// ready, although its heartbeats report that it can still deliver messages.
+func readiness(n api.Node) string {
 	switch {
-	case s.Suspect != "":
+	case n.Status == nil:
+		return "-"
+	case n.Status.Suspect != "":
 		return "suspect"
-	case s.Ready:
+	case n.Status.Ready && n.State != "draining":
 		return "yes"
 	}
 	return "no"
@@ -78,7 +92,7 @@ func nodeTable(w io.Writer, n *api.Node) {
 	command.Row(w, "reason", n.Reason)
 	command.Row(w, "leader", strconv.FormatBool(n.Leader))
 	command.Row(w, "weight", fmt.Sprint(n.Weight))
-	command.Row(w, "health", command.Permille(n.HealthPermille))
+	command.Row(w, "health", health(*n))
 	command.Row(w, "share", command.Percent(n.SharePercent))
 	command.Row(w, "max sessions", command.Limit(uint64(n.MaxSessions)))
 	command.Row(w, "reduced weight", n.HealthReason)
@@ -95,12 +109,12 @@ func nodeTable(w io.Writer, n *api.Node) {
 		command.Row(w, "drain", fmt.Sprintf("%s at %s, %s", d.ID, rate(d.Rate), deadline(d.Deadline)))
 	}
 	if s := n.Status; s != nil {
+		command.Row(w, "ready", readiness(*n))
 		statusTable(w, s)
 	}
 }
 
 func statusTable(w io.Writer, s *api.NodeStatus) {
-	command.Row(w, "ready", readiness(s))
 	command.Row(w, "suspect", s.Suspect)
 	command.Row(w, "release", s.Release)
 	command.Row(w, "round trips", s.ReleaseJitter)
@@ -141,8 +155,8 @@ func newNodeWeight(p command.Process) *cobra.Command {
 		Use:   "weight ID N",
 		Short: "Set a node's weight",
 		Long: "Set a node's relative share of new sessions. The normal weight is 100, and a node with weight 0\n" +
-			"gets no new sessions. Existing sessions are not moved. To move them, use hawser rebalance or\n" +
-			"hawser node drain.",
+			"does not receive any new sessions. Existing sessions are not moved. To move existing sessions,\n" +
+			"use hawser rebalance or hawser node drain.",
 		Example: "  hawser node weight node-2 50 --dry-run",
 		Args:    cobra.ExactArgs(2),
 	}
@@ -157,7 +171,7 @@ func newNodeWeight(p command.Process) *cobra.Command {
 
 func newNodeUndrain(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{Use: "undrain ID", Short: "Cancel a drain; sessions that have already moved do not return", Args: cobra.ExactArgs(1)}
-	return remote.Change(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string, opts []adminclient.Option) (*api.Outcome, error) {
+	return remote.ChangeWithSummary(p, cmd, func(args []string) string { return args[0] + " is no longer draining" }, func(ctx context.Context, c *adminclient.Client, args []string, opts []adminclient.Option) (*api.Outcome, error) {
 		return c.CancelDrain(ctx, args[0], opts...)
 	})
 }
@@ -172,7 +186,7 @@ func newNodeDown(p command.Process) *cobra.Command {
 		Example: "  hawser node down node-3 --reason \"disk failure\"",
 		Args:    cobra.ExactArgs(1),
 	}
-	cmd.Flags().StringVar(&reason, "reason", "", "reason to record in the audit log and show in the status")
+	cmd.Flags().StringVar(&reason, "reason", "", "reason for the change, shown in the audit log and in status output")
 	return remote.Change(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string, opts []adminclient.Option) (*api.Outcome, error) {
 		return c.SetDown(ctx, args[0], reason, opts...)
 	})
@@ -184,9 +198,9 @@ func newNodeRemove(p command.Process) *cobra.Command {
 		Use:   "remove ID",
 		Short: "Remove a node from the cluster permanently",
 		Long: "Remove a node and its pinned sessions from the placement ring. The command also removes the node\n" +
-			"from the Raft group and its NATS server from JetStream. The stream replicas that the node held\n" +
-			"are rebuilt on other nodes. Drain the node before you remove it. A removed node needs a new join\n" +
-			"token to rejoin.\n\n" +
+			"from the Raft group, and removes its NATS server from the JetStream cluster. The stream replicas\n" +
+			"that the node held are rebuilt on other nodes. Drain the node before you remove it. A removed\n" +
+			"node needs a new join token to rejoin.\n\n" +
 			"If the node is the leader, leadership is transferred first. You cannot remove the only node of a\n" +
 			"cluster.",
 		Example: "  hawser node drain node-3 --wait\n" +
@@ -194,8 +208,8 @@ func newNodeRemove(p command.Process) *cobra.Command {
 		Args: cobra.ExactArgs(1),
 	}
 	cmd.Flags().BoolVar(&how.Force, "force", false, "remove the node even if it is active")
-	cmd.Flags().BoolVar(&how.Abandon, "abandon", false, "remove the node even if its NATS server holds the only replica of some data; that data is lost")
-	return remote.Change(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string, opts []adminclient.Option) (*api.Outcome, error) {
+	cmd.Flags().BoolVar(&how.Abandon, "abandon", false, "remove the node even if its NATS server holds the only replica of some data, which will be lost")
+	return remote.ChangeWithSummary(p, cmd, func(args []string) string { return args[0] + " was removed" }, func(ctx context.Context, c *adminclient.Client, args []string, opts []adminclient.Option) (*api.Outcome, error) {
 		return c.ForgetNode(ctx, args[0], how, opts...)
 	})
 }

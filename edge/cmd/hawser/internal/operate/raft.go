@@ -148,8 +148,8 @@ func newSnapshotSave(p command.Process) *cobra.Command {
 	})
 }
 
-// save downloads a snapshot to path. It uses a temporary file, so path never holds a
-// partial backup.
+// save downloads a snapshot to path. It writes to a temporary file first, so that path
+// never contains a partial backup.
 func save(ctx context.Context, c *adminclient.Client, path string) (s *backupFile, err error) {
 	if _, err := os.Lstat(path); err == nil {
 		return nil, command.Usagef("%s already exists; choose a new file name", path)
@@ -184,7 +184,7 @@ func newRaftRestore(p command.Process) *cobra.Command {
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that the current settings will be replaced")
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (*api.RaftDone, error) {
 		if !yes {
-			return nil, command.Usage(errors.New("restore replaces the settings of the whole cluster; save a backup first, then add --yes"))
+			return nil, command.Usage(errors.New("this command replaces the settings of the whole cluster; save the current state with hawser raft snapshot save, then run the command again with --yes"))
 		}
 		f, err := os.Open(args[0])
 		if err != nil {
@@ -192,5 +192,8 @@ func newRaftRestore(p command.Process) *cobra.Command {
 		}
 		defer f.Close()
 		return c.Restore(ctx, f)
-	}, doneTable)
+	}, func(w io.Writer, d *api.RaftDone) {
+		doneTable(w, d)
+		command.Row(w, "restored", "weights, pins, ring settings and join tokens")
+	})
 }

@@ -75,7 +75,7 @@ func newRaftRecover(p command.Process) *cobra.Command {
 		Short: "Recover from a permanent loss of quorum",
 		Long: "Replace the Raft membership in DIR, which must be the node.data_dir of a stopped voter on this\n" +
 			"machine. Every entry in that voter's log is then treated as committed. Run the command on only\n" +
-			"one voter. Use hawser raft inspect to find the most up-to-date one. Afterward, start all other\n" +
+			"one voter. Use hawser raft inspect to find the most up-to-date voter. Afterward, start all other\n" +
 			"voters with an empty data directory and let them rejoin.\n\n" +
 			"The --peers file lists the IDs of the new voters, one per line. The list must include this node.\n" +
 			"Without --peers, this node becomes the only voter.",
@@ -83,7 +83,7 @@ func newRaftRecover(p command.Process) *cobra.Command {
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !yes {
-				return command.Usage(errors.New("recover cannot be undone; copy the directory first, then add --yes"))
+				return command.Usage(errors.New("recovery cannot be undone; make a copy of the directory, then run the command again with --yes"))
 			}
 			peers, err := readPeers(peersFile)
 			if err != nil {
@@ -92,12 +92,12 @@ func newRaftRecover(p command.Process) *cobra.Command {
 			if err := offline.RecoverRaft(args[0], id, peers, slog.New(slog.NewTextHandler(p.Stderr, nil))); err != nil {
 				return err
 			}
-			fmt.Fprintln(cmd.OutOrStdout(), "recovered: start this node, then let every other voter rejoin with an empty node.data_dir")
+			fmt.Fprintln(cmd.OutOrStdout(), "recovered: start this node, then start every other voter with an empty node.data_dir so that it rejoins")
 			return nil
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&peersFile, "peers", "", "`file` with the IDs of the new voters (default: only this node)")
+	f.StringVar(&peersFile, "peers", "", "`file` that lists the IDs of the new voters (default: only this node)")
 	f.StringVar(&id, "node", "", "`id` of this node (default: read from the data directory)")
 	f.BoolVar(&yes, "yes", false, "confirm that all entries in the log will be treated as committed")
 	return cmd
@@ -120,7 +120,7 @@ func readPeers(path string) ([]string, error) {
 		}
 	}
 	if len(ids) == 0 {
-		return nil, fmt.Errorf("--peers: %s contains no node IDs; list one ID per line", path)
+		return nil, fmt.Errorf("--peers: %s does not contain any node IDs; list one ID per line", path)
 	}
 	return ids, nil
 }

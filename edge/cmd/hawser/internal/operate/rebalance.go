@@ -26,7 +26,7 @@ func newRebalance(p command.Process) *cobra.Command {
 func newRebalancePlan(p command.Process) *cobra.Command {
 	var perSecond uint32
 	cmd := &cobra.Command{Use: "plan", Short: "Show which sessions a rebalance would move and how long it would take", Args: cobra.NoArgs}
-	cmd.Flags().Uint32Var(&perSecond, "rate", 0, "sessions to move per second across the cluster (0 means 200)")
+	cmd.Flags().Uint32Var(&perSecond, "rate", 0, "number of sessions to move per second across the cluster (0 means 200)")
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.RebalancePlan, error) {
 		return c.PlanRebalance(ctx, perSecond)
 	}, planTable)
@@ -38,7 +38,7 @@ func planTable(w io.Writer, p *api.RebalancePlan) {
 		command.Row(w, "duration", fmt.Sprintf("%s at %d per second", command.Seconds(p.ETASeconds), p.Rate))
 	}
 	transfersTable(w, p.Transfers)
-	fmt.Fprintln(w, "\nNODE\tSHARE\tNOW\tAFTER")
+	fmt.Fprintln(w, "\nNODE\tTARGET\tNOW\tAFTER")
 	for _, n := range p.Nodes {
 		fmt.Fprintf(w, "%s\t%d\t%d\t%d\n", n.Node, n.Share, n.Before, n.After)
 	}
@@ -66,9 +66,9 @@ func newRebalanceApply(p command.Process) *cobra.Command {
 			"  hawser rebalance apply --rate 500",
 		Args: cobra.NoArgs,
 	}
-	cmd.Flags().Uint32Var(&start.Rate, "rate", 0, "sessions to move per second across the cluster (0 means 200)")
-	cmd.Flags().StringVar(&start.Reason, "reason", "", "reason to record in the audit log and show in the status")
-	return remote.Change(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string, opts []adminclient.Option) (*api.Outcome, error) {
+	cmd.Flags().Uint32Var(&start.Rate, "rate", 0, "number of sessions to move per second across the cluster (0 means 200)")
+	cmd.Flags().StringVar(&start.Reason, "reason", "", "reason for the change, shown in the audit log and in status output")
+	return remote.ChangeWithSummary(p, cmd, func([]string) string { return "rebalance started; to see its progress, run hawser rebalance status" }, func(ctx context.Context, c *adminclient.Client, _ []string, opts []adminclient.Option) (*api.Outcome, error) {
 		return c.StartRebalance(ctx, start, opts...)
 	})
 }
@@ -88,7 +88,7 @@ func rebalanceTable(w io.Writer, s *api.RebalanceStatus) {
 	}
 	command.Row(w, "rebalance", r.ID)
 	state, moved := r.State, fmt.Sprintf("%d of %d, %.0f %%", r.Moved, r.Sessions, r.Percent)
-	if r.Shortfall != "" { // the total has been lowered to the number moved
+	if r.Shortfall != "" { // omit the total, which was lowered to match r.Moved
 		state, moved = state+", but the target shares were not reached", fmt.Sprint(r.Moved)
 	}
 	command.Row(w, "state", state)
@@ -101,15 +101,15 @@ func rebalanceTable(w io.Writer, s *api.RebalanceStatus) {
 	command.Row(w, "shortfall", r.Shortfall)
 	transfersTable(w, r.Transfers)
 	if len(r.Nodes) > 0 {
-		fmt.Fprintln(w, "\nNODE\tSHARE\tNOW")
+		fmt.Fprintln(w, "\nNODE\tTARGET\tNOW")
 	}
 	for _, n := range r.Nodes {
 		fmt.Fprintf(w, "%s\t%d\t%d\n", n.Node, n.Share, n.Before)
 	}
 }
 
-// newRebalanceStep returns a command that acts on the rebalance with the given ID, or on
-// the current one.
+// newRebalanceStep returns a command that pauses, resumes or cancels a rebalance. Without
+// an ID argument, the command acts on the current rebalance.
 func newRebalanceStep(p command.Process, verb, short string,
 	request func(*adminclient.Client, context.Context, string, ...adminclient.Option) (*api.Outcome, error)) *cobra.Command {
 	cmd := &cobra.Command{Use: verb + " [ID]", Short: short, Args: cobra.MaximumNArgs(1)}

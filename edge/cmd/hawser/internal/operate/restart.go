@@ -22,9 +22,9 @@ const (
 	// restartWait is the default time limit for a node to restart and for its stream
 	// replicas to catch up.
 	restartWait = 10 * time.Minute
-	// replicaSettleTime is slightly longer than the 30 s interval at which nodes check
+	// replicaSettleTime is slightly longer than the 30-second interval at which nodes check
 	// their stream replicas. Until the next check, a replica that fell behind during a
-	// restart may still appear current.
+	// restart may still appear to be up to date.
 	replicaSettleTime = 35 * time.Second
 	restartNote       = "hawser cluster restart"
 )
@@ -35,24 +35,24 @@ func newClusterRestart(p command.Process) *cobra.Command {
 		Use:   "restart [ID...]",
 		Short: "Perform a rolling restart or upgrade",
 		Long: "Restart the nodes one at a time, with the leader last. If you specify IDs, only those nodes are\n" +
-			"restarted. The command drains and stops each node, and the node's supervisor starts it again.\n" +
-			"The command continues once the node is ready and all stream replicas are up to date. After the\n" +
-			"last node, it rebalances the sessions. Clients that use an SDK move transparently. To upgrade,\n" +
-			"first install the new binary on all nodes.\n\n" +
+			"restarted. The command drains and stops each node, and the node's supervisor starts it again. The\n" +
+			"command continues once the node is ready and all stream replicas are up to date. After restarting\n" +
+			"the last node, it rebalances the sessions. Clients that use an SDK move transparently. To\n" +
+			"upgrade, first install the new binary on all nodes.\n\n" +
 			"The nodes must run under systemd or have node.supervised enabled. The restart begins only if the\n" +
-			"cluster can survive the loss of any one node. It stops at the first problem, for example if the\n" +
-			"new release makes client round-trip times erratic. You can also stop it with Ctrl-C. In both\n" +
-			"cases, the command prints instructions for continuing.\n\n" +
+			"cluster can survive the loss of any one node. The restart stops at the first problem, for example\n" +
+			"if the new release makes client round-trip times erratic. You can also stop the restart with\n" +
+			"Ctrl-C. In both cases, the command prints instructions for continuing.\n\n" +
 			"See deploy/manual/operate/upgrade.md.",
 		Example: "  hawser cluster restart --dry-run\n  hawser cluster restart node-2 node-3",
 	}
-	cmd.Flags().BoolVar(&x.dryRun, "dry-run", false, "run the checks and print the order without restarting any node")
-	cmd.Flags().BoolVar(&x.force, "force", false, "continue even if another node is down or the cluster cannot tolerate a failure; may disconnect clients")
+	cmd.Flags().BoolVar(&x.dryRun, "dry-run", false, "run the checks and print the restart order without restarting any nodes")
+	cmd.Flags().BoolVar(&x.force, "force", false, "continue even if another node is down or the cluster cannot tolerate a failure; this may disconnect clients")
 	cmd.Flags().DurationVar(&x.wait, "wait", restartWait, "time limit for each node to restart")
 	x.remote = remote.New(p, cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if x.remote.Out.Format != command.Formats[0] {
-			return command.Usage(errors.New("-o: restart supports only text output; use hawser node ls -o json to get the versions"))
+			return command.Usage(errors.New("-o: this command supports only text output; to list the node versions as JSON, run hawser node ls -o json"))
 		}
 		ctx, stop := p.Interruptible(cmd.Context())
 		defer stop()
@@ -69,7 +69,7 @@ type restart struct {
 	dryRun, force bool
 	wait          time.Duration
 
-	streams     bool   // some streams have several replicas, which must catch up
+	streams     bool   // whether any JetStream streams are replicated, so that replicas must catch up
 	restarted   bool   // whether the current node's process has been restarted
 	rollingBack bool   // whether the current node is being rolled back from a release that causes jitter
 	lastLine    string // last progress line printed
@@ -123,7 +123,7 @@ func (x *restart) withResumeAdvice(err error, left []string) error {
 		if x.restarted {
 			left = left[1:]
 		}
-		err = fmt.Errorf("%w\nto roll back: install the previous binary on the nodes named above, and run hawser cluster restart with their IDs", err)
+		err = fmt.Errorf("%w\nto roll back: install the previous binary on the nodes listed above, then run hawser cluster restart with their IDs", err)
 		if len(left) > 0 {
 			err = fmt.Errorf("%w\nto continue anyway: hawser cluster restart --force %s", err, strings.Join(left, " "))
 		}
@@ -171,7 +171,7 @@ func restartOrder(nodes []api.Node, ids []string) (order []api.Node, err error) 
 }
 
 // requestRestart asks a node to restart itself. With the dry-run option, it only checks
-// that the node can.
+// that the node is able to restart.
 func (x *restart) requestRestart(ctx context.Context, n api.Node, opts ...adminclient.Option) error {
 	err := x.remote.Call(ctx, func(ctx context.Context, c *adminclient.Client) error {
 		_, err := c.RestartNode(ctx, n.ID, api.RestartNode{Incarnation: n.Incarnation, Reason: restartNote}, opts...)
@@ -181,27 +181,27 @@ func (x *restart) requestRestart(ctx context.Context, n api.Node, opts ...adminc
 		case refused.Reason == api.ReasonConflict:
 			return nil // an earlier attempt succeeded, but its response was lost
 		case refused.Reason == api.ReasonNotFound || refused.Reason == api.ReasonMethodNotAllowed:
-			return errors.New("this node or the node that received the request runs an older version without restart support")
+			return errors.New("this node, or the node that received the request, runs an older version without restart support")
 		}
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("%s cannot restart itself: %w\nto restart it manually, run hawser node drain %s --wait, then run systemctl restart hawser on that node", n.ID, err, n.ID)
+		return fmt.Errorf("%s: %w\nto restart the node manually, run hawser node drain %[1]s --wait, then stop its process and start it again", n.ID, err)
 	}
 	return nil
 }
 
-// harmless lists the runbook sections of findings that do not block a restart.
+// harmless lists the findings that do not block a restart. Each finding is identified by
+// its runbook section.
 var harmless = []string{"certificates", "a-clock-is-wrong", "rolling-upgrade", "clients-are-turned-away",
 	"clients-are-lost", "slow-clients", "messages-were-lost"}
 
-// errJitters stops a rolling restart that would spread a release with degraded client
-// latency.
+// errJitters stops a rolling restart if the new release degrades client latency, so that
+// the release is not deployed to more nodes.
 var errJitters = errors.New("the new release degrades client latency")
 
-// check returns an error if it is unsafe to restart the node whose ID is given in next. A
-// restart is unsafe if the cluster cannot tolerate a failure or if another node has a
-// problem.
+// check returns an error if it is unsafe to restart the node with the given ID. A restart
+// is unsafe if the cluster cannot tolerate a failure or if another node has a problem.
 func (x *restart) check(state *clusterReport, next string) error {
 	if x.force {
 		return nil
@@ -225,8 +225,8 @@ func (x *restart) check(state *clusterReport, next string) error {
 	return nil
 }
 
-// jitters reports whether a node runs a release that increases the jitter of client round
-// trips.
+// jitters reports whether the given node runs a release that makes client round-trip times
+// more erratic.
 func (s *clusterReport) jitters(id string) bool {
 	n := s.node(id)
 	return n != nil && n.Status != nil && n.Status.ReleaseJitter != ""
@@ -251,8 +251,8 @@ func (x *restart) restartNode(ctx context.Context, id string) error {
 		return errors.New("the node is no longer a cluster member")
 	}
 	began := time.Now()
-	// The cluster refuses to drain the last node that accepts sessions. That node
-	// disconnects its clients when it stops.
+	// The cluster refuses to drain the only node that still accepts sessions. Such a node
+	// is not drained, so its clients are disconnected when it stops.
 	drains := slices.ContainsFunc(state.Nodes.Nodes, func(n api.Node) bool {
 		return n.ID != id && n.State == "active" && n.Weight > 0 && n.HealthPermille > 0
 	})
@@ -309,7 +309,8 @@ func (s *clusterReport) node(id string) *api.Node {
 	return nil
 }
 
-// awaitRestart waits until the node has a new incarnation and the cluster is healthy.
+// awaitRestart waits until the node is running as a new process (incarnation) and the
+// cluster is healthy.
 func (x *restart) awaitRestart(ctx context.Context, before *api.Node) (*api.Node, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, x.wait, fmt.Errorf("the node did not become ready within %v; check its log with journalctl -u hawser", x.wait))
 	defer cancel()

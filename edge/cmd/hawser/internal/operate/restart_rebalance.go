@@ -12,18 +12,20 @@ import (
 )
 
 const (
-	// restartRebalances is the maximum number of rebalances after a restart. Another pass
-	// is needed if relays ended or clients reconnected during the previous pass.
+	// restartRebalances is the maximum number of rebalances to run after a rolling restart.
+	// More than one may be needed if relayed connections closed or clients reconnected
+	// during the previous rebalance.
 	restartRebalances = 3
-	// countsAge is the time until heartbeats reflect the latest moves.
+	// countsAge is how long it takes for the session counts in heartbeats to reflect
+	// recently moved sessions.
 	countsAge = 2 * time.Second
 	// rebalanceSeconds is the target duration of a large rebalance. It equals the duration
 	// of a drain at the default rate.
 	rebalanceSeconds = 50
 )
 
-// rebalance moves sessions to the last restarted node, which is empty. It reports clients
-// that cannot be moved, but does not treat them as an error.
+// rebalance moves sessions to the node that was restarted last, which is empty. If some
+// clients cannot be moved, rebalance reports them but does not return an error.
 func (x *restart) rebalance(ctx context.Context) error {
 	for pass := 0; ; pass++ {
 		if err := pause(ctx, countsAge); err != nil {

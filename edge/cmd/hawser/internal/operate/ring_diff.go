@@ -73,7 +73,7 @@ func readRing(path string) (*api.Ring, error) {
 	}
 	var r api.Ring
 	if err := json.Unmarshal([]byte(text), &r); err != nil || r.State == nil {
-		return nil, fmt.Errorf("%s is not a ring file; create one with hawser ring show -o json", path)
+		return nil, fmt.Errorf("%s is not a saved placement ring; create the file with hawser ring show -o json", path)
 	}
 	return &r, nil
 }
@@ -114,7 +114,7 @@ func rebuild(r *api.Ring) (*ring.View, error) {
 	}
 	v := ring.NewView(state)
 	if hash := fmt.Sprintf("%016x", v.Ring.Hash()); hash != r.State.RingHash {
-		return nil, command.Usagef("ring version %d has hash %s, but %s was recorded; the file was edited or was written by a newer hawser", r.State.Version, hash, r.State.RingHash)
+		return nil, command.Usagef("ring version %d has hash %s, but the recorded hash is %s; the file was edited or was written by a newer version of hawser", r.State.Version, hash, r.State.RingHash)
 	}
 	return v, nil
 }

@@ -67,7 +67,7 @@ func (f *changeFlag) Set(text string) error {
 	if numbered {
 		n, err := strconv.ParseUint(number, 10, 32)
 		if err != nil {
-			return fmt.Errorf("must have the form %s, with a whole number", f.form)
+			return fmt.Errorf("must have the form %s, where the value is a whole number", f.form)
 		}
 		value := uint32(n)
 		if f.op == "health" {

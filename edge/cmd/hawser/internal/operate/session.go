@@ -35,7 +35,7 @@ func newSessionList(p command.Process) *cobra.Command {
 	cmd.Flags().StringVar(&q.Tenant, "tenant", "", "list only the sessions of this `tenant`")
 	cmd.Flags().StringVar(&q.User, "user", "", "list only the sessions of this `user`")
 	cmd.Flags().StringVar(&q.Node, "node", "", "list only the sessions on this `node`")
-	cmd.Flags().StringVar(&q.After, "after", "", "list the sessions after this `TENANT/ID`, which the previous page prints")
+	cmd.Flags().StringVar(&q.After, "after", "", "list the sessions that follow this `TENANT/ID`, as printed at the end of the previous page")
 	cmd.Flags().IntVar(&q.Limit, "limit", 100, "maximum number of sessions per page, up to 1000")
 	cmd.Flags().BoolVar(&all, "all", false, "fetch all pages")
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.Sessions, error) {
@@ -43,7 +43,8 @@ func newSessionList(p command.Process) *cobra.Command {
 	}, sessionsTable)
 }
 
-// listSessions fetches one page of sessions, or every page if the all argument is true.
+// listSessions fetches one page of sessions. If the "all" argument is true, it fetches
+// every page.
 func listSessions(ctx context.Context, c *adminclient.Client, q api.SessionQuery, all bool) (*api.Sessions, error) {
 	list, err := c.Sessions(ctx, q)
 	for err == nil && all && list.Next != "" {
@@ -66,7 +67,7 @@ func sessionsTable(w io.Writer, s *api.Sessions) {
 			one.Opened.Format(time.RFC3339), one.Protocol, command.YesNo(one.Moving))
 	}
 	if len(s.Unanswered) > 0 {
-		fmt.Fprintf(w, "\nno response from %s; sessions there are not included\n", strings.Join(s.Unanswered, ", "))
+		fmt.Fprintf(w, "\nno response from %s; the output does not include their sessions\n", strings.Join(s.Unanswered, ", "))
 	}
 	if s.Next != "" {
 		fmt.Fprintf(w, "\nmore sessions are available; use --after %s or --all\n", s.Next)

@@ -32,7 +32,7 @@ func newTicketsList(p command.Process) *cobra.Command {
 
 func ticketsTable(w io.Writer, t *api.TicketKeys) {
 	if len(t.Keys) == 0 {
-		fmt.Fprintln(w, "There are no keys yet. The leader creates them once every node runs a version that supports them.")
+		fmt.Fprintln(w, "There are no ticket keys yet. The leader creates the keys once every node runs a version that supports them.")
 		return
 	}
 	fmt.Fprintln(w, "KEY\tUSE\tCREATED")

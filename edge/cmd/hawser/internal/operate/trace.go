@@ -55,7 +55,7 @@ func tenantOf(ctx context.Context, c *adminclient.Client, user string) (string, 
 	}
 	first, last := list.Sessions[0].Tenant, list.Sessions[len(list.Sessions)-1].Tenant // the list is sorted by tenant
 	if first != last {
-		return "", command.Usagef("tenants %s and %s both have a user %s; select one with --tenant", first, last, user)
+		return "", command.Usagef("tenants %s and %s both have a user named %s; specify the tenant with --tenant", first, last, user)
 	}
 	return first, nil
 }
@@ -84,7 +84,7 @@ func followLive(p command.Process, cmd *cobra.Command, query func(context.Contex
 	var most int
 	cmd.Long = cmd.Short + ".\n\nThe command prints one line for each event until it is interrupted. Payloads are never shown.\n" +
 		"Tracing has no overhead while no trace is running. Each node buffers up to 500 events. If its buffer\n" +
-		"is full, the node drops events and reports how many. With -o json, each line is a JSON object."
+		"is full, the node drops events and reports how many it dropped. With -o json, each line is a JSON\nobject."
 	cmd.Flags().IntVar(&most, "count", 0, "exit after this many events (0 means no limit)")
 	r := remote.New(p, cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -114,7 +114,7 @@ func followLive(p command.Process, cmd *cobra.Command, query func(context.Contex
 			return nil
 		}
 		for err = c.Trace(cmd.Context(), q, write); errors.Is(err, adminclient.ErrUnresponsive); err = c.Trace(cmd.Context(), q, write) {
-			fmt.Fprintln(cmd.ErrOrStderr(), "the node stopped responding; the trace continues on another node, and some events may be missing")
+			fmt.Fprintln(cmd.ErrOrStderr(), "the node stopped responding; continuing the trace on another node, so some events may be missing")
 		}
 		switch {
 		case errors.Is(err, errEnough):
@@ -169,9 +169,9 @@ func newTraceMessage(p command.Process) *cobra.Command {
 		Short: "Show when a publication was stored and how many connections received it",
 		Long: "Show when a publication was stored in a channel's history and which nodes have read it. For each\n" +
 			"node, the output shows how many connections the publication was queued for, how many missed it,\n" +
-			"and how many filtered it out. SEQ is the publication's sequence number in the channel. With\n" +
-			"--id, SEQ is the publication's Nats-Msg-Id or idempotency key.\n\n" +
-			"Nodes keep delivery counts only for the recent publications that fit in edge.hot_bytes. To see\n" +
+			"and how many filtered it out. SEQ is the publication's sequence number in the channel. With --id,\n" +
+			"SEQ is instead the publication's Nats-Msg-Id or idempotency key.\n\n" +
+			"Nodes retain delivery counts only for the recent publications that fit in edge.hot_bytes. To see\n" +
 			"deliveries as they happen, use hawser trace channel.",
 		Example: "  hawser trace message demo chat 42",
 		Args:    cobra.ExactArgs(3),
@@ -214,8 +214,8 @@ func messageTable(w io.Writer, m *api.MessageTrace) {
 	}
 }
 
-// senderText describes the sender of a publication. An empty user does not imply a backend,
-// because most channels do not record the sender.
+// senderText describes the sender of a publication. An empty user ID does not imply that a
+// backend sent the publication, because most channels do not record the sender.
 func senderText(user string) string {
 	if user == "" {
 		return "a backend or an unidentified client"

@@ -35,13 +35,13 @@ func webhooksTable(w io.Writer, all *api.Webhooks) {
 	}
 	for _, one := range all.Webhooks {
 		if one.Down != "" {
-			fmt.Fprintf(w, "\n! %s has accepted no events since %s: %s\n", one.Name, dashTime(one.DownSince), one.Down)
+			fmt.Fprintf(w, "\n! %s has not accepted any events since %s: %s\n", one.Name, dashTime(one.DownSince), one.Down)
 		}
 		if one.Failing != "" {
 			fmt.Fprintf(w, "\n! %s rejects %s\n", one.Name, one.Failing)
 		}
 		if one.Backlogs > 0 {
-			fmt.Fprintf(w, "\n! %s: %d failing sessions, users or tenants have more events in the journal that are not counted in WAITING\n", one.Name, one.Backlogs)
+			fmt.Fprintf(w, "\n! %s: WAITING does not include the events that are still in the journal for %d sessions, users or tenants whose deliveries are failing\n", one.Name, one.Backlogs)
 		}
 	}
 }

@@ -25,7 +25,7 @@ func newWhy(p command.Process) *cobra.Command {
 		Example: "  hawser why --since 6h",
 		Args:    cobra.NoArgs,
 	}
-	cmd.Flags().DurationVar(&since, "since", time.Hour, "time range to analyze, such as 30m or 48h")
+	cmd.Flags().DurationVar(&since, "since", time.Hour, "how far back to look, such as 30m or 48h")
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.Losses, error) {
 		if since <= 0 {
 			return nil, command.Usagef("--since %v: must be a positive duration, such as 2h", since)
@@ -42,7 +42,7 @@ func writeReplaced(w io.Writer, byNode map[string]int, since string) {
 		parts = append(parts, fmt.Sprintf("%d on %s", byNode[node], node))
 	}
 	if len(parts) > 0 {
-		fmt.Fprintf(w, "connections replaced by a reconnecting client before the node detected their failure, since %s: %s\n", since, strings.Join(parts, ", "))
+		fmt.Fprintf(w, "connections since %s that a client replaced by reconnecting before the node detected the failure: %s\n", since, strings.Join(parts, ", "))
 	}
 }
 
@@ -61,7 +61,7 @@ func lossTable(w io.Writer, l *api.Losses) {
 		fmt.Fprintf(w, "no connections lost since %s\n", since)
 	}
 	if single := l.Compared - grouped; single > 0 {
-		fmt.Fprintf(w, "%d of %d losses since %s are not part of a group large enough to report\n", single, l.Compared, since)
+		fmt.Fprintf(w, "%d of the %d connections lost since %s do not fit a common pattern; run hawser session audit to see their close causes\n", single, l.Compared, since)
 	}
 	if l.Compared < l.Lost {
 		fmt.Fprintf(w, "%d connections were lost since %s; only the most recent %d were analyzed\n", l.Lost, since, l.Compared)

@@ -12,10 +12,11 @@ import (
 	"hawser/edge/node/config"
 )
 
-// commandWording translates advice in admin API errors from HTTP terms to command-line
-// terms. It also matches the wording of older nodes.
+// commandWording rewrites the advice in admin API errors so that it refers to commands and
+// flags instead of HTTP requests. It also recognizes the wording that older nodes use.
 var commandWording = strings.NewReplacer(
 	"list /v1/nodes for the ids there are", "see hawser node ls",
+	"list the cluster's nodes to see the valid IDs", "run hawser node ls to see the valid IDs",
 	"read /v1/raft/servers again", "run hawser raft servers again",
 	"/v1/raft/servers", "hawser raft servers",
 	"or remove it by force", "or use --force",
@@ -40,10 +41,10 @@ func advise(refused *api.Error) error {
 	said := fmt.Errorf("%s: %s", refused.Reason, commandWording.Replace(refused.Message))
 	switch {
 	case refused.Reason == api.ReasonUnauthorized:
-		return fmt.Errorf("%w\npass a token with --token-file or %s, or a certificate with --cert and --key; hawser token admin generates a token", said, config.AdminTokenEnv)
+		return fmt.Errorf("%w\npass a token with --token-file or %s, or a certificate with --cert and --key; to create a token, run hawser token admin", said, config.AdminTokenEnv)
 	case refused.Reason == api.ReasonBadRequest && strings.HasPrefix(refused.Message, "unknown parameter "),
 		refused.Reason == api.ReasonBadRequest && strings.HasPrefix(refused.Message, "body: unknown field "):
-		return fmt.Errorf("%w\nthe node probably runs an older version that does not support one of the options; see hawser node ls", said)
+		return fmt.Errorf("%w\nthe node probably runs an older version that does not support one of the options; check its version with hawser node ls", said)
 	case refused.Reason == api.ReasonInvalid || refused.Reason == api.ReasonBadRequest:
 		return command.Usage(said)
 	case refused.Temporary || refused.Code >= http.StatusInternalServerError:
@@ -52,7 +53,7 @@ func advise(refused *api.Error) error {
 	return said
 }
 
-// isUnknownRoute reports whether the error means that the node does not support the
+// isUnknownRoute reports whether the error indicates that the node does not support the
 // operation, rather than that the requested object does not exist.
 func isUnknownRoute(refused *api.Error) bool {
 	return refused.Reason == api.ReasonMethodNotAllowed || refused.Reason == api.ReasonNotFound && strings.HasPrefix(refused.Message, "no such path ")

@@ -38,11 +38,24 @@ type Request func(ctx context.Context, c *adminclient.Client, args []string, opt
 
 // Change configures cmd to modify the cluster and print the outcome.
 func Change(p command.Process, cmd *cobra.Command, request Request) *cobra.Command {
+	return ChangeWithSummary(p, cmd, nil, request)
+}
+
+// ChangeWithSummary is like Change, but the table also describes a successful change in
+// words. The summarize function returns that description, which is shown unless the
+// cluster's response includes its own message.
+func ChangeWithSummary(p command.Process, cmd *cobra.Command, summarize func(args []string) string, request Request) *cobra.Command {
 	var when Condition
 	when.AddFlags(cmd)
 	return view(p, cmd, false, func(ctx context.Context, c *adminclient.Client, args []string) (*api.Outcome, error) {
 		return request(ctx, c, args, when.Options())
-	}, OutcomeTable)
+	}, func(w io.Writer, o *api.Outcome) {
+		shown := *o
+		if summarize != nil && o.Outcome == "ok" && !o.DryRun && o.Message == "" {
+			shown.Message = summarize(cmd.Flags().Args())
+		}
+		OutcomeTable(w, &shown)
+	})
 }
 
 // OutcomeTable prints the outcome of a change, or its predicted effect in a dry run.

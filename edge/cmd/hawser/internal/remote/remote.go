@@ -29,21 +29,21 @@ const (
 	// DefaultAdmin is the admin URL to use if neither --admin nor HAWSER_ADMIN is set.
 	DefaultAdmin   = "http://127.0.0.1:8090"
 	defaultTimeout = 15 * time.Second // for one request, including retries
-	// adminAttempts is the number of attempts for each request. With backoff, the attempts
-	// take about 3 s in total. That is longer than a leader election, but short enough to
-	// fail quickly if the host is down.
+	// adminAttempts is the maximum number of attempts for each request. With backoff, the
+	// attempts take about 3 seconds in total. That is longer than a leader election, but
+	// short enough for the command to fail quickly if the host is down.
 	adminAttempts = 5
-	// DialTimeout limits each connection attempt. An unreachable machine does not respond
-	// at all, and the next URL must still be tried within --timeout.
+	// DialTimeout limits each connection attempt. Without it, an unreachable machine would
+	// use up the whole --timeout, and the next URL would never be tried.
 	DialTimeout = 2 * time.Second
 )
 
 // Access holds the flags and environment variables that a command uses to reach a cluster.
 type Access struct {
-	// Immutable after New.
+	// These fields do not change after New returns.
 	environ []string
 
-	// Set by the flags.
+	// These fields are set by the flags.
 	urls                      []string
 	token                     string
 	tokenFile                 string
@@ -51,8 +51,8 @@ type Access struct {
 	Timeout                   time.Duration
 	Out                       command.Output
 
-	// Set by the first call to Client and then reused, so that later requests start at the
-	// node that responded most recently.
+	// The admin client is created by the first call to Client and then reused, so that
+	// later requests start at the node that responded most recently.
 	mu        sync.Mutex
 	client    *adminclient.Client
 	transport *http.Transport
@@ -63,18 +63,18 @@ func New(p command.Process, cmd *cobra.Command) *Access {
 	r := &Access{environ: p.Environ}
 	f := cmd.Flags()
 	f.StringSliceVar(&r.urls, "admin", nil, "admin `URLs` of one or more nodes; can also be set with "+config.AdminEnv+" (default "+DefaultAdmin+")")
-	f.StringVar(&r.token, "token", "", "admin token; other users of this machine can see it, so prefer --token-file or "+config.AdminTokenEnv)
+	f.StringVar(&r.token, "token", "", "admin token; other users of this machine can see command-line arguments, so prefer --token-file or "+config.AdminTokenEnv)
 	f.StringVar(&r.tokenFile, "token-file", "", "`file` that contains the admin token")
-	f.StringVar(&r.caFile, "ca", "", "PEM `file` with the CA to trust instead of the system CAs; can also be set with "+config.AdminCAEnv)
-	f.StringVar(&r.certFile, "cert", "", "PEM `file` with a client certificate to use instead of a token; can also be set with "+config.AdminCertEnv)
-	f.StringVar(&r.keyFile, "key", "", "PEM `file` with the private key for --cert; can also be set with "+config.AdminKeyEnv)
+	f.StringVar(&r.caFile, "ca", "", "PEM `file` that contains the CA certificate to trust instead of the system CAs; can also be set with "+config.AdminCAEnv)
+	f.StringVar(&r.certFile, "cert", "", "PEM `file` that contains a client certificate to use instead of a token; can also be set with "+config.AdminCertEnv)
+	f.StringVar(&r.keyFile, "key", "", "PEM `file` that contains the private key for --cert; can also be set with "+config.AdminKeyEnv)
 	f.DurationVar(&r.Timeout, "timeout", defaultTimeout, "timeout for each request, including retries")
 	r.Out.AddFlag(cmd)
 	return r
 }
 
 // Client returns the admin client and a function that closes its idle connections. It does
-// not connect yet. All of its errors are usage errors.
+// not open a connection. Any error that it returns is a usage error.
 func (r *Access) Client() (*adminclient.Client, func(), error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -139,8 +139,8 @@ func (r *Access) files() (ca, cert, key string) {
 	return ca, cert, key
 }
 
-// Transport returns a new transport with the configured certificates. The caller must close
-// its idle connections.
+// Transport returns a new HTTP transport that uses the configured certificates. The caller
+// must close the transport's idle connections.
 func (r *Access) Transport() (*http.Transport, error) {
 	caFile, certFile, keyFile := r.files()
 	transport := http.DefaultTransport.(*http.Transport).Clone()
@@ -163,7 +163,7 @@ func (r *Access) Transport() (*http.Transport, error) {
 	}
 	tlsConfig.RootCAs = x509.NewCertPool()
 	if !tlsConfig.RootCAs.AppendCertsFromPEM([]byte(text)) {
-		return nil, fmt.Errorf("--ca: %s contains no PEM certificate", caFile)
+		return nil, fmt.Errorf("--ca: %s does not contain a PEM certificate", caFile)
 	}
 	return transport, nil
 }
@@ -186,8 +186,8 @@ func (r *Access) Call(ctx context.Context, request func(context.Context, *adminc
 	return r.call(ctx, nil, request)
 }
 
-// call implements Call. If no node is in contact with a leader, it writes a warning to the
-// warnings writer, unless that writer is nil.
+// call implements Call. If none of the nodes is in contact with a leader and the "warnings"
+// writer is not nil, call writes a warning to that writer.
 func (r *Access) call(ctx context.Context, warnings io.Writer, request func(context.Context, *adminclient.Client) error) error {
 	c, done, err := r.Client()
 	if err != nil {
@@ -198,7 +198,7 @@ func (r *Access) call(ctx context.Context, warnings io.Writer, request func(cont
 	defer cancel()
 	if warnings != nil || len(r.Addresses()) > 1 {
 		if node := r.PreferLeader(ctx, c); node != "" && warnings != nil {
-			fmt.Fprintf(warnings, "hawser: warning: no reachable --admin node has a leader; showing the state of %s, which may be outdated or incomplete\n", command.Printable(node))
+			fmt.Fprintf(warnings, "hawser: warning: none of the reachable --admin nodes is in contact with a leader; showing the state of %s, which may be outdated or incomplete\n", command.Printable(node))
 		}
 	}
 	return r.Explain(request(ctx, c))
@@ -222,8 +222,10 @@ func (r *Access) Explain(err error) error {
 		return fmt.Errorf("%w\ncheck the result before you run the command again", err)
 	case errors.As(err, &refused):
 		return advise(refused)
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return fmt.Errorf("%w\npass the cluster's CA certificate (ca.crt) with --ca or %s", withoutPath(err), config.AdminCAEnv)
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return fmt.Errorf("cannot connect to a node at %s; start one with hawser dev, or select another with --admin or %s", strings.ReplaceAll(names.RedactURLs(strings.Join(r.Addresses(), ",")), ",", ", "), config.AdminEnv)
+		return fmt.Errorf("cannot connect to a node at %s; start a node with hawser dev, or specify a different address with --admin or %s", strings.ReplaceAll(names.RedactURLs(strings.Join(r.Addresses(), ",")), ",", ", "), config.AdminEnv)
 	}
 	return withoutPath(err)
 }

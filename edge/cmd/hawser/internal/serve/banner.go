@@ -56,9 +56,9 @@ func writeBanner(w io.Writer, members []member) {
 		writeMembers(w, members)
 	}
 	if cfg.Auth.AllowAnonymous && !cfg.Hooks.Connect {
-		fmt.Fprintf(w, "\nIn development mode, clients need no token and only this machine can connect.\n\"hawser serve\" requires tokens.\n")
+		fmt.Fprintf(w, "\nIn development mode, clients do not need a token, and only this machine can connect.\n\"hawser serve\" requires tokens.\n")
 	} else {
-		fmt.Fprintf(w, "\nClients must authenticate as your configuration requires. Only this machine can connect.\n")
+		fmt.Fprintf(w, "\nClients must authenticate according to your configuration. Only this machine can connect.\n")
 	}
 	writePublish(w, cfg, at)
 	if len(members) > 1 {
@@ -68,8 +68,8 @@ func writeBanner(w io.Writer, members []member) {
 }
 
 // describeAPI returns the URL of the backend API, the shell-quoted Authorization header,
-// and a hint about the API key. Configured keys replace the development key. They cannot be
-// printed, because only their hashes are available.
+// and a hint about the API key. If API keys are configured, they replace the development
+// key. Configured keys cannot be printed, because only their hashes are available.
 func describeAPI(cfg config.Config, at node.Addrs) (base, header, hint string) {
 	base = "http://" + at.App
 	if cfg.Applications.TLSCertFile != "" {
@@ -110,8 +110,8 @@ func writePublish(w io.Writer, cfg config.Config, at node.Addrs) {
 	fmt.Fprint(w, bashPublish(cfg, at, subject))
 }
 
-// writeDrainExample prints example commands that drain a node. It omits --admin if the URL
-// is the default.
+// writeDrainExample prints example commands that drain a node. It omits the --admin flag if
+// the admin URL is the default.
 func writeDrainExample(w io.Writer, admin string, members []member) {
 	flag := ""
 	if admin != remote.DefaultAdmin {
@@ -124,8 +124,8 @@ func writeDrainExample(w io.Writer, admin string, members []member) {
 		"  hawser node undrain %[2]s%[1]s\n", flag, id)
 }
 
-// natsURL returns the NATS URL for backends. It hides passwords, because banners end up in
-// screenshots.
+// natsURL returns the NATS URL for backends. It hides passwords, because users often share
+// screenshots of the banner.
 func natsURL(cfg config.Config, at node.Addrs) string {
 	servers := strings.Split(cmp.Or(cfg.NATS.URL, at.NATS), ",")
 	for i, server := range servers {
@@ -137,9 +137,10 @@ func natsURL(cfg config.Config, at node.Addrs) string {
 	return names.RedactURLs(strings.Join(servers, ","))
 }
 
-// bashPublish returns a bash command that publishes without a NATS client. The command
-// reads INFO before writing and waits for PONG before closing. Closing with unread data
-// would reset the connection and could lose the message.
+// bashPublish returns a bash command that publishes a message without a NATS client. The
+// command reads the server's INFO line before it writes, and waits for PONG before it
+// closes the connection. Closing the connection with unread data would reset it and could
+// lose the message.
 func bashPublish(cfg config.Config, at node.Addrs, subject string) string {
 	if cfg.NATS.URL != "" || cfg.NATS.User != "" || cfg.NATS.Token != "" {
 		return ""

@@ -16,8 +16,8 @@ import (
 	"hawser/proto/origin"
 )
 
-// The default and maximum numbers of nodes that dev runs. With more than nine nodes, the
-// port ranges would overlap.
+// The default and maximum number of nodes for the dev command. With more than nine nodes,
+// the port ranges would overlap.
 const (
 	defaultDevNodes = 3
 	maxDevNodes     = 9
@@ -29,15 +29,15 @@ func newDev(p command.Process, open opener) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "dev",
 		Short: "Run a local development cluster with a demo page",
-		Long: "Run a cluster with defaults for development. The demo page is enabled, NATS is embedded, and\n" +
-			"logs are plain text. Clients need no token and may publish to any channel in any tenant. For\n" +
+		Long: "Run a cluster with defaults for development. The demo page is enabled, NATS is embedded, and logs\n" +
+			"are plain text. Clients do not need a token and may publish to any channel in any tenant. For\n" +
 			"that reason, all listeners must use loopback addresses.\n\n" +
 			"Web pages served from this machine may connect. Pages opened directly from a file are rejected,\n" +
 			"because their origin is null. Adding file:// to --edge.origins does not help, because that entry\n" +
 			"matches only Electron and Cordova apps.\n\n" +
 			"All nodes run in this process. They are named node-1, node-2 and so on, and each has its own\n" +
-			"subdirectory in node.data_dir. The first node uses the configured ports, and the others use the\n" +
-			"ports that follow: 8080, 8081, ... for clients, 8090, 8091, ... for the admin API, and 4222,\n" +
+			"subdirectory in node.data_dir. The first node uses the configured ports, and the other nodes use\n" +
+			"the ports that follow: 8080, 8081, ... for clients, 8090, 8091, ... for the admin API, and 4222,\n" +
 			"4223, ... for NATS. Press Ctrl-C once to drain and stop all nodes, or twice to stop immediately.\n\n" +
 			"To run a second cluster on the same machine, give it different values for --node.data_dir,\n" +
 			"--edge.listen, --admin.listen, --nats.listen and --cluster.listen.",
@@ -61,12 +61,12 @@ func newDev(p command.Process, open opener) *cobra.Command {
 	return cmd
 }
 
-// appListen is the preferred address of the backend API in dev.
+// appListen is the preferred address of the backend API in development mode.
 const appListen = "127.0.0.1:8060"
 
-// adaptDev returns a function that adjusts each loaded configuration for dev.
+// adaptDev returns a function that adjusts each loaded configuration for development mode.
 func adaptDev() func(*config.Config) {
-	chosen := "" // chosen only on the first load; during a reload, the node itself holds the port
+	chosen := "" // set only on the first load, because the node already uses the port during a reload
 	return func(cfg *config.Config) {
 		allowLocalPages(cfg)
 		if cfg.Applications.Listen != "" {
@@ -79,8 +79,9 @@ func adaptDev() func(*config.Config) {
 	}
 }
 
-// chooseAppListen returns appListen if possible. It returns an address with port 0 instead
-// if appListen is in use or if the client listener uses port 0.
+// chooseAppListen returns the listen address for the backend API, which is normally
+// appListen. It returns an address with port 0 instead if appListen is in use or if the
+// client listener uses port 0.
 func chooseAppListen(clients string) string {
 	if _, port, err := net.SplitHostPort(clients); err == nil && port == "0" {
 		return "127.0.0.1:0"
@@ -89,19 +90,19 @@ func chooseAppListen(clients string) string {
 	if err != nil {
 		return "127.0.0.1:0"
 	}
-	_ = l.Close() // the listener only tested the port
+	_ = l.Close() // the listener was opened only to check that the port is free
 	return appListen
 }
 
-// allowLocalPages adds loopback to edge.origins, so that local pages such as the demo page
-// can always connect.
+// allowLocalPages adds "loopback" to edge.origins, so that locally served pages such as the
+// demo page can always connect.
 func allowLocalPages(cfg *config.Config) {
 	if !slices.Contains(cfg.Edge.Origins, origin.Local) {
 		cfg.Edge.Origins = append(slices.Clone(cfg.Edge.Origins), origin.Local)
 	}
 }
 
-// runDev runs a single node or a fleet, and prints the banner when it is ready.
+// runDev runs a single node or a fleet of nodes, and prints the banner once they are ready.
 func runDev(cmd *cobra.Command, p command.Process, s *command.Sources, cfg config.Config, nodes int, open opener) error {
 	members := func(n server) []member { return []member{{cfg.Resolve(), n.Addrs()}} }
 	if nodes > 1 {
@@ -133,9 +134,11 @@ func runDev(cmd *cobra.Command, p command.Process, s *command.Sources, cfg confi
 
 // readinessReporter is a server that can report whether it is ready to serve clients.
 type readinessReporter interface {
-	// StartupErr returns the reason why clients cannot be served yet, or nil.
+	// StartupErr returns an error that explains why the server cannot serve clients yet, or
+	// nil if it can.
 	StartupErr() error
-	// FullyReady returns the reason why some component is not working yet, or nil.
+	// FullyReady returns an error that identifies a component that is not working yet, or
+	// nil if all components are working.
 	FullyReady() error
 }
 
@@ -144,9 +147,9 @@ var (
 	_ readinessReporter = (*fleet)(nil)
 )
 
-// streamsWithin is how long the banner is delayed for history streams after the nodes can
-// serve clients. The wait is limited because an external NATS cluster may not support
-// JetStream at all.
+// streamsWithin is the maximum time to delay the banner while waiting for the history
+// streams, measured from when the nodes can serve clients. The wait is limited because an
+// external NATS cluster may not support JetStream at all.
 const streamsWithin = 20 * time.Second
 
 // whenReady returns a poll function that calls the greet callback once the server is fully

@@ -24,7 +24,7 @@ type fleet struct {
 
 var _ server = (*fleet)(nil)
 
-// openFleet creates the nodes of a plan.
+// openFleet creates the nodes that the given plan describes.
 func openFleet(p *plan, cfg config.Config, log *slog.Logger, open opener) (*fleet, error) {
 	f := &fleet{plan: p, configs: p.configs(cfg), started: make(chan struct{})}
 	for _, c := range f.configs {
@@ -121,11 +121,12 @@ func (f *fleet) Addrs() node.Addrs { return f.nodes[0].Addrs() }
 
 // member describes one node for the banner.
 type member struct {
-	cfg config.Config // after Resolve
+	cfg config.Config // the configuration after Config.Resolve
 	at  node.Addrs
 }
 
-// members describes all nodes. Call it only after Started is closed.
+// members returns a description of each node. It must not be called until the Started
+// channel is closed.
 func (f *fleet) members() []member {
 	all := make([]member, len(f.nodes))
 	for i, n := range f.nodes {
@@ -134,8 +135,8 @@ func (f *fleet) members() []member {
 	return all
 }
 
-// namedNode is a log handler that adds a node attribute to records that lack one. The
-// attribute is needed because all nodes share one log.
+// namedNode is a log handler that adds a "node" attribute to records that do not already
+// include one. The attribute is needed because all nodes write to the same log.
 type namedNode struct {
 	slog.Handler
 	node string
@@ -164,6 +165,6 @@ func (h namedNode) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return namedNode{next, h.node}
 }
 
-// WithGroup implements slog.Handler. It stops adding the attribute, which would otherwise
-// appear inside the group.
+// WithGroup implements slog.Handler. The returned handler does not add the "node"
+// attribute, because the attribute would appear inside the group.
 func (h namedNode) WithGroup(name string) slog.Handler { return h.Handler.WithGroup(name) }

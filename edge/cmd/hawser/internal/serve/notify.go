@@ -14,14 +14,14 @@ import (
 
 // supervisor sends notifications to systemd for a service with Type=notify. As described in
 // sd_notify(3), each notification is one datagram to the socket in NOTIFY_SOCKET. A nil
-// *supervisor sends nothing.
+// *supervisor does not send anything.
 //
-// It starts no goroutines and is used only by service.run.
+// A supervisor does not start any goroutines and is used only by service.run.
 type supervisor struct {
 	// Immutable after findSupervisor.
 	conn     *net.UnixConn
 	log      *slog.Logger
-	watchdog *time.Ticker // watchdog ticker; nil without WatchdogSec
+	watchdog *time.Ticker // nil unless the unit sets WatchdogSec
 
 	// Owned by service.run.
 	stopped bool // whether STOPPING has been sent
@@ -30,7 +30,7 @@ type supervisor struct {
 
 // livenessReporter is a server that can detect that it is stuck.
 type livenessReporter interface {
-	// Alive returns the reason why the process should be restarted, or nil.
+	// Alive returns an error if the process is stuck and should be restarted.
 	Alive() error
 }
 
@@ -69,8 +69,8 @@ func watchdogEvery(environ []string, pid int) time.Duration {
 
 // underSystemd reports whether this process is the main process of a systemd service. It
 // checks SYSTEMD_EXEC_PID (see systemd.exec(5)), because child processes inherit the other
-// variables. Versions of systemd before 248 do not set that variable, so the function falls
-// back to NOTIFY_SOCKET.
+// systemd variables. Versions of systemd before 248 do not set SYSTEMD_EXEC_PID, so the
+// function falls back to NOTIFY_SOCKET.
 func underSystemd(environ []string, pid int) bool {
 	if main := command.Getenv(environ, "SYSTEMD_EXEC_PID"); main != "" {
 		return main == strconv.Itoa(pid)
@@ -122,8 +122,8 @@ func (s *supervisor) stopping() {
 	}
 }
 
-// send sends one datagram. It gives up if the socket's buffer stays full, because a drain
-// must not block on systemd.
+// send sends one datagram. It gives up if the socket's buffer stays full, so that an
+// unresponsive systemd cannot block a drain.
 func (s *supervisor) send(lines ...string) {
 	_ = s.conn.SetWriteDeadline(time.Now().Add(sendTimeout)) // the write reports any error
 	if _, err := s.conn.Write([]byte(strings.Join(lines, "\n"))); err != nil && !s.failed {
@@ -142,5 +142,5 @@ func (s *supervisor) close() {
 	if s.watchdog != nil {
 		s.watchdog.Stop()
 	}
-	_ = s.conn.Close() // nothing is buffered
+	_ = s.conn.Close() // there is no buffered data to lose
 }

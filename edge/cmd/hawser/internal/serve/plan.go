@@ -16,22 +16,24 @@ import (
 	"hawser/proto/support/freeport"
 )
 
-// plan holds the per-node settings of a dev cluster. All other settings are shared.
+// plan holds the per-node settings of a development cluster. All other settings are shared
+// by the nodes.
 type plan struct {
 	// Immutable after newPlan.
 	names    []string
 	voters   int      // maximum number of voters
-	edge     []string // this slice and the following ones hold one address per node
+	edge     []string // this and the following slices contain one address per node
 	balancer []string // entries are "" if the listener is disabled
 	apps     []string // entries are "" if the listener is disabled
 	admin    []string
 	peers    []string
 	nats     []string
 	routes   []string
-	resume   config.Secret // shared by all nodes, so that sessions can move
+	resume   config.Secret // shared, so that a session can resume on any node
 }
 
-// routesListen is the preferred NATS cluster address of the first node.
+// routesListen is the preferred address on which the first node accepts connections from
+// other NATS servers.
 const routesListen = "127.0.0.1:6222"
 
 // devCluster is the cluster name of the embedded NATS servers.
@@ -86,14 +88,14 @@ func (p *plan) addresses() map[string]node.Addrs {
 // checkPorts returns an error if two nodes would use the same address. Config.Validate
 // cannot detect this, because it checks one node at a time.
 func (p *plan) checkPorts() error {
-	keys := map[string]string{} // configuration key by address
+	keys := map[string]string{} // maps each address to the configuration key that uses it
 	for _, part := range []struct {
 		key string
 		all []string
 	}{{"edge.listen", p.edge}, {"admin.listen", p.admin}, {"cluster.listen", p.peers}, {"nats.listen", p.nats}, {"nats.cluster_listen", p.routes}, {"edge.balancer_listen", p.balancer}} {
 		for _, address := range part.all {
 			if other, taken := keys[address]; taken && address != "" {
-				return command.Usagef("%s %s: port range overlaps that of %s; %d nodes need %d consecutive ports for each listener",
+				return command.Usagef("%s %s: the port range overlaps the range of %s; %d nodes require %d consecutive ports for each listener",
 					part.key, part.all[0], other, len(p.names), len(p.names))
 			}
 			keys[address] = part.key
@@ -102,7 +104,8 @@ func (p *plan) checkPorts() error {
 	return nil
 }
 
-// checkShared rejects keys that can apply to only one node.
+// checkShared rejects configuration keys that apply to a single node and therefore cannot
+// be shared by several nodes.
 func checkShared(cfg config.Config) error {
 	var all []error
 	for _, own := range []struct{ key, value string }{
@@ -136,8 +139,8 @@ func (p *plan) founders() int {
 	return n - (n+1)%2
 }
 
-// configs derives each node's configuration from cfg. Every node gets its own addresses and
-// directory, and the addresses of the other nodes.
+// configs derives each node's configuration from cfg. Each configuration includes the
+// node's own addresses and directory, as well as the addresses of the other nodes.
 func (p *plan) configs(cfg config.Config) []config.Config {
 	all := make([]config.Config, len(p.names))
 	for i := range all {
@@ -180,9 +183,9 @@ func (p *plan) scheme(c config.Config) string {
 	return "http://"
 }
 
-// allocateAddresses returns one address per node, on consecutive ports that start at the
-// given first address. If that address has port 0, the function picks free ports. If it is
-// empty, all returned addresses are empty.
+// allocateAddresses returns one address per node, using consecutive ports that start at the
+// given first address. If the first address has port 0, the function picks free ports. If
+// the first address is empty, all returned addresses are empty.
 func allocateAddresses(r *freeport.Reservation, first string, nodes int) ([]string, error) {
 	if first == "" {
 		return make([]string, nodes), nil
@@ -196,7 +199,7 @@ func allocateAddresses(r *freeport.Reservation, first string, nodes int) ([]stri
 		return nil, err
 	}
 	if base != 0 && base+uint64(nodes) > 1<<16 {
-		return nil, errors.New("port is too high to leave consecutive ports for the other nodes")
+		return nil, errors.New("the port number is too high to leave enough consecutive ports for the other nodes")
 	}
 	var all []string
 	for i := range nodes {
@@ -214,8 +217,8 @@ func allocateAddresses(r *freeport.Reservation, first string, nodes int) ([]stri
 }
 
 // allocateAPIAddresses returns the backend API address of each node. The first node uses
-// the configured address. The others use arbitrary free ports, because only load balancers
-// connect to them.
+// the configured address. The other nodes use arbitrary free ports, because only load
+// balancers connect to those ports.
 func allocateAPIAddresses(r *freeport.Reservation, first string, nodes int) ([]string, error) {
 	all, err := allocateAddresses(r, first, 1)
 	if err != nil || first == "" {
@@ -232,7 +235,8 @@ func allocateAPIAddresses(r *freeport.Reservation, first string, nodes int) ([]s
 
 // chooseRoutesListen returns the default for nats.cluster_listen. It selects port 0 if
 // nats.listen uses port 0 or if the preferred ports are in use. Any port works, because
-// only the nodes connect to it. Unlike cluster.listen, this address is not stored on disk.
+// only the nodes connect to it and, unlike cluster.listen, the address is not stored on
+// disk.
 func chooseRoutesListen(r *freeport.Reservation, clients string, nodes int) string {
 	if host, number, err := net.SplitHostPort(clients); err == nil && number == "0" {
 		return net.JoinHostPort(host, "0")

@@ -31,11 +31,12 @@ func newReady(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ready",
 		Short: "Check whether the local node is ready",
-		Long: "Request /readyz from the node on this machine, using the address in the node's configuration.\n" +
-			"The exit code is 0 if the node is ready. Otherwise, the command prints the reason and exits with\n" +
-			"1. Use this command as the health check for the container image, which has no shell or curl.\n\n" +
-			"While NATS is unavailable, a node is not ready but keeps its clients. Use --live if your\n" +
-			"orchestrator replaces unhealthy containers. Docker Swarm is one such orchestrator.",
+		Long: "Request /readyz from the node on this machine, using the address in the node's configuration. The\n" +
+			"exit code is 0 if the node is ready. Otherwise, the command prints the reason and exits with 1.\n" +
+			"Use this command as the health check for the container image, which does not include a shell or\n" +
+			"curl.\n\n" +
+			"While NATS is unavailable, a node is not ready, but its clients stay connected. Use --live if\n" +
+			"your orchestrator replaces unhealthy containers, as Docker Swarm does.",
 		Example: "  hawser ready --config /etc/hawser/hawser.yml",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -50,7 +51,7 @@ func newReady(p command.Process) *cobra.Command {
 					return command.Usagef("configuration file: %w", err)
 				}
 			}
-			cfg, _ := config.Load(s.Settings()) // only serve reports configuration errors
+			cfg, _ := config.Load(s.Settings()) // configuration errors are left for the serve command to report
 			url, err := ownAdmin(cfg.Admin)
 			if err != nil {
 				return command.Usage(err)
@@ -68,7 +69,7 @@ func newReady(p command.Process) *cobra.Command {
 func ownAdmin(c config.Admin) (string, error) {
 	host, port, err := net.SplitHostPort(c.Listen)
 	if err != nil || port == "0" {
-		return "", fmt.Errorf("admin.listen %q: must be host:port with the node's actual port", c.Listen)
+		return "", fmt.Errorf("admin.listen %q: must have the form host:port and specify the port that the node listens on", c.Listen)
 	}
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
 		host = "127.0.0.1"
@@ -80,8 +81,8 @@ func ownAdmin(c config.Admin) (string, error) {
 	return scheme + "://" + net.JoinHostPort(host, port), nil
 }
 
-// checkHealth returns nil if url responds with status 200. Otherwise it returns an error
-// with the reported reason.
+// checkHealth returns nil if url responds with status 200. Otherwise, it returns an error
+// that includes the reason given in the response.
 func checkHealth(ctx context.Context, url string) error {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
@@ -89,8 +90,9 @@ func checkHealth(ctx context.Context, url string) error {
 	if err != nil {
 		return err
 	}
-	// Skip certificate verification, because the certificate contains the node's external
-	// name and the request carries no secrets. No proxy is used, because the node is local.
+	// Skip certificate verification, because the certificate is issued for the node's
+	// external name and the request does not contain any secrets. No proxy is used, because
+	// the node is local.
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}}
 	answer, err := client.Do(request)
 	if errors.Is(err, syscall.ECONNREFUSED) {

@@ -16,7 +16,7 @@ import (
 	"hawser/edge/node/config"
 )
 
-// server is the part of node.Node that the commands use.
+// server is the subset of the node.Node methods that the commands use.
 type server interface {
 	// Run serves until ctx is done, then drains and returns nil.
 	Run(ctx context.Context) error
@@ -27,7 +27,8 @@ type server interface {
 	Reload(config.Config) error
 	// Started returns a channel that is closed once all listeners are open.
 	Started() <-chan struct{}
-	// Addrs returns the listen addresses. It is valid after Started is closed.
+	// Addrs returns the listen addresses. The result is valid once the Started channel is
+	// closed.
 	Addrs() node.Addrs
 }
 
@@ -89,7 +90,7 @@ type service struct {
 	open    opener
 	cfg     config.Config // configuration at startup
 	log     *slog.Logger
-	level   *slog.LevelVar // level of log; updated by reload
+	level   *slog.LevelVar // current log level; updated on reload
 
 	// Owned by run.
 	supervisor *supervisor // nil unless systemd expects notifications
@@ -110,9 +111,9 @@ func newLogger(w io.Writer, cfg config.Config, level slog.Leveler) *slog.Logger 
 	return slog.New(handler)
 }
 
-// interruptEcho is the period after the first stop signal in which another SIGINT is
-// ignored. Under "go tool", one Ctrl-C arrives twice: once from the terminal and once
-// forwarded by the go command.
+// interruptEcho is how long further SIGINT signals are ignored after the first stop signal.
+// Under "go tool", a single Ctrl-C is delivered twice: once by the terminal and once by the
+// go command.
 const interruptEcho = 250 * time.Millisecond
 
 var errKilled = errors.New("drain aborted by a second signal")
@@ -139,7 +140,7 @@ func (s *service) run(ctx context.Context, started func(server) bool) error {
 		restarting.Supervised()
 	}
 	// A small buffer is enough. The loop below never blocks for long, and a dropped signal
-	// would only repeat a queued one.
+	// would only duplicate a signal that is already queued.
 	signals := make(chan os.Signal, 8)
 	s.process.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	s.supervisor = findSupervisor(s.process.Environ, s.log)
@@ -195,8 +196,9 @@ func (s *service) run(ctx context.Context, started func(server) bool) error {
 	}
 }
 
-// reload reloads the configuration and passes it to the node, which logs the applied keys
-// and the keys that require a restart. An invalid configuration changes nothing.
+// reload reloads the configuration and passes it to the node. The node logs the keys that
+// it applied and the keys that require a restart. If the new configuration is invalid, the
+// current configuration stays in effect.
 func (s *service) reload(n server) {
 	select {
 	case <-n.Started():

@@ -10,14 +10,14 @@ import (
 )
 
 // startupFilter is a log handler that drops info messages until the banner has been
-// printed. It keeps the message that explains a slow start.
+// printed. The only exception is the message that explains a slow start.
 type startupFilter struct {
 	slog.Handler
 	bannerPrinted *atomic.Bool // set once the banner has been printed
 }
 
-// withStartupFilter wraps log in a startupFilter. It returns log unchanged for JSON logs
-// and at debug level.
+// withStartupFilter wraps log in a startupFilter. It returns log unchanged if the log
+// format is JSON or the log level is debug.
 func withStartupFilter(log *slog.Logger, cfg config.Config, over *atomic.Bool) *slog.Logger {
 	if cfg.Node.LogFormat != "text" || cfg.Node.Level() < slog.LevelInfo {
 		return log

@@ -45,7 +45,7 @@ func newChaos(e engine) *cobra.Command {
 	flags.StringVar(&f.programs.Hawser, "bin", "", "hawser binary for the nodes (default: this binary)")
 	flags.StringVar(&f.programs.Next, "bin-new", "", "hawser binary for restarted and new nodes (default: the value of --bin)")
 	flags.DurationVar(&f.length, "for", 0, "scale the scenario to this duration")
-	flags.Uint64Var(&f.seed, "seed", 1, "random seed that selects the targets and times of faults")
+	flags.Uint64Var(&f.seed, "seed", 1, "random seed that determines the targets and timing of faults")
 	f.config.AddFileFlag(cmd)
 	flags.StringVar(&f.trace, "trace", "", "write all events of the run to this file")
 	flags.StringVarP(&f.format, "output", "o", "text", "output format: text, json, html")

@@ -19,13 +19,14 @@ import (
 	"hawser/sim/scenario"
 )
 
-// errHung is the cause for stopping a child that has produced no result for too long.
+// errHung is the cancellation cause for a child process that has not produced a result in
+// time.
 var errHung = errors.New("timed out waiting for a result")
 
-// spawn runs the given program with args and waits for it to exit. An empty program means
-// the current executable. spawn writes the input bytes to the child's standard input. It
-// closes that pipe when the done channel is closed or ctx is canceled. A hung child gets
-// SIGQUIT, so that it prints its goroutine stacks.
+// spawn runs the given program with args and waits for it to exit. If program is empty,
+// spawn runs the current executable. It writes the input bytes to the child's standard
+// input and closes that pipe when the done channel is closed or ctx is canceled. A hung
+// child is sent SIGQUIT, so that it prints its goroutine stacks.
 func spawn(ctx context.Context, program string, environ, args []string, input []byte, done <-chan struct{}, stdout, stderr io.Writer) error {
 	if program == "" {
 		own, err := os.Executable()
@@ -46,7 +47,7 @@ func spawn(ctx context.Context, program string, environ, args []string, input []
 		}
 		return pipe.Close()
 	}
-	cmd.WaitDelay = 20 * time.Second // gives the child time to stop its S3 processes
+	cmd.WaitDelay = 20 * time.Second // gives the child time to stop the processes of a tier S3 run
 	if err := cmd.Start(); err != nil {
 		return err
 	}
@@ -93,8 +94,8 @@ func (a *resultWriter) Write(b []byte) (int, error) {
 	}
 }
 
-// stderrTail keeps the end of a child's standard error. If the output contains a panic, it
-// keeps the beginning of the panic.
+// stderrTail retains the end of a child's standard error. If the output contains a panic,
+// it retains the beginning of the panic instead.
 type stderrTail struct{ text []byte }
 
 const maxStderrTail = 1 << 20 // large, because a panic includes the stacks of all goroutines
@@ -111,7 +112,8 @@ func (l *stderrTail) Write(b []byte) (int, error) {
 
 func panicked(text []byte) bool { return bytes.Contains(text, []byte("\ngoroutine ")) }
 
-// cause returns the line that explains why the process died, and the text after it.
+// cause returns the line that explains why the process died, along with the text that
+// follows that line.
 func (l *stderrTail) cause() (first, rest string) {
 	text := string(l.text)
 	for _, mark := range []string{"panic: ", "fatal error: ", "SIGQUIT"} {
@@ -136,8 +138,9 @@ func (l *stderrTail) isSimulatorPanic() bool {
 	return false
 }
 
-// crashResult returns the result for a seed whose child exited without reporting one. A
-// panic in a node counts as a broken invariant. Any other exit makes the run inconclusive.
+// crashResult returns the result for a seed whose child process exited without reporting a
+// result. A panic in a node counts as a violated invariant. Any other kind of exit makes
+// the run inconclusive.
 func crashResult(s *scenario.Scenario, b batch, seed uint64, why error, last *stderrTail) *seedResult {
 	collector := report.NewCollector(s, b.Tier, seed)
 	first, _ := last.cause()

@@ -15,8 +15,8 @@ import (
 	"hawser/sim/fleet"
 )
 
-// fleetFlags holds the flags of sim fleet. Flags that are not set keep the values from the
-// defaults or the configuration file.
+// fleetFlags holds the flags of the sim fleet command. If a flag is not set, the value from
+// the configuration file or the default value applies.
 type fleetFlags struct {
 	sources command.Sources
 
@@ -47,7 +47,7 @@ func newFleet(p command.Process) *cobra.Command {
 		Short: "Model a large cluster with millions of connections over several days",
 		Long: "Estimate the load, the reconnect storms and the causes of disconnects in a large cluster. The\n" +
 			"model runs the production logic for placement, health, admission and drains, but represents\n" +
-			"connections only as counts. The results are estimates. The same seed always gives the same\n" +
+			"connections only as counts. The results are estimates. The same seed always produces the same\n" +
 			"results.\n\n" +
 			"Pass your hawser.yml with --config, and change one parameter at a time. Modeling a week with\n" +
 			"1.27 million connections takes about a minute. A week with 1000 nodes takes about an hour.",
@@ -70,16 +70,16 @@ func (f *fleetFlags) add(cmd *cobra.Command) {
 	flags.SortFlags = false
 	flags.Uint64Var(&f.seed, "seed", d.Seed, "random seed")
 	flags.IntVar(&f.seeds, "seeds", 1, "number of consecutive seeds to run; the report shows the mean and an interval for each result")
-	flags.Var(&f.conns, "conns", "connections at the peak hour, such as 50000 or 1.27M")
+	flags.Var(&f.conns, "conns", "number of connections during the peak hour, such as 50000 or 1.27M")
 	flags.IntVar(&f.nodes, "nodes", d.Nodes, "number of nodes")
-	flags.Float64Var(&f.days, "days", d.Length.Hours()/24, "days of virtual time")
+	flags.Float64Var(&f.days, "days", d.Length.Hours()/24, "number of days to simulate")
 	flags.Float64Var(&f.cores, "cores", d.Cores, "CPU cores per node")
 	flags.StringVar(&f.clients, "clients", d.Clients.Name, "client population: lab, mixed, web, mobile, service, or a JSON file")
-	flags.StringVar(&f.weights, "weights", "", "file with one node weight per line; remaining nodes have weight 100")
+	flags.StringVar(&f.weights, "weights", "", "file that lists one node weight per line; any remaining nodes have weight 100")
 	f.sources.AddFileFlag(cmd)
-	flags.IntVar(&f.acceptRate, "accept-rate", d.Edge.AcceptRate, "new connections per second on each node (0 means no limit)")
-	flags.Float64Var(&f.deploys, "deploys-per-day", d.Operations.DeploysPerDay, "rolling restarts of the whole cluster per day")
-	flags.IntVar(&f.batch, "deploy-batch", d.Operations.DeployBatch, "nodes to restart at a time (0 means 1% of the nodes)")
+	flags.IntVar(&f.acceptRate, "accept-rate", d.Edge.AcceptRate, "maximum number of new connections per second on each node (0 means no limit)")
+	flags.Float64Var(&f.deploys, "deploys-per-day", d.Operations.DeploysPerDay, "number of rolling restarts of the whole cluster per day")
+	flags.IntVar(&f.batch, "deploy-batch", d.Operations.DeployBatch, "number of nodes to restart at a time (0 means 1% of the nodes)")
 	flags.Var(&f.moves, "moves", "whether planned maintenance moves sessions (on) or closes them (off)")
 	flags.Var(&f.detector, "detector", "whether the failure detector evicts dead nodes")
 	flags.Var(&f.rebalance, "rebalance", "whether to rebalance after deployments and crashes")
@@ -115,7 +115,7 @@ func (f *fleetFlags) run(cmd *cobra.Command) error {
 		return command.Usage(errors.New("-o html supports only a single run; use -o text or -o json with --seeds"))
 	}
 	if expect := cfg.Expect() * time.Duration(f.seeds); expect > longRunThreshold {
-		fmt.Fprintf(cmd.ErrOrStderr(), "this will take about %v of CPU time; a tenth of --nodes and --conns gives the same load per node and is much faster\n", expect.Round(time.Minute))
+		fmt.Fprintf(cmd.ErrOrStderr(), "this will take about %v of CPU time; for a much faster run with the same load per node, divide both --nodes and --conns by 10\n", expect.Round(time.Minute))
 	}
 	if f.seeds > 1 {
 		return f.runSeeds(cmd, cfg)
@@ -176,7 +176,8 @@ func edgeOf(c config.Config) fleet.Edge {
 	}
 }
 
-// clientsOf returns the built-in population with the given name, or loads one from a file.
+// clientsOf returns the built-in client population with the given name, or loads a
+// population from the file with that name.
 func clientsOf(name string) (fleet.Population, error) {
 	if p, found := fleet.PopulationOf(name); found {
 		return p, nil
@@ -191,7 +192,7 @@ func clientsOf(name string) (fleet.Population, error) {
 	}
 	var p fleet.Population
 	if err := json.Unmarshal([]byte(text), &p); err != nil {
-		return p, fmt.Errorf("--clients %s: %w; the file must have the form {\"name\": …, \"kinds\": […]}, as in the config field of -o json", name, err)
+		return p, fmt.Errorf("--clients %s: %w; the file must have the form {\"name\": …, \"kinds\": […]}, as shown in the \"config\" field of the -o json output", name, err)
 	}
 	return p, nil
 }

@@ -19,8 +19,8 @@ import (
 	"hawser/sim/stack/det"
 )
 
-// batch is the work for one child process, sent as JSON on its standard input. The child
-// exits when the parent closes that input.
+// batch describes the work for one child process. The parent sends it as JSON on the
+// child's standard input, and the child exits when the parent closes that input.
 type batch struct {
 	Name   string        `json:"name"` // scenario file name, for error messages
 	Text   string        `json:"text"`

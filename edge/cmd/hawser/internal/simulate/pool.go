@@ -12,13 +12,14 @@ import (
 	"hawser/sim/scenario"
 )
 
-// spawner is the type of spawn, which tests replace.
+// spawner is the signature of the spawn function. Tests substitute their own
+// implementation.
 type spawner func(ctx context.Context, program string, environ, args []string, input []byte, done <-chan struct{}, stdout, stderr io.Writer) error
 
 // pool runs seeds in child processes, so that a crash or hang in one run does not affect
 // the others.
 type pool struct {
-	// Immutable.
+	// These fields never change.
 	spawn    spawner
 	program  string            // "" means the current executable
 	environ  []string          // environment of the children
@@ -32,8 +33,8 @@ type pool struct {
 }
 
 // perChild is the maximum number of seeds that one child process runs. Batching saves time,
-// because starting a child costs about as much as a small run. The limit keeps leftover
-// state from accumulating across runs.
+// because starting a child process takes about as long as a small run. The limit prevents
+// leftover state from accumulating across runs.
 const perChild = 16
 
 // play runs all seeds of b. It returns when every seed has a result or ctx is done.
@@ -82,7 +83,8 @@ func (p *pool) playBatch(ctx context.Context, s *scenario.Scenario, b batch) err
 	return nil
 }
 
-// runChild runs a batch in one child process and returns the seeds that remain.
+// runChild runs a batch in one child process and returns the seeds that have not been run
+// yet.
 func (p *pool) runChild(ctx context.Context, s *scenario.Scenario, b batch) (left []uint64, err error) {
 	input, err := json.Marshal(b)
 	if err != nil {

@@ -36,14 +36,14 @@ func (pl *player) addFlags(cmd *cobra.Command) {
 	f.StringVar(&pl.tier, "tier", "", "simulation tier: S0 (core logic), S1 (full nodes in virtual time) or S3 (real processes); defaults to the scenario's first tier")
 	f.IntVarP(&pl.jobs, "jobs", "j", 2, "number of parallel runs; each run uses a separate process and one CPU")
 	f.BoolVar(&pl.det, "det", false, "make S1 runs deterministic; requires the Go toolchain to build a special binary")
-	f.DurationVar(&pl.patience, "patience", 5*time.Minute, "abort a run that produces no result within this much real time")
+	f.DurationVar(&pl.patience, "patience", 5*time.Minute, "abort a run if it does not produce a result within this much real time")
 	pl.config.AddFileFlag(cmd)
 }
 
 // preparedRun is a scenario that is ready to run.
 type preparedRun struct {
 	scenario *scenario.Scenario
-	batch    batch // without seeds
+	batch    batch // the Seeds field is not set yet
 }
 
 // prepare loads a scenario and checks that it can run.
@@ -102,8 +102,8 @@ func (pl *player) play(ctx context.Context, r *preparedRun, seeds []uint64, onRe
 	if r.batch.Tier == scenario.S3 {
 		children.patience += r.scenario.Length + r.scenario.Settle
 	} else {
-		// A high GOGC trades memory for noticeably less CPU time in these short-lived
-		// processes.
+		// A high GOGC value uses more memory but noticeably less CPU time in these
+		// short-lived processes.
 		children.environ = append(slices.Clone(children.environ), "GOMAXPROCS=1", "GOGC=1000")
 	}
 	if path := pl.config.Path(); path != "" {
@@ -191,8 +191,9 @@ func (f *runFlags) run(names []string) error {
 	return f.exitError(ctx, verdict)
 }
 
-// exitError converts the verdict to the command's result. An interrupted command is
-// inconclusive, unless it had already found a more severe failure.
+// exitError converts the verdict to the error that the command returns. The result of an
+// interrupted command is inconclusive, unless the command had already found a more severe
+// failure.
 func (pl *player) exitError(ctx context.Context, verdict report.Exit) error {
 	if ctx.Err() != nil {
 		fmt.Fprintln(pl.cmd.ErrOrStderr(), "interrupted: unfinished runs are inconclusive")
@@ -246,15 +247,16 @@ func (f *runFlags) runScenario(ctx context.Context, r *preparedRun, single bool)
 	return sum.verdict(), nil
 }
 
-// repeat reruns the first seed and some failed seeds to check that they are reproducible. A
-// failure that cannot be reproduced cannot be debugged.
+// repeat reruns the first seed and some of the failed seeds to check that their results are
+// reproducible. This matters because a failure that cannot be reproduced cannot be
+// debugged.
 func (pl *player) repeat(ctx context.Context, r *preparedRun, sum *summary) error {
 	again := *r
 	again.batch.Trace = ""
 	return pl.play(ctx, &again, sum.reruns, func(one *seedResult) {
 		if before := sum.digests[one.Seed]; before != one.Result.Digest {
 			sum.exit = worse(sum.exit, report.ExitIrreplicable)
-			sum.differ = fmt.Sprintf("seed %d is not reproducible: digest %s, then %s", one.Seed, before, one.Result.Digest)
+			sum.differ = fmt.Sprintf("seed %d is not reproducible: the first run had digest %s, and the second had digest %s", one.Seed, before, one.Result.Digest)
 		}
 	})
 }

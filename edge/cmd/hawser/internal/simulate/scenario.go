@@ -17,8 +17,8 @@ import (
 	"hawser/sim/scenario"
 )
 
-// readScenario loads a scenario file, or the built-in scenario with that name if the file
-// does not exist. All of its errors are usage errors.
+// readScenario loads the named scenario file. If the file does not exist, it loads the
+// built-in scenario with that name. Any error that it returns is a usage error.
 func readScenario(name string) (*scenario.Scenario, error) {
 	text, err := textfile.Read(name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -70,7 +70,8 @@ func checkSetting(key string, all map[string]string) error {
 		return nil
 	}
 	for line := range strings.Lines(err.Error()) {
-		// The key is followed by its value, a list index or the error message.
+		// In an error line, the key is followed by its value, a list index or the error
+		// message.
 		if own, ok := strings.CutPrefix(line, "--"+key); ok && strings.IndexAny(own, " [:") == 0 {
 			return errors.New(key + strings.TrimSuffix(own, "\n"))
 		}

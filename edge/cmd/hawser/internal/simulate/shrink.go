@@ -76,7 +76,7 @@ func (f *shrinkFlags) run(name string) error {
 		return fails, nil
 	}
 	if fails, err := trial(frozen); err != nil || !fails {
-		return errors.Join(err, fmt.Errorf("%s does not break again once the random choices are resolved; try --det or another seed", id))
+		return errors.Join(err, fmt.Errorf("the violation of %s does not recur once the random choices are resolved; try --det or another seed", id))
 	}
 	small, err := scenario.Shrink(frozen, f.trials, trial)
 	if err != nil && ctx.Err() == nil {

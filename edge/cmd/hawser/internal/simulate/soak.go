@@ -37,8 +37,8 @@ func newSoak(e engine) *cobra.Command {
 		RunE:    func(_ *cobra.Command, args []string) error { return f.run(args) },
 	}
 	cmd.Flags().Uint64Var(&f.seed, "seed", 1, "first seed")
-	cmd.Flags().IntVar(&f.seeds, "seeds", 0, "number of seeds per scenario (0 means run until --for expires)")
-	cmd.Flags().DurationVar(&f.length, "for", 0, "stop after this time (0 means stop after --seeds)")
+	cmd.Flags().IntVar(&f.seeds, "seeds", 0, "number of seeds per scenario (0 means run until the time set by --for has elapsed)")
+	cmd.Flags().DurationVar(&f.length, "for", 0, "stop after this time (0 means stop after the number of seeds set by --seeds)")
 	f.addFlags(cmd)
 	cmd.Flags().StringVarP(&f.format, "output", "o", "text", "output format: text, json")
 	return cmd
@@ -50,12 +50,14 @@ type soakScenario struct {
 	summary
 }
 
-// ended reports whether the scenario has failed and gets no more seeds.
+// ended reports whether the scenario has failed, in which case no more of its seeds are
+// run.
 func (s *soakScenario) ended() bool {
 	return s.exit == report.ExitBroken || s.exit == report.ExitIrreplicable
 }
 
-// perTurn is the number of seeds that a scenario runs in each rotation.
+// perTurn is the number of seeds that one scenario runs before the next scenario takes its
+// turn.
 const perTurn = 2 * perChild
 
 func (f *soakFlags) run(dirs []string) error {
@@ -112,7 +114,7 @@ func (f *soakFlags) scenarios(dirs []string) ([]*soakScenario, error) {
 	if len(dirs) > 0 {
 		found, err := filepath.Glob(filepath.Join(dirs[0], "*.sim"))
 		if err != nil || len(found) == 0 {
-			return nil, command.Usagef("%s contains no *.sim files", dirs[0])
+			return nil, command.Usagef("%s does not contain any *.sim files", dirs[0])
 		}
 		names = found
 	}
@@ -134,7 +136,7 @@ func (f *soakFlags) scenarios(dirs []string) ([]*soakScenario, error) {
 	return nil, command.Usagef("none of these scenarios supports --tier %s", f.tier)
 }
 
-// lastSeed returns the last seed of the rotation that starts at the given offset.
+// lastSeed returns the last seed of the turn that starts at the given seed offset.
 func (f *soakFlags) lastSeed(from int) uint64 {
 	n := perTurn
 	if f.seeds > 0 {

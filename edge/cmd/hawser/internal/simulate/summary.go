@@ -22,7 +22,7 @@ type summary struct {
 	digests       map[uint64]string
 	reruns        []uint64 // seeds to rerun: the first seed and some failed seeds
 	differ        string   // description of a run that was not reproducible
-	skipped       uint64   // number of steps that affected no client
+	skipped       uint64   // number of scenario steps that did not affect any client
 	unplayed      int      // number of seeds not run because of an interrupt
 }
 
