@@ -31,7 +31,7 @@ static_resources:
                 "@type": type.googleapis.com/envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager
                 stat_prefix: clients
                 upgrade_configs: [{upgrade_type: websocket}]
-                # Must exceed the nodes' ping_interval plus pong_timeout. The nodes ping
+                # This timeout must exceed the nodes' ping_interval plus pong_timeout. The nodes ping
                 # idle clients, so a connection that is idle for longer is dead.
                 stream_idle_timeout: 75s
                 request_headers_timeout: 5s
@@ -70,7 +70,7 @@ static_resources:
                                     substitution: '\1/\2'
                         - match: {prefix: /, headers: *get}
                           route: {cluster: any, timeout: 0s, retry_policy: *retry}
-                        # A POST may have been executed, so it is retried only if the connection failed.
+                        # A POST may have been executed, so it is retried only if Envoy could not connect.
                         - match: {prefix: /}
                           route:
                             cluster: any
@@ -126,7 +126,7 @@ static_resources:
           unhealthy_threshold: 2
           healthy_threshold: 2
           http_health_check: {path: /ws/health}
-      # If no node passes the check, Envoy uses all of them.
+      # If no node passes the check, Envoy uses all nodes.
       common_lb_config: &panic
         healthy_panic_threshold: {value: 0.1}
     - name: any

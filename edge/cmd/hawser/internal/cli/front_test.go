@@ -51,6 +51,7 @@ func TestFrontRefuses(t *testing.T) {
 		want string
 	}{
 		{[]string{"haproxy", "--node", "n1=10.0.0.1"}, "edge.balancer_listen is not set"},
+		{[]string{"envoy", "--node", "n1=10.0.0.1"}, "pass the nodes' configuration file with --config"},
 		{[]string{"apache", "--node", "n1=10.0.0.1"}, "must be one of haproxy, nginx, envoy"},
 		{[]string{"haproxy", "--config", config, "--node", "n1"}, "must have the form ID=ADDRESS"},
 		{[]string{"haproxy", "--config", config, "--node", "n1=10.0.0.1", "--node", "n1=10.0.0.2"}, "a unique ID"},

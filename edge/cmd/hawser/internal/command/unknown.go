@@ -40,7 +40,7 @@ func unknownCommand(group *cobra.Command, word string) error {
 		}
 	}
 	if path, ok := tasks[word]; ok && !group.HasParent() {
-		hint = " (did you mean " + group.Name() + " " + path + "?)"
+		hint = spell.DidYouMean(path, []string{path})
 	}
 	return Usagef("unknown command %q for %q%s", word, group.CommandPath(), hint)
 }

@@ -50,6 +50,19 @@ func TestTokenRoundTrip(t *testing.T) {
 	}
 }
 
+// TestTokenCheckWithoutGrants verifies that the check points out a token that does not
+// grant any channels.
+func TestTokenCheckWithoutGrants(t *testing.T) {
+	const secret = "HAWSER_AUTH_HMAC_SECRET=0123456789abcdef0123456789abcdef"
+	for flag, wantHint := range map[string]bool{"--ttl=1h": true, "--sub=news": false} {
+		token := strings.TrimSpace(run(secret, "token", "gen", "--tenant", "demo", "--user", "ann", flag).Stdout)
+		r := run(secret, "token", "check", token)
+		if strings.Contains(r.Stdout, "none; to grant access") != wantHint || !strings.HasSuffix(r.Stdout, " the token is valid\n") {
+			t.Errorf("%s: got %+v", flag, r)
+		}
+	}
+}
+
 // gen signs a token for user ann in tenant demo.
 func gen(t *testing.T, args ...string) string {
 	t.Helper()

@@ -67,7 +67,7 @@ func TestDrainWaitCancelled(t *testing.T) {
 	f := hawser.Cluster(t, nil)
 	for _, end := range []struct{ verb, want string }{
 		{"undrain", "the drain of n3 was canceled; the node is active again"},
-		{"down", "n3 went down before it was empty"},
+		{"down", "n3 went down before the drain finished"},
 	} {
 		done := make(chan commandtest.Result, 1)
 		go func() { done <- f.Run("node", "drain", "n3", "--wait") }() // the test receives the result below

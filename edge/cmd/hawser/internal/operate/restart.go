@@ -185,10 +185,13 @@ func (x *restart) requestRestart(ctx context.Context, n api.Node, opts ...adminc
 		}
 		return err
 	})
-	if err != nil {
-		return fmt.Errorf("%s: %w\nto restart the node manually, run hawser node drain %[1]s --wait, then stop its process and start it again", n.ID, err)
+	if err == nil {
+		return nil
 	}
-	return nil
+	if !strings.Contains(err.Error(), "cannot restart") { // avoid repeating the node's own message
+		err = fmt.Errorf("%s cannot restart itself: %w", n.ID, err)
+	}
+	return fmt.Errorf("%w\nfor a manual restart, run hawser node drain %s --wait, then stop the node's process and start it again", err, n.ID)
 }
 
 // harmless lists the findings that do not block a restart. Each finding is identified by

@@ -50,7 +50,7 @@ func TestClusterRestartStops(t *testing.T) {
 	if r := f.Run("cluster", "restart", "n1", "n2", "--dry-run"); r.Code != command.ExitOK || !strings.Contains(r.Stdout, "nothing was restarted") {
 		t.Errorf("dry run: %+v", r)
 	}
-	if r := f.Run("cluster", "restart"); r.Code != command.ExitFailed || !strings.Contains(r.Stderr, "n3 cannot restart itself") || !strings.Contains(r.Stderr, "systemctl restart hawser") {
+	if r := f.Run("cluster", "restart"); r.Code != command.ExitFailed || !strings.Contains(r.Stderr, "n3 cannot restart itself") || !strings.Contains(r.Stderr, "then stop the node's process and start it again") {
 		t.Errorf("n3 has no endpoint: %+v", r)
 	}
 	if r := f.Run("cluster", "restart", "n4"); r.Code != command.ExitUsage {

@@ -61,7 +61,7 @@ func lossTable(w io.Writer, l *api.Losses) {
 		fmt.Fprintf(w, "no connections lost since %s\n", since)
 	}
 	if single := l.Compared - grouped; single > 0 {
-		fmt.Fprintf(w, "%d of the %d connections lost since %s do not fit a common pattern; run hawser session audit to see their close causes\n", single, l.Compared, since)
+		fmt.Fprintf(w, "%d of the %d connections lost since %s do not fit a common pattern; for totals by close cause, run hawser session audit\n", single, l.Compared, since)
 	}
 	if l.Compared < l.Lost {
 		fmt.Fprintf(w, "%d connections were lost since %s; only the most recent %d were analyzed\n", l.Lost, since, l.Compared)

@@ -2,6 +2,8 @@ package remote
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"net/url"
 	"strings"
@@ -37,5 +39,13 @@ func TestRequestErrorNamesTheNode(t *testing.T) {
 	err := new(Access).Explain(&url.Error{Op: "Get", URL: "https://n1:8090/v1/nodes?x=1", Err: context.Canceled})
 	if want := "https://n1:8090: context canceled"; err.Error() != want || !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v, want %s", err, want)
+	}
+}
+
+func TestUnknownAuthoritySuggestsCA(t *testing.T) {
+	cause := &tls.CertificateVerificationError{Err: x509.UnknownAuthorityError{}}
+	err := new(Access).Explain(&url.Error{Op: "Get", URL: "https://n1:8090/v1/nodes", Err: cause})
+	if !strings.Contains(err.Error(), "with --ca or HAWSER_ADMIN_CA") {
+		t.Errorf("got %v, want advice about --ca", err)
 	}
 }

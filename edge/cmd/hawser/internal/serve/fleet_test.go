@@ -120,7 +120,7 @@ func TestDevRefuses(t *testing.T) {
 	for args, want := range map[string]string{
 		"--nodes 0":  "--nodes 0: must be between 1 and 9",
 		"--nodes 10": "--nodes 10: must be between 1 and 9",
-		"--edge.listen 127.0.0.1:4000 --admin.listen 127.0.0.1:4001": "admin.listen 127.0.0.1:4001: port range overlaps that of edge.listen",
+		"--edge.listen 127.0.0.1:4000 --admin.listen 127.0.0.1:4001": "admin.listen 127.0.0.1:4001: the port range overlaps the range of edge.listen",
 	} {
 		r := run(append([]string{"dev", "--node.data_dir", t.TempDir()}, strings.Fields(args)...)...)
 		if r.Code != command.ExitUsage || !strings.Contains(r.Stderr, want) {

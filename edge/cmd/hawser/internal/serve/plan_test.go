@@ -130,8 +130,8 @@ func TestPlanRefuses(t *testing.T) {
 		change func(*config.Config)
 		want   string
 	}{
-		{3, func(c *config.Config) { c.Edge.Listen = "127.0.0.1:65534" }, "edge.listen 127.0.0.1:65534 for 3 nodes: port is too high"},
-		{3, func(c *config.Config) { c.Edge.BalancerListen = "127.0.0.1:8091" }, "edge.balancer_listen 127.0.0.1:8091: port range overlaps that of admin.listen"},
+		{3, func(c *config.Config) { c.Edge.Listen = "127.0.0.1:65534" }, "edge.listen 127.0.0.1:65534 for 3 nodes: the port number is too high"},
+		{3, func(c *config.Config) { c.Edge.BalancerListen = "127.0.0.1:8091" }, "edge.balancer_listen 127.0.0.1:8091: the port range overlaps the range of admin.listen"},
 		{2, func(c *config.Config) { c.Admin.Tokens = []string{"a:admin:" + strings.Repeat("0", 64)} }, "--nodes 2: must be 1 when admin.tokens"},
 		{3, func(c *config.Config) { c.Cluster.Join = []string{"http://127.0.0.1:9"} }, "cluster.join http://127.0.0.1:9: requires --nodes 1"},
 		{3, func(c *config.Config) { c.Cluster.PublicURL = "ws://x" }, "cluster.public_url ws://x: requires --nodes 1"},

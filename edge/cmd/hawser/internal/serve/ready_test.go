@@ -46,8 +46,8 @@ func TestReady(t *testing.T) {
 		{[]string{"HAWSER_ADMIN_LISTEN=" + address(plain), "ready", "--live"}, command.ExitOK, ""},
 		{[]string{"HAWSER_ADMIN_LISTEN=" + address(secure), "HAWSER_ADMIN_TLS_CERT_FILE=node.crt", "ready", "--live"}, command.ExitOK, ""},
 		{[]string{"HAWSER_ADMIN_LISTEN=" + address(plain), "ready", "--live", "--admin.listen", address(closed)}, command.ExitFailed, "cannot connect to http://" + address(closed)},
-		{[]string{"ready", "--admin.listen", "127.0.0.1:0"}, command.ExitUsage, "actual port"},
-		{[]string{"ready", "--admin.listen", "8090"}, command.ExitUsage, "must be host:port"},
+		{[]string{"ready", "--admin.listen", "127.0.0.1:0"}, command.ExitUsage, "port that the node listens on"},
+		{[]string{"ready", "--admin.listen", "8090"}, command.ExitUsage, "must have the form host:port"},
 		{[]string{"ready", "--config", file + ".old"}, command.ExitUsage, "configuration file: "},
 	} {
 		r := run(test.args...)
