@@ -34,8 +34,8 @@ static_resources:
                 "@type": type.googleapis.com/envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager
                 stat_prefix: clients
                 upgrade_configs: [{upgrade_type: websocket}]
-                # This timeout must exceed the nodes' ping_interval plus pong_timeout. The nodes ping
-                # idle clients, so a connection that is idle for longer is dead.
+                # This timeout must exceed the nodes' ping_interval plus pong_timeout. The
+                # nodes ping idle clients, so a connection that is idle for longer is dead.
                 stream_idle_timeout: 75s
                 request_headers_timeout: 5s
                 http_filters:

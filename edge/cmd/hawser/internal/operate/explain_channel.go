@@ -46,7 +46,7 @@ func channelTable(w io.Writer, c *api.Channel) {
 		fmt.Fprintf(w, "%s\t%d\t%s\n", n.Node, n.Subscribers, orDash(n.ReadSeq))
 	}
 	if len(c.Unanswered) > 0 {
-		fmt.Fprintf(w, "\nno response from %s; the output does not include their subscribers\n", strings.Join(c.Unanswered, ", "))
+		fmt.Fprintf(w, "\nno response from %s; subscribers on unresponsive nodes are not included\n", strings.Join(c.Unanswered, ", "))
 	}
 	for i, note := range c.Notes {
 		if i == 0 {

@@ -67,7 +67,7 @@ func sessionsTable(w io.Writer, s *api.Sessions) {
 			one.Opened.Format(time.RFC3339), one.Protocol, command.YesNo(one.Moving))
 	}
 	if len(s.Unanswered) > 0 {
-		fmt.Fprintf(w, "\nno response from %s; the output does not include their sessions\n", strings.Join(s.Unanswered, ", "))
+		fmt.Fprintf(w, "\nno response from %s; sessions on unresponsive nodes are not included\n", strings.Join(s.Unanswered, ", "))
 	}
 	if s.Next != "" {
 		fmt.Fprintf(w, "\nmore sessions are available; use --after %s or --all\n", s.Next)
