@@ -16,7 +16,6 @@ import (
 // flags instead of HTTP requests. It also recognizes the wording that older nodes use.
 var commandWording = strings.NewReplacer(
 	"list /v1/nodes for the ids there are", "see hawser node ls",
-	"list the cluster's nodes to see the valid IDs", "run hawser node ls to see the valid IDs",
 	"read /v1/raft/servers again", "run hawser raft servers again",
 	"/v1/raft/servers", "hawser raft servers",
 	"or remove it by force", "or use --force",

@@ -42,8 +42,8 @@ func Change(p command.Process, cmd *cobra.Command, request Request) *cobra.Comma
 }
 
 // ChangeWithSummary is like Change, but the table also describes a successful change in
-// words. The summarize function returns that description, which is shown unless the
-// cluster's response includes its own message.
+// words. The summarize function returns that description, which is shown before any
+// message from the cluster.
 func ChangeWithSummary(p command.Process, cmd *cobra.Command, summarize func(args []string) string, request Request) *cobra.Command {
 	var when Condition
 	when.AddFlags(cmd)
@@ -51,8 +51,11 @@ func ChangeWithSummary(p command.Process, cmd *cobra.Command, summarize func(arg
 		return request(ctx, c, args, when.Options())
 	}, func(w io.Writer, o *api.Outcome) {
 		shown := *o
-		if summarize != nil && o.Outcome == "ok" && !o.DryRun && o.Message == "" {
+		if summarize != nil && o.Outcome == "ok" && !o.DryRun {
 			shown.Message = summarize(cmd.Flags().Args())
+			if o.Message != "" {
+				shown.Message += "; " + o.Message
+			}
 		}
 		OutcomeTable(w, &shown)
 	})
