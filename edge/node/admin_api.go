@@ -56,8 +56,8 @@ func adminConfig(c config.Config, listener string) admin.Config {
 }
 
 // allowsManagement reports whether the admin API is served on the admin listener. Remote
-// callers need a token or a certificate. If neither is configured, the API is served only
-// if the listener has a loopback address.
+// callers must present a token or a certificate. If no tokens or certificates are
+// configured, the API is served only on a loopback address.
 func allowsManagement(c config.Config, listener string) bool {
 	return c.Admin.Guarded() || config.IsLocal(listener)
 }
@@ -66,7 +66,7 @@ func allowsManagement(c config.Config, listener string) bool {
 func (n *Node) reloadAdmin(c config.Config) error {
 	if n.admin == nil {
 		if c.Admin.Guarded() {
-			n.log.Warn("admin.tokens and admin.certificates take effect after a restart, because this node was started without them", "node", n.member.Self)
+			n.log.Warn("changes to admin.tokens and admin.certificates require a restart, because neither was set when this node started", "node", n.member.Self)
 		}
 		return nil
 	}

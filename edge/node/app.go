@@ -20,8 +20,8 @@ var (
 	_ appapi.Cluster = apiCluster{}
 )
 
-// appService is the service token in the NATS subjects of the application API, which have
-// the form PREFIX.app.TENANT.METHOD.
+// appService is the "app" component of the application API's NATS subjects, which have the
+// form PREFIX.app.TENANT.METHOD.
 const appService = "app"
 
 // serveApp serves the application API over NATS and, if l is not nil, over HTTP and gRPC.
@@ -31,7 +31,8 @@ func (n *Node) serveApp(cfg config.Config, l net.Listener, m *metrics.Metrics) (
 	if err != nil {
 		return nil, err
 	}
-	// The API may use half of each NATS queue. The other half is reserved for clients.
+	// The API may use up to half of each NATS queue. The other half is reserved for
+	// clients.
 	c := appapi.Config{MaxCalls: cfg.Applications.MaxCalls, MaxPublications: max(cfg.NATS.PublishQueue/2, 1),
 		MaxSends: max(cfg.NATS.MaxRequests/2, 1), MaxPendingBytes: int(cfg.NATS.PublishQueueBytes / 2)}
 	if cfg.Applications.TLSCertFile != "" {
@@ -96,7 +97,7 @@ const maxListed = 1000
 // Sessions implements appapi.Cluster.
 func (c apiCluster) Sessions(ctx context.Context, tenant, user, after string) (*appv1.SessionsResponse, error) {
 	if after != "" {
-		after = tenant + "/" + after // the format of api.Sessions.Next
+		after = tenant + "/" + after // convert the cursor to the format used by api.Sessions.Next
 	}
 	page, err := c.node.registry.List(ctx, api.SessionQuery{Tenant: tenant, User: user, After: after, Limit: maxListed})
 	if err != nil {

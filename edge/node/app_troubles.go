@@ -14,12 +14,12 @@ const appRunbook = "api-calls-fail"
 // appFailureKinds holds the log message and the runbook section for each kind of API
 // failure.
 var appFailureKinds = [...]host.FailureKind{
-	appapi.FailureUnauthenticated: {Message: "API calls are rejected because the key is missing or unknown", Runbook: appRunbook},
-	appapi.FailureForbidden:       {Message: "API calls are rejected because they are not permitted", Runbook: appRunbook},
-	appapi.FailureOverloaded:      {Message: "API calls are rejected because the concurrency limit is reached", Runbook: appRunbook},
-	appapi.FailureUnavailable:     {Message: "API calls fail or time out because part of the cluster is unavailable", Runbook: appRunbook, Transient: true},
-	appapi.FailureInternal:        {Message: "API calls fail with an internal error", Runbook: appRunbook},
-	appapi.FailureEvicted:         {Message: "API connections are closed because the connection limit is reached", Runbook: appRunbook},
+	appapi.FailureUnauthenticated: {Message: "rejecting API calls because the API key is missing or unknown", Runbook: appRunbook},
+	appapi.FailureForbidden:       {Message: "rejecting API calls because the caller lacks permission", Runbook: appRunbook},
+	appapi.FailureOverloaded:      {Message: "rejecting API calls because too many calls are in progress", Runbook: appRunbook},
+	appapi.FailureUnavailable:     {Message: "API calls are failing or timing out because part of the cluster is unavailable", Runbook: appRunbook, Transient: true},
+	appapi.FailureInternal:        {Message: "API calls are failing with an internal error", Runbook: appRunbook},
+	appapi.FailureEvicted:         {Message: "closing API connections because the connection limit has been reached", Runbook: appRunbook},
 }
 
 // appFailures tracks the failures of the application API. It is indexed by appapi.Failure.

@@ -32,8 +32,8 @@ func (n *Node) balancerStatus() balancer.Status {
 
 var errNoLeader = errors.New("node: the cluster has no leader, so the placement ring cannot change")
 
-// balancerPart returns the health of one component for a load balancer's check. The name is
-// nats, raft, disk, or a connection shard such as shard/0.
+// balancerPart reports the health of the named component for a load balancer's health
+// check. The name is "nats", "raft", "disk", or a connection shard such as "shard/0".
 func (n *Node) balancerPart(name string) (known bool, err error) {
 	switch name {
 	case "nats":
@@ -58,11 +58,11 @@ func (n *Node) balancerPart(name string) (known bool, err error) {
 	return most > 0, err
 }
 
-// publishRing sends the placement ring and its updates to the server's xDS clients until
-// ctx is done.
+// publishRing sends the placement ring, and every later change to it, to the xDS clients
+// until ctx is done.
 func (n *Node) publishRing(ctx context.Context, cfg config.Config, clients, applications net.Listener, asked *balancer.Server) {
 	t := &place.RingPublisher{Ports: place.Listeners{Clients: portOf(clients)}, LocalNodes: n.localNodes, Proxy: len(cfg.Edge.ProxyProtocolFrom) > 0, View: n.member.View, Changed: n.member.Changed,
-		Unresolved: n.conditions.New(conditions.Kind{Began: "cannot resolve a node's host name; xDS clients may not receive its address", Over: "the host names of all nodes resolve again"}, "node", n.member.Self)}
+		Unresolved: n.conditions.New(conditions.Kind{Began: "cannot resolve a node's host name; xDS clients may not receive that node's address", Over: "all node host names can be resolved again"}, "node", n.member.Self)}
 	if applications != nil && (!config.IsLocal(cfg.Applications.Listen) || config.IsLocal(n.addrs.Peer)) {
 		t.Ports.Applications = portOf(applications)
 	}
@@ -72,9 +72,9 @@ func (n *Node) publishRing(ctx context.Context, cfg config.Config, clients, appl
 	t.Run(ctx, asked.SetRing)
 }
 
-// Beside sets the addresses of all nodes that run in this process. If Beside is not called,
-// xDS clients are told that every node uses the same client and API ports as this node.
-// Beside must be called before Run.
+// Beside records the addresses of all nodes that run in this process. It must be called
+// before Run. By default, this node tells xDS clients that all nodes listen on the same
+// client and API ports.
 func (n *Node) Beside(all map[string]Addrs) {
 	n.localNodes = make(map[string]place.Listeners, len(all))
 	for id, at := range all {
@@ -91,6 +91,6 @@ func portOf(l net.Listener) string {
 // newXDSRejectionReporter returns a function that logs when an xDS client rejects an update
 // of the placement ring.
 func (n *Node) newXDSRejectionReporter() func(error) {
-	c := n.conditions.New(conditions.Kind{Began: "an xDS client rejected a ring update and is using its previous configuration", Over: "xDS clients accept ring updates again"})
+	c := n.conditions.New(conditions.Kind{Began: "an xDS client rejected a placement ring update and is still using its previous configuration", Over: "xDS clients are accepting placement ring updates again"})
 	return func(err error) { c.Report(err) }
 }

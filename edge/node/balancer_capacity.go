@@ -12,9 +12,9 @@ import (
 // capacityExpiry is how long a capacity report from the leader remains valid.
 const capacityExpiry = 10 * time.Second
 
-// capacities holds the leader's latest report of which nodes can accept new clients. A
-// leader that runs an older release does not report capacity. In that case, nodes keep
-// receiving load balancer traffic even when they are full.
+// capacities holds the leader's latest report of which nodes can accept new clients. If the
+// leader runs an older release that does not send these reports, load balancers continue to
+// send clients to nodes that are full.
 type capacities struct {
 	mu       sync.Mutex
 	loads    *clusterv1.Loads // guarded by mu
@@ -75,7 +75,7 @@ func (n *Node) divertsClients() bool {
 }
 
 // acceptsClients returns the result of the /ws/health check. The check passes if the node
-// is ready and is not turning clients away for lack of capacity.
+// is ready, unless the node is full and new clients should go to other nodes.
 func (n *Node) acceptsClients() error {
 	if err := n.Ready(); err != nil {
 		return err

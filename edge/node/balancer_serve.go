@@ -24,7 +24,7 @@ type balancing struct {
 	drops    map[balancer.Limit]*host.Failures
 	dropped  *prometheus.CounterVec
 	probe    *balancer.Probe // nil if edge.balancer_listen is not set or the machine is simulated
-	undrains atomic.Bool     // see balancer.MayHaveDrained
+	undrains atomic.Bool     // whether to clear HAProxy's drain state; see balancer.MayHaveDrained
 
 	capacities capacities
 }
@@ -35,12 +35,12 @@ type balancing struct {
 func (n *Node) prepareBalancing(cfg config.Config, l listeners, previous *clusterv1.Node, registry prometheus.Registerer) {
 	b := &n.balancing
 	b.dropped = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "hawser_edge_balancer_dropped_total",
-		Help: "Connections closed and xDS streams rejected because a limit of edge.balancer_listen was reached, by reason."}, []string{"reason"})
+		Help: "Connections closed and xDS streams rejected because the load balancer listener (edge.balancer_listen) reached one of its limits, by reason."}, []string{"reason"})
 	registry.MustRegister(b.dropped)
 	b.drops = make(map[balancer.Limit]*host.Failures)
 	for limit, message := range map[balancer.Limit]string{
-		balancer.LimitConnections: "closing health check connections: edge.balancer_listen has reached its connection limit",
-		balancer.LimitXDS:         "rejecting xDS clients: edge.balancer_listen has reached a limit",
+		balancer.LimitConnections: "closing health check connections because edge.balancer_listen has reached its connection limit",
+		balancer.LimitXDS:         "rejecting xDS clients because edge.balancer_listen has reached one of its limits",
 	} {
 		b.drops[limit] = host.NewFailures(host.FailureKind{Message: message, Runbook: balancerRunbook}, n.conditions, "node", cfg.Node.ID)
 		b.dropped.WithLabelValues(string(limit))
@@ -71,9 +71,9 @@ func (n *Node) serveBalancers(ctx context.Context, cfg config.Config, l listener
 	return server
 }
 
-// endUndrain stops signaling HAProxy to clear its drain state for this node. It first waits
-// until every load balancer has had time to receive the signal. Afterward, it records in
-// the data directory that the signal was sent.
+// endUndrain waits until every HAProxy instance has had time to receive the request to
+// clear this node's drain state. It then stops sending the request and records in the data
+// directory that the request was sent.
 func (n *Node) endUndrain(ctx context.Context, dataDir string) {
 	if n.balancing.undrains.Load() {
 		select {
@@ -97,7 +97,7 @@ func (b *balancing) recordDrop(limit balancer.Limit, cause error) {
 }
 
 // clientPortErr returns an error if the client port is not responding. It returns nil
-// during shutdown, because the node has closed the port on purpose.
+// during shutdown, when the port is closed intentionally.
 func (n *Node) clientPortErr() error {
 	if n.balancing.probe == nil || n.draining.Load() {
 		return nil

@@ -18,7 +18,8 @@ import (
 const degradeInterval = 200 * time.Millisecond
 
 // degradeLoop notifies clients when this node becomes unable to deliver messages, and again
-// when the node recovers. The readiness check gives operators the details.
+// when the node recovers. Operators can find the cause in the response to the readiness
+// check.
 func (n *Node) degradeLoop(ctx context.Context) {
 	told := n.conditions.New(conditions.Kind{Began: "node is degraded; clients stay connected and have been notified", Over: "node is no longer degraded; clients have been notified",
 		Brief: "node was degraded briefly; clients were notified", Grace: conditions.DefaultGrace}, "node", n.member.Self)
@@ -44,7 +45,7 @@ func (n *Node) degradeLoop(ctx context.Context) {
 	}
 }
 
-var errLeaderless = errors.New("check that a majority of the voters are running and can reach each other: run hawser raft servers")
+var errLeaderless = errors.New("run hawser raft servers to check that a majority of the voters are running and can reach each other")
 
 // degradedError returns the error that explains a degraded state, or nil if the node is not
 // degraded.

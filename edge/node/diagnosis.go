@@ -64,8 +64,8 @@ func (n *Node) subscribeToProbes() (stop func(), err error) {
 // clientTroubles returns the problems that prevent clients from using this node.
 func (n *Node) clientTroubles() []*clusterv1.Trouble {
 	var full []*clusterv1.Trouble
-	// Load balancers send no clients to a full node, so the node may have no rejections to
-	// count.
+	// Load balancers stop sending clients to a full node, so counting rejections is not
+	// enough to detect that the node is full.
 	if limit := n.currentConfig().Edge.MaxConnections; limit > 0 && n.edge.Sockets() >= limit {
 		full = append(full, &clusterv1.Trouble{What: fmt.Sprintf("the node is not accepting new clients because it has reached edge.max_connections (%d)", limit), Runbook: rejectedRunbook})
 	}
@@ -83,14 +83,15 @@ func (n *Node) isSilent(node string) bool {
 	return slices.ContainsFunc(n.control.Fleet(), func(s health.Status) bool { return s.Node == node && s.Heartbeat != nil && s.Silence > silentAfter })
 }
 
-// countFileShortages returns a counter function. Each call tries to open a file and
-// increments the counter if no file descriptor is available.
+// countFileShortages returns a function that tries to open a file each time it is called.
+// That function returns the number of attempts so far that failed for lack of a file
+// descriptor.
 func countFileShortages() func() uint64 {
 	var shortages uint64
 	return func() uint64 {
 		file, err := os.Open(os.DevNull)
 		if err == nil {
-			_ = file.Close() // nothing was written
+			_ = file.Close() // the file was not written to, so the error can be ignored
 		} else if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) {
 			shortages++
 		}

@@ -22,7 +22,7 @@ var ErrAllStop = errors.New("node: all nodes in the cluster are stopping")
 //
 // In a cluster, the sessions move to other nodes, and the SDKs hide the move from the
 // application. If no other node can take the sessions, drain closes the connections at the
-// configured rate with cause.Shutdown. Each client receives its own reconnect delay.
+// configured rate with cause.Shutdown. Each client is given a different reconnect delay.
 func (n *Node) drain(why error) {
 	cfg := n.currentConfig().Node
 	n.draining.Store(true)
@@ -47,7 +47,7 @@ func (n *Node) drain(why error) {
 	} else {
 		conns := n.system.Snapshot()
 		if len(conns) > 0 {
-			n.log.Info("cannot move sessions to another node; closing connections with a reconnect delay", "node", cfg.ID, "reason", err)
+			n.log.Info("cannot move sessions to another node; closing connections and asking clients to reconnect after a delay", "node", cfg.ID, "reason", err)
 		}
 		deadline, _ := ctx.Deadline()
 		cfg.DrainTimeout = time.Until(deadline) // the time left after waiting for a leader
@@ -65,9 +65,9 @@ func (n *Node) drain(why error) {
 	}
 }
 
-// leaveRing requests that this node be removed from the placement ring. The removal causes
-// the mover to move the node's sessions. leaveRing returns an error if there is no other
-// node or no leader.
+// leaveRing requests that this node be removed from the placement ring, which causes its
+// sessions to move to other nodes. It returns an error if there is no other node or if the
+// cluster has no leader.
 func (n *Node) leaveRing(ctx context.Context, cfg config.Node) error {
 	if n.placer.Alone() {
 		return errors.New("there is no other node")
@@ -80,16 +80,16 @@ func (n *Node) leaveRing(ctx context.Context, cfg config.Node) error {
 }
 
 // electionWait returns how long a stopping node waits for a leader before it closes its
-// connections. Voters need up to two leader timeouts to detect that the leader is gone, and
-// up to two more for each election round. The result allows for two rounds, but is capped
-// at half of the drain timeout.
+// connections. Voters can take up to two leader timeouts to detect that the leader is gone,
+// and each election round can take two more. The result allows for two rounds, but is
+// capped at half of the drain timeout.
 func electionWait(leaderTimeout, drainTimeout time.Duration) time.Duration {
 	return min(max(6*leaderTimeout, 3*time.Second), drainTimeout/2)
 }
 
-// awaitMoved waits until all sessions have moved. It also waits for the clients that this
-// node relays to reconnect directly to their home nodes. If ctx is done first, awaitMoved
-// closes the remaining connections.
+// awaitMoved waits until all sessions have moved and all relayed clients have reconnected
+// directly to their home nodes. If ctx is done first, awaitMoved closes the remaining
+// connections.
 func (n *Node) awaitMoved(ctx context.Context) error {
 	err := ticks.Await(ctx, drainPollInterval, func() bool { return n.system.Conns()+n.edge.Tunnels() == 0 })
 	if err != nil {
@@ -112,9 +112,9 @@ func (n *Node) kickAll() {
 // node with few clients stop quickly, regardless of node.drain_timeout.
 const minDrainRate = 200
 
-// drainRate returns the number of connections to close per second. It raises the configured
-// rate if necessary to finish within 80% of the drain timeout, which leaves time for the
-// last close handshakes.
+// drainRate returns the number of connections to close per second. If necessary, it raises
+// the configured rate so that the drain finishes within 80% of the drain timeout. The
+// remaining time is reserved for the final close handshakes.
 func drainRate(conns int, cfg config.Node) float64 {
 	needed := float64(conns) / max(cfg.DrainTimeout.Seconds()*0.8, 0.001)
 	rate := float64(cfg.DrainRate)
@@ -124,8 +124,8 @@ func drainRate(conns int, cfg config.Node) float64 {
 	return max(rate, needed)
 }
 
-// kickPaced closes the given connections until all are closed or ctx is done. The rate is
-// in connections per second.
+// kickPaced closes the given connections at the given rate, in connections per second. It
+// returns early if ctx is done.
 func kickPaced(ctx context.Context, conns []*actors.Conn, rate float64) {
 	forEachPaced(ctx, conns, rate, func(c *actors.Conn) { c.Kick(cause.Shutdown, actors.DefaultRetryAfter) })
 }

@@ -52,9 +52,9 @@ func (n *Node) catchUpLoop(ctx context.Context) {
 // reauthorize asks all clients to reconnect so that they are authorized again. The SDKs
 // reconnect without interrupting the session.
 func (n *Node) reauthorize(ctx context.Context, within time.Duration) {
-	const spread = 5 // seconds
+	const spread = 5 // number of seconds over which the reconnects are spread
 	conns := n.system.Snapshot()
-	n.log.Info("this node was out of the cluster for longer than auth.resume_window; reconnecting its clients to authorize them again",
+	n.log.Info("this node was out of contact with the cluster for longer than auth.resume_window; asking its clients to reconnect so that they can be authorized again",
 		"node", n.member.Self, "connections", len(conns))
 	move := &clientv1.Move{WithinMs: uint32(within.Milliseconds()), Reason: home.MoveDegraded}
 	forEachPaced(ctx, conns, max(minDrainRate, float64(len(conns))/spread), func(c *actors.Conn) { c.Move(move) })

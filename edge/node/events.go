@@ -22,8 +22,8 @@ type eventSink interface {
 	HealthChanged(node, what, reason string)
 }
 
-// Attach starts forwarding events to the given sink. If the leader is already known, the
-// first event reports that leader.
+// Attach starts forwarding events to the given sink. If the leader is already known, Attach
+// first sends an event that identifies the leader.
 func (s *eventRelay) Attach(a eventSink) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

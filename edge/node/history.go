@@ -22,9 +22,9 @@ func (n *Node) newHistoryMonitor() *host.History {
 		Others: n.otherActiveNodes, Serves: n.peerServesHistory}
 }
 
-// historyOutage returns an error if some channels with history are unavailable. The node
-// stays ready during such an outage unless another node can serve those channels (see
-// brokerErr).
+// historyOutage returns an error if history is unavailable for some channels. The node
+// stays ready during such an outage unless another node can serve the affected channels
+// (see brokerErr).
 func (n *Node) historyOutage() error { return n.history.Outage() }
 
 func (n *Node) otherActiveNodes() (ids []string) {
@@ -36,12 +36,12 @@ func (n *Node) otherActiveNodes() (ids []string) {
 	return ids
 }
 
-// serveHistoryReady responds with 200 if this node is ready and can use at least one of the
-// JetStream streams named in the query.
+// serveHistoryReady responds with status 200 if this node is ready and can use at least one
+// of the JetStream streams listed in the query string.
 func (n *Node) serveHistoryReady(w http.ResponseWriter, r *http.Request) {
 	err := n.Ready()
 	if err == nil && !slices.ContainsFunc(r.URL.Query()["stream"], n.fabric.ServesHistory) {
-		err = errors.New("node: none of the requested JetStream streams is known to be available")
+		err = errors.New("node: cannot confirm that any of the requested JetStream streams is available")
 	}
 	writeHealth(w, err)
 }

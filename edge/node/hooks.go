@@ -35,10 +35,10 @@ func (n *Node) askByNATS(subject, trace string, data []byte, done func([]byte, e
 	n.fabric.RequestBackend(subject, trace, data, func(reply []byte, err error) { done(reply, classifyNATSError(err)) })
 }
 
-// classifyNATSError distinguishes the node's own errors from the errors that the hook
-// service returned. Several of the node's errors have code 503, so the code alone is not
-// enough. In particular, a full queue must not count as an outage, because clients can fill
-// the queue.
+// classifyNATSError distinguishes errors that originated on this node from errors that the
+// hook service returned. The code alone is not enough, because several local errors also
+// use code 503. In particular, a full queue must not be treated as an outage of the hook
+// service, because clients can fill the queue.
 func classifyNATSError(err error) error {
 	e, ok := errors.AsType[*status.Error](err)
 	if !ok || e.FromService || e.Code == status.CodeTooLarge {
@@ -58,7 +58,7 @@ func classifyNATSError(err error) error {
 	return &hooks.Failure{Reason: reason, Err: errors.New(e.Message)}
 }
 
-// hookTrouble returns a recent failure if a hook is failing, and nil otherwise.
+// hookTrouble returns a recent error if hook requests are failing, and nil otherwise.
 func (n *Node) hookTrouble(now time.Time) error {
 	if n.hooks == nil {
 		return nil

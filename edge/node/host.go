@@ -15,9 +15,9 @@ import (
 	"hawser/edge/transport/tcp"
 )
 
-// Host provides a node's access to the network. The zero value uses the real machine. The
-// simulator supplies its own functions instead. Dial is responsible for name resolution. In
-// both cases, the node adds TLS on top of the connections.
+// Host provides a node's access to the network. The zero value uses the real machine's
+// network, and the simulator supplies its own functions. Dial is responsible for name
+// resolution. The node adds TLS on top of both real and simulated connections.
 type Host struct {
 	// Listen opens a TCP listener. If it is nil, the operating system's network is used.
 	Listen func(network, address string) (net.Listener, error)
@@ -29,8 +29,8 @@ type Host struct {
 func (h Host) isReal() bool { return h.Listen == nil && h.Dial == nil }
 
 // applyFileLimit lowers edge.max_connections to fit the open file limit. Session placement
-// uses the lowered value too. Otherwise, the node would be assigned sessions that it has to
-// reject.
+// also uses the lowered value, so that the node is not assigned sessions that it would have
+// to reject.
 func (h Host) applyFileLimit(c config.Config, log *slog.Logger) config.Config {
 	files := admission.FileLimit()
 	if files == 0 || !h.isReal() {
@@ -42,7 +42,7 @@ func (h Host) applyFileLimit(c config.Config, log *slog.Logger) config.Config {
 		if c.Edge.MaxConnections == config.Default().Edge.MaxConnections {
 			level = slog.LevelInfo // the operator did not choose this value
 		}
-		log.Log(context.Background(), level, "edge.max_connections exceeds what the open file limit allows; raise the limit (ulimit -n, LimitNOFILE) or lower the setting",
+		log.Log(context.Background(), level, "the open file limit is too low for edge.max_connections, so this node will accept fewer connections; raise the limit (ulimit -n or LimitNOFILE), or lower edge.max_connections",
 			"max_connections", c.Edge.MaxConnections, "open_files", files, "connections", most)
 	}
 	if c.Edge.MaxConnections == 0 || c.Edge.MaxConnections > most {
@@ -59,7 +59,8 @@ type listeners struct {
 	http3         net.PacketConn
 }
 
-// listenAll opens all ports in cfg. If any of them fails, it closes the others.
+// listenAll opens all of the listeners that are configured in cfg. If a listener cannot be
+// opened, listenAll closes those that are already open.
 func (h Host) listenAll(cfg config.Config) (l listeners, err error) {
 	defer func() {
 		if err != nil {
@@ -144,7 +145,7 @@ func (h Host) transport(c config.Cluster) *http.Transport {
 func listen(lc *net.ListenConfig, key, address string) (net.Listener, error) {
 	l, err := lc.Listen(context.Background(), "tcp", address)
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return nil, fmt.Errorf("%s %s: address already in use: stop the other process, or choose another port with --%s", key, address, key)
+		return nil, fmt.Errorf("%s %s: address already in use; stop the process that is using it, or choose another port with --%s", key, address, key)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s %s: %w", key, address, err)

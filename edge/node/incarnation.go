@@ -8,9 +8,9 @@ import (
 )
 
 // skipTakenSegments handles the case in which an earlier process with the same node ID has
-// already written the journal segment for this incarnation. Without disconnecting any
-// clients, it switches to an incarnation that is later than all such segments. It returns
-// false if the segment belongs to this process.
+// already written the journal segment for this incarnation. It skips ahead to an
+// incarnation number that no earlier process has used, without disconnecting any clients.
+// It returns false if the segment belongs to this process.
 func (n *Node) skipTakenSegments(ctx context.Context, incarnation uint64) bool {
 	j := n.journal()
 	if !j.IsTaken(incarnation) {
@@ -21,7 +21,7 @@ func (n *Node) skipTakenSegments(ctx context.Context, incarnation uint64) bool {
 		// now would cancel the drain or displace the process that owns the node's record.
 		if n.drainErr() == nil && n.member.Ready() == nil {
 			if last, err := j.LastIncarnation(ctx); err == nil {
-				n.log.Info("the journal has records from an earlier node with the same ID; continuing with a later incarnation", "node", n.member.Self, "incarnation", last)
+				n.log.Info("the journal contains records from an earlier node with the same ID; continuing with a higher incarnation number", "node", n.member.Self, "incarnation", last)
 				if err := n.member.ReregisterAfter(ctx, last); err != nil {
 					n.log.Warn("cannot register the new incarnation yet; retrying", "node", n.member.Self, "err", err)
 				}

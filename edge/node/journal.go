@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"net"
 	"sync/atomic"
@@ -125,7 +124,11 @@ func (n *Node) openProbe(cfg config.Config, clients net.Listener, m *metrics.Met
 	if n.sessionJournal != nil {
 		n.sessionJournal.probe = p
 	}
-	n.log.Info(message, "backend", n.endBackendName(), "lacks", cmp.Or(p.Limitations(), "nothing"))
+	attrs := []any{"backend", n.endBackendName()}
+	if lacks := p.Limitations(); lacks != "" {
+		attrs = append(attrs, "lacks", lacks)
+	}
+	n.log.Info(message, attrs...)
 }
 
 func (n *Node) closeProbe() {
@@ -176,11 +179,10 @@ func (n *Node) reregisterLoop(ctx context.Context) {
 
 // reregister starts a new incarnation after another node has sealed this incarnation's
 // journal segment. It does nothing if the failure detector has already handled the
-// eviction. It also does nothing if the placement ring lists a later incarnation. That
-// incarnation belongs to another process with the same node ID, which is about to replace
-// this process.
+// eviction. It also does nothing if the placement ring lists a later incarnation, because
+// another process with the same node ID is then about to replace this process.
 func (n *Node) reregister(ctx context.Context, incarnation uint64) {
-	const grace = 3 * time.Second // three heartbeats
+	const grace = 3 * time.Second // three heartbeat intervals
 	if !ticks.Sleep(ctx, grace) || n.member.Incarnation() != incarnation || n.member.HasLeft() ||
 		n.member.View().Node(n.member.Self).GetIncarnation() > incarnation {
 		return

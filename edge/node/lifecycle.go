@@ -25,7 +25,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	cfg := n.currentConfig()
 	defer func() {
 		if ctx.Err() != nil && (errors.Is(err, context.Canceled) || errors.Is(err, context.Cause(ctx))) {
-			err = nil // a stop during startup is not a failure
+			err = nil // being stopped during startup is not a failure
 		}
 	}()
 	defer n.kill(nil)
@@ -64,18 +64,18 @@ type part struct {
 	open  func() error
 	close func() // called only if open succeeded; may be nil
 
-	// closeLate delays the call to close until all parts without this flag have been
-	// closed.
+	// closeLate indicates that this part must be closed after all parts that do not set
+	// closeLate.
 	closeLate bool
 }
 
-// parts returns the node's parts in the order in which they are opened. Each part may use
-// the parts before it.
+// parts returns the node's parts in the order in which they are opened. Each part may
+// depend on earlier parts.
 //
-// Parts are closed in reverse order, so presence and the journal can still use NATS while
-// they close. The exception is that the fabric must close before the actor system, or it
-// would deliver messages to stopped shards. The actor system and the parts that must
-// outlive it are therefore marked closeLate.
+// Parts are closed in reverse order, so the presence service and the journal can still use
+// NATS while they shut down. As an exception, the fabric must close before the actor
+// system, or it would deliver messages to stopped shards. The actor system and the parts
+// that must outlive it are therefore marked closeLate.
 func (n *Node) parts(ctx context.Context, s *startup) []part {
 	cfg, m := s.cfg, s.metrics
 	return []part{
@@ -154,8 +154,8 @@ func runWithParts(parts []part, run func() error) error {
 	return run()
 }
 
-// closeParts closes the parts in reverse order, first those without closeLate and then
-// those with it.
+// closeParts closes the parts in reverse order. Parts that are marked closeLate are closed
+// in a second pass.
 func closeParts(parts []part) {
 	for _, late := range []bool{false, true} {
 		for _, p := range slices.Backward(parts) {
@@ -241,9 +241,9 @@ func (n *Node) serve(ctx context.Context, s *startup) error {
 	return nil
 }
 
-// startLoops starts the node's background loops. Most loops use the context named running,
-// which lasts until the drain has finished. The rest use the context named serving, which
-// is canceled as soon as Run's context is done.
+// startLoops starts the node's background loops. Most loops use the "running" context,
+// which lasts until the drain has finished. The others use the "serving" context, which is
+// canceled as soon as Run's context is done.
 func (n *Node) startLoops(running, serving context.Context, s *startup) {
 	start := func(ctx context.Context, loops ...func(context.Context)) {
 		for _, loop := range loops {
@@ -278,7 +278,7 @@ func (n *Node) startLoops(running, serving context.Context, s *startup) {
 	}
 }
 
-// tickLoop drives the actor system's timers and feeds the watchdog until ctx is done.
+// tickLoop drives the actor system's timers and resets the watchdog until ctx is done.
 func (n *Node) tickLoop(ctx context.Context, every time.Duration) {
 	ticker := ticks.New(every)
 	defer ticker.Stop()

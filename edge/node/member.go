@@ -53,19 +53,19 @@ func (n *Node) heartbeatStats() membership.HeartbeatStats {
 		TicketGeneration: n.tickets.Generation(), RoundTrips: trips, Opened: opened, Release: n.currentConfig().Node.Release}
 }
 
-// onEvicted is called when the node detects that the cluster has evicted it. The node keeps
-// its connections. If a session has resumed elsewhere, its new node tells this node to
-// close the old connection. The other changes that this node missed are applied by
-// catchUpLoop.
+// onEvicted is called when the node detects that the cluster has evicted it. Client
+// connections stay open. If a session has resumed on another node, that node tells this
+// node to close the old connection. catchUpLoop applies any other changes that this node
+// missed.
 func (n *Node) onEvicted(reason string) {
-	n.log.Error("evicted while running; the node keeps its connections and registers again", "node", n.member.Self, "connections", n.system.Conns(), "reason", reason)
+	n.log.Error("this node was evicted from the cluster while running; keeping connections open and registering again", "node", n.member.Self, "connections", n.system.Conns(), "reason", reason)
 }
 
 // onReplaced is called when a newer process has registered with this node's ID, for example
 // because two machines share an ID or a data directory. This process stops, because the two
 // processes would otherwise compete for every session.
 func (n *Node) onReplaced(incarnation uint64) {
-	n.log.Error("stopping because another process has the same node ID; give each node its own node.id and node.data_dir",
+	n.log.Error("stopping because another process is using the same node ID; give each node its own node.id and node.data_dir",
 		"node", n.member.Self, "incarnation", n.member.Incarnation(), "theirs", incarnation)
 	n.member.StopHeartbeats()
 	n.failed <- errors.New("another process has the same node ID")

@@ -18,8 +18,8 @@ func nodeRecord(c config.Config, addrs Addrs, version string) *clusterv1.Node {
 }
 
 // natsRoutes returns the configured NATS routes plus the routes of the members in the last
-// stored placement ring. The stored routes are needed because every node in the
-// configuration may have been replaced by now.
+// stored placement ring. The stored routes are needed because the nodes listed in the
+// configuration may all have been replaced.
 func natsRoutes(c config.Config, last *ring.View) []string {
 	routes := slices.Clone(c.NATS.Routes)
 	if c.NATS.ClusterName == "" {

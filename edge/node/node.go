@@ -38,8 +38,8 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// These compile-time checks cover types whose packages do not import the interfaces that
-// they implement.
+// These compile-time interface checks are here because the packages that define the types
+// do not import the interfaces.
 var (
 	_ ports.Broker    = (*fabric.Fabric)(nil)
 	_ fabric.Receiver = (*receiver)(nil)
@@ -96,7 +96,7 @@ type lifecycle struct {
 	started  chan struct{}           // closed when the node starts serving
 	killed   context.Context         // canceled by Kill
 	kill     context.CancelCauseFunc // cancels killed
-	failed   chan error              // fatal errors; one slot for each of five servers and for onReplaced
+	failed   chan error              // fatal errors; buffered for the five servers and onReplaced
 	restarts chan struct{}           // restart requests from operators; capacity 1
 	fencedAt chan uint64             // incarnation whose journal segment was sealed by another node; capacity 1
 	draining atomic.Bool             // set when shutdown begins
@@ -204,8 +204,8 @@ func (n *Node) currentConfig() config.Config {
 	return n.config
 }
 
-// Reload applies the configuration keys in next that can change at run time. If a changed
-// key requires a restart, Reload keeps the current value and lists the key in the log.
+// Reload applies the settings in the given configuration that can change at run time. If a
+// changed setting requires a restart, Reload keeps its current value and logs its key.
 func (n *Node) Reload(next config.Config) error {
 	if err := next.Validate(); err != nil {
 		return err
@@ -218,7 +218,7 @@ func (n *Node) Reload(next config.Config) error {
 	live, restart := n.config.Changed(next)
 	c := n.config.WithLive(next)
 	if !reflect.DeepEqual(n.streams, c.Streams()) {
-		restart = append(restart, "channels[].class") // also covers the pattern and limits, which are fixed once the JetStream streams exist
+		restart = append(restart, "channels[].class") // this key also stands for the pattern and limits, which cannot change once the JetStream streams exist
 	}
 	verifier, err := c.Verifier()
 	if err != nil {

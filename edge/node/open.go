@@ -45,7 +45,7 @@ func (n *Node) openResourceMonitors(s *startup) {
 }
 
 // loadStanding determines whether this node is still a member of its cluster. The result
-// affects how the embedded NATS server starts.
+// affects how the embedded NATS server is started.
 func (n *Node) loadStanding(ctx context.Context, s *startup) (err error) {
 	s.membership = membershipConfig(s.cfg, s.addrs, n.version)
 	if s.standing, err = membership.CheckMembership(ctx, s.membership, n.web); err != nil {
@@ -94,8 +94,8 @@ func (n *Node) openAuth(ctx context.Context, cfg config.Config, m *metrics.Metri
 	return nil
 }
 
-// openSystem creates the actor system, the components that the system depends on, and the
-// components that act on its sessions.
+// openSystem creates the actor system, its dependencies, and the components that operate on
+// its sessions.
 func (n *Node) openSystem(cfg config.Config, m *metrics.Metrics) error {
 	resumer, err := auth.NewResumer(auth.ResumeConfig{Secret: cfg.Auth.ResumeSecret.Reveal()}, nil)
 	if err != nil {
@@ -113,7 +113,7 @@ func (n *Node) openSystem(cfg config.Config, m *metrics.Metrics) error {
 		n.closeHooks()
 		return err
 	}
-	var checker ports.Grants // stays nil if resuming is disabled
+	var checker ports.Grants // stays nil if session resumption is disabled
 	var grants *access.Grants
 	if cfg.Auth.ResumeWindow > 0 {
 		grants = access.NewGrants(resumer, cfg.Auth.ResumeWindow, cfg.Node.DataDir)

@@ -54,7 +54,7 @@ func (n *Node) links() *clusterv1.LinksAnswer {
 		}
 	}
 	if troubles := n.appTroubles(); len(troubles) > 0 {
-		a.ApplicationsTrouble = troubles[0].GetWhat() // the console's banner lists the rest
+		a.ApplicationsTrouble = troubles[0].GetWhat() // the console shows the other problems in its banner
 	}
 	if n.hooks != nil {
 		a.Hooks = names.RedactURLs(n.currentConfig().Hooks.URL)

@@ -9,8 +9,8 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// These compile-time checks cover types whose packages do not import the interfaces that
-// they implement.
+// These compile-time interface checks are here because the packages that define the types
+// do not import the interfaces.
 var (
 	_ ports.Presence = (*presence.Service)(nil)
 	_ presence.Sink  = (*receiver)(nil)

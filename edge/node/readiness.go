@@ -11,9 +11,9 @@ import (
 
 var errDraining = errors.New("node: draining")
 
-// errRecovering is the readiness error for the short period in which delivery works again
-// but clients have not been notified yet. See home.Condition.
-var errRecovering = errors.New("node: delivery has recovered; the node stays degraded briefly in case the failure recurs")
+// errRecovering is the readiness error that is returned for a short time after message
+// delivery recovers, until clients have been notified. See home.Condition.
+var errRecovering = errors.New("node: message delivery has recovered, but the node remains degraded for a short time in case the failure recurs")
 
 // Ready returns nil if load balancers should send clients to this node. It returns an error
 // if the node is draining or cannot deliver messages. The result is served at /readyz.
@@ -24,8 +24,8 @@ func (n *Node) Ready() error {
 	return n.deliveryErr()
 }
 
-// drainErr returns an error if the node is shutting down or an operator has taken it out of
-// the placement ring.
+// drainErr returns an error if the node is shutting down or if an operator has removed it
+// from the placement ring.
 func (n *Node) drainErr() error {
 	select {
 	case <-n.started:

@@ -10,7 +10,8 @@ import (
 )
 
 // receiver passes messages from NATS and from other nodes to the actor system. It discards
-// messages until the actor system is open, because there are no connections before then.
+// messages that arrive before the actor system is open, because no clients are connected at
+// that point.
 type receiver struct {
 	telemetry *otlp.Telemetry // immutable
 	system    atomic.Pointer[actors.System]

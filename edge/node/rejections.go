@@ -13,9 +13,9 @@ import (
 const rejectedRunbook = "clients-are-turned-away"
 
 // watchRejections registers the causes of rejected and closed connections that an operator
-// can fix. It leaves out the backend's decisions, such as kicking a session or denying a
-// user. The node's own limits are registered first, because a heartbeat carries at most 16
-// problems.
+// can fix. It omits decisions made by the backend, such as kicking a session or denying a
+// user. The node's own limits are registered first so that they take priority, because a
+// heartbeat can include at most 16 problem reports.
 func (n *Node) watchRejections(r *host.Rejections, m *metrics.Metrics) {
 	add := func(runbook, message string, count, accepted func() uint64) {
 		r.Kinds = append(r.Kinds, host.Rejection{Message: message, Runbook: runbook, Count: count, Accepted: accepted})
@@ -28,29 +28,29 @@ func (n *Node) watchRejections(r *host.Rejections, m *metrics.Metrics) {
 		return func() uint64 { return field(n.fabric.Stats()) }
 	}
 
-	limit("checks found no free file descriptor: raise the open file limit", countFileShortages())
+	limit("attempts to open a test file failed because no file descriptor was available; raise the open file limit", countFileShortages())
 	limit("handshakes were rejected because edge.max_connections or the open file limit was reached", refused(admission.RefuseFull))
 	limit("handshakes were rejected because edge.accept_rate was exceeded", refused(admission.RefuseRate))
 	limit("connection attempts were dropped because the accept queue was full", n.edge.AcceptOverflows())
 	limit("tokens were rejected because the key set (JWKS) could not be fetched", verified(auth.ReasonKeysUnavailable))
-	limit("tokens were rejected because too many were waiting for the key set (JWKS)", verified(auth.ReasonOverflow))
+	limit("tokens were rejected because too many verifications were waiting for the key set (JWKS) to be fetched", verified(auth.ReasonOverflow))
 	limit("publications to new channels were rejected because the history_channels limit was reached", stats(func(s fabric.Stats) uint64 { return s.HistoryChannelsRefused }))
 	limit("publications were rejected because nats.publish_queue was full", stats(func(s fabric.Stats) uint64 { return s.PublishQueueFull }))
-	limit("subscriptions were rejected because the channel limit of the node or of NATS was reached", stats(func(s fabric.Stats) uint64 { return s.InterestsRefused }))
-	limit("history reads were rejected because too many were queued", stats(func(s fabric.Stats) uint64 { return s.FetchesRefused }))
+	limit("subscriptions were rejected because the node or NATS had reached its channel limit", stats(func(s fabric.Stats) uint64 { return s.InterestsRefused }))
+	limit("history reads were rejected because the read queue was full", stats(func(s fabric.Stats) uint64 { return s.FetchesRefused }))
 	limit("requests were rejected because nats.max_requests was reached", stats(func(s fabric.Stats) uint64 { return s.RequestsRefused }))
 	limit("RPC calls were rejected because a route's max_in_flight or nats.max_requests was reached", func() uint64 { return m.RouteRejectedCount(route.LimitTotal) })
-	add("messages-were-lost", "messages were dropped because the node read from NATS too slowly", stats(func(s fabric.Stats) uint64 { return s.Dropped }), nil)
+	add("messages-were-lost", "messages were dropped because the node could not read from NATS fast enough", stats(func(s fabric.Stats) uint64 { return s.Dropped }), nil)
 
 	handshake := func(with *admission.Refusal, why string) {
 		add(rejectedRunbook, "handshakes were rejected "+why, refused(with), m.HandshakeCount)
 	}
 	handshake(admission.RefusePerIP, "because edge.max_connections_per_ip was reached")
 	handshake(admission.RefuseOrigin, "because their origin is not listed in edge.origins")
-	handshake(admission.RefusePath, "because their URL path is not allowed by the paths setting")
+	handshake(admission.RefusePath, "because their URL path is not allowed by the \"paths\" setting")
 	handshake(admission.RefuseHeaderTooBig, "because their headers exceed edge.max_header_bytes")
 	handshake(admission.RefuseNotWebSocket, "because they lack the Upgrade header, which a proxy may have removed")
-	handshake(admission.RefuseBadRequest, "as invalid: check that the load balancer and the node have matching TLS and PROXY protocol settings")
+	handshake(admission.RefuseBadRequest, "as invalid; check that the load balancer and the node have matching TLS and PROXY protocol settings")
 
 	for _, reason := range auth.Reasons() {
 		if reason != auth.ReasonOK && reason != auth.ReasonKeysUnavailable && reason != auth.ReasonOverflow {

@@ -13,13 +13,13 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// openRoutes creates the RPC router. A call that matches a route is sent to that route.
-// Otherwise, it is sent to the rpc hook if hooks.rpc matches the method. All remaining
-// calls go to the broker. openHooks must be called before openRoutes.
+// openRoutes creates the RPC router. A call that matches a route is sent to that route. Any
+// other call is sent to the rpc hook if hooks.rpc matches its method, or else to the
+// broker. openHooks must be called before openRoutes.
 //
 // openRoutes also returns the given broker wrapped in a limiter, which restricts each user
 // and each tenant to a share of nats.max_requests. Routes to NATS subjects use the same
-// limiter. A simulated machine has neither routes nor a limiter.
+// limiter. Routes and the limiter are not used on a simulated machine.
 func (n *Node) openRoutes(cfg config.Config, m *metrics.Metrics, broker ports.Broker) (ports.Router, ports.Broker, error) {
 	var deps route.Deps
 	if n.hooks != nil {
@@ -29,7 +29,7 @@ func (n *Node) openRoutes(cfg config.Config, m *metrics.Metrics, broker ports.Br
 		if n.hooks == nil {
 			return nil, broker, nil
 		}
-		table, err := route.New(nil, deps) // starts no goroutines, so it need not be closed
+		table, err := route.New(nil, deps) // does not start any goroutines, so it does not need to be closed
 		return table, broker, err
 	}
 	routes, err := cfg.RouteTable()
@@ -69,7 +69,7 @@ func (n *Node) routeTroubles() (all []*clusterv1.Trouble) {
 	if n.routes == nil {
 		return nil
 	}
-	const maxTroubles, maxBytes = 3, 500 // small, because every heartbeat includes the reports
+	const maxTroubles, maxBytes = 3, 500 // kept small because every heartbeat includes these reports
 	unusable := n.routes.Unusable()
 	for _, err := range unusable[:min(len(unusable), maxTroubles)] {
 		text := strings.ReplaceAll(err.Error(), "\n", "; ")
@@ -87,8 +87,8 @@ func (n *Node) closeRoutes() {
 }
 
 // reloadAuthAndRoutes reloads the token verifier and the routes. Anonymous clients must
-// never be admitted while the route that authenticates them is missing. The order of the
-// two reloads guarantees this, even if the first reload fails.
+// never be admitted unless the route that authenticates them is in place. The two reloads
+// are ordered to guarantee this, even if the first one fails.
 func (n *Node) reloadAuthAndRoutes(c config.Config, verifier auth.Config) error {
 	first, second := func() error { return n.verifier.Reload(verifier) }, func() error { return n.reloadRoutes(c) }
 	if slices.ContainsFunc(c.Routes, func(r config.Route) bool { return r.Authenticates }) {

@@ -19,30 +19,31 @@ import (
 const streamSubject = ".stream"
 
 const (
-	// streamTimeout limits how long a client's request waits for the node that holds its
-	// event stream.
+	// streamTimeout limits how long a client's request waits for a response from the node
+	// that hosts its event stream.
 	streamTimeout = 6 * time.Second
-	// maxStreamCommands limits the number of concurrent requests from other nodes. Requests
-	// beyond the limit get a busy response, which causes the client to retry.
+	// maxStreamCommands limits the number of concurrent requests from other nodes.
+	// Additional requests receive a "busy" response, which causes the client to retry.
 	maxStreamCommands = 256
 )
 
-// Error responses. An empty response means that the event stream accepted the commands.
+// These are the error responses to a forwarded request. An empty response indicates that
+// the event stream accepted the commands.
 const (
 	streamGone = "gone"
 	streamBusy = "busy"
 )
 
-var errStreamBusy = errors.New("the node that holds the event stream is busy")
+var errStreamBusy = errors.New("the node that hosts the event stream is busy")
 
-// streamRouter forwards a client's commands over NATS to the node that holds the client's
-// event stream (SSE). This is necessary because a load balancer may send each HTTP request
-// to a different node.
+// streamRouter forwards a client's commands over NATS to the node that hosts the client's
+// event stream (SSE). Forwarding is necessary because a load balancer may send each HTTP
+// request to a different node.
 type streamRouter struct {
 	Self    string // ID of this node
 	View    func() *ring.View
 	Fabric  *fabric.Fabric
-	Pending *sync.WaitGroup // tracks running commands; the node waits for it
+	Pending *sync.WaitGroup // tracks commands in progress so that shutdown can wait for them
 }
 
 var _ sse.Forwarder = (*streamRouter)(nil)

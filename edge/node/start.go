@@ -38,7 +38,7 @@ func (n *Node) startLoop(ctx context.Context) {
 			n.log.Info("ready", "node", n.member.Self, "took", time.Since(began).Round(100*time.Millisecond).String())
 			return true
 		}
-		if why := conditions.Cause(err); why != said && time.Now().After(next) && !membership.IsPermanent(err) { // permanent errors have their own warning
+		if why := conditions.Cause(err); why != said && time.Now().After(next) && !membership.IsPermanent(err) { // permanent errors are logged separately
 			next, said = time.Now().Add(slowStartThreshold), why
 			n.log.Info(StillStarting, "node", n.member.Self, "waits_for", err.Error())
 		}
@@ -46,8 +46,8 @@ func (n *Node) startLoop(ctx context.Context) {
 	})
 }
 
-// StartupErr is like Ready, but returns a more detailed error if the node is still trying to
-// join the cluster. The error is meant to be shown to people.
+// StartupErr is like Ready, but returns a more detailed, human-readable error if the node
+// is still trying to join the cluster.
 func (n *Node) StartupErr() error {
 	err := n.Ready()
 	if why := n.member.JoinError(); err != nil && why != nil {
@@ -58,7 +58,7 @@ func (n *Node) StartupErr() error {
 
 // FullyReady returns nil if the node is ready and all JetStream streams that store channel
 // history are available. The hawser dev command waits for this state before it prints its
-// banner. Load balancers only need Ready.
+// banner. Load balancers use the less strict Ready check.
 func (n *Node) FullyReady() error {
 	if err := n.StartupErr(); err != nil {
 		return err

@@ -39,7 +39,7 @@ func adminTransport(c config.Cluster) *http.Transport {
 }
 
 // nodeCertificate returns the node's certificate if the server accepts it. Otherwise, it
-// returns an empty certificate, because the request may authenticate with a token instead.
+// returns an empty certificate, so that the request can still authenticate with a token.
 func nodeCertificate(c config.Cluster, asked *tls.CertificateRequestInfo) (*tls.Certificate, error) {
 	pair, err := textfile.KeyPair(c.TLSCertFile, c.TLSKeyFile)
 	if err != nil || asked.SupportsCertificate(&pair) != nil {
@@ -83,8 +83,7 @@ func loadClientAuthorities(c config.Config) (*clientAuthorities, error) {
 
 // verify requires node certificates to be signed by the cluster's CA, and all other
 // certificates to be signed by the operators' CA. Without this check, the operators' CA
-// could issue a node certificate. That would be dangerous, because a node may act on behalf
-// of any caller.
+// could issue a node certificate, whose holder could then act on behalf of any caller.
 func (k *clientAuthorities) verify(s tls.ConnectionState) error {
 	if len(s.PeerCertificates) == 0 {
 		return nil // the client may authenticate with a token
@@ -105,8 +104,9 @@ func (k *clientAuthorities) verify(s tls.ConnectionState) error {
 //
 // If admin.tls_client_ca_file is set, the server requests a client certificate but does not
 // require one. The CA files are read for each connection. If they cannot be read, the
-// server requests no certificate, but tokens continue to work. Session tickets are disabled
-// so that the client certificate is validated on every connection.
+// server does not request a certificate, but token authentication continues to work.
+// Session tickets are disabled so that the client certificate is validated on every
+// connection.
 func adminTLS(c config.Config, log *slog.Logger) (*tls.Config, error) {
 	base, err := newTLS("admin", c.Admin.TLSCertFile, c.Admin.TLSKeyFile, log)
 	if err != nil || c.Admin.TLSClientCAFile == "" {

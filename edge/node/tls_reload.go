@@ -50,7 +50,7 @@ func (c *certificateReloader) get(*tls.ClientHelloInfo) (*tls.Certificate, error
 	}
 	if err != nil {
 		if c.loaded != nil {
-			c.logReloadFailure(err) // the files may be partly replaced; keep the old certificate
+			c.logReloadFailure(err) // an update may be in progress; keep using the old certificate
 			return c.loaded, nil
 		}
 		return nil, fmt.Errorf("%s.tls_cert_file: %w", c.section, err)
@@ -66,6 +66,6 @@ func (c *certificateReloader) logReloadFailure(err error) {
 		return
 	}
 	c.failure = err.Error()
-	c.log.Warn("cannot load the new certificate; still using the old one: replace both the certificate and the key file", "section", c.section,
+	c.log.Warn("cannot load the new certificate, so the old one is still in use; make sure that both the certificate file and the key file have been replaced", "section", c.section,
 		"cert", c.certFile, "key", c.keyFile, "err", err)
 }

@@ -12,9 +12,9 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// troubles returns the problems on this node that an operator should fix. The list includes
-// the unready argument, which is the node's readiness error. The problems are sent with
-// each heartbeat, so hawser doctor can query any voter for the problems of all nodes.
+// troubles returns the problems on this node that an operator should fix, including the
+// given readiness error, if any. The problems are sent with each heartbeat, so hawser
+// doctor can query any voter for the problems of all nodes.
 func (n *Node) troubles(now time.Time, unready error) []*clusterv1.Trouble {
 	var all []*clusterv1.Trouble
 	if unready != nil {

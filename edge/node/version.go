@@ -21,8 +21,9 @@ func Version() string {
 }
 
 // versionIn extracts hawser's version from build information. The main module may be hawser
-// itself or a program that depends on hawser. Such a program needs a replace directive,
-// because hawser's module path has no host. The version then comes from the replacement.
+// itself or a program that depends on hawser. Such a program must use a replace directive,
+// because hawser's module path does not include a host name. In that case, the version of
+// the replacement module is returned.
 func versionIn(info *debug.BuildInfo) string {
 	module := &info.Main
 	for _, dep := range info.Deps {

@@ -17,7 +17,7 @@ type watchdog struct{ last atomic.Pointer[time.Time] }
 
 func (a *watchdog) recordTick(now time.Time) { a.last.Store(&now) }
 
-// disarm turns the watchdog off when ticking stops on purpose.
+// disarm turns the watchdog off when ticking is stopped intentionally.
 func (a *watchdog) disarm() { a.last.Store(nil) }
 
 func (a *watchdog) check(now time.Time) error {
@@ -25,12 +25,12 @@ func (a *watchdog) check(now time.Time) error {
 	if last == nil {
 		return nil
 	}
-	if still := now.Sub(*last); still > maxTickStall { // monotonic time; pausing the whole machine also causes a single failure
+	if still := now.Sub(*last); still > maxTickStall { // uses monotonic time; pausing the whole machine can also fail one check
 		return fmt.Errorf("node: the actor system has not ticked for %v", still.Round(time.Millisecond))
 	}
 	return nil
 }
 
-// Alive returns an error if the process is hung and should be restarted. It is meant for a
-// watchdog. A node that is not ready can still be alive.
+// Alive returns an error if the process is hung and should be restarted. It is intended for
+// use by a watchdog. A node that is not ready can still be alive.
 func (n *Node) Alive() error { return n.watchdog.check(time.Now()) }

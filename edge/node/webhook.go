@@ -120,8 +120,8 @@ func (f *webhookFabric) Unsubscribe(tenant, channel string) {
 	f.Fabric.Unsubscribe(tenant, channel)
 }
 
-// watched reports whether a webhook watches the channel. A result of true implies that the
-// node has a journal.
+// watched reports whether any webhook watches the channel. If it returns true, the journal
+// is guaranteed to be open.
 func (f *webhookFabric) watched(channel string) bool {
 	patterns := f.Patterns.Load()
 	return patterns != nil && slices.ContainsFunc(*patterns, func(p string) bool { return names.Match(p, channel) })

@@ -18,8 +18,8 @@ func (n *Node) newSpreader() *zones.Spreader {
 }
 
 // spreadReplicas spreads the replicas of JetStream streams across zones while this node is
-// the leader. Whether or not the node is the leader, spreadReplicas refreshes its stream
-// state after replicas have moved.
+// the leader. On every node, it also refreshes the cached state of the JetStream streams
+// after replicas have moved.
 func (n *Node) spreadReplicas(ctx context.Context) {
 	stop, err := n.fabric.Listen(subjectReplicasMoved, "", func(string, []byte, func([]byte)) { n.refreshStreams() })
 	if err != nil {

@@ -1,6 +1,6 @@
 // Package offline implements the commands that operate on files rather than on a running
 // node. These commands issue certificates, and inspect or recover the Raft log of a stopped
-// voter. The package starts no goroutines.
+// voter. The package does not start any goroutines.
 package offline
 
 import (
@@ -35,11 +35,12 @@ func raftDir(dir string) string {
 func InspectRaft(dir string) (*RaftReport, error) { return placement.Inspect(raftDir(dir)) }
 
 // RecoverRaft replaces the set of voters in the Raft log of a stopped voter. Use it when a
-// majority of the voters is permanently lost. See placement.Recover for the other steps.
+// majority of the voters is permanently lost. See placement.Recover for the rest of the
+// procedure.
 //
-// dir has the same meaning as in InspectRaft. id is the voter's node ID. If id is empty,
-// the ID is read from the data directory. peers lists the IDs of the new voters. If peers
-// is empty, this node becomes the only voter.
+// The dir argument has the same meaning as in InspectRaft. The id argument is the voter's
+// node ID; if it is empty, the ID is read from the data directory. The peers argument lists
+// the IDs of the new voters; if it is empty, this node becomes the only voter.
 func RecoverRaft(dir, id string, peers []string, log *slog.Logger) error {
 	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	if id == "" {
@@ -61,8 +62,8 @@ func RecoverRaft(dir, id string, peers []string, log *slog.Logger) error {
 // caName is the base name of the CA's certificate and key files.
 const caName = "ca"
 
-// NewCA creates a certificate authority for a cluster and writes ca.crt and ca.key to dir.
-// It never overwrites a file. name is the CA's display name.
+// NewCA creates a certificate authority with the given display name and writes ca.crt and
+// ca.key to dir. It never overwrites a file.
 func NewCA(dir, name string, now time.Time, valid time.Duration) (files []string, err error) {
 	ca, err := peer.NewCA(name, now, valid)
 	if err != nil {
@@ -76,8 +77,9 @@ func NewCA(dir, name string, now time.Time, valid time.Duration) (files []string
 }
 
 // IssueNode signs a node certificate with the CA in dir and writes ID.crt and ID.key to the
-// same directory. It never overwrites a file. hosts lists the node's host names and IP
-// addresses, which are needed only by callers that are not nodes.
+// same directory. It never overwrites a file. The hosts argument lists the node's host
+// names and IP addresses. Other nodes do not check these names, but clients that connect to
+// the node do.
 func IssueNode(dir, cluster, id string, hosts []string, now time.Time, valid time.Duration) (files []string, err error) {
 	return issue(dir, id, func(ca *peer.CA) (peer.Pair, error) {
 		return ca.IssueNode(peer.Identity{Cluster: cluster, Node: id}, slices.Clone(hosts), now, valid)

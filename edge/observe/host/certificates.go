@@ -18,7 +18,8 @@ import (
 
 const (
 	// certificateCheckInterval is how often the certificate files are read. Listeners pick
-	// up a new certificate within a second, and the metric follows within this interval.
+	// up a new certificate within a second, but the expiry metric can lag by up to this
+	// interval.
 	certificateCheckInterval = 10 * time.Second
 	// renewBefore is how long before expiry the warnings start. If a certificate is valid
 	// for less than four months, the warnings start in the last quarter of its lifetime
@@ -42,7 +43,7 @@ type Certificates struct {
 type CertificateFile struct {
 	Setting string // configuration key, such as edge.tls_cert_file
 	Path    string
-	IsCA    bool // a CA bundle, which stays usable until its last certificate expires
+	IsCA    bool // true for a CA bundle, which stays usable until its last certificate expires
 }
 
 // certificateState is the state of one monitored file. Only Certificates.check modifies it.
@@ -71,7 +72,7 @@ func NewCertificates(node string, files []CertificateFile, log *conditions.Log) 
 			continue
 		}
 		seen[f.Path] = true
-		f.expiring = log.New(conditions.Kind{Began: "a certificate is expiring or has expired: replace its files; no restart is needed",
+		f.expiring = log.New(conditions.Kind{Began: "a certificate has expired or will expire soon; replace its files (no restart is needed)",
 			Over: "the certificate was replaced"}, "node", node, "setting", f.Setting, "file", f.Path)
 		all.files = append(all.files, &f)
 	}
@@ -95,7 +96,7 @@ func (c *Certificates) check(now time.Time) {
 	all := make([]validity, 0, len(c.files))
 	for _, f := range c.files {
 		if good, err := f.read(); err == nil {
-			f.validity = good // after an error, the old certificate stays in use and its loader logs the error
+			f.validity = good // on a read error, keep the old dates: the old certificate is still in use
 		}
 		if f.validity.end.IsZero() {
 			continue
@@ -133,7 +134,7 @@ func (f *certificateState) read() (validity, error) {
 		}
 	}
 	if v.end.IsZero() {
-		return v, fmt.Errorf("%s contains no certificate", f.Path)
+		return v, fmt.Errorf("%s does not contain a certificate", f.Path)
 	}
 	return v, nil
 }

@@ -10,9 +10,10 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// maxClockOffset is the largest tolerated offset from the other nodes' clocks. Heartbeats
-// measure the offset to within half a second. Token validation tolerates auth.leeway, which
-// is 30 s by default.
+// maxClockOffset is the largest acceptable difference between this node's clock and the
+// clocks of the other nodes. Heartbeats measure the offset to within half a second. For
+// comparison, token validation tolerates an offset of up to auth.leeway, which is 30
+// seconds by default.
 const maxClockOffset = 5 * time.Second
 
 // Clock tracks the offset between this machine's clock and the clocks of the other nodes.
@@ -23,7 +24,7 @@ type Clock struct {
 
 // NewClock returns a Clock whose offset is not known yet.
 func NewClock(node string, log *conditions.Log) *Clock {
-	return &Clock{outOfSync: log.New(conditions.Kind{Began: "this machine's clock is out of sync with the other nodes: check chronyc tracking", Over: "this machine's clock is in sync again",
+	return &Clock{outOfSync: log.New(conditions.Kind{Began: "this machine's clock is out of sync with the other nodes; check time synchronization, for example with chronyc tracking", Over: "this machine's clock is in sync again",
 		Grace: conditions.DefaultGrace}, "node", node)}
 }
 
@@ -59,7 +60,7 @@ func (c *Clock) Seconds() float64 {
 	return math.NaN()
 }
 
-// Troubles returns a problem if the clock is out of sync.
+// Troubles returns a problem report if the clock is out of sync.
 func (c *Clock) Troubles() []*clusterv1.Trouble {
 	if text := c.describe(); text != "" {
 		return []*clusterv1.Trouble{{What: "the node's clock is " + text + " compared with the other nodes", Runbook: "a-clock-is-wrong"}}

@@ -24,7 +24,8 @@ const (
 	lowSpaceDivisor = 10
 )
 
-// Disks monitors the file systems that a node writes to. The zero value monitors nothing.
+// Disks monitors the file systems that a node writes to. The zero value is an empty
+// monitor.
 type Disks []*disk
 
 // disk is one monitored file system. Only the check method queries the file system, because
@@ -36,9 +37,10 @@ type disk struct {
 	lowSpace, noSpace *conditions.Condition
 }
 
-// NewDisks returns a monitor for the disk that holds the data directory, which also
-// contains the embedded NATS server's streams. That disk is always the first element. If
-// the audit file is on a different disk, that disk is monitored too.
+// NewDisks returns a monitor for the disk that contains the data directory, where the
+// embedded NATS server also stores its JetStream streams. That disk is always the first
+// element of the result. If the audit file is on a different disk, that disk is monitored
+// too.
 func NewDisks(dataDir, auditFile string, log *conditions.Log) Disks {
 	all := Disks{newDisk("node.data_dir", dataDir, log)}
 	audit := filepath.Dir(auditFile)
@@ -53,7 +55,7 @@ func NewDisks(dataDir, auditFile string, log *conditions.Log) Disks {
 func newDisk(setting, path string, log *conditions.Log) *disk {
 	return &disk{setting: setting, path: path,
 		lowSpace: log.New(conditions.Kind{Began: "disk space is low", Over: "disk space is no longer low"}, "path", path),
-		noSpace:  log.New(conditions.Kind{Began: "disk is full: see RUNBOOK.md#disk-full", Over: "disk is no longer full"}, "path", path)}
+		noSpace:  log.New(conditions.Kind{Began: "disk is full; see RUNBOOK.md#disk-full", Over: "disk is no longer full"}, "path", path)}
 }
 
 // Run checks the disks periodically until ctx is done.
@@ -96,7 +98,7 @@ func (d *disk) check() {
 func isLow(s embedded.Space) bool { return s.Free < s.Total/lowSpaceDivisor }
 
 // ErrFull is the readiness error while the disk that holds the data directory is full.
-var ErrFull = errors.New("the disk that holds node.data_dir is full: free some space and the node will recover automatically")
+var ErrFull = errors.New("the disk that contains node.data_dir is full; free some space, and the node will recover automatically")
 
 // Ready returns ErrFull if the disk that holds the data directory is full.
 func (d Disks) Ready() error {
@@ -110,14 +112,14 @@ func (d Disks) Ready() error {
 func (d Disks) Troubles() (all []*clusterv1.Trouble) {
 	for _, one := range d {
 		if space := one.space.Load(); space != nil && (one.full.Load() || isLow(*space)) {
-			all = append(all, &clusterv1.Trouble{What: fmt.Sprintf("the disk that holds %s has only %d of %d MiB free", one.setting, space.Free>>20, space.Total>>20), Runbook: "disk-full"})
+			all = append(all, &clusterv1.Trouble{What: fmt.Sprintf("the disk that contains %s has only %d of %d MiB free", one.setting, space.Free>>20, space.Total>>20), Runbook: "disk-full"})
 		}
 	}
 	return all
 }
 
 var (
-	diskFree = prometheus.NewDesc("hawser_node_disk_free_bytes", "Free space on each disk that the node writes to, in bytes, by configuration key. The disk of admin.audit_file is reported only if it differs from the disk of the data directory.", []string{"setting"}, nil)
+	diskFree = prometheus.NewDesc("hawser_node_disk_free_bytes", "Free space on each disk that the node writes to, in bytes, by configuration key. The disk for admin.audit_file is reported only if the file is not on the same disk as the data directory.", []string{"setting"}, nil)
 	diskSize = prometheus.NewDesc("hawser_node_disk_size_bytes", "Total size of each disk that the node writes to, in bytes, by configuration key.", []string{"setting"}, nil)
 )
 

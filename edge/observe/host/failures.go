@@ -9,17 +9,19 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// Failures are considered sustained once sustainedCount of them have occurred over a period
-// of at least sustainedFor. The count is reset if no failure occurs for failuresQuiet.
+// Failures are considered sustained once at least sustainedCount failures have occurred and
+// they span at least the duration sustainedFor. The count is reset if the duration
+// failuresQuiet passes without a failure.
 const (
 	sustainedCount = 3
 	sustainedFor   = 5 * time.Second
 	failuresQuiet  = 30 * time.Second
 
-	// failureLogInterval limits how often one kind of failure takes the shared log's lock.
+	// failureLogInterval limits how often each kind of failure is passed to the shared log,
+	// which reduces contention for the log's lock.
 	failureLogInterval = time.Second
-	// maxCauseBytes limits the length of the cause in a problem report, because every
-	// heartbeat carries it.
+	// maxCauseBytes limits the length of the cause in a problem report, because the report
+	// is included in every heartbeat.
 	maxCauseBytes = 300
 )
 
@@ -30,15 +32,16 @@ type FailureKind struct {
 	Message string
 	// Runbook is the anchor of the section in RUNBOOK.md.
 	Runbook string
-	// Transient marks failures that also occur while another node restarts. They are logged
-	// only if they are sustained. Other failures are logged immediately.
+	// Transient is true for failures that can also occur while another node restarts.
+	// Transient failures are logged only if they are sustained. Other failures are logged
+	// immediately.
 	Transient bool
 }
 
-// Failures tracks one kind of failed request. It writes a rate-limited log message, and
+// Failures tracks one kind of failed request. It writes a rate-limited log message and
 // reports a problem while the failures are sustained. Successful requests do not clear the
 // problem, because one caller can keep failing while others succeed. Failures is safe for
-// concurrent use and starts no goroutines.
+// concurrent use and does not start any goroutines.
 type Failures struct {
 	// Immutable after NewFailures.
 	kind      FailureKind
@@ -50,8 +53,8 @@ type Failures struct {
 	cause               error // cause of the latest failure
 }
 
-// NewFailures returns a tracker with no recorded failures. attrs are added to each log
-// message.
+// NewFailures returns a tracker with no recorded failures. The given attributes are added
+// to each log message.
 func NewFailures(kind FailureKind, log *conditions.Log, attrs ...any) *Failures {
 	return &Failures{kind: kind, condition: log.New(conditions.Kind{Began: kind.Message, Quiet: failuresQuiet}, attrs...)}
 }
@@ -78,7 +81,8 @@ func (f *Failures) isSustained(now time.Time) bool {
 	return f.count >= sustainedCount && f.last.Sub(f.first) >= sustainedFor && now.Sub(f.last) < failuresQuiet
 }
 
-// Troubles returns one problem while the failures are sustained, and nil otherwise.
+// Troubles returns a single problem report while the failures are sustained, and nil
+// otherwise.
 func (f *Failures) Troubles(now time.Time) []*clusterv1.Trouble {
 	f.mu.Lock()
 	defer f.mu.Unlock()

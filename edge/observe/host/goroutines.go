@@ -26,11 +26,13 @@ const (
 	// profileInterval is the minimum time between goroutine profiles.
 	profileInterval = 10 * time.Minute
 
-	// baseGoroutines is the allowance for a node without clients. A single node uses about
-	// 90 goroutines, and a node in a cluster of three uses about 140.
+	// baseGoroutines is the number of goroutines that a node without clients is allowed. A
+	// standalone node uses about 90 goroutines, and a node in a three-node cluster uses
+	// about 140.
 	baseGoroutines = 150
-	// toleratedExcess is the number of extra goroutines that are tolerated, in addition to
-	// 10% of the expected number. The HawserGoroutines alert uses the same threshold.
+	// toleratedExcess is the fixed part of the leak threshold. The threshold is this many
+	// goroutines plus 10% of the expected number. The HawserGoroutines alert uses the same
+	// threshold.
 	toleratedExcess = 1000
 )
 
@@ -80,7 +82,7 @@ var processExpected atomic.Int64
 // NewGoroutineBudget returns a GoroutineBudget that writes execution traces to dir.
 func NewGoroutineBudget(dir string, log *conditions.Log, parts ...GoroutineOwner) *GoroutineBudget {
 	return &GoroutineBudget{owners: parts, recorder: recorder{dir: dir, duration: traceDuration},
-		leak: log.New(conditions.Kind{Began: `possible goroutine leak: see RUNBOOK.md#goroutines-pile-up`, Over: "the number of goroutines is back to normal"})}
+		leak: log.New(conditions.Kind{Began: "possible goroutine leak; see RUNBOOK.md#goroutines-pile-up", Over: "the number of goroutines is back to normal"})}
 }
 
 // Run checks the number of goroutines periodically until ctx is done.
@@ -101,8 +103,8 @@ func (b *GoroutineBudget) expectedCount() int64 {
 	return n
 }
 
-// count returns the expected number of goroutines in this process and the excess over that
-// number.
+// count returns the expected number of goroutines in this process, and the amount by which
+// the actual number exceeds it.
 func (b *GoroutineBudget) count() (expected, excess int) {
 	needs := b.expectedCount()
 	expected = int(processExpected.Add(needs - b.expected.Swap(needs)))
@@ -123,7 +125,7 @@ func (b *GoroutineBudget) check(ctx context.Context, now time.Time) {
 		return
 	}
 	b.profiledAt = now
-	text := fmt.Sprintf("%d goroutines more than expected", over)
+	text := fmt.Sprintf("%d more goroutines than expected", over)
 	if all, err := profileGoroutines(); err != nil {
 		text += ": " + err.Error()
 	} else {
@@ -141,8 +143,8 @@ const (
 	minShareDivisor = 10
 )
 
-// describeExcess lists the functions that account for the excess goroutines. It subtracts
-// the goroutines that each owner needs.
+// describeExcess lists the functions that account for the excess goroutines, after
+// subtracting the goroutines that each GoroutineOwner is expected to use.
 func (b *GoroutineBudget) describeExcess(all []goroutineGroup, over int) string {
 	for _, p := range b.owners {
 		needs := p.Needs()
@@ -165,7 +167,8 @@ func (b *GoroutineBudget) describeExcess(all []goroutineGroup, over int) string 
 	return strings.Join(names, ", ")
 }
 
-// Troubles returns the suspected goroutine leak, if there is one. b may be nil.
+// Troubles returns a problem report if a goroutine leak is suspected. The receiver may be
+// nil.
 func (b *GoroutineBudget) Troubles() []*clusterv1.Trouble {
 	if b == nil {
 		return nil
@@ -187,7 +190,7 @@ func (b *GoroutineBudget) Describe(ch chan<- *prometheus.Desc) { ch <- expectedD
 // Collect implements prometheus.Collector.
 func (b *GoroutineBudget) Collect(ch chan<- prometheus.Metric) {
 	needs := b.expectedCount()
-	others := processExpected.Load() - b.expected.Load() // other nodes in this process, as in hawser dev
+	others := processExpected.Load() - b.expected.Load() // goroutines of other nodes in this process, as in hawser dev
 	ch <- prometheus.MustNewConstMetric(expectedDesc, prometheus.GaugeValue, float64(needs))
 	ch <- prometheus.MustNewConstMetric(excessDesc, prometheus.GaugeValue, float64(int64(runtime.NumGoroutine())-needs-others))
 }

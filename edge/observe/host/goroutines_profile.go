@@ -16,8 +16,9 @@ import (
 )
 
 // maxProfiledGoroutines is the largest number of goroutines for which a profile or a trace
-// is taken. With a million goroutines, a profile briefly needs 2 s of CPU time and 220 MB,
-// and a trace needs 4 s and 310 MB. Neither stops the world for more than 3 ms.
+// is taken. With a million goroutines, a profile takes 2 seconds of CPU time and
+// temporarily uses 220 MB of memory. A trace takes 4 seconds and uses 310 MB. Neither stops
+// the world for more than 3 ms.
 const maxProfiledGoroutines = 500_000
 
 // errTooManyGoroutines is returned if there are more than maxProfiledGoroutines goroutines.
@@ -58,9 +59,9 @@ func profileGoroutines() ([]goroutineGroup, error) {
 	return parseProfile(&text)
 }
 
-// parseProfile parses a goroutine profile in text format. Each stack starts with a line
-// that contains a count and addresses. It is followed by one line for each function,
-// innermost first.
+// parseProfile parses a goroutine profile in text format. Each stack starts with a header
+// line that contains a count and addresses. The header is followed by one line for each
+// function, innermost first.
 func parseProfile(profile io.Reader) ([]goroutineGroup, error) {
 	all := map[string]*goroutineGroup{}
 	var stack []string
@@ -93,7 +94,8 @@ func parseProfile(profile io.Reader) ([]goroutineGroup, error) {
 	return found, lines.Err()
 }
 
-// addStack adds count goroutines with the given stack to their group.
+// addStack adds the given number of goroutines, which all have the given stack, to their
+// group.
 func addStack(all map[string]*goroutineGroup, stack []string, count int) {
 	code := originOf(stack)
 	h := all[code]
@@ -110,8 +112,8 @@ func addStack(all map[string]*goroutineGroup, stack []string, count int) {
 var (
 	// starters matches helper functions that run another function in a new goroutine.
 	starters = regexp.MustCompile(`^(sync\.\(\*WaitGroup\)\.Go|time\.goFunc|.*\.startGoRoutine|.*/errgroup\.\(\*Group\)\.Go|runtime[./].*)$`)
-	// literalSuffix matches the suffixes that the compiler adds to a function's name to
-	// name its closures.
+	// literalSuffix matches the suffixes that the compiler appends to a function's name
+	// when it generates names for closures.
 	literalSuffix = regexp.MustCompile(`(\.func\d+|\.gowrap\d+|\.\d+|-range\d+|-fm)+$`)
 )
 

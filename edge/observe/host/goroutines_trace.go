@@ -76,7 +76,7 @@ func (r *recorder) write(ctx context.Context, path string) error {
 // prune removes the oldest trace files.
 func (r *recorder) prune() error {
 	all, err := filepath.Glob(filepath.Join(r.dir, "goroutines-*"))
-	slices.Sort(all) // the names sort by time
+	slices.Sort(all) // sorting by name puts the files in chronological order
 	for _, old := range all[:max(0, len(all)-maxTraceFiles)] {
 		err = errors.Join(err, os.Remove(old))
 	}

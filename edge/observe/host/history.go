@@ -17,40 +17,40 @@ const (
 	// notified. NATS elects a new leader 4 to 9 seconds after the previous leader's last
 	// heartbeat.
 	electionTime = 10 * time.Second
-	// isolationTime is how long a JetStream stream must be unavailable on this node, while
-	// working on another node, before this node rejects clients. After an outage, nodes
-	// recover up to 4 seconds apart.
+	// isolationTime is how long a JetStream stream must be unavailable on this node, but
+	// available on another node, before this node rejects clients. The delay is needed
+	// because nodes can recover from an outage up to 4 seconds apart.
 	isolationTime = 5 * time.Second
 	probeTimeout  = time.Second
 	maxProbes     = 3 // maximum number of nodes checked per round
 )
 
-// History distinguishes between two kinds of history outage. If no node can use a JetStream
-// stream, this node keeps serving the other channels, because moving the clients would not
-// help. If another node can use the stream, this node must send its clients there. Set the
-// exported fields before calling Run.
+// History distinguishes between two kinds of history outage. If a JetStream stream is
+// unavailable on all nodes, this node keeps serving the other channels, because moving its
+// clients would not help. If the stream is available on another node, this node must send
+// its clients to that node. Set the exported fields before calling Run.
 type History struct {
-	// Faults returns the streams that this node cannot use.
+	// Faults returns the JetStream streams that this node cannot use.
 	Faults func() []history.Fault
 	// Connected reports whether core NATS is working, regardless of JetStream.
 	Connected func() bool
 	// Others returns the other nodes that may accept clients.
 	Others func() []string
 	// Serves reports whether the given node accepts clients and can use at least one of the
-	// streams in keys. It must not depend on NATS, because the NATS cluster may be
-	// partitioned.
+	// JetStream streams identified by the keys argument. It must not depend on NATS,
+	// because the NATS cluster may be partitioned.
 	Serves func(ctx context.Context, node string, keys []string) bool
 
 	// Owned by Run.
 	failingSince map[string]time.Time // keyed by history.Fault.Key
 	next         int                  // index in Others of the node to check first
-	servedSince  time.Time            // when a failed stream was first seen working on another node; otherwise zero
+	servedSince  time.Time            // when a failed stream was first found to be available on another node, or zero
 
 	mu               sync.Mutex
 	outage, isolated error // guarded by mu
 }
 
-// Outage returns an error if some channels with history are unavailable on this node.
+// Outage returns an error if history is unavailable for some channels on this node.
 func (h *History) Outage() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -104,7 +104,7 @@ func (h *History) persistentFaults(now time.Time) (keys []string, first error) {
 		since, known := before[f.Key]
 		switch {
 		case f.NoQuorum:
-			since = now.Add(-electionTime) // the outage continues until the stream works, even if its replicas are back
+			since = now.Add(-electionTime) // an ongoing outage lasts until the stream is usable, even if its replicas are back
 		case !known:
 			since = now
 		}
@@ -119,9 +119,9 @@ func (h *History) persistentFaults(now time.Time) (keys []string, first error) {
 	return keys, first
 }
 
-// findServer returns another node that can use at least one of the given streams, or "" if
-// it finds none. It starts with the node that succeeded last time. If no node succeeded, it
-// continues with the next unchecked node.
+// findServer returns another node that can use at least one of the given JetStream streams,
+// or "" if it does not find one. It starts with the node that the previous call found. If
+// the previous call did not find a node, findServer continues where that call left off.
 func (h *History) findServer(ctx context.Context, keys []string) string {
 	if len(keys) == 0 {
 		return ""

@@ -20,16 +20,16 @@ const (
 	lossCheckInterval = time.Minute
 	// lossWindow is the period that each check covers.
 	lossWindow = 10 * time.Minute
-	// lossThreshold is the minimum size of a reported group. Smaller groups are ignored,
-	// because some connections are always being lost.
+	// lossThreshold is the minimum number of similar connection losses that is reported.
+	// Smaller groups are ignored, because occasional losses are normal.
 	lossThreshold = 100
 	// maxLossGroups is the maximum number of groups that are reported at a time, largest
 	// first.
 	maxLossGroups = 10
 )
 
-// Losses scans the session journal and reports when many connections are lost with the same
-// cause.
+// Losses scans the session journal and reports when many connections are lost for the same
+// reason.
 type Losses struct {
 	Read     func(context.Context, journal.Cursor) ([]losses.Loss, int, journal.Cursor, error)
 	IsLeader func() bool        // only the leader runs the check
@@ -39,7 +39,7 @@ type Losses struct {
 
 	from     journal.Cursor
 	lost     []losses.Loss                    // losses within lossWindow; at most losses.MaxLosses
-	reported map[string]*conditions.Condition // current groups by key; at most maxLossGroups
+	reported map[string]*conditions.Condition // groups currently being reported, by key; at most maxLossGroups
 }
 
 // Run checks the journal periodically while this node is the leader. It returns when ctx is
@@ -87,7 +87,7 @@ func (w *Losses) check(ctx context.Context, now time.Time) {
 		key := g.Key()
 		seen[key], most = true, max(most, g.Count)
 		if w.reported[key] == nil {
-			w.reported[key] = w.Log.New(conditions.Kind{Began: "many clients were lost with the same cause", Over: "clients are no longer being lost with this cause"}, "group", key)
+			w.reported[key] = w.Log.New(conditions.Kind{Began: "many client connections were lost for the same reason", Over: "client connections are no longer being lost for this reason"}, "group", key)
 			w.Announce(g)
 		}
 		w.reported[key].Report(errors.New(g.String()))

@@ -18,7 +18,8 @@ import (
 // a lot of unused memory. In hawser bench idle, this halves the node's RSS.
 func TrimMemory(ctx context.Context) {
 	last := readHeap()
-	calm, pools := 0, 0 // intervals since the last burst; collections still needed to empty the pools
+	calm := 0  // number of intervals since the last burst of allocations
+	pools := 0 // number of garbage collections still needed to empty the sync.Pools
 	for range ticks.Each(ctx, trimInterval) {
 		now := readHeap()
 		if calm++; !now.quietSince(last) {
@@ -37,20 +38,22 @@ func TrimMemory(ctx context.Context) {
 }
 
 const (
-	// trimInterval is how often the heap is checked, and the minimum time between forced
-	// collections. A collection costs about 1 ms per 1000 connections.
+	// trimInterval is how often the heap is checked. It is also the minimum time between
+	// forced garbage collections. A collection takes about 1 ms per 1,000 connections.
 	trimInterval = 2 * time.Second
 	// trimSlack is the amount of unused memory that is tolerated, in addition to a quarter
 	// of the live heap.
 	trimSlack = 4 << 20 // bytes
-	// trimQuiet is the most memory that a node can allocate in one interval and still count
-	// as quiet. It corresponds to 4 MiB/s, which pings and light traffic do not reach.
+	// trimQuiet is the maximum amount of memory that a node can allocate in one interval
+	// and still be considered quiet. It corresponds to 4 MiB/s, which is more than pings
+	// and light traffic allocate.
 	trimQuiet = 8 << 20 // bytes
-	// The embedded NATS server keeps 4 MiB buffers for each stream that it has written to.
-	// It holds them for 10 s and then puts them in a sync.Pool, where they survive two more
-	// collections. The buffers count as live memory, and an idle Go program collects only
-	// every two minutes. TrimMemory therefore waits for buffersIdle intervals after a burst
-	// and then forces several collections (poolCollections).
+	// The embedded NATS server allocates 4 MiB buffers for each JetStream stream that it
+	// writes to. It retains the buffers for 10 seconds and then puts them in a sync.Pool,
+	// where they survive two more garbage collections. The buffers count as live memory,
+	// and an idle Go program collects garbage only every two minutes. TrimMemory therefore
+	// waits for buffersIdle intervals after a burst and then forces several collections
+	// (poolCollections).
 	buffersIdle     = 8
 	poolCollections = 4
 )

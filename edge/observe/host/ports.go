@@ -27,8 +27,9 @@ const (
 	// failedRounds is the number of consecutive rounds that must fail before a port is
 	// reported.
 	failedRounds = 2
-	// probers is the number of nodes that probe each port. One success is enough, so that a
-	// problem on a probing node is not attributed to this node.
+	// probers is the number of nodes that probe each port. A single successful probe is
+	// sufficient, so that a problem on one of the probing nodes is not attributed to this
+	// node.
 	probers = 2
 	// arrivalsValid is how long an incoming connection counts as evidence that the firewall
 	// lets the intended clients through.
@@ -45,7 +46,7 @@ type Port struct {
 	// Owned by Ports.Run.
 	failures    int // consecutive failed rounds
 	arrivals    uint64
-	lastArrival time.Time // latest connection since the probes began to fail; zero if there was none
+	lastArrival time.Time // time of the last incoming connection since probes began to fail, or zero
 	wasReached  bool
 	condition   *conditions.Condition
 
@@ -80,7 +81,7 @@ func (p *Ports) Run(ctx context.Context) {
 		running.Go(func() { p.probeLoop(ctx) })
 	}
 	for _, port := range p.Ports {
-		port.condition = p.Log.New(conditions.Kind{Began: "other nodes cannot connect to a port of this node"}, "node", p.Self, "key", port.Key)
+		port.condition = p.Log.New(conditions.Kind{Began: "other nodes cannot connect to one of this node's ports"}, "node", p.Self, "key", port.Key)
 		running.Go(func() {
 			for wait := probeInterval; ticks.Sleep(ctx, wait); {
 				p.check(ctx, port, time.Now())
@@ -92,7 +93,8 @@ func (p *Ports) Run(ctx context.Context) {
 	}
 }
 
-// Troubles returns a problem for each port that is unreachable or whose state is unknown.
+// Troubles returns a problem report for each port that is unreachable or whose state is
+// unknown.
 func (p *Ports) Troubles() (all []*clusterv1.Trouble) {
 	for _, port := range p.Ports {
 		if t := port.trouble.Load(); t != nil {
@@ -151,8 +153,8 @@ func (p *Ports) requestProbes(ctx context.Context, port *Port) []probeResult {
 }
 
 // evaluateRound returns the problem that a round of probes indicates, or nil. A failed
-// probe alone does not prove a problem, because a firewall may admit only the load balancer
-// or the backends.
+// probe does not necessarily indicate a problem, because a firewall may allow connections
+// only from the load balancer or the backends.
 func (port *Port) evaluateRound(results []probeResult, now time.Time) *clusterv1.Trouble {
 	var failed []string
 	var reason string
@@ -170,7 +172,7 @@ func (port *Port) evaluateRound(results []probeResult, now time.Time) *clusterv1
 			return nil
 		}
 		return &clusterv1.Trouble{Runbook: checkup.UnsureRunbook,
-			What: fmt.Sprintf("the node's %s was not probed, because the node does not advertise the address %s of %s", port.Name, port.Address.Addr(), port.Key)}
+			What: fmt.Sprintf("the node's %s was not probed, because the node does not advertise the address %s, which is set in %s", port.Name, port.Address.Addr(), port.Key)}
 	}
 	arrivals := port.Arrivals()
 	if port.failures > 0 && arrivals != port.arrivals {
@@ -184,5 +186,5 @@ func (port *Port) evaluateRound(results []probeResult, now time.Time) *clusterv1
 	if port.lastArrival.IsZero() && (port.wasReached || othersReachable) {
 		return &clusterv1.Trouble{What: text, Runbook: "a-port-is-unreachable"}
 	}
-	return &clusterv1.Trouble{What: text + "; no connections have arrived recently, but a firewall may be blocking other nodes on purpose", Runbook: checkup.UnsureRunbook}
+	return &clusterv1.Trouble{What: text + "; the port has not received any connections recently, but this may be harmless if a firewall intentionally blocks other nodes", Runbook: checkup.UnsureRunbook}
 }

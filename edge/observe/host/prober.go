@@ -20,9 +20,10 @@ import (
 const (
 	// connectTimeout allows for one retransmission of the SYN, which is sent after one second (RFC 6298).
 	connectTimeout = 1500 * time.Millisecond
-	// maxPortProbes is the maximum number of running probes, and also of queued probes. A
-	// node normally probes two ports on each of two nodes. Further requests get no
-	// response. A missing response does not count as a failed probe.
+	// maxPortProbes is the maximum number of running probes, and also the maximum number of
+	// queued probes. A node normally probes two ports on each of two nodes. Requests beyond
+	// the limit are dropped without a response, which the requesting node does not count as
+	// a failed probe.
 	maxPortProbes = 4
 )
 
@@ -63,9 +64,9 @@ func (p *Ports) probeLoop(ctx context.Context) {
 	}
 }
 
-// probe opens a TCP connection and closes it without sending anything. This works with TLS
-// and the PROXY protocol too, and the listener neither counts nor logs the connection.
-// probe returns nil if the result is inconclusive.
+// probe opens a TCP connection and closes it without sending anything. This approach also
+// works with TLS and the PROXY protocol, and the listener does not count or log the
+// connection. probe returns nil if the result is inconclusive.
 func (p *Ports) probe(ctx context.Context, ask *clusterv1.ProbeAsk) *clusterv1.ProbeAnswer {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()

@@ -24,7 +24,7 @@ const (
 	// many.
 	manyClients = 10
 	// fewClients is the minimum number of rejections that is reported as a possible
-	// problem. It applies only if no client has succeeded.
+	// problem. This lower threshold applies only if no client has been accepted.
 	fewClients = 3
 	// Rejections or losses are significant if they make up at least 1/significantPart of
 	// the total.
@@ -42,13 +42,14 @@ type Rejection struct {
 	Count func() uint64
 	// Accepted returns the number of successful attempts. Set it if a misbehaving client
 	// can cause this kind of rejection. Rejections are then reported only if they make up a
-	// significant share of the attempts. If Accepted is nil, a rejection means that the
-	// node has reached a limit, and every occurrence is reported.
+	// significant share of all attempts. If Accepted is nil, a rejection indicates that the
+	// node has reached a limit, so every rejection is reported.
 	Accepted func() uint64
 }
 
-// Rejections derives problem reports from the node's counters. It samples the counters, so
-// it adds no work to the handling of clients. Set the exported fields before calling Run.
+// Rejections derives problem reports from the node's counters. It samples the counters
+// periodically, so it does not slow down the handling of clients. Set the exported fields
+// before calling Run.
 type Rejections struct {
 	Kinds       []Rejection
 	Lost        func() uint64 // connections that broke or timed out, since the node started
@@ -120,12 +121,14 @@ func (r *Rejections) massLoss() []*clusterv1.Trouble {
 		return nil
 	}
 	return []*clusterv1.Trouble{{Runbook: "clients-are-lost",
-		What: fmt.Sprintf("in the last %ds, %d client connections broke or timed out: run hawser why", lossSamples*sampleInterval/time.Second, lost)}}
+		What: fmt.Sprintf("in the last %ds, %d client connections broke or timed out; run hawser why to find the cause", lossSamples*sampleInterval/time.Second, lost)}}
 }
 
-// sampleAgo returns the sample taken n intervals ago, or the oldest one.
+// sampleAgo returns the sample that was taken n intervals ago, or the oldest sample if the
+// history is shorter than that.
 func (r *Rejections) sampleAgo(n int) sample { return r.samples[max(0, len(r.samples)-1-n)] }
 
-// increase returns the growth of a counter, or 0 if the counter decreased. A sum over NATS
-// subscriptions decreases when a subscription is replaced.
+// increase returns the amount by which a counter has grown, or 0 if the counter has
+// decreased. A counter that is summed over NATS subscriptions can decrease when a
+// subscription is replaced.
 func increase(before, now uint64) uint64 { return now - min(before, now) }

@@ -20,17 +20,17 @@ type GaugeSources struct {
 	Relayed               func() map[string]int // number of relayed connections, by entry node ID
 	Cluster               func() Cluster
 	Journal               func() journal.Stats // all zero if the journal is disabled
-	Webhooks              func() webhook.Stats // all zero if this node sends no webhooks
+	Webhooks              func() webhook.Stats // all zero if this node does not send webhooks
 	NATS                  func() *api.NATS     // returns nil while the state is unknown
 	Presence              func() presence.Stats
 	Lists                 func() Lists
-	Pending, Moved        func() int64 // number of sessions still to move, and already moved
+	Pending, Moved        func() int64 // number of sessions waiting to be moved, and number already moved
 	Evacuation            func() Evacuation
 	Trips                 func() []rtt.Group
 	LargestLossGroup      func() int64 // size of the largest group of similar connection losses
 	Ready, Draining       func() error
 	Degraded              func() string  // reason reported to clients; empty if not degraded
-	Clock                 func() float64 // seconds ahead of the cluster's median clock
+	Clock                 func() float64 // how far this node's clock is ahead of the cluster's median, in seconds
 	Backend               string         // mechanism that detects how TCP connections end
 	BreaksLost            func() uint64  // events dropped by the eBPF probe
 	Node, Version, Engine string         // labels of hawser_node_info
@@ -41,16 +41,16 @@ type GaugeSources struct {
 // packages. The values are read from s on each scrape.
 func RegisterGauges(r prometheus.Registerer, s GaugeSources) {
 	w := &gaugeCollector{sources: s}
-	w.info = prometheus.NewDesc("hawser_node_info", "Always 1. The labels give the node's ID, version and socket engine.", []string{"node", "version", "engine"}, nil)
-	w.backend = prometheus.NewDesc("hawser_edge_end_backend", "Always 1. The label names the mechanism that detects how TCP connections end. It is tcp_info by default, or ebpf if eBPF is also in use.", []string{"backend"}, nil)
-	w.edges = prometheus.NewDesc("conn_topology_edges", "Number of open connections from source to target. Each of the two labels is a node ID, \"clients\" or \"nats\".", []string{"source", "target"}, nil)
+	w.info = prometheus.NewDesc("hawser_node_info", "Always 1. The labels identify the node's ID, version and socket engine.", []string{"node", "version", "engine"}, nil)
+	w.backend = prometheus.NewDesc("hawser_edge_end_backend", "Always 1. The \"backend\" label identifies the mechanism that detects how TCP connections end: \"tcp_info\" by default, or \"ebpf\" if eBPF is also in use.", []string{"backend"}, nil)
+	w.edges = prometheus.NewDesc("conn_topology_edges", "Number of open connections between two endpoints. The \"source\" and \"target\" labels each contain a node ID, \"clients\" or \"nats\".", []string{"source", "target"}, nil)
 	w.trips = prometheus.NewDesc("hawser_edge_round_trip_seconds", "Round-trip time of pings to clients, in seconds, by release, tenant and client network.", []string{"release", "tenant", "network"}, nil)
 	w.gauge("node", "ready", "1 if the node is ready (/readyz succeeds), otherwise 0.", func(*scrape) float64 { return boolToFloat(s.Ready() == nil) })
 	w.gauge("node", "draining", "1 if the node is draining because of a shutdown or an operator's request, otherwise 0.", func(*scrape) float64 { return boolToFloat(s.Draining() != nil) })
 	w.gauge("node", "degraded", "1 if the node is reporting to its clients that it cannot deliver messages, otherwise 0.", func(*scrape) float64 { return boolToFloat(s.Degraded() != "") })
-	w.gauge("node", "clock_offset_seconds", "Offset of this node's clock from the median of all nodes' clocks, in seconds. Positive if this node is ahead, and NaN if unknown.", func(*scrape) float64 { return s.Clock() })
+	w.gauge("node", "clock_offset_seconds", "Offset of this node's clock from the median of all nodes' clocks, in seconds. The value is positive if this node is ahead, and NaN if the offset is unknown.", func(*scrape) float64 { return s.Clock() })
 	w.gauge("edge", "sockets", "Number of open client sockets, including sockets with a handshake in progress.", func(*scrape) float64 { return float64(s.Sockets()) })
-	w.add(prometheus.CounterValue, "edge", "breaks_lost_total", "Number of events that the eBPF probe dropped because its buffers were full. This includes both TCP failures and connections that the probe was asked to track.", func(*scrape) float64 { return float64(s.BreaksLost()) })
+	w.add(prometheus.CounterValue, "edge", "breaks_lost_total", "Number of events that the eBPF probe dropped because its buffers were full. The events include both TCP failures and requests to track a connection.", func(*scrape) float64 { return float64(s.BreaksLost()) })
 	w.addActors()
 	w.addFabric()
 	w.addCluster()

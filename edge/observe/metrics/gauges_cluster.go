@@ -18,13 +18,13 @@ type Cluster struct {
 	Voter     bool
 	Raft      placement.Counters
 	Leads     bool
-	Tolerance int                      // number of voters that may fail; valid on the leader
-	Members   []placement.MemberHealth // health of the Raft members; valid on the leader
+	Tolerance int                      // number of voter failures that can be tolerated; set only on the leader
+	Members   []placement.MemberHealth // health of the Raft members; set only on the leader
 	Moves     zones.Stats
 	Control   detector.Stats
 	Peer      peer.Stats
 	Blocked   bool   // the leader has suspended evictions
-	Jittery   int    // nodes whose release increases client jitter; valid on the leader
+	Jittery   int    // number of nodes whose release increases client jitter; set only on the leader
 	Rejected  uint64 // number of ring updates rejected
 }
 
@@ -39,28 +39,28 @@ func (w *gaugeCollector) addCluster() {
 	gauge("ring_version", "Version of the placement ring that this node uses. All nodes normally converge on the same version within a second.", func(c Cluster) float64 { return float64(c.View.State.GetVersion()) })
 	gauge("nodes", "Number of cluster members in any state.", func(c Cluster) float64 { return float64(len(c.View.State.GetNodes())) })
 	gauge("nodes_placeable", "Number of cluster members that accept new sessions.", func(c Cluster) float64 { return float64(len(c.View.Ring.Nodes())) })
-	gauge("frozen", "1 if the placement ring is frozen, which suspends automatic evictions and health changes, otherwise 0.", func(c Cluster) float64 { return boolToFloat(c.View.State.GetFrozen()) })
+	gauge("frozen", "1 if the placement ring is frozen, otherwise 0. Automatic evictions and health adjustments are suspended while the ring is frozen.", func(c Cluster) float64 { return boolToFloat(c.View.State.GetFrozen()) })
 	gauge("weight", "Weight of this node in the placement ring. The nominal weight is 100.", func(c Cluster) float64 { return float64(c.Self.GetWeight()) })
-	gauge("health_ratio", "Health factor that is applied to this node's weight, as a ratio from 0 to 1. The value is 1 for a healthy node.", func(c Cluster) float64 { return float64(c.Self.GetHealthPermille()) / 1000 })
+	gauge("health_ratio", "Factor from 0 to 1 by which this node's weight is multiplied to reflect its health. The value is 1 for a healthy node.", func(c Cluster) float64 { return float64(c.Self.GetHealthPermille()) / 1000 })
 	gauge("share_ratio", "Fraction of the placement ring assigned to this node, from 0 to 1.", func(c Cluster) float64 {
 		return float64(ring.PPM(c.View.Ring.Share(c.Self.GetId()))) / 1e6
 	})
-	gauge("active", "1 if this node's state in the placement ring is active, otherwise 0.", func(c Cluster) float64 {
+	gauge("active", "1 if this node is marked as active in the placement ring, otherwise 0.", func(c Cluster) float64 {
 		return boolToFloat(c.Self.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE)
 	})
 	gauge("voter", "1 if this node is a Raft voter, otherwise 0.", func(c Cluster) float64 { return boolToFloat(c.Voter) })
 	gauge("leader", "1 if this node is the Raft leader, otherwise 0.", func(c Cluster) float64 { return boolToFloat(c.Raft.Leading) })
 	gauge("voters", "Number of voters in this node's copy of the Raft configuration.", func(c Cluster) float64 { return float64(c.Raft.Voters) })
-	gauge("raft_term", "Current Raft term. Each election increases it by one.", func(c Cluster) float64 { return float64(c.Raft.Term) })
+	gauge("raft_term", "Current Raft term. The term increases by one with each election.", func(c Cluster) float64 { return float64(c.Raft.Term) })
 	gauge("evictions_blocked", "1 if this node is the leader and has suspended evictions because its failure detection is unreliable, otherwise 0.", func(c Cluster) float64 { return boolToFloat(c.Blocked) })
-	gauge("release_jitter_nodes", "Number of nodes running a release that increases the jitter of client round-trip times. Only the leader reports it; other nodes report 0.", func(c Cluster) float64 { return float64(c.Jittery) })
+	gauge("release_jitter_nodes", "Number of nodes running a hawser release that has been found to increase jitter in client round-trip times. Only the leader reports this metric; other nodes report 0.", func(c Cluster) float64 { return float64(c.Jittery) })
 	counter("leader_changes_total", "Number of Raft leader changes that this node has observed.", func(c Cluster) uint64 { return c.Raft.LeaderChanges })
 	counter("commands_total", "Number of Raft commands that this node committed as the leader.", func(c Cluster) uint64 { return c.Raft.Decided })
-	counter("commands_unknown_total", "Number of Raft commands proposed by this node that may or may not have been applied.", func(c Cluster) uint64 { return c.Raft.Unknown })
+	counter("commands_unknown_total", "Number of Raft commands proposed by this node whose outcome is unknown. These commands may or may not have been applied.", func(c Cluster) uint64 { return c.Raft.Unknown })
 	counter("heartbeats_total", "Number of heartbeats sent by this node.", func(c Cluster) uint64 { return c.Control.HeartbeatsSent })
 	counter("heartbeats_acked_total", "Number of this node's heartbeats that the leader acknowledged.", func(c Cluster) uint64 { return c.Control.HeartbeatsAcked })
 	counter("evictions_total", "Number of nodes that this node evicted (marked as down) while it was the leader.", func(c Cluster) uint64 { return c.Control.Evictions })
-	counter("rings_refused_total", "Number of placement ring updates that this node rejected because they were corrupt, had a mismatched hash or came from another cluster.", func(c Cluster) uint64 { return c.Rejected })
+	counter("rings_refused_total", "Number of placement ring updates that this node rejected because they were corrupt, failed the hash check or came from another cluster.", func(c Cluster) uint64 { return c.Rejected })
 	counter("peer_dial_errors_total", "Number of failed attempts to connect to another node's peer port.", func(c Cluster) uint64 { return c.Peer.DialFails })
 	counter("peer_refused_total", "Number of incoming connections that this node rejected on its peer port.", func(c Cluster) uint64 {
 		sum := uint64(0)
@@ -70,6 +70,6 @@ func (w *gaugeCollector) addCluster() {
 		return sum
 	})
 	w.gauge("cluster", "moves_pending_sessions", "Number of sessions that this node still has to move to other nodes.", func(*scrape) float64 { return float64(w.sources.Pending()) })
-	w.add(prometheus.CounterValue, "cluster", "moves_total", "Number of sessions that this node has asked to move to another node.", func(*scrape) float64 { return float64(w.sources.Moved()) })
+	w.add(prometheus.CounterValue, "cluster", "moves_total", "Number of sessions whose clients this node has asked to reconnect to another node.", func(*scrape) float64 { return float64(w.sources.Moved()) })
 	w.addEvacuation()
 }

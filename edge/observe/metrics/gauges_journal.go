@@ -7,8 +7,8 @@ import (
 )
 
 // addJournal adds the session journal's metrics. The number of opened connections equals
-// the number closed plus the number still open. The command "hawser session audit" checks
-// this across all nodes.
+// the number of closed connections plus the number that are still open. The hawser session
+// audit command verifies this equation across all nodes.
 func (w *gaugeCollector) addJournal() {
 	counter := func(name, help string, value func(journal.Stats) uint64) {
 		w.add(prometheus.CounterValue, "journal", name, help, func(s *scrape) float64 { return float64(value(s.journal)) })
@@ -19,19 +19,19 @@ func (w *gaugeCollector) addJournal() {
 	counter("opened_total", "Number of connections that the session journal started tracking.", func(s journal.Stats) uint64 { return s.Opened })
 	counter("closed_total", "Number of connections tracked by the session journal that have closed.", func(s journal.Stats) uint64 { return s.Closed })
 	counter("unrecorded_total", "Number of connections not recorded in the session journal because the journal.queue limit was reached.", func(s journal.Stats) uint64 { return s.Unrecorded })
-	counter("late_total", "Number of connections whose journal record was not written within journal.wait or could not be written immediately because the journal's stream had no leader. These connections are rejected if journal.mode is set to require.", func(s journal.Stats) uint64 { return s.Late })
+	counter("late_total", "Number of connections that could not be recorded in the session journal in time, because journal.wait expired or the journal's JetStream stream had no leader. These connections are rejected if journal.mode is \"require\".", func(s journal.Stats) uint64 { return s.Late })
 	counter("batches_total", "Number of record batches written to the session journal's JetStream stream.", func(s journal.Stats) uint64 { return s.Batches })
 	counter("records_total", "Number of session journal records written for this node's connections.", func(s journal.Stats) uint64 { return s.Records })
 	counter("retries_total", "Number of writes to the session journal that failed and were retried.", func(s journal.Stats) uint64 { return s.Retries })
-	counter("fenced_total", "Number of close records not written because other nodes had declared this node dead and already closed its connections in the journal.", func(s journal.Stats) uint64 { return s.Fenced })
+	counter("fenced_total", "Number of connection closures that this node did not write to the session journal, because the cluster had declared this node dead and had already recorded its connections as closed.", func(s journal.Stats) uint64 { return s.Fenced })
 	counter("sealed_total", "Number of journal segments that this node sealed on behalf of failed nodes.", func(s journal.Stats) uint64 { return s.Sealed })
 	counter("node_lost_total", "Number of connections that this node recorded as closed in the session journal because their node had failed.", func(s journal.Stats) uint64 { return s.NodeLost })
 	counter("events_total", "Number of session events sent to backends.", func(s journal.Stats) uint64 { return s.Events })
-	counter("events_dropped_total", "Number of session events dropped because journal.event_rate was exceeded, the publish queue was full or NATS was unavailable.", func(s journal.Stats) uint64 { return s.EventsDropped })
-	counter("unexplained_total", "Number of TCP failures detected by eBPF that could not be recorded because the journal's queue was full or the connection's open record was not yet written.", func(s journal.Stats) uint64 { return s.Unexplained })
-	counter("uncorrected_total", "Number of node_lost records that this node could not correct after being evicted, because the journal.queue limit was reached.", func(s journal.Stats) uint64 { return s.Uncorrected })
+	counter("events_dropped_total", "Number of session events dropped because journal.event_rate was exceeded, the publish queue was full, or NATS was unavailable.", func(s journal.Stats) uint64 { return s.EventsDropped })
+	counter("unexplained_total", "Number of TCP failures that eBPF detected but that could not be written to the session journal. This happens if the journal's queue is full or the start of the connection has not been recorded yet.", func(s journal.Stats) uint64 { return s.Unexplained })
+	counter("uncorrected_total", "Number of connections that remain incorrectly recorded as \"node_lost\" after this node was evicted. The corrections were dropped because the journal.queue limit was reached.", func(s journal.Stats) uint64 { return s.Uncorrected })
 	gauge("pending_records", "Number of records waiting to be written to the session journal.", func(s journal.Stats) float64 { return float64(s.Pending) })
-	gauge("waiting_connections", "Number of connections waiting for their open record to be written to the session journal.", func(s journal.Stats) float64 { return float64(s.Waiting) })
+	gauge("waiting_connections", "Number of new connections that are waiting to be recorded in the session journal.", func(s journal.Stats) float64 { return float64(s.Waiting) })
 	w.gauge("journal", "alike_losses", "Size of the largest group of clients that lost their connections in the same way in the last ten minutes, across all nodes. Only the leader reports this metric, and only for groups of at least 100 clients.",
 		func(*scrape) float64 { return float64(w.sources.LargestLossGroup()) })
 	gauge("usable", "1 if the session journal's JetStream stream is writable, otherwise 0.", func(s journal.Stats) float64 { return boolToFloat(s.Usable) })

@@ -21,7 +21,7 @@ func (w *gaugeCollector) addLists() {
 	size("revocations", "Number of entries in the list of subscriptions revoked by the backend.", func(l Lists) int { return l.Revocations })
 	size("kicks", "Number of entries in the list of kicked sessions.", func(l Lists) int { return l.Kicks })
 	counter("blocks_rejected_total", "Number of requests to block a user that were rejected because a limit on blocked users was reached.", func(l Lists) uint64 { return l.BlocksRejected })
-	counter("revocations_overflow_total", "Number of revocations and kicks that were replaced by a cutoff time because the list was full, although they were less than 24 hours old. The cutoff also rejects valid grants or resume tokens of the same tenant.",
+	counter("revocations_overflow_total", "Number of revocations and kicks less than 24 hours old that were replaced by a cutoff time because the list was full. All of the tenant's grants or resume tokens from before the cutoff are rejected, even if they were not revoked.",
 		func(l Lists) uint64 { return l.RevocationsReplaced })
 	counter("list_save_errors_total", "Number of failed attempts to save blocked users, revocations or kicks to the data directory.", func(l Lists) uint64 { return l.SaveErrors })
 }

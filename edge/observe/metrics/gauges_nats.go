@@ -13,8 +13,9 @@ type natsSummary struct {
 	survived, zoneLossSurvived float64
 }
 
-// summarizeNATS computes a summary of state, which is nil if unknown. Failure tolerance is
-// computed only on the leader, because only the leader tracks the health of the voters.
+// summarizeNATS summarizes the given NATS state, which may be nil if it is unknown. Failure
+// tolerance is computed only on the leader, because only the leader tracks the health of
+// the voters.
 func summarizeNATS(state *api.NATS, c Cluster) (s natsSummary) {
 	s.survived, s.zoneLossSurvived = math.NaN(), zoneLossSurvived(state, c)
 	if c.Leads {
@@ -46,9 +47,9 @@ func (w *gaugeCollector) addNATS() {
 	gauge := func(subsystem, name, help string, value func(natsSummary) float64) {
 		w.gauge(subsystem, name, help, func(s *scrape) float64 { return value(s.nats) })
 	}
-	gauge("cluster", "failures_survived", "Number of additional node failures that the cluster can tolerate without losing quorum. Only the leader reports it; other nodes report NaN.", func(s natsSummary) float64 { return s.survived })
+	gauge("cluster", "failures_survived", "Number of additional node failures that the cluster can tolerate without losing quorum. Only the leader reports this metric; other nodes report NaN.", func(s natsSummary) float64 { return s.survived })
 	gauge("fabric", "copies_missing", "Number of replicas of hawser's JetStream streams that are offline, lagging or missing.", func(s natsSummary) float64 { return float64(s.missing) })
 	gauge("fabric", "servers", "Number of embedded NATS servers that count toward the JetStream quorum.", func(s natsSummary) float64 { return float64(s.all) })
 	gauge("fabric", "servers_up", "Number of embedded NATS servers that count toward the JetStream quorum and are up.", func(s natsSummary) float64 { return float64(s.up) })
-	gauge("fabric", "servers_leaving", "Number of embedded NATS servers that still count toward the JetStream quorum although their node has left the cluster. The leader removes them.", func(s natsSummary) float64 { return float64(s.leaving) })
+	gauge("fabric", "servers_leaving", "Number of embedded NATS servers that still count toward the JetStream quorum even though their node has left the cluster. The leader removes these servers automatically.", func(s natsSummary) float64 { return float64(s.leaving) })
 }

@@ -6,7 +6,8 @@ import (
 	"hawser/cluster/presence"
 )
 
-// addPresence adds the metrics for the size of the presence state and for its repairs.
+// addPresence adds the metrics for the size of the presence state and for its
+// resynchronization between nodes.
 func (w *gaugeCollector) addPresence() {
 	gauge := func(name, help string, value func(presence.Stats) int) {
 		w.gauge("presence", name, help, func(s *scrape) float64 { return float64(value(s.presence)) })
@@ -21,5 +22,5 @@ func (w *gaugeCollector) addPresence() {
 	gauge("waiting_questions", "Number of presence queries waiting for a response.", func(s presence.Stats) int { return s.Waiting })
 	counter("dropped_total", "Number of presence messages from other nodes dropped because the queue was full. The missing data is sent again later.", func(s presence.Stats) uint64 { return s.Dropped })
 	counter("repairs_total", "Number of times that this node detected missing presence updates and requested the full state.", func(s presence.Stats) uint64 { return s.Repairs })
-	counter("evictions_total", "Number of sessions closed on this node because newer sessions put their user over the session limit.", func(s presence.Stats) uint64 { return s.Evictions })
+	counter("evictions_total", "Number of sessions closed on this node because their user opened newer sessions and exceeded the per-user session limit.", func(s presence.Stats) uint64 { return s.Evictions })
 }

@@ -20,5 +20,5 @@ func (w *gaugeCollector) addWebhooks() {
 	w.gauge("webhook", "oldest_seconds", "Age of the oldest undelivered webhook event, in seconds.", func(s *scrape) float64 { return s.webhooks.Oldest.Seconds() })
 	w.gauge("webhook", "receivers_down", "Number of webhook receivers that are not accepting any events.", func(s *scrape) float64 { return float64(s.webhooks.Down) })
 	w.gauge("webhook", "failing_users", "Number of users with a failed webhook event that is waiting to be retried.", func(s *scrape) float64 { return float64(s.webhooks.Failing) })
-	w.gauge("webhook", "backlogs", "Number of sessions, users and tenants with failing webhook deliveries. Their later events wait in the session journal.", func(s *scrape) float64 { return float64(s.webhooks.Backlogs) })
+	w.gauge("webhook", "backlogs", "Number of sessions, users and tenants whose webhook deliveries are failing. Subsequent events for them remain in the session journal until delivery succeeds.", func(s *scrape) float64 { return float64(s.webhooks.Backlogs) })
 }

@@ -101,17 +101,17 @@ func New(r prometheus.Registerer) *Metrics {
 		opened:            f.counter("actors", "opened_total", "Number of client connections opened after a successful handshake."),
 		lifetime:          f.histogram("actors", "lifetime_seconds", "Lifetime of closed client connections, in seconds.", prometheus.ExponentialBuckets(0.1, 4, 12)),
 		commands:          f.counters("actors", "commands_total", "Number of commands received from clients, by command type.", "kind"),
-		commandErrors:     f.counters("actors", "command_errors_total", "Number of client commands that failed, by error code. Error codes defined by the backend are counted together with the label code=app.", "code"),
-		publications:      f.counter("actors", "publications_total", "Number of publications fanned out to subscribers. A publication counts once for each shard that has subscribers."),
+		commandErrors:     f.counters("actors", "command_errors_total", "Number of client commands that failed, by error code. Error codes defined by the backend are grouped under the label code=\"app\".", "code"),
+		publications:      f.counter("actors", "publications_total", "Number of publications fanned out to subscribers. A publication is counted once for each shard that has subscribers to its channel."),
 		fanout:            f.histogram("actors", "fanout_connections", "Number of connections to which a publication was delivered, observed once per shard.", prometheus.ExponentialBuckets(1, 4, 10)),
 		deliveries:        f.counter("actors", "deliveries_total", "Number of publications queued for delivery, counted once per receiving connection."),
 		deliveryBytes:     f.counter("actors", "delivery_bytes_total", "Total size of the publications queued for delivery to connections, in bytes, including frame headers."),
 		dropped:           f.counters("actors", "dropped_total", "Number of outgoing frames dropped before delivery to a client, by reason.", "reason"),
-		evictions:         f.counter("actors", "hot_evictions_total", "Number of per-channel caches of recent publications (hot buffers) evicted to stay within edge.hot_total_bytes. Recovery on those channels then reads from NATS."),
+		evictions:         f.counter("actors", "hot_evictions_total", "Number of per-channel caches of recent publications (hot buffers) evicted to stay within edge.hot_total_bytes. After an eviction, the channel's missed publications are read from NATS instead."),
 		handshakes:        f.counter("edge", "handshakes_total", "Number of completed WebSocket handshakes."),
 		handshakeTime:     f.histogram("edge", "handshake_seconds", "Time from accepting a connection to sending the HTTP 101 response, in seconds.", prometheus.ExponentialBuckets(0.0001, 4, 10)),
 		writes:            f.counter("edge", "writes_total", "Number of write system calls on client sockets."),
-		writtenFrames:     f.counter("edge", "written_frames_total", "Number of frames passed to writes on client sockets. Divide by hawser_edge_writes_total to get the average number of frames per write."),
+		writtenFrames:     f.counter("edge", "written_frames_total", "Number of frames written to client sockets. Divide this metric by hawser_edge_writes_total to calculate the average number of frames per write."),
 		writtenBytes:      f.counter("edge", "written_bytes_total", "Number of bytes written to clients, excluding TLS overhead."),
 		blocked:           f.counter("edge", "blocked_writes_total", "Number of writes to client sockets that were incomplete because the client was reading too slowly."),
 		readMessages:      f.counter("edge", "read_messages_total", "Number of data messages received from clients."),
@@ -119,24 +119,24 @@ func New(r prometheus.Registerer) *Metrics {
 		relayedBytes:      f.counter("edge", "relayed_bytes_total", "Number of bytes relayed in either direction between clients and the home nodes of their sessions."),
 		calls:             f.counters("app", "calls_total", "Number of application API calls over HTTP, gRPC and NATS, by method.", "kind"),
 		callErrors:        f.counters("app", "call_errors_total", "Number of failed application API calls, by error code.", "code"),
-		callTime:          f.histogram("app", "call_seconds", "Duration of application API calls from the request headers to the end of the response, in seconds.", prometheus.ExponentialBuckets(0.0001, 4, 10)),
+		callTime:          f.histogram("app", "call_seconds", "Duration of application API calls, in seconds, measured from receipt of the request headers to the end of the response.", prometheus.ExponentialBuckets(0.0001, 4, 10)),
 		appMetrics:        newAppMetrics(f),
 		hooks:             f.counters("hooks", "asked_total", "Number of hook requests, excluding cache hits, by hook.", "kind"),
 		hooksRefused:      f.counters("hooks", "refused_total", "Number of hook requests denied by the backend, by hook.", "kind"),
 		hooksFailed:       f.counters("hooks", "failed_total", "Number of hook requests that ended without a valid response, by hook.", "kind"),
 		hookFailures:      f.counters("hooks", "failures_total", "Number of hook requests that ended without a valid response, by reason.", "reason"),
-		hookOutageAllowed: f.counter("hooks", "outage_allowed_total", "Number of failed hook requests that were treated as approved because hooks.outage is set to allow."),
+		hookOutageAllowed: f.counter("hooks", "outage_allowed_total", "Number of failed hook requests that were treated as approved because hooks.outage is set to \"allow\"."),
 		hookCacheHits:     f.counters("hooks", "kept_total", "Number of hook requests served from the cache, by hook.", "kind"),
 		hookTime:          f.histogram("hooks", "ask_seconds", "Duration of hook requests, in seconds, excluding time spent queued in the node.", prometheus.ExponentialBuckets(0.0001, 4, 10)),
 		requests:          f.counters("telemetry", "requests_total", "Number of export requests sent to the OpenTelemetry collector, by signal.", "kind"),
 		requestsFailed:    f.counters("telemetry", "failed_total", "Number of failed export requests to the OpenTelemetry collector, by signal.", "kind"),
 		spansSent:         f.counter("telemetry", "spans_sent_total", "Number of spans accepted by the OpenTelemetry collector."),
 		spansLost:         f.counters("telemetry", "spans_dropped_total", "Number of spans that were dropped or that the OpenTelemetry collector rejected, by reason.", "reason"),
-		routed:            f.counters("route", "calls_total", "Number of completed client RPCs routed to gRPC services, by the error code returned to the client. Code 0 means success.", "code"),
-		routeRejected:     f.counters("route", "rejected_total", "Number of client RPCs rejected with error 503 because a route's max_in_flight or nats.max_requests was reached. The reason label identifies the limit: the total, or the quota for a user, a tenant or anonymous clients.", "reason"),
+		routed:            f.counters("route", "calls_total", "Number of completed client RPCs that were routed to gRPC services, by the error code returned to the client. Code 0 indicates success.", "code"),
+		routeRejected:     f.counters("route", "rejected_total", "Number of client RPCs rejected with error 503 because a route's max_in_flight limit or nats.max_requests was reached. The \"reason\" label indicates whether the overall limit was reached, or the quota for a user, a tenant or anonymous clients.", "reason"),
 		routeTime:         f.histogram("route", "call_seconds", "Duration of client RPCs routed to gRPC services, in seconds. A streaming RPC is measured until its stream ends.", prometheus.ExponentialBuckets(0.0001, 4, 10)),
 		verifications:     f.counters("auth", "verifications_total", "Number of token verifications, by result.", "reason"),
-		claimsOmitted:     f.counter("auth", "claims_omitted_total", "Number of claims listed in auth.public_claims that were omitted because the public claims of a valid token exceeded 1 KiB in total."),
+		claimsOmitted:     f.counter("auth", "claims_omitted_total", "Number of public claims (auth.public_claims) that were omitted because a valid token's public claims exceeded 1 KiB in total."),
 		canary:            f.histogram("fabric", "canary_seconds", "Round-trip time of the test message (canary) that this node sends to itself through NATS, in seconds.", prometheus.ExponentialBuckets(0.00005, 4, 10)),
 	}
 	m.closed = make(map[cause.Code]prometheus.Counter, len(cause.All()))
@@ -144,7 +144,7 @@ func New(r prometheus.Registerer) *Metrics {
 	for _, row := range cause.All() {
 		m.closed[row.Code] = closed.WithLabelValues(row.Name)
 	}
-	ended := f.counters("actors", "ended_total", "Number of client connections closed, by which side ended the connection and how.", "ended_by")
+	ended := f.counters("actors", "ended_total", "Number of client connections closed, by how the connection ended and which side ended it.", "ended_by")
 	for i, row := range cause.Ends {
 		m.ended[i] = ended.WithLabelValues(row.Name)
 	}
@@ -155,7 +155,7 @@ func New(r prometheus.Registerer) *Metrics {
 		}
 	}
 	m.recoveries = make(map[ports.Recovery]prometheus.Counter, len(ports.Recoveries))
-	recoveries := f.counters("actors", "recoveries_total", "Number of subscriptions that requested recovery from an earlier position, by result.", "kind")
+	recoveries := f.counters("actors", "recoveries_total", "Number of subscriptions that attempted to recover missed publications, by result.", "kind")
 	for _, how := range ports.Recoveries {
 		m.recoveries[how] = recoveries.WithLabelValues(string(how))
 	}
@@ -164,22 +164,22 @@ func New(r prometheus.Registerer) *Metrics {
 	for _, refusal := range admission.Refusals {
 		m.refused[refusal.Reason] = refused.WithLabelValues(refusal.Reason)
 	}
-	secured := f.counters("edge", "tls_handshakes_total", "Number of TLS handshakes completed with clients, by kind: full, or resumed with a session ticket.", "kind")
+	secured := f.counters("edge", "tls_handshakes_total", "Number of TLS handshakes completed with clients. The \"kind\" label distinguishes full handshakes from those resumed with a session ticket.", "kind")
 	m.tlsHandshakes = map[bool]prometheus.Counter{false: secured.WithLabelValues("full"), true: secured.WithLabelValues("resumed")}
-	early := f.counters("edge", "early_data_total", "Number of handshakes that a load balancer received as TLS early data, by result. Accepted handshakes have the label kind=taken. Handshakes that included commands are rejected with status 425 and have the label kind=refused.", "kind")
+	early := f.counters("edge", "early_data_total", "Number of handshakes that a load balancer received as TLS early data, by result. Accepted handshakes are labeled kind=\"taken\". Handshakes that include commands are rejected with status 425 and labeled kind=\"refused\".", "kind")
 	m.early = map[bool]prometheus.Counter{false: early.WithLabelValues("refused"), true: early.WithLabelValues("taken")}
-	proofs := f.counters("edge", "stream_commands_total", "Number of command requests for event streams (SSE), by result: accepted with the stream's secret, accepted with only its name, or rejected because the secret was wrong or missing.", "kind")
+	proofs := f.counters("edge", "stream_commands_total", "Number of HTTP requests that carried commands for an event stream (SSE), by result. A request is accepted with the stream's secret, accepted with only the stream's name, or rejected because the secret is wrong or missing.", "kind")
 	m.proofs = make(map[sse.Proof]prometheus.Counter, len(sse.Proofs))
 	for _, proof := range sse.Proofs {
 		m.proofs[proof] = proofs.WithLabelValues(string(proof))
 	}
 	m.placements = make(map[transport.Decision]prometheus.Counter, len(transport.Decisions))
-	placements := f.counters("edge", "placements_total", "Number of lookups of a connecting client's home node, by the resulting placement decision.", "kind")
+	placements := f.counters("edge", "placements_total", "Number of placement decisions made for connecting clients, by outcome. A placement decision selects the session's home node.", "kind")
 	for _, how := range transport.Decisions {
 		m.placements[how] = placements.WithLabelValues(string(how))
 	}
 	m.relaysOpened, m.relaysClosed = make(map[transport.RelaySide]prometheus.Counter), make(map[transport.RelaySide]prometheus.Counter)
-	relaysOpened := f.counters("edge", "relays_opened_total", "Number of relayed client connections opened, by this node's role: the entry node that accepted the socket, or the session's home node.", "kind")
+	relaysOpened := f.counters("edge", "relays_opened_total", "Number of relayed client connections opened. The \"kind\" label indicates whether this node is the entry node, which accepted the socket, or the session's home node.", "kind")
 	relaysClosed := f.counters("edge", "relays_closed_total", "Number of relayed client connections closed, by this node's role. Subtract this metric from hawser_edge_relays_opened_total to get the number of open relays.", "kind")
 	for _, side := range transport.RelaySides {
 		m.relaysOpened[side], m.relaysClosed[side] = relaysOpened.WithLabelValues(string(side)), relaysClosed.WithLabelValues(string(side))
@@ -268,8 +268,8 @@ func (f factory) histogram(subsystem, name, help string, buckets []float64) prom
 	return h
 }
 
-// observe records d in h. If exemplars are enabled and the text argument is the traceparent
-// of a sampled trace, the trace is attached as an exemplar.
+// observe records d in h. If exemplars are enabled and the given traceparent value
+// identifies a sampled trace, that trace is attached as an exemplar.
 func (m *Metrics) observe(h prometheus.Histogram, d time.Duration, text string) {
 	if m.exemplars {
 		if c := trace.Parse(text); c.Sampled {
@@ -302,7 +302,7 @@ func (m *Metrics) Command(kind string) { m.commands.WithLabelValues(kind).Inc() 
 
 // CommandError implements ports.Recorder.
 func (m *Metrics) CommandError(code uint32) {
-	label := "app" // a backend's RPC can return any code, so bound the label values
+	label := "app" // backends can return any code, so use one label to limit cardinality
 	if code < 600 {
 		label = strconv.Itoa(int(code))
 	}

@@ -48,7 +48,7 @@ func (s *states) Collect(ch chan<- prometheus.Metric) {
 	for from := range s.moves {
 		for to := range s.moves[from] {
 			if to <= from && from != int(session.Disconnected) || from == int(session.Disconnected) && to != int(session.Connecting) {
-				continue // states only advance, except that a new connection goes from Disconnected to Connecting
+				continue // this transition cannot occur: states only advance, except from Disconnected to Connecting
 			}
 			n := s.moves[from][to].Load()
 			active[from] -= n

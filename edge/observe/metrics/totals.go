@@ -45,7 +45,7 @@ func count(all ...prometheus.Counter) (n uint64) {
 // countAll returns the sum of a vector's counters across all label values.
 func countAll(vector *prometheus.CounterVec) (n uint64) {
 	counters := make(chan prometheus.Metric)
-	go func() { // exits before the loop below ends
+	go func() { // this goroutine exits before the loop below ends
 		defer close(counters)
 		vector.Collect(counters)
 	}()

@@ -62,10 +62,9 @@ func (b *Broker) Request(tenant, method, user, session, path, carrier string, da
 	})
 }
 
-// Deliver delivers a publication received from NATS by calling the next callback. The
-// callback receives the trace context for subscribers. Deliver records a span if the
-// publication's trace is sampled. A publication without a trace context does not start a
-// new trace.
+// Deliver delivers a publication received from NATS by calling the given callback with the
+// trace context for subscribers. Deliver records a span if the publication's trace is
+// sampled. A publication without a trace context does not start a new trace.
 func (t *Telemetry) Deliver(tenant, channel, carrier string, next func(carrier string)) {
 	if carrier == "" || !t.tracingEnabled() {
 		next(carrier)

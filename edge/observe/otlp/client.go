@@ -66,7 +66,7 @@ func (c *client) send(ctx context.Context, request proto.Message) (answer *otlpv
 	if !errors.As(err, &failed) {
 		return answer, nil
 	}
-	c.close() // the next request reloads the TLS files
+	c.close() // force the next request to reload the TLS files
 	c.notBefore = time.Now().Add(failed.after)
 	if ctx.Err() == context.DeadlineExceeded {
 		err = &failure{error: fmt.Errorf("no response within %s", time.Since(began).Round(100*time.Millisecond))}
@@ -92,7 +92,7 @@ func (x Exporter) newHTTPClient() (*http.Client, error) {
 		}
 		transport.TLSClientConfig.RootCAs = x509.NewCertPool()
 		if !transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("%s contains no PEM certificate", x.CAFile)
+			return nil, fmt.Errorf("%s does not contain a PEM certificate", x.CAFile)
 		}
 	}
 	if x.CertFile != "" {

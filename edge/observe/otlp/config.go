@@ -4,8 +4,8 @@ import (
 	"time"
 )
 
-// Config configures the export of metrics and traces. The zero value exports nothing. Use
-// ReadEnviron to build a Config from environment variables.
+// Config configures the export of metrics and traces. The zero value disables all exports.
+// Use ReadEnviron to build a Config from environment variables.
 type Config struct {
 	Metrics, Traces Exporter
 	// Resource holds the operator's resource attributes, such as service.name. They extend
@@ -16,8 +16,8 @@ type Config struct {
 	// Delta exports counters and histograms as their increase since the last export.
 	Delta   bool
 	Sampler Sampler
-	// Queue is the maximum number of queued spans, and Batch is the maximum number in one
-	// request. A partial batch is sent after Delay, which may be 0.
+	// Queue is the maximum number of queued spans, and Batch is the maximum number of spans
+	// in one request. A partial batch is sent after Delay, which may be 0.
 	Queue, Batch int
 	Delay        time.Duration
 	// Exemplars attaches sampled traces to histogram observations.
@@ -49,8 +49,8 @@ type Sampler struct {
 	Parent bool    // follow the parent span's sampling decision, if there is a parent
 }
 
-// These defaults follow the OpenTelemetry specification, except for DefaultRatio. A node
-// handles too many messages to trace all of them.
+// These defaults follow the OpenTelemetry specification, except for DefaultRatio, which is
+// lower because a node handles too many messages to trace them all.
 const (
 	DefaultTimeout  = 10 * time.Second
 	DefaultInterval = time.Minute

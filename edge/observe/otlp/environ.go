@@ -20,8 +20,9 @@ const Prefix = "OTEL_"
 // ReadEnviron builds a Config from the standard OpenTelemetry environment variables. Each
 // entry of environ has the form NAME=value. If a name is repeated, the last value is used.
 //
-// Invalid and unsupported settings are ignored, so that a telemetry mistake cannot prevent
-// the node from starting. The notes result contains warnings about these settings.
+// Invalid and unsupported settings are ignored, so that a mistake in the telemetry
+// configuration cannot prevent the node from starting. ReadEnviron returns a warning for
+// these settings in its second result.
 //
 // See https://opentelemetry.io/docs/specs/otel/configuration/sdk-environment-variables/.
 func ReadEnviron(environ []string) (c Config, notes []string) {
@@ -60,7 +61,7 @@ func (r *envReader) readAll() (c Config) {
 	r.readEnum("explicit_bucket_histogram", "OTEL_EXPORTER_OTLP_METRICS_DEFAULT_HISTOGRAM_AGGREGATION", "explicit_bucket_histogram")
 	for _, name := range strings.Split(strings.ToLower(r.get("OTEL_PROPAGATORS")), ",") {
 		if name = strings.TrimSpace(name); name != "" && name != "tracecontext" {
-			r.warnf("OTEL_PROPAGATORS: %q is not supported; only tracecontext is propagated", name)
+			r.warnf("OTEL_PROPAGATORS: %q is not supported; the only supported propagator is \"tracecontext\"", name)
 		}
 	}
 	return c
@@ -81,7 +82,7 @@ func (r *envReader) warnf(format string, args ...any) {
 	}
 }
 
-// get returns the value of the first variable in names that is set.
+// get returns the value of the first of the named variables that is set.
 func (r *envReader) get(names ...string) string {
 	_, value := r.first(names...)
 	return value
@@ -185,27 +186,27 @@ func (r *envReader) readExporter(signal string) (x Exporter) {
 	case endpoint == "" || slices.Contains(chosen, "none"):
 		return none
 	case chosen[0] != "" && !slices.Contains(chosen, "otlp"):
-		r.warnf("%s: %q is not supported (must be otlp or none); no %s are sent", chosenName, strings.Join(chosen, ","), strings.ToLower(signal))
+		r.warnf("%s: %q is not supported (must be otlp or none); %s will not be exported", chosenName, strings.Join(chosen, ","), strings.ToLower(signal))
 		return none
 	}
 	var err error
 	own := name == both("ENDPOINT")[0]
 	if x.URL, err = exportURL(endpoint, x.GRPC, insecure, own, strings.ToLower(signal)); err != nil {
-		r.warnf("%s: %v; no %s are sent", name, err, strings.ToLower(signal))
+		r.warnf("%s: %v; %s will not be exported", name, err, strings.ToLower(signal))
 		return none
 	}
 	if x.Header, err = parseHeaders(headers); err != nil {
-		r.warnf("%s: %v; no headers are sent", headersName, err)
+		r.warnf("%s: %v; ignoring these headers", headersName, err)
 	}
 	if err := r.checkFiles(x); err != nil {
-		r.warnf("%s: %v; no %s are sent", name, err, strings.ToLower(signal))
+		r.warnf("%s: %v; %s will not be exported", name, err, strings.ToLower(signal))
 		return none
 	}
 	return x
 }
 
-// checkFiles returns an error if a TLS file is missing, or if only one of the client
-// certificate and key is configured.
+// checkFiles returns an error if a TLS file is missing, or if the client certificate is
+// configured without its key or vice versa.
 func (r *envReader) checkFiles(x Exporter) error {
 	if (x.CertFile == "") != (x.KeyFile == "") {
 		return fmt.Errorf("OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE and OTEL_EXPORTER_OTLP_CLIENT_KEY must be set together")

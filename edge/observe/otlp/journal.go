@@ -10,8 +10,9 @@ import (
 )
 
 // Journal wraps a ports.Journal and records a span when a connection closes. A span is
-// recorded only if the connection was sampled or ended abnormally. The span is built from
-// the close record, so nothing is kept in memory for it while the connection is open.
+// recorded only if the connection was sampled or ended abnormally. The span is built
+// entirely from the ports.CloseRecord, so it does not use any memory while the connection
+// is open.
 type Journal struct {
 	telemetry *Telemetry
 	next      ports.Journal // nil if the session journal is disabled

@@ -12,9 +12,9 @@ import (
 	otlpv1 "hawser/proto/otlp/v1"
 )
 
-// convertMetrics converts Prometheus metrics to OTLP, keeping their names and labels. The
-// began argument is the process start time, which is used for counters that have no
-// creation time.
+// convertMetrics converts Prometheus metrics to OTLP, preserving their names and labels.
+// The argument named began is the process start time, which is used for counters that lack
+// a creation time.
 func convertMetrics(families []*dto.MetricFamily, began, now time.Time) []*otlpv1.Metric {
 	s := &scrape{began: nanos(began), now: nanos(now)}
 	var all []*otlpv1.Metric
@@ -32,7 +32,7 @@ func convertMetrics(families []*dto.MetricFamily, began, now time.Time) []*otlpv
 		case dto.MetricType_SUMMARY:
 			m.Data = &otlpv1.Metric_Summary{Summary: &otlpv1.Summary{DataPoints: points(f, s.summary)}}
 		default:
-			continue // the node registers no other metric types
+			continue // the node does not register any other metric types
 		}
 		all = append(all, m)
 	}
@@ -130,8 +130,8 @@ func exemplar(e *dto.Exemplar) *otlpv1.Exemplar {
 	return x
 }
 
-// stringAttr returns a string attribute. Like intAttr, it uses a single allocation, because
-// the span of every lost connection needs several attributes.
+// stringAttr returns a string attribute. Like intAttr, it allocates only once, because
+// several attributes are created for every lost connection.
 func stringAttr(key, value string) *otlpv1.KeyValue {
 	a := new(struct {
 		attribute otlpv1.KeyValue

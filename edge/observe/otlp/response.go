@@ -45,9 +45,9 @@ func isProtobuf(kind string) bool {
 	return kind == "application/x-protobuf" || kind == "application/protobuf"
 }
 
-// readSuccess reads the body of a 2xx response. Some backends respond with JSON or plain
-// text even though the request used protobuf. An HTML response means that the endpoint is
-// wrong.
+// readSuccess reads the body of a 2xx response. Some telemetry backends respond with JSON
+// or plain text even if the request used protobuf. An HTML response indicates that the
+// endpoint is misconfigured.
 func readSuccess(kind string, body []byte) (*otlpv1.ExportResponse, error) {
 	response := new(otlpv1.ExportResponse)
 	switch {
@@ -61,7 +61,8 @@ func readSuccess(kind string, body []byte) (*otlpv1.ExportResponse, error) {
 	return response, nil
 }
 
-// parsePartialSuccess returns the partial success in an OTLP/JSON response, or nil.
+// parsePartialSuccess returns the partialSuccess field of an OTLP/JSON response, or nil if
+// it is absent.
 func parsePartialSuccess(body []byte) *otlpv1.PartialSuccess {
 	var response struct {
 		PartialSuccess *struct {

@@ -105,7 +105,8 @@ func (t *Telemetry) sendBatch(ctx context.Context, c *client, batch []*otlpv1.Sp
 	return true
 }
 
-// flushSpans makes a final attempt to send batch and all queued spans at shutdown.
+// flushSpans makes a final attempt to send the given batch and all queued spans at
+// shutdown.
 func (t *Telemetry) flushSpans(c *client, batch ...*otlpv1.Span) {
 	ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
 	defer cancel()

@@ -171,7 +171,7 @@ func (t *Telemetry) send(ctx context.Context, s Signal, c *client, request proto
 	}
 	t.deps.Recorder.Exported(s, err == nil)
 	if part := answer.GetPartialSuccess(); part.GetRejected() > 0 {
-		t.deps.Report(s, fmt.Errorf("the collector rejected %d items of a request: %q", part.Rejected, part.ErrorMessage))
+		t.deps.Report(s, fmt.Errorf("the collector rejected %d of the items in an export request: %q", part.Rejected, part.ErrorMessage))
 		return part.Rejected, nil
 	}
 	t.deps.Report(s, err)

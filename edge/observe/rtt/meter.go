@@ -13,10 +13,10 @@ import (
 )
 
 // Other is the label value for clients that do not fit into a named group. Once 47 network
-// groups are in use, new clients go into an overflow group for their tenant, whose network
-// is Other. Once 16 overflow groups are in use, the tenant is also replaced by Other. A
-// group is released when its last client leaves, so large networks tend to get their own
-// groups over time.
+// groups are in use, new clients go into an overflow group for their tenant, with the
+// network set to Other. Once 16 overflow groups are in use, the tenant is also set to
+// Other. A group is released when its last client leaves, so large networks tend to acquire
+// their own groups over time.
 const Other = "(other)"
 
 // Layout of Meter.groups. Index 0 is the catch-all group. It is followed by the per-tenant
@@ -27,8 +27,8 @@ const (
 	maxGroups    = 64
 )
 
-// maxRoundTrip is the longest plausible round trip. A slower client would already have been
-// disconnected.
+// maxRoundTrip is the longest plausible round-trip time. A slower client would already have
+// been disconnected.
 const maxRoundTrip = time.Hour
 
 // Meter measures client round-trip times for one node. It implements ports.Pulse.
@@ -139,8 +139,9 @@ func (m *Meter) Pong(group uint16, payload []byte) {
 	}
 }
 
-// Report returns the round trips of each network group and the number of new clients. Both
-// results cover the time since the previous call. Overflow groups are not included.
+// Report returns the round-trip time measurements for each network group, and the number of
+// newly connected clients. Both results cover the time since the previous call. Overflow
+// groups are not included.
 func (m *Meter) Report() (trips []*clusterv1.RoundTrips, opened uint32) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -31,7 +31,7 @@ type Totals struct {
 	Received, ReceivedSize uint64 // messages from clients, and their size in bytes
 	Delivered, Written     uint64 // publications queued for clients, and total bytes written
 	Dropped                uint64 // publications dropped before delivery
-	Trips                  uint64 // round trips through NATS
+	Trips                  uint64 // number of NATS round-trip time measurements
 	TripTime               time.Duration
 
 	APICalls, APIErrors   uint64 // application API calls, and failed calls
@@ -44,7 +44,7 @@ type Totals struct {
 type History struct {
 	mu           sync.Mutex
 	last         Totals                   // guarded by mu
-	fine, coarse []*clusterv1.TrafficStep // guarded by mu; a step in fine is immutable
+	fine, coarse []*clusterv1.TrafficStep // guarded by mu; steps in the "fine" slice are never modified
 }
 
 // Run calls the totals callback at the end of each step and records the result. It returns

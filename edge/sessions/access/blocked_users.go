@@ -17,9 +17,9 @@ const blocksFile = "blocked.jsonl" // in node.data_dir
 // rejected with error 429.
 type blockLimits struct {
 	perTenant int
-	// Once the cluster's block count reaches the shared limit, a tenant can add a block
-	// only if it is below the reserved limit. This keeps a few large tenants from using up
-	// the whole list.
+	// Once the total number of blocks in the cluster reaches the "shared" limit, only
+	// tenants with fewer blocks than the "reserved" limit can add more. This prevents a few
+	// large tenants from filling the whole list.
 	shared, reserved int
 	total            int
 }
@@ -61,8 +61,8 @@ func (l *blockedUsers) load(now time.Time) (blocks []*clusterv1.Block, err error
 	return blocks, err
 }
 
-// merge stores and returns the entries that are new. It never evicts an active block to
-// make room for another.
+// merge stores the entries that are new and returns them. It never evicts an active block
+// to make room for a new entry.
 func (l *blockedUsers) merge(blocks []*clusterv1.Block, now time.Time) (stored []*clusterv1.Block) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -155,11 +155,11 @@ func (l *blockedUsers) checkLimits(tenant string) string {
 	}
 	switch {
 	case own >= l.limits.perTenant:
-		return fmt.Sprintf("this tenant has reached the limit of %d blocked users: unblock some users, or use shorter blocks", l.limits.perTenant)
+		return fmt.Sprintf("this tenant has reached the limit of %d blocked users; unblock some users, or block users for a shorter time", l.limits.perTenant)
 	case all >= l.limits.total:
 		return fmt.Sprintf("the cluster has reached the limit of %d blocked users across all tenants", l.limits.total)
 	case all >= l.limits.shared && own >= l.limits.reserved:
-		return fmt.Sprintf("the cluster has at least %d blocked users, so each tenant is limited to %d: unblock some users, or use shorter blocks", l.limits.shared, l.limits.reserved)
+		return fmt.Sprintf("the cluster has at least %d blocked users, so each tenant is limited to %d; unblock some users, or block users for a shorter time", l.limits.shared, l.limits.reserved)
 	}
 	return ""
 }

@@ -1,20 +1,21 @@
 // Package access stores and enforces the access lists: blocked users, revoked grants and
-// kicked sessions. Every node holds all three lists in memory and on disk.
+// kicked sessions. Every node stores all three lists in memory and on disk.
 //
 //   - A blocked user cannot connect to any node until the block expires or is lifted.
 //   - A grant proves that the backend subscribed a session to a channel. The grant is
 //     revoked when the backend ends the subscription, so that a resumed session cannot
 //     restore the subscription.
-//   - A kicked session was ended by an operator or by the backend, and cannot be resumed.
-//   - A cutoff replaces a tenant's oldest revocations or kicks when a list is full. It
-//     rejects everything that those entries rejected. As a side effect, it also rejects
-//     other grants or resume tokens of the same age.
+//   - A kicked session is a session that an operator or the backend has ended. It cannot be
+//     resumed.
+//   - A cutoff is a single entry that replaces a tenant's oldest revocations or kicks when
+//     a list is full. It rejects everything that the replaced entries rejected. As a side
+//     effect, it also rejects other grants or resume tokens of the same age.
 //
 // [Grants] checks grants and resume tokens for the actor system. [Lists] applies changes to
-// this node's sessions, writes the lists to disk and syncs with other nodes. Package registry
-// sends new entries to all nodes and implements [Peers].
+// this node's sessions, writes the lists to disk and syncs with other nodes. Package
+// registry sends new entries to all nodes and implements [Peers].
 //
-// The package starts no goroutines.
+// The package does not start any goroutines.
 //
 // # Limits
 //

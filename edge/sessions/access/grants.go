@@ -13,10 +13,10 @@ import (
 
 // Sealer signs and verifies grants. Package auth implements it.
 type Sealer interface {
-	// Grant returns a signed grant that contains the since argument.
+	// Grant returns a signed grant that embeds the given since timestamp.
 	Grant(tenant, session, channel string, since int64) string
-	// VerifyGrant returns the since value that is stored in the grant. ok is false if the
-	// grant is not valid for the given session and channel.
+	// VerifyGrant returns the timestamp that is embedded in the grant. The ok result is
+	// false if the grant is not valid for the given session and channel.
 	VerifyGrant(tenant, session, channel, grant string) (since int64, ok bool)
 }
 
@@ -37,9 +37,9 @@ var _ ports.Grants = (*Grants)(nil)
 
 const (
 	revocationsFile = "withdrawn.jsonl" // in node.data_dir
-	// revocationMargin is how long a revocation stays active beyond the resume window. A
-	// node that holds an affected session extends the revocation. The extension must reach
-	// the other nodes within half of this margin.
+	// revocationMargin is how long a revocation stays active after the resume window has
+	// ended. A node that hosts an affected session extends the revocation. The extension
+	// must reach the other nodes within half of this margin.
 	revocationMargin = 5 * time.Minute
 )
 
@@ -50,10 +50,9 @@ func NewGrants(sealer Sealer, window time.Duration, dir string) *Grants {
 		revoked: newRevocationList("revoked subscriptions", dir, revocationsFile), kicked: newRevocationList("kicked sessions", dir, kicksFile)}
 }
 
-// Grant implements ports.Grants. The grant is stamped with the time of an earlier
-// revocation rather than with the current time. Clock skew therefore cannot cause the grant
-// to survive a later revocation. For a grant from an RPC login, the stamp is the bitwise
-// complement of that time.
+// Grant implements ports.Grants. The grant's timestamp is derived from earlier revocations
+// rather than from the clock, so clock skew cannot cause the grant to survive a later
+// revocation. A grant from an RPC login stores the bitwise complement of that timestamp.
 func (g *Grants) Grant(s ports.GrantScope) string {
 	_, since := g.revocationTimes(s)
 	if s.ByLogin {
@@ -73,7 +72,8 @@ func (g *Grants) IsGranted(s ports.GrantScope, grant string) bool {
 }
 
 // revocationTimes returns the time of the latest revocation or cutoff that applies to a
-// subscription, or 0 if there is none. It also returns the time to put in a new grant.
+// subscription, or 0 if there is none. It also returns the timestamp to use for a new
+// grant.
 func (g *Grants) revocationTimes(s ports.GrantScope) (revoked, issued int64) {
 	l := g.revoked
 	l.mu.Lock()
@@ -86,8 +86,9 @@ func (g *Grants) revocationTimes(s ports.GrantScope) (revoked, issued int64) {
 	cutoff := l.cutoffsOf(s.Tenant).grant
 	revoked = max(ofSession.since, ofUser.since, cutoff)
 	if t := l.tenants[s.Tenant]; t != nil && cutoff > 0 {
-		// The midpoint between the cutoff and the newest revocation is later than the other
-		// nodes' cutoffs, and earlier than any revocation that is still in transit.
+		// Use the midpoint between the cutoff and the newest revocation. That time is later
+		// than the other nodes' cutoffs, but earlier than any revocation that this node has
+		// yet to receive.
 		return revoked, max(revoked, cutoff+(t.newest-cutoff)/2)
 	}
 	return revoked, revoked
@@ -120,7 +121,7 @@ type sessionFinder interface {
 func (g *Grants) extendRevocations(sessions sessionFinder, now time.Time) {
 	from, to := now.UnixMilli(), now.Add(g.activeFor()/2).UnixMilli()
 	if now.Sub(time.UnixMilli(g.trustedMs.Load())) < 3*syncInterval {
-		from = 0 // a session may have returned after its revocations became inactive
+		from = 0 // a session may have resumed after its revocations became inactive
 	}
 	due := g.revoked.findIf(func(e entry) bool { return e.until > from && e.until < to })
 	if len(due) == 0 {
@@ -141,7 +142,7 @@ func (g *Grants) extendRevocations(sessions sessionFinder, now time.Time) {
 }
 
 // NewRevocations returns a revocation entry for each subscription that the change ends. It
-// returns nil if resuming is disabled.
+// returns nil if session resumption is disabled.
 func (a *Lists) NewRevocations(ask *clusterv1.ChangeAsk) []*clusterv1.Block {
 	if a.Grants == nil {
 		return nil
@@ -159,8 +160,8 @@ func (a *Lists) Revoke(entries []*clusterv1.Block) (save func()) {
 	return func() { a.saveList(&a.Grants.revoked.blockList) }
 }
 
-// unsubscribeTimeout limits the wait for sessions to unsubscribe when a page of missed
-// revocations is applied.
+// unsubscribeTimeout limits how long applyMissedRevocations waits for the affected sessions
+// to unsubscribe.
 const unsubscribeTimeout = 2500 * time.Millisecond
 
 // applyMissedRevocations merges revocations from another node's list. It ends the affected
@@ -204,8 +205,9 @@ func (r guardedResumer) Open(token string) (ports.ResumeState, error) {
 		return ports.ResumeState{}, errKicked
 	}
 	if _, cutoff := g.revoked.checkSession(s.Tenant, s.Session); s.Issued.UnixMilli() <= max(cutoff, kickCutoff) {
-		// The session may have been revoked. It can resume only if this node or the issuing
-		// node still has a record of it. This is the case during a drain, for example.
+		// The session may have been revoked, so allow it to resume only if this node or the
+		// node that issued the token still has a record of the session, as happens during a
+		// drain.
 		s.Stale, s.CheckIssuer, s.MustConfirm = true, s.CheckIssuer || !s.Stale, true
 	}
 	if now := time.Now(); !s.Stale && now.Sub(s.Issued) > g.window {

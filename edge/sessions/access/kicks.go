@@ -17,19 +17,19 @@ import (
 
 const (
 	kicksFile = "kicked.jsonl" // in node.data_dir
-	// kickMargin allows for clock skew. A session's last resume token may be dated up to
-	// this long after the kick.
+	// kickMargin allows for clock skew between nodes. The timestamp of a session's last
+	// resume token may be up to this much later than the time of the kick.
 	kickMargin = 5 * time.Second
 )
 
-// newKick returns the list entry for a kicked session. atMs is the time of the kick in Unix
-// milliseconds.
+// newKick returns the list entry for a kicked session. The atMs argument is the time of the
+// kick in Unix milliseconds.
 func newKick(tenant, session string, atMs int64) *clusterv1.Block {
 	return &clusterv1.Block{Tenant: tenant, Session: session, SinceMs: atMs, UntilMs: atMs + kickMargin.Milliseconds()}
 }
 
 // HandleKick records a kick and closes the session if it is connected to this node. The
-// kick is on disk before HandleKick returns.
+// kick is written to disk before HandleKick returns.
 func (a *Lists) HandleKick(ask *clusterv1.KickAsk) *clusterv1.KickAnswer {
 	if a.Grants != nil {
 		now := time.Now()
@@ -91,7 +91,7 @@ func (a *Lists) KickSnapshot() []byte {
 	slices.SortFunc(records, func(x, y kickedRecord) int { return cmp.Compare(x.TimeMs, y.TimeMs) })
 	text, err := json.Marshal(records[max(0, len(records)-maxSnapshotKicks):])
 	if err != nil {
-		panic("access: cannot encode kicked sessions: " + err.Error()) // strings and numbers always marshal
+		panic("access: cannot encode kicked sessions: " + err.Error()) // encoding strings and numbers cannot fail
 	}
 	return append(text, '\n')
 }

@@ -18,30 +18,31 @@ import (
 const blocksPage = 1000
 
 // blockList is a replicated list of blocked users, revoked subscriptions or kicked
-// sessions. Every node holds a full copy. If two entries have the same key, the later entry
-// wins, so all nodes converge regardless of the order in which they receive entries. The
-// types that embed blockList decide which entries are valid and enforce the size limits.
+// sessions. Every node stores a full copy. If two entries have the same key, the newer
+// entry wins, so all nodes converge regardless of the order in which they receive entries.
+// The types that embed blockList decide which entries are valid and enforce the size
+// limits.
 type blockList struct {
 	// Immutable after construction.
 	name                string // used in log messages
-	perTenant, capacity int    // maximum entries for one tenant, and in total
+	perTenant, capacity int    // maximum number of entries per tenant and in total
 	file                listFile
 
 	mu       sync.Mutex
 	tenants  map[string]*tenantEntries // guarded by mu, as are all fields below
 	size     int                       // number of entries across all tenants
 	sum      [sha256.Size]byte         // XOR of the hashes of all entries
-	newest   int64                     // highest SinceMs that the list has ever held
+	newest   int64                     // highest SinceMs value ever stored in the list
 	unsaved  []*clusterv1.Block        // entries added since the last save
 	overflow overflowLog
 }
 
 // tenantEntries holds the entries of one tenant.
 type tenantEntries struct {
-	byKey  map[string]entry // by keyInTenant
-	lifted int              // number of lifted entries
-	newest int64            // highest since value
-	sorted []string         // sorted keys, cached while another node pages through them
+	byKey  map[string]entry // keyed by the result of keyInTenant
+	lifted int              // number of entries for blocks that have been lifted
+	newest int64            // latest timestamp (entry.since) among the entries
+	sorted []string         // sorted keys, cached while another node fetches the list page by page
 }
 
 // entry is a clusterv1.Block without its key. Times are Unix milliseconds.
@@ -102,8 +103,8 @@ func (l *blockList) get(tenant, key string) (e entry, found bool) {
 	return e, found
 }
 
-// put stores b unless the list has a later entry for the same key. It reports whether b was
-// stored. The caller holds mu.
+// put stores b unless the list already contains a newer entry with the same key. It reports
+// whether b was stored. The caller holds mu.
 func (l *blockList) put(b *clusterv1.Block) bool {
 	tenant, key, e := b.GetTenant(), keyOfEntry(b), listEntryOf(b)
 	if known, found := l.get(tenant, key); found {
@@ -149,7 +150,7 @@ func (l *blockList) updateTotals(tenant, key string, e entry, change int) {
 	if l.size += change; e.lifted {
 		l.tenants[tenant].lifted += change
 	}
-	// Marshal fails only for invalid UTF-8, which no list accepts.
+	// Marshal fails only on invalid UTF-8, which is never admitted to a list.
 	text, _ := proto.MarshalOptions{Deterministic: true}.Marshal(blockOf(tenant, key, e))
 	for i, part := range sha256.Sum256(text) {
 		l.sum[i] ^= part
@@ -164,8 +165,8 @@ func (l *blockList) sizeOf(tenant string) int {
 	return 0
 }
 
-// nextTimestamp returns a timestamp that is later than that of every entry, even if the
-// nodes' clocks differ.
+// nextTimestamp returns a timestamp that is later than all timestamps in the list, even if
+// the nodes' clocks differ.
 func (l *blockList) nextTimestamp(now time.Time) (sinceMs int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -180,8 +181,8 @@ func (l *blockList) digest() []byte {
 }
 
 // page returns the entries that follow the given cursor, for sending to another node. A
-// tenant's keys are sorted once for all of its pages, so an entry that is added during
-// paging may be missed until the next sync.
+// tenant's keys are sorted only once, so an entry that is added between two pages may be
+// missed until the next sync.
 func (l *blockList) page(after string) (blocks []*clusterv1.Block, more bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

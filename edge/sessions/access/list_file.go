@@ -14,8 +14,8 @@ import (
 	"hawser/proto/textfile"
 )
 
-// spareLines is the fixed allowance of obsolete lines in a file. In addition, the file may
-// contain one obsolete line for each entry.
+// spareLines is the number of obsolete lines that a list file may always contain. Beyond
+// that, the file may contain one obsolete line for each current entry.
 const spareLines = 1000
 
 // listFile is the file that stores a blockList, with one JSON object on each line. New
@@ -42,7 +42,7 @@ type blockRecord struct {
 }
 
 func writeRecord(text *bytes.Buffer, b *clusterv1.Block) {
-	// Strings and numbers always encode.
+	// Encoding strings and numbers cannot fail.
 	_ = json.NewEncoder(text).Encode(blockRecord{b.GetTenant(), b.GetUser(), b.GetUntilMs(), b.GetSinceMs(), b.GetLifted(), b.GetSession(), b.GetChannel()})
 }
 
@@ -67,7 +67,7 @@ func (l *blockList) write(maxLines func(entries int) int) (err error) {
 	all := make(map[string]map[string]entry)
 	if rewrite {
 		for tenant, t := range l.tenants {
-			all[tenant] = maps.Clone(t.byKey) // copy, because encoding under mu would take too long
+			all[tenant] = maps.Clone(t.byKey) // copy the entries, because encoding them while holding mu would take too long
 		}
 	}
 	l.mu.Unlock()

@@ -19,13 +19,14 @@ import (
 // A new entry is sent to all nodes immediately. If a node misses the entry, it catches up
 // the next time it syncs its lists with another node.
 const (
-	// syncInterval is how often a node syncs its lists with a randomly chosen node.
+	// syncInterval is how often a node syncs its lists with a randomly chosen peer.
 	syncInterval = 20 * time.Second
 	// maxSyncAttempts is the maximum number of nodes that Sync tries to contact.
 	maxSyncAttempts = 5
 )
 
-// Topics on which nodes exchange their lists. Each is a suffix of the subject node.<id>.
+// These are the topics on which nodes exchange their lists. Each topic is appended to the
+// NATS subject node.<id>.
 const (
 	BlocksTopic   = ".blocks" // request BlocksAsk, response BlocksAnswer; blocks and revocations
 	KicksTopic    = ".kicks"  // request BlocksAsk with a digest, response BlocksAnswer
@@ -34,7 +35,7 @@ const (
 
 // Peers sends requests to the other nodes of the cluster.
 type Peers interface {
-	// OtherNodes returns the IDs of the other nodes that may hold sessions.
+	// OtherNodes returns the IDs of the other nodes that may host sessions.
 	OtherNodes() []string
 	// Request sends a request to the given nodes in parallel and returns the responses by
 	// node ID. Nodes that do not respond in time are omitted.
@@ -46,7 +47,7 @@ type Deps struct {
 	Node    string // ID of this node
 	DataDir string // directory for the list files
 	System  *actors.System
-	Grants  *Grants // nil if resuming is disabled
+	Grants  *Grants // nil if session resumption is disabled
 	Logger  *slog.Logger
 	// ClearDecisions clears the cached backend decisions about a user or an anonymous session.
 	ClearDecisions func(tenant, user, session string)
@@ -61,7 +62,7 @@ type Lists struct {
 	blocking sync.Mutex // held while blocks are applied to System, to keep them in order
 
 	saveErrors        atomic.Uint64
-	saveErrorLoggedMs atomic.Int64 // Unix time of the last warning
+	saveErrorLoggedMs atomic.Int64 // when the last write error was logged, in Unix milliseconds
 }
 
 // New returns empty lists. Call Load to read the stored entries.
@@ -84,7 +85,7 @@ func (a *Lists) Load() {
 	now := time.Now()
 	check := func(path string, err error) {
 		if err != nil {
-			a.Logger.Warn("cannot read part of a stored access list; missing entries will be restored only if another node has them", "path", path, "err", err)
+			a.Logger.Warn("cannot read part of a stored access list; the missing entries will be restored only if another node has a copy", "path", path, "err", err)
 		}
 	}
 	blocks, err := a.blocks.load(now)
@@ -113,7 +114,7 @@ func (a *Lists) checkSaved(path string, err error) {
 	a.saveErrors.Add(1)
 	now, last := time.Now().UnixMilli(), a.saveErrorLoggedMs.Load()
 	if now-last >= time.Minute.Milliseconds() && a.saveErrorLoggedMs.CompareAndSwap(last, now) {
-		a.Logger.Warn("cannot write an access list; recent blocks, revocations and kicks may be lost if the node restarts", "path", path, "err", err)
+		a.Logger.Warn("cannot save an access list to disk; recent blocks, revocations and kicks may be lost if the node restarts", "path", path, "err", err)
 	}
 }
 
@@ -122,9 +123,9 @@ func (a *Lists) logOverflow(l *blockList) {
 	switch {
 	case tenant == "":
 	case l == &a.blocks.blockList:
-		a.Logger.Warn("the list of blocked users is full; new blocks are rejected", "tenant", tenant)
+		a.Logger.Warn("the list of blocked users is full; rejecting new blocks", "tenant", tenant)
 	default:
-		a.Logger.Warn("a revocation list is full; the tenant's older grants or resume tokens are rejected even if they were not revoked", "list", l.name, "tenant", tenant)
+		a.Logger.Warn("a revocation list is full; this tenant's older grants or resume tokens will be rejected even if they were not revoked", "list", l.name, "tenant", tenant)
 	}
 }
 
@@ -165,7 +166,7 @@ func (a *Lists) Sync(ctx context.Context, peers Peers) {
 		}
 	}
 	if len(others) > 0 && !a.fetchKickSnapshots(ctx, peers, others) {
-		a.Logger.Info("no other node responded with its blocks, revocations and kicks; will retry", "asked", others)
+		a.Logger.Info("cannot fetch blocks, revocations and kicks because no other node responded; will retry", "asked", others)
 	}
 }
 
@@ -181,9 +182,9 @@ func (a *Lists) syncWith(ctx context.Context, peers Peers, node string) bool {
 		syncList(ctx, peers, node, KicksTopic, &clusterv1.BlocksAsk{Digest: a.Grants.kicked.digest()}, a.applyMissedKicks)
 }
 
-// syncList fetches one list from another node, page by page. The node sends no entries if
-// its list matches the digest in the request. syncList reports whether the node responded
-// to every request.
+// syncList fetches one list from another node, page by page. The other node does not send
+// any entries if its list matches the digest in the request. syncList reports whether the
+// node responded to every request.
 func syncList(ctx context.Context, peers Peers, node, topic string, ask *clusterv1.BlocksAsk, apply func([]*clusterv1.Block)) bool {
 	for {
 		data, responded := peers.Request(ctx, []string{node}, topic, ask)[node]
@@ -201,7 +202,7 @@ func syncList(ctx context.Context, peers Peers, node, topic string, ask *cluster
 }
 
 // handleSync returns a page of the list if the requesting node's digest differs from the
-// local one.
+// local digest.
 func (l *blockList) handleSync(ask *clusterv1.BlocksAsk) *clusterv1.BlocksAnswer {
 	answer := &clusterv1.BlocksAnswer{}
 	if len(ask.GetDigest()) > 0 && !bytes.Equal(ask.GetDigest(), l.digest()) {

@@ -19,24 +19,25 @@ import (
 const (
 	maxRevocationsPerTenant = 50_000
 	maxRevocations          = 200_000
-	// minShare is the minimum number of entries that each tenant keeps in a full list. If
-	// there are too many tenants for that, the entries of the least recently active tenants
-	// are replaced by cutoffs that apply to all tenants.
+	// minShare is the minimum number of entries that each tenant retains when the list is
+	// full. If there are too many tenants to allow this minimum, the entries of the least
+	// recently active tenants are replaced by cutoffs that apply to all tenants.
 	minShare = 4
 )
 
 // maxSessionBytes is the maximum length of a session ID in a resume token.
 const maxSessionBytes = 64
 
-// A cutoff is an entry without a user or session. Its SinceMs only increases. It is stored
-// and replicated like any other entry, and earlier releases ignore it.
+// A cutoff is an entry without a user or session. Its SinceMs value never decreases.
+// Cutoffs are stored and replicated like other entries, but earlier releases ignore them.
 const (
-	// grantCutoff is the key of the cutoff that stands in for all subscription revocations
-	// up to a point in time. All of the tenant's grants from before that time are rejected.
+	// grantCutoff is the key of the cutoff that replaces all subscription revocations up to
+	// a given time. All of the tenant's grants that were issued before that time are
+	// rejected.
 	grantCutoff = "\x00\x00>"
-	// resumeCutoff is the key of the cutoff that stands in for the entries whose sessions
-	// all ended before a point in time. A resume token from before that time is accepted
-	// only if a node still has a record of the session.
+	// resumeCutoff is the key of the cutoff that replaces the entries for sessions that
+	// ended before a given time. A resume token that was issued before that time is
+	// accepted only if a node still has a record of the session.
 	resumeCutoff = "\x00\x00*"
 	// allTenants is the tenant name for cutoffs that apply to every tenant.
 	allTenants = "*"
@@ -45,12 +46,12 @@ const (
 // revocationList holds revoked subscriptions or kicked sessions.
 //
 // Entries do not expire, because resume tokens of any age are accepted for a short time
-// after the issuing node restarts or fails. An entry is removed only when a cutoff rejects
-// everything that the entry rejected.
+// after the issuing node restarts or fails. An entry is removed only when a cutoff makes it
+// redundant.
 //
-// An entry's UntilMs is an upper bound on the issue time of the resume tokens of the
-// affected sessions. Nodes keep extending UntilMs as long as such a session exists. An
-// entry is active if it revokes a subscription and its UntilMs has not passed.
+// An entry's UntilMs is the latest time at which a resume token could have been issued for
+// an affected session. Nodes keep extending UntilMs as long as such a session exists. An
+// entry is active if it revokes a subscription and its UntilMs is still in the future.
 type revocationList struct{ blockList }
 
 func newRevocationList(name, dir, file string) *revocationList {
@@ -61,7 +62,7 @@ func isCutoff(key string) bool { return key == grantCutoff || key == resumeCutof
 
 // isActive reports whether a session affected by the entry may still be in use.
 func isActive(key string, e entry, now time.Time) bool {
-	return !strings.HasSuffix(key, "\x00") && e.until > now.UnixMilli() // the key of a kick ends with an empty channel
+	return !strings.HasSuffix(key, "\x00") && e.until > now.UnixMilli() // kicks have no channel, so their keys end with the separator
 }
 
 // isRevocation reports whether b is a valid entry. An entry with an invalid name can safely
@@ -164,8 +165,9 @@ func (l *revocationList) removeCovered(tenant string, now time.Time) {
 }
 
 // enforceLimits checks the size limits of the tenant and of the whole list. If a limit is
-// exceeded, it removes entries until the size is 95% of that limit. When the whole list is
-// full, only tenants with more than an equal share lose entries. The caller holds mu.
+// exceeded, it removes entries until the size drops to 95% of that limit. When the whole
+// list is full, entries are removed only from tenants that use more than an equal share.
+// The caller holds mu.
 func (l *revocationList) enforceLimits(tenant string, now time.Time) {
 	if l.sizeOf(tenant) > l.perTenant {
 		l.shrink(tenant, l.perTenant-l.perTenant/20, now)
@@ -183,8 +185,8 @@ func (l *revocationList) enforceLimits(tenant string, now time.Time) {
 	}
 }
 
-// equalShare returns the largest per-tenant limit that keeps the whole list within total
-// entries.
+// equalShare returns the largest per-tenant limit at which the size of the whole list does
+// not exceed the given total.
 func (l *revocationList) equalShare(total int) int {
 	var sizes []int
 	for _, t := range l.tenants {
@@ -200,8 +202,8 @@ func (l *revocationList) equalShare(total int) int {
 	return l.perTenant
 }
 
-// shrink replaces a tenant's oldest entries with cutoffs until the number of entries is no
-// greater than keep. Inactive entries are replaced first.
+// shrink replaces a tenant's oldest entries with cutoffs until the number of entries does
+// not exceed the keep argument. Inactive entries are replaced first.
 func (l *revocationList) shrink(tenant string, keep int, now time.Time) {
 	if l.sizeOf(tenant) <= keep {
 		return
@@ -219,7 +221,7 @@ func (l *revocationList) shrink(tenant string, keep int, now time.Time) {
 	slices.Sort(inactive)
 	slices.Sort(active)
 	var c cutoffs
-	excess := len(inactive) + len(active) + 2 - keep // the cutoffs are entries too
+	excess := len(inactive) + len(active) + 2 - keep // leave room for the two cutoffs
 	if n := min(excess, len(inactive)); n > 0 {
 		c.resume = inactive[n-1]
 	}
@@ -234,9 +236,9 @@ func (l *revocationList) shrink(tenant string, keep int, now time.Time) {
 	}
 }
 
-// recentCutoff is the age below which a new resume cutoff is reported as an overflow.
-// Replacing older entries is routine, and affects only connections that have been open for
-// at least this long.
+// recentCutoff determines when a new resume cutoff is reported as an overflow: only a
+// cutoff that is more recent than this age is reported. Replacing older entries is routine,
+// and affects only connections that have been open for at least this long.
 const recentCutoff = 24 * time.Hour
 
 // removeIdleTenants removes the least recently active tenants until the list has shrunk to

@@ -1,12 +1,12 @@
 // Package evacuate moves clients and backends from a node that cannot deliver messages to
-// nodes that can. The rules are in home.Evacuation. This package checks the other nodes and
-// carries out the resulting plan.
+// nodes that can. The decision logic is in home.Evacuation. This package checks the health
+// of the other nodes and carries out the resulting plan.
 //
 // # Goroutines
 //
-// Evacuator.Run runs three loops and waits for them:
+// Evacuator.Run starts three loops and waits for them to finish:
 //
-//   - stepLoop evaluates the rules and invites clients to move.
+//   - stepLoop decides which clients should move and asks them to reconnect.
 //   - surveyLoop checks the readiness of the other nodes while this node cannot deliver
 //     messages.
 //   - relayLoop closes connections that are relayed to unreachable nodes.

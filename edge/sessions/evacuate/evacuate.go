@@ -39,8 +39,8 @@ type Deps struct {
 // Stats holds the evacuation state and the counters since the node started.
 type Stats struct {
 	Active       bool   // true while an evacuation is in progress
-	Invitations  uint64 // move messages sent
-	Closed       uint64 // connections closed because the client ignored the move message
+	Invitations  uint64 // number of times a client was asked to move
+	Closed       uint64 // connections closed because the client did not move when asked
 	Rejected     uint64 // rejected attempts to resume a session on this node
 	Applications uint64 // backend NATS connections closed
 }

@@ -19,11 +19,11 @@ import (
 )
 
 const (
-	// maxChecks limits the number of concurrent checks. The limit matters because every
-	// node checks the others when NATS fails.
+	// maxChecks limits the number of concurrent checks, because every node checks all other
+	// nodes when NATS fails.
 	maxChecks = 16
-	// relayProbeTimeout is how long a node may take to respond to a probe. After that, the
-	// connections that are relayed to the node are closed.
+	// relayProbeTimeout is how long a node may take to respond to a probe. If the probe
+	// times out, the connections that are relayed to that node are closed.
 	relayProbeTimeout = 3 * time.Second
 )
 
@@ -85,8 +85,8 @@ func checkReadiness(ctx context.Context, web *http.Client, adminURL string) home
 }
 
 // relayLoop disconnects relayed clients whose home node is unreachable because of a network
-// partition. A move message cannot reach these clients, and they would otherwise detect the
-// failure only after a ping timeout.
+// partition. The home node cannot ask these clients to move, so they would otherwise detect
+// the failure only after a ping timeout.
 func (e *Evacuator) relayLoop(ctx context.Context) {
 	for range ticks.Each(ctx, home.SurveyEvery) {
 		view := e.deps.View()

@@ -1,6 +1,6 @@
 // Package place decides which node serves a session, and moves sessions between nodes. The
-// placement rules are in package cluster/home. This package applies them to the placement
-// ring, the load reports and the connections of a running node.
+// placement rules are in package cluster/home. This package applies those rules to the
+// placement ring, the load reports and the connections of a running node.
 //
 //   - [Placer] chooses the node for a connecting client.
 //   - [Mover] moves clients to other nodes during a drain or a rebalance.
@@ -10,7 +10,7 @@
 //   - [Tokens] issues resume tokens and checks their age.
 //   - [Fence] closes a session's old connection after the session resumes on another node.
 //
-// The Run methods use only the caller's goroutine. A Fence starts one goroutine for each
-// session lookup. The node waits for these goroutines when it stops. The package has no
-// queues.
+// The Run methods do not start any goroutines. A Fence starts one goroutine for each
+// session lookup, and the node waits for these goroutines when it stops. The package does
+// not use any queues.
 package place

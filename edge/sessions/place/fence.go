@@ -26,14 +26,14 @@ type Fence struct {
 	View    func() *ring.View
 	Log     *conditions.Log
 	Context context.Context // canceled when the node stops, which aborts pending requests
-	Pending *sync.WaitGroup // tracks pending requests; the node waits for it
+	Pending *sync.WaitGroup // tracks pending requests so that shutdown can wait for them
 }
 
 var _ ports.Fence = (*Fence)(nil)
 
-// Suffixes of the subject node.<id>.
+// These suffixes are appended to the NATS subject node.<id>.
 const (
-	takeoverSubject = ".takeover" // message Takeover
+	takeoverSubject = ".takeover" // carries a Takeover message
 	knownSubject    = ".known"    // request KnownAsk, response KnownAnswer
 )
 
@@ -41,8 +41,8 @@ const (
 // session. The limit is needed because a node that has crashed never responds.
 const knownTimeout = 500 * time.Millisecond
 
-// CheckSession implements ports.Fence. A request that exceeds the fabric's request limit is
-// treated as unanswered.
+// CheckSession implements ports.Fence. If the fabric's request limit has been reached,
+// CheckSession behaves as if the other node had not responded.
 func (f *Fence) CheckSession(node, tenant, session string, ifSilent bool, done func(bool)) {
 	f.Pending.Go(func() {
 		ctx, cancel := context.WithTimeout(f.Context, knownTimeout)

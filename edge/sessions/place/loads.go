@@ -64,8 +64,8 @@ func (l *Loads) place(v *ring.View, s home.Session, draw float64) string {
 }
 
 // lookup is like place, but does not count the session toward the chosen node's load,
-// because the client might never connect. It picks another node only if this node has
-// reached its load limit.
+// because the client might never connect. It chooses a different node only if the local
+// node has reached its load limit.
 func (l *Loads) lookup(v *ring.View, s home.Session) string {
 	entry := l.entry(s)
 	l.mu.Lock()

@@ -17,32 +17,32 @@ import (
 )
 
 // Mover moves sessions off this node according to the rules in home.Mover. It logs its
-// progress and reports the progress to the cluster.
+// progress and also reports it to the cluster.
 type Mover struct {
 	// Immutable.
 	Self        string
 	Incarnation func() uint64 // returns the node's current incarnation
 	System      *actors.System
 	View        func() *ring.View
-	Changed     func() <-chan struct{} // the channel is closed when the ring changes
+	Changed     func() <-chan struct{} // returns a channel that is closed when the ring changes
 	Loads       *Loads
 	Within      func() time.Duration // cluster.move_within
 	// Tunnels returns the number of clients that this node relays to their home nodes.
 	Tunnels       func() int
 	Guests        func() []transport.Guest // clients that other nodes relay to this node; may be nil
 	Report        func(ctx context.Context, id string, t []*clusterv1.Transfer) error
-	Leave         func(ctx context.Context) bool // tells the cluster that the node has left the ring; false means retry later
+	Leave         func(ctx context.Context) bool // reports that this node has left the ring; returns false if the call must be retried
 	Log           *slog.Logger
 	ReportFailure *conditions.Condition // logs failures to report rebalance progress
 
 	Pending atomic.Int64                         // sessions still to be moved, plus clients still relayed through this node
 	Done    atomic.Int64                         // sessions moved since the node started
-	Drained atomic.Int64                         // sessions moved by the current drain, or by the drain that removed the node
+	Drained atomic.Int64                         // sessions moved by the current drain, or by the final drain if the node has left
 	Status  atomic.Pointer[clusterv1.MoveStatus] // sent with heartbeats; nil before the first step
 
 	// Owned by Run.
 	rules     *home.Mover[*actors.Conn]
-	ring      *ring.View // ring for the current step
+	ring      *ring.View // placement ring used in the current step
 	previous  home.Progress
 	level     slog.Level // log level for drain messages
 	hasLeft   bool       // the cluster has recorded that this node is empty and has left
@@ -87,7 +87,7 @@ func (m *Mover) step(ctx context.Context, v *ring.View, now time.Time) {
 	m.Done.Store(int64(p.Done))
 	m.Status.Store(&clusterv1.MoveStatus{Waiting: uint32(p.Waiting), WaitMs: uint32(p.Wait.Milliseconds()), Rebalance: p.Shortfall.Rebalance, Shortfall: p.Shortfall.Reason})
 	if p.Shortfall != before.Shortfall {
-		m.Log.Warn("rebalance ended before the nodes reached their target shares", "node", m.Self, "rebalance", p.Shortfall.Rebalance, "reason", p.Shortfall.Reason)
+		m.Log.Warn("rebalance ended before each node reached its target share of sessions", "node", m.Self, "rebalance", p.Shortfall.Rebalance, "reason", p.Shortfall.Reason)
 	}
 	if p.Drain != before.Drain {
 		if before.Drain != "" {

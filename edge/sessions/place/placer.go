@@ -11,24 +11,24 @@ import (
 	"hawser/edge/transport"
 )
 
-// Placer chooses the node that serves a connection. It implements transport.Placer with the
-// latest placement ring that this node has received. It works entirely from memory, so
-// placement continues when the cluster has no quorum or NATS is unavailable.
+// Placer chooses the node that serves a connection. It implements transport.Placer using
+// the latest placement ring that this node has received. It does not contact other nodes,
+// so placement continues when the cluster has no quorum or NATS is unavailable.
 type Placer struct {
 	Self  string
 	View  func() *ring.View
 	Loads *Loads
 	Open  func(token string) (ports.ResumeState, error)
-	// Redirects is true if clients are redirected rather than relayed. In that case, a node
-	// redirects a client only when the node has reached its own load limit, because the
-	// target node may compute the load shares differently.
+	// Redirects is true if clients are redirected rather than relayed. In that case, this
+	// node redirects a client only after reaching its own load limit, because the target
+	// node may calculate each node's share of the load differently.
 	Redirects bool
 }
 
 var _ transport.Placer = (*Placer)(nil)
 
-// Alone implements transport.Placer. It reports whether the placement ring has no other
-// node.
+// Alone implements transport.Placer. It reports whether the placement ring is empty apart
+// from this node.
 func (p *Placer) Alone() bool {
 	nodes := p.View().Ring.Nodes()
 	return len(nodes) == 0 || len(nodes) == 1 && nodes[0] == p.Self

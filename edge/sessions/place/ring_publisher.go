@@ -27,19 +27,19 @@ type Listeners struct{ Clients, Applications string }
 // RingPublisher sends the placement ring to load balancers that use xDS.
 type RingPublisher struct {
 	// Immutable.
-	Ports      Listeners            // ports only; used for every node that is not in LocalNodes
+	Ports      Listeners            // ports to assume for every node that is not in LocalNodes
 	LocalNodes map[string]Listeners // nodes in this process, keyed by ID
 	Proxy      bool                 // true if the nodes accept the PROXY protocol
 	View       func() *ring.View
-	Changed    func() <-chan struct{} // the channel is closed when the ring changes
+	Changed    func() <-chan struct{} // returns a channel that is closed when the ring changes
 	Unresolved *conditions.Condition  // logs host names that cannot be resolved
 
-	hosts map[string]netip.Addr // resolved host names, because Envoy accepts only IP addresses; owned by Run
+	hosts map[string]netip.Addr // cache of resolved host names (Envoy accepts only IP addresses); owned by Run
 }
 
-// Run publishes the current placement ring through the callback, and publishes it again
-// after each change until ctx is done. Nothing is published before the node has received a
-// ring, so load balancers keep their existing configuration until then.
+// Run passes the current placement ring to the given callback, and does so again after each
+// change until ctx is done. The callback is not called until the node has received a ring,
+// so load balancers keep their existing configuration in the meantime.
 func (t *RingPublisher) Run(ctx context.Context, tell func(xds.Ring)) {
 	t.hosts = map[string]netip.Addr{}
 	again := time.NewTicker(resolveInterval)
@@ -87,9 +87,9 @@ func (t *RingPublisher) ring(ctx context.Context, view *ring.View, fresh bool) x
 	return told
 }
 
-// endpoint returns the address at which a load balancer can reach the given listener. peer
-// is the IP address of the listener's node. If listener is empty, endpoint returns the zero
-// value.
+// endpoint returns the address at which a load balancer can reach the given listener. The
+// peer argument is the IP address of the listener's node. If the listener argument is
+// empty, endpoint returns the zero value.
 func endpoint(listener string, peer netip.Addr) netip.AddrPort {
 	host, text, _ := net.SplitHostPort(listener)
 	port, err := strconv.ParseUint(text, 10, 16)

@@ -13,9 +13,10 @@ import (
 // Tokens issues resume tokens and applies the resume window to them.
 //
 // A token is issued only once per connection, and a connection may stay open for days. The
-// resume window, however, starts when the connection ends. A token that is older than the
-// window is therefore not rejected here. Instead, the token may be marked Stale, in which
-// case a node must confirm that the connection ended recently. See home.ClassifyOldToken.
+// resume window, however, starts when the connection ends, so a token cannot be rejected
+// merely because it is older than the window. Instead, the token may be marked Stale, in
+// which case a node must confirm that the connection ended recently. See
+// home.ClassifyOldToken.
 type Tokens struct {
 	Resumer *auth.Resumer
 	Window  time.Duration
@@ -27,7 +28,7 @@ type Tokens struct {
 // Issue implements ports.Resumer.
 func (r Tokens) Issue(s ports.ResumeState) string {
 	if r.Window == 0 {
-		return "" // resuming is disabled
+		return "" // session resumption is disabled
 	}
 	return r.Resumer.Issue(auth.ResumeClaims{Session: s.Session, Tenant: s.Tenant, User: s.User,
 		Generation: s.Generation, Node: s.Node, Expires: s.Issued.Add(r.Window)})

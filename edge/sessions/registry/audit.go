@@ -23,8 +23,8 @@ func (r *Registry) Audit(ctx context.Context) (*api.Audit, error) {
 	return auditOf(accounts, r.View()), nil
 }
 
-// auditOf adds up the journal accounts of all nodes. It uses the placement ring to
-// determine which nodes are alive.
+// auditOf adds up the connection counts that the journal has recorded for each node. It
+// uses the placement ring to determine which nodes are alive.
 func auditOf(accounts []*journal.SegmentReport, view *ring.View) *api.Audit {
 	a := &api.Audit{Causes: map[string]uint64{}, Accounts: []api.Account{}}
 	for _, one := range accounts {
@@ -42,20 +42,20 @@ func auditOf(accounts []*journal.SegmentReport, view *ring.View) *api.Audit {
 	return a
 }
 
-// problems lists the reasons why the account's totals are not exact.
+// problems lists the reasons why the connection counts in the given account may be inexact.
 func problems(a api.Account) (all []string) {
 	name := fmt.Sprintf("%s/%d", a.Node, a.Incarnation)
 	for _, fault := range a.Faults {
 		all = append(all, name+": "+fault)
 	}
 	if !a.Alive && a.State != "sealed" {
-		all = append(all, fmt.Sprintf("%s is lost and the journal still lists %s as open; the leader will record the loss within seconds", name, plural(int(a.Open), "connection")))
+		all = append(all, fmt.Sprintf("%s has failed, but the journal still lists %s as open; the leader will record the loss within a few seconds", name, plural(int(a.Open), "connection")))
 	}
 	if a.Alive && a.State != "open" {
-		all = append(all, fmt.Sprintf("%s is running but its journal account is %s; the node will start a new account", name, a.State))
+		all = append(all, fmt.Sprintf("%s is running, but its journal segment is marked as %s; the node will start a new segment", name, a.State))
 	}
 	if a.Forgotten > 0 {
-		all = append(all, fmt.Sprintf("%s: the journal no longer held the records of %s when the node was lost; increase journal.age or journal.bytes", name, plural(int(a.Forgotten), "connection")))
+		all = append(all, fmt.Sprintf("%s: the journal had already discarded the records of %s when the node failed; increase journal.age or journal.bytes", name, plural(int(a.Forgotten), "connection")))
 	}
 	return all
 }

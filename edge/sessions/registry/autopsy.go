@@ -16,7 +16,7 @@ import (
 )
 
 // errNoJournal is returned if the session journal is disabled.
-var errNoJournal = api.Errorf(api.ReasonUnsupported, "the session journal is disabled on this node: set journal.mode to prefer or require, and enable nats.jetstream")
+var errNoJournal = api.Errorf(api.ReasonUnsupported, "the session journal is disabled on this node; to enable it, set journal.mode to \"prefer\" or \"require\" and turn on nats.jetstream")
 
 // journalError converts an error from reading the journal to an admin API error.
 func journalError(err error) error {
@@ -38,7 +38,7 @@ func (r *Registry) Autopsy(ctx context.Context, tenant, session string) (*api.Au
 		return nil, journalError(err)
 	}
 	if len(found) == 0 {
-		return nil, api.Errorf(api.ReasonNotFound, "the journal has no record of session %s in tenant %s: it never connected, or its records are older than journal.age", session, tenant)
+		return nil, api.Errorf(api.ReasonNotFound, "the journal has no record of session %s in tenant %s; either the session never connected, or its records are older than journal.age", session, tenant)
 	}
 	a := &api.Autopsy{Tenant: tenant, Session: session, Entries: []api.AutopsyEntry{}, More: more}
 	for _, h := range found {
@@ -142,12 +142,12 @@ func describeLastClose(found []journal.SessionRecord) string {
 		if r := found[i].Record; r.GetKind() == clusterv1.JournalKind_JOURNAL_KIND_CLOSE {
 			at, code := time.UnixMilli(r.GetTimeMs()).UTC().Format(time.RFC3339), cause.Code(r.GetCause())
 			if code == cause.NodeLost {
-				return fmt.Sprintf("it is unknown how the session ended: the cluster had lost contact with %s by %s (%s)", found[i].Node, at, code)
+				return fmt.Sprintf("it is not known how the session ended, because the cluster had lost contact with %s by %s (%s)", found[i].Node, at, code)
 			}
 			return fmt.Sprintf("the session ended at %s: %s", at, code)
 		}
 	}
-	return "it is unknown how the session ended"
+	return "it is not known how the session ended"
 }
 
 func plural(n int, what string) string {

@@ -29,9 +29,9 @@ func (r *Registry) handleBusiest(ask *clusterv1.BusiestAsk) *clusterv1.BusiestAn
 	return answer
 }
 
-// Busiest implements admin.Overview. It requests more channels from each node than the
-// limit requires, because a channel can rank high in the cluster but low on an individual
-// node.
+// Busiest implements admin.Overview. It requests more channels from each node than it
+// returns, because a channel can be among the busiest in the cluster without being among
+// the busiest on any one node.
 func (r *Registry) Busiest(ctx context.Context, tenant string, limit int) (*api.Channels, error) {
 	answers, unanswered := requestAll(ctx, r, r.nodes(), busiestTopic, &clusterv1.BusiestAsk{Tenant: tenant}, decode[*clusterv1.BusiestAnswer])
 	type key struct{ tenant, channel string }
@@ -40,8 +40,8 @@ func (r *Registry) Busiest(ctx context.Context, tenant string, limit int) (*api.
 		for _, c := range a.GetChannels() {
 			k := key{c.GetTenant(), c.GetChannel()}
 			one := all[k]
-			// The rates are not added up, because every node that has a subscriber receives
-			// every publication.
+			// Take the highest rate rather than the sum, because every node with a
+			// subscriber receives the same publications.
 			all[k] = api.BusyChannel{Tenant: k.tenant, Channel: k.channel, Subscribers: one.Subscribers + c.GetSubscribers(), PerSecond: max(one.PerSecond, c.GetPace())}
 		}
 	}

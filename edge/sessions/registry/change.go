@@ -115,7 +115,7 @@ func (r *Registry) handleChannels(ask *clusterv1.ChannelsAsk) *clusterv1.Channel
 func (r *Registry) Channels(ctx context.Context, ask *clusterv1.ChannelsAsk) (all *clusterv1.ChannelsAnswer, unanswered []string) {
 	answers, unanswered := requestAll(ctx, r, r.nodes(), channelsTopic, ask, decode[*clusterv1.ChannelsAnswer])
 	all = &clusterv1.ChannelsAnswer{}
-	end := "" // last channel covered by every node's page; empty if no page was truncated
+	end := "" // the result stops at this channel if any node's page was truncated
 	subscribers := make(map[string]uint32)
 	for _, a := range answers {
 		for _, c := range a.GetChannels() {

@@ -96,22 +96,23 @@ func (r *Registry) readHistoryInfo(ctx context.Context, tenant, channel string) 
 	return h, nil
 }
 
-// channelNotes returns the possible reasons why a client receives nothing on channel c. The
-// lost argument is the error, if any, from reading the channel's history. The forwarded
-// argument is true if publications to the channel's other NATS subject are forwarded.
+// channelNotes returns the possible reasons why a client might not receive messages on
+// channel c. The argument named lost is the error, if any, from reading the channel's
+// history. The argument named forwarded is true if messages that are published to the wrong
+// NATS subject (see otherSubject) are forwarded to the correct subject.
 func channelNotes(c *api.Channel, answers []*clusterv1.ChannelAnswer, lost error, forwarded bool) (notes []string) {
 	note := func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }
 	if c.Rule == nil {
-		note("no channel rule matches, so clients get the error \"unknown channel\"; add a rule to the configuration of every node")
+		note("no channel rule matches, so clients receive an \"unknown channel\" error; add a rule to the configuration of every node")
 		return notes
 	}
 	switch c.Rule.Subscribe {
 	case accessRefuse:
 		note("the channel rule does not allow clients to subscribe")
 	case accessByApp:
-		note("clients can subscribe only if the backend allows it: see hooks.url")
+		note("clients can subscribe only if the backend allows it; see hooks.url")
 	case accessByToken:
-		note("clients can subscribe only if their token grants the channel: run hawser token check to see what a token grants")
+		note("clients can subscribe only if their token grants access to the channel; run hawser token check to see which channels a token allows")
 	}
 	var status *status.Error
 	if errors.As(lost, &status) {
@@ -119,24 +120,23 @@ func channelNotes(c *api.Channel, answers []*clusterv1.ChannelAnswer, lost error
 	}
 	for _, a := range answers {
 		if own := ruleText(c.Rule); a.GetRule() != own {
-			note("%s uses a different rule (%s): use the same configuration on all nodes", a.GetNode(), cmp.Or(a.GetRule(), "no rule matches"))
+			note("%s uses a different channel rule (%s); use the same configuration on all nodes", a.GetNode(), cmp.Or(a.GetRule(), "no rule matches"))
 		}
 		if c.History != nil && a.GetReadSeq() > 0 && a.GetReadSeq() < c.History.LastSeq {
-			note("%s has read up to offset %d of %d: check its log if it does not catch up", a.GetNode(), a.GetReadSeq(), c.History.LastSeq)
+			note("%s has read only up to offset %d of %d; check the node's log if it does not catch up", a.GetNode(), a.GetReadSeq(), c.History.LastSeq)
 		}
 	}
 	if c.Subscribers == 0 && len(c.Unanswered) == 0 {
 		note("no client is subscribed")
 	}
 	if !forwarded {
-		note("messages published to %s are not delivered: publish to %s instead", otherSubject(c), c.Subject)
+		note("messages published to %s are not delivered; publish to %s instead", otherSubject(c), c.Subject)
 	}
 	return notes
 }
 
-// otherSubject returns the NATS subject that the channel would use if it were in the other
-// channel class (with or without history). Backends sometimes publish to this subject by
-// mistake.
+// otherSubject returns the NATS subject that the channel would use if its history setting
+// were reversed. Backends sometimes publish to this subject by mistake.
 func otherSubject(c *api.Channel) string {
 	was, is := ".fire.", ".pub."
 	if c.Rule.Class == classHistory {

@@ -1,23 +1,24 @@
-// Package registry queries and changes sessions and channels across the whole cluster. It
-// serves operators through the admin API, and backends through the backend API and NATS.
+// Package registry queries and changes sessions and channels across the whole cluster.
+// Operators use it through the admin API, and backends use it through the backend API and
+// NATS.
 //
-// There is no central index. Each node holds only its own sessions, so a [Registry] sends a
-// request to every node and merges the responses. Nodes that do not respond in time are
+// There is no central index. Each node tracks only its own sessions, so a [Registry] sends
+// a request to every node and merges the responses. Nodes that do not respond in time are
 // listed in the result.
 //
 // Requests between nodes use the NATS subject node.<id> followed by a topic, such as
-// ".sessions". The registry also carries the requests of package access, which stores
-// blocked users, revoked grants and kicked sessions.
+// ".sessions". The registry also transports requests on behalf of package access, which
+// stores blocked users, revoked grants and kicked sessions.
 //
 // # Goroutines
 //
-// Registry.Run handles read-only requests from other nodes one at a time, because a scan of
+// Registry.Run handles read-only requests from other nodes one at a time, because scanning
 // all connections is slow. Each request that changes sessions or access lists runs in its
 // own goroutine, and the stop function returned by Listen waits for those goroutines.
 // requestAll starts one goroutine for each node and waits for all of them.
 //
 // # Limits
 //
-//	read-only requests in the queue  16   further requests get no response
-//	concurrent changes               256  further requests get no response
+//	read-only requests in the queue  16   further requests are dropped without a response
+//	concurrent changes               256  further requests are dropped without a response
 package registry

@@ -80,7 +80,7 @@ func messageOf(seq uint64, from *clientv1.Sender, data []byte) api.Message {
 	m := api.Message{Seq: seq, Sender: from.GetUser(), Bytes: len(data)}
 	shown := data[:min(len(data), maxPreviewBytes)]
 	for cut := 0; cut < utf8.UTFMax-1 && len(shown) < len(data) && !utf8.Valid(shown); cut++ {
-		shown = shown[:len(shown)-1] // the cut may have split a character
+		shown = shown[:len(shown)-1] // truncation may have split a multibyte character
 	}
 	if utf8.Valid(shown) {
 		m.Text = string(shown)

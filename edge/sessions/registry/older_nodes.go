@@ -23,9 +23,10 @@ func (r *Registry) isOlder(node string) bool {
 	return n != nil && n.GetCommandSet() < ring.TicketSet // the release that added TicketSet also added the newer requests
 }
 
-// findOnOlderNodes looks for matching sessions on the older nodes in the unanswered list.
-// It also returns the nodes that still have not responded. These are all the newer nodes in
-// the list, plus any older node that did not respond to this query either.
+// findOnOlderNodes looks for matching sessions on those nodes in the unanswered list that
+// run an older release. It also returns the nodes that still have not responded: all
+// up-to-date nodes in the list, plus any older node that did not respond to this query
+// either.
 func (r *Registry) findOnOlderNodes(ctx context.Context, unanswered []string, ask *clusterv1.SessionsAsk) (sessions []*clusterv1.SessionsAnswer, left []string) {
 	older := slices.DeleteFunc(slices.Clone(unanswered), func(node string) bool { return !r.isOlder(node) })
 	if len(older) == 0 {
@@ -43,8 +44,8 @@ func (r *Registry) findOnOlderNodes(ctx context.Context, unanswered []string, as
 	return sessions, left
 }
 
-// changeOlder determines the result of a change for older nodes, which cannot apply
-// changes. An older node affects the result only if it holds a matching session.
+// changeOlder determines the result of a change for nodes that run an older release and
+// cannot apply changes. Such a node affects the result only if it hosts a matching session.
 func (r *Registry) changeOlder(ctx context.Context, ask *clusterv1.ChangeAsk, unanswered []string) (refusals []*clusterv1.ChangeAnswer_Refusal, left []string) {
 	found, left := r.findOnOlderNodes(ctx, unanswered, &clusterv1.SessionsAsk{Tenant: ask.GetTenant(), User: ask.GetUser(), Session: ask.GetSession()})
 	for _, a := range found {
@@ -75,7 +76,7 @@ func (r *Registry) kickOlder(ctx context.Context, tenant, user string, unanswere
 }
 
 func (r *Registry) unsupportedMessage(node string) string {
-	return fmt.Sprintf("node %s runs hawser %s, which does not support this operation: upgrade the node", node, cmp.Or(r.View().Node(node).GetProgram(), "(unknown older version)"))
+	return fmt.Sprintf("node %s runs hawser %s, which does not support this operation; upgrade the node", node, cmp.Or(r.View().Node(node).GetProgram(), "(unknown older version)"))
 }
 
 // CheckResponses returns a temporary error if any node did not respond, because the result may be
@@ -90,7 +91,7 @@ func (r *Registry) CheckResponses(unanswered []string) error {
 		}
 	}
 	if len(silent) > 0 {
-		reasons = append(reasons, "no response from "+strings.Join(silent, ", ")+", which may have matching sessions: retry the request")
+		reasons = append(reasons, "no response from "+strings.Join(silent, ", ")+", which may host matching sessions; retry the request")
 	}
 	if len(reasons) == 0 {
 		return nil

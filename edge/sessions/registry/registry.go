@@ -50,11 +50,11 @@ type Overview struct {
 // responses of all nodes. Its methods are safe for concurrent use.
 type Registry struct {
 	Deps
-	handlers map[string]func(request []byte) (answer []byte) // keyed by topic; a nil result sends no response
+	handlers map[string]func(request []byte) (answer []byte) // keyed by topic; if a handler returns nil, no response is sent
 	queue    chan func()                                     // read-only requests from other nodes; never closed
 
 	changeSlots chan struct{}  // semaphore for changes requested by other nodes; never closed
-	changes     sync.WaitGroup // tracks those changes
+	changes     sync.WaitGroup // tracks the changes that are in progress
 }
 
 // New returns a registry. The registry responds to other nodes only after both Listen and

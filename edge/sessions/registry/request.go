@@ -28,7 +28,7 @@ const (
 	maxParallelRequests = 16
 )
 
-// nodes returns the IDs of the nodes that may hold sessions, starting with this node.
+// nodes returns the IDs of the nodes that may host sessions, starting with this node.
 func (r *Registry) nodes() []string {
 	ids := []string{r.Node}
 	for _, n := range r.View().State.GetNodes() {
@@ -88,8 +88,8 @@ func (r *Registry) request(ctx context.Context, node, topic string, request prot
 }
 
 // requestRemote sends a request to another node. It stops waiting if that node's heartbeats
-// have stopped. This matters because a dead node can stay in the placement ring for a long
-// time, for example while the ring is frozen.
+// have stopped, because a failed node can stay in the placement ring for a long time, for
+// example while the ring is frozen.
 func (r *Registry) requestRemote(ctx context.Context, node, topic string, request []byte) ([]byte, error) {
 	var watching sync.WaitGroup
 	defer watching.Wait()

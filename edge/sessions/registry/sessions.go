@@ -57,7 +57,7 @@ func (r *Registry) List(ctx context.Context, q api.SessionQuery) (*api.Sessions,
 	nodes := r.nodes()
 	if q.Node != "" {
 		if r.View().Node(q.Node) == nil && q.Node != r.Node {
-			return nil, api.Errorf(api.ReasonNotFound, "node %q does not exist: run hawser node ls to list the nodes", q.Node)
+			return nil, api.Errorf(api.ReasonNotFound, "node %q does not exist; run hawser node ls to list the nodes", q.Node)
 		}
 		nodes = []string{q.Node}
 	}
@@ -106,9 +106,9 @@ func (r *Registry) Get(ctx context.Context, tenant, session string) (*api.Sessio
 	case found != nil:
 		return found, nil
 	case len(unanswered) > 0:
-		return nil, api.Errorf(api.ReasonUnavailable, "the session was not found, but %v did not respond: retry the request", unanswered)
+		return nil, api.Errorf(api.ReasonUnavailable, "the session was not found, but it may be on a node that did not respond (%v); retry the request", unanswered)
 	}
-	return nil, api.Errorf(api.ReasonNotFound, "session %s in tenant %s is not connected to any node: run hawser session autopsy to see how it ended", session, tenant)
+	return nil, api.Errorf(api.ReasonNotFound, "session %s in tenant %s is not connected to any node; run hawser session autopsy to see how the session ended", session, tenant)
 }
 
 // Kick implements admin.Sessions. It clears the user's cached hook decisions first, because
@@ -135,15 +135,15 @@ func (r *Registry) EndSession(ctx context.Context, tenant, session string) *api.
 }
 
 // whereSubject is the subject for locating a session. A node sends "tenant/session" to all
-// nodes, and the node that holds the session responds with its ID.
+// nodes, and the node that hosts the session responds with its own node ID.
 const whereSubject = "where"
 
-// whereTimeout limits the wait for a response. If no node holds the session, no response
-// ever arrives.
+// whereTimeout limits the wait for a response on whereSubject. The timeout is needed
+// because no node responds if the session does not exist.
 const whereTimeout = 300 * time.Millisecond
 
-// NodeOf returns the ID of the node that holds a session, or "" if there is none. It is
-// faster than Get because it returns on the first response.
+// NodeOf returns the ID of the node that hosts a session, or "" if there is none. It is
+// faster than Get because it returns as soon as one node responds.
 func (r *Registry) NodeOf(ctx context.Context, tenant, session string) string {
 	if r.System.HasSession(tenant, session) {
 		return r.Node

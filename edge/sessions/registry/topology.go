@@ -39,7 +39,7 @@ func nodePart(id string) string { return "node/" + id }
 func (r *Registry) Topology(ctx context.Context) (*api.Topology, error) {
 	answers, unanswered := requestAll(ctx, r, r.nodes(), linksTopic, new(clusterv1.LinksAsk), decode[*clusterv1.LinksAnswer])
 	t := &topology{nodes: r.View().State.GetNodes(), answers: answers, silent: unanswered, nats: r.NATS()}
-	if all, err := r.Webhooks(ctx); err == nil { // on an error, the NATS part shows the unavailable streams
+	if all, err := r.Webhooks(ctx); err == nil { // errors are ignored because the NATS part already shows unavailable JetStream streams
 		t.webhooks = all.Webhooks
 	}
 	return t.build(), nil
@@ -147,7 +147,7 @@ func (t *topology) addBalancers() {
 // check.
 func balancerState(silence time.Duration) (state, text string) {
 	if silence > balancerSilence {
-		return api.StateWarning, "no health check for " + silence.Round(time.Second).String()
+		return api.StateWarning, "no health check received for " + silence.Round(time.Second).String()
 	}
 	return api.StateOK, "sends health checks"
 }
@@ -200,7 +200,7 @@ func (t *topology) addApplications() {
 			hooks.Name = a.GetHooks()
 			t.addLink(link)
 		}
-		if trouble := a.GetApplicationsTrouble(); a.GetApplications() != "" || trouble != "" { // API calls over NATS need no listener
+		if trouble := a.GetApplicationsTrouble(); a.GetApplications() != "" || trouble != "" { // backends can also call the API over NATS, without a listener
 			calls = true
 			link := api.Link{From: callersPart, To: nodePart(id), Kind: "messages", State: api.StateOK, Text: a.GetApplications()}
 			if trouble != "" {

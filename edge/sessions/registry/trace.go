@@ -24,8 +24,8 @@ var _ admin.Tracer = (*Registry)(nil)
 
 const (
 	followTopic        = ".follow"   // request FollowAsk, response FollowAnswer
-	traceEventsSubject = "follow."   // followed by the trace ID; carries FollowNews
-	maxQueuedBatches   = 64          // further batches are dropped and their events counted
+	traceEventsSubject = "follow."   // subject prefix for FollowNews messages; the trace ID is appended
+	maxQueuedBatches   = 64          // further batches are dropped, and their events are counted as omitted
 	traceStopTimeout   = time.Second // if a node misses the stop request, its trace expires anyway
 )
 
@@ -52,8 +52,8 @@ func (r *Registry) Follow(ctx context.Context, q api.TraceQuery, show func(api.T
 	return nil
 }
 
-// traceRequest is the state of a running trace. It lives on the node that the operator is
-// connected to.
+// traceRequest is the state of a running trace. It exists only on the node that the
+// operator is connected to.
 type traceRequest struct {
 	registry *Registry
 	ask      *clusterv1.FollowAsk
@@ -62,8 +62,9 @@ type traceRequest struct {
 	renewed  chan []api.TraceEvent      // result of each renewal; capacity 1; never closed
 	tasks    sync.WaitGroup             // the renewal in progress, if any
 
-	// Owned by run, or by the renewal while one is in progress.
-	nodes string // last reported description of the participating nodes
+	// The following fields are owned by the run method, except while a renewal is in
+	// progress.
+	nodes string // the list of participating nodes that was last shown to the operator
 }
 
 // receiveBatch queues a batch of events from a node.

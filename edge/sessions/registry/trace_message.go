@@ -32,7 +32,7 @@ func (r *Registry) Message(ctx context.Context, tenant, channel string, seq uint
 		if seq == 0 {
 			what = fmt.Sprintf("publication with ID %q", id)
 		}
-		return nil, api.Errorf(api.ReasonNotFound, "channel %s in tenant %s has no stored %s: it was never published, or the retention limits removed it; run hawser explain channel to see the stored range", channel, tenant, what)
+		return nil, api.Errorf(api.ReasonNotFound, "channel %s in tenant %s has no stored %s; either it was never published or it is no longer retained. Run hawser explain channel to see the range of stored offsets", channel, tenant, what)
 	}
 	m := &api.MessageTrace{Tenant: tenant, Channel: channel, Seq: stored.Seq, Stored: stored.Time, Stream: stored.Stream, Bytes: stored.Bytes,
 		Sender: stored.Sender, MessageID: stored.ID, Nodes: []api.MessageNode{}}
@@ -68,13 +68,13 @@ func messageNotes(m *api.MessageTrace) (notes []string) {
 		missed = missed || n.Missed > 0
 	}
 	if missed {
-		notes = append(notes, "connections that missed the publication were closed for reading too slowly or were already closing; clients that reconnected received it then")
+		notes = append(notes, "the connections that missed the publication were already closing or were closed for reading too slowly; clients that reconnected received the publication after reconnecting")
 	}
 	if seen["forgotten"] {
-		notes = append(notes, "state \"forgotten\" means that the node read the publication but no longer has its delivery counts; it keeps them only for the newest publications that fit in edge.hot_bytes")
+		notes = append(notes, "the state \"forgotten\" indicates that the node read the publication but has discarded its delivery counts; counts are retained only for the newest publications that fit in edge.hot_bytes")
 	}
 	if seen["idle"] {
-		notes = append(notes, "state \"idle\" means that the node has no subscribers now; it may have had some at the time")
+		notes = append(notes, "the state \"idle\" indicates that the node currently has no subscribers, although it may have had some when the publication was sent")
 	}
-	return append(notes, "individual recipients are not recorded; to see them live, run hawser trace channel or hawser trace user")
+	return append(notes, "individual recipients are not recorded; to watch deliveries as they happen, run hawser trace channel or hawser trace user")
 }

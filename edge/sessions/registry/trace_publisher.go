@@ -23,17 +23,18 @@ const (
 )
 
 // TracePublisher sends live events about a user, session or channel on this node to the
-// node that runs hawser trace. It holds no events and runs no timer while there are no
-// traces. Create one with NewTracePublisher.
+// node that is serving the hawser trace command. While no traces are active, it does not
+// buffer events or run a timer. Create a TracePublisher with NewTracePublisher.
 //
 // The requesting node renews each trace every few seconds. If that node fails or becomes
 // unreachable, the trace expires.
 //
 // Events arrive on the actors' goroutines, which only append them to a buffer. Run sends
-// them and starts no goroutines.
+// the buffered events and does not start any goroutines.
 //
 // At most 16 traces can be active, and further requests are rejected. Each trace buffers up
-// to 500 events. Further events are dropped, and the operator sees how many.
+// to 500 events. Further events are dropped, and the number of dropped events is reported
+// to the operator.
 type TracePublisher struct {
 	// Immutable.
 	node   string
@@ -53,9 +54,9 @@ type activeTrace struct {
 	omitted uint64
 }
 
-// NewTracePublisher returns a publisher for the given node. The follow callback tells the
-// actors which targets to report events for. The send callback delivers a batch of events
-// for one trace.
+// NewTracePublisher returns a publisher for the given node. The follow callback passes the
+// users, sessions and channels that are being traced to the actors. The send callback
+// delivers a batch of events for one trace.
 func NewTracePublisher(node string, follow func([]ports.LiveTrace), send func(id string, news *clusterv1.FollowNews)) *TracePublisher {
 	return &TracePublisher{node: node, follow: follow, send: send, wake: make(chan struct{}, 1), traces: map[string]*activeTrace{}}
 }
@@ -111,8 +112,8 @@ func (t *TracePublisher) recordEvent(f *activeTrace, h ports.TraceEvent) {
 }
 
 // merge looks for a recent event in which another shard delivered the same publication. If
-// there is one, merge adds h to that event and returns true. Publications without history
-// have no offset to match on, so their events are never merged.
+// it finds such an event, merge adds h to it and returns true. Events are matched by
+// offset, so they are never merged for channels without history.
 func (f *activeTrace) merge(h ports.TraceEvent) bool {
 	if h.Seq == 0 || h.Session != "" {
 		return false

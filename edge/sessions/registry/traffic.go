@@ -18,8 +18,9 @@ var _ admin.Overview = (*Registry)(nil)
 // trafficTopic carries a TrafficAsk. The response is a TrafficAnswer.
 const trafficTopic = ".traffic"
 
-// stepGrace is the delay before a completed time step is shown. It gives every node time to
-// record the step, despite small differences between their clocks and timers.
+// stepGrace is how long to wait before showing a completed interval of the traffic history.
+// The delay gives every node time to record the interval, despite small differences between
+// the nodes' clocks and timers.
 const stepGrace = time.Second
 
 // handleTraffic returns this node's traffic history.
