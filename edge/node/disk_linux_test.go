@@ -58,7 +58,7 @@ func TestFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	await(t, func() bool {
-		return strings.Contains(page(t, n, "/readyz"), "the disk that holds node.data_dir is full")
+		return strings.Contains(page(t, n, "/readyz"), "the disk that contains node.data_dir is full")
 	})
 	await(t, func() bool { return c.Degraded().On })
 	var refused *client.Error

@@ -58,7 +58,7 @@ func (n *Node) heartbeatStats() membership.HeartbeatStats {
 // node to close the old connection. catchUpLoop applies any other changes that this node
 // missed.
 func (n *Node) onEvicted(reason string) {
-	n.log.Error("this node was evicted from the cluster while running; keeping connections open and registering again", "node", n.member.Self, "connections", n.system.Conns(), "reason", reason)
+	n.log.Error("evicted while running; the node keeps its connections and registers again", "node", n.member.Self, "connections", n.system.Conns(), "reason", reason)
 }
 
 // onReplaced is called when a newer process has registered with this node's ID, for example

@@ -55,7 +55,7 @@ func TestHalfReplacedCertificate(t *testing.T) {
 			t.Fatalf("got %p, %v, want the old certificate", got, err)
 		}
 	}
-	if n := strings.Count(out.String(), "still using the old one"); n != 1 || !strings.Contains(out.String(), certFile) {
+	if n := strings.Count(out.String(), "the old one is still in use"); n != 1 || !strings.Contains(out.String(), certFile) {
 		t.Errorf("got %q, want one line that names the files", out.String())
 	}
 	replace(keyFile, newKey)

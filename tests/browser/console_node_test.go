@@ -28,7 +28,7 @@ func TestConsoleReportsApplications(t *testing.T) {
 	})
 
 	tab := b.Open("console", "http://"+n.addrs.Admin+"/console/")
-	tab.Wait(id("findings"), "API calls are rejected")
+	tab.Wait(id("findings"), "rejecting API calls")
 	tab.Wait(id("findings"), "hook requests")
 	tab.Wait(id("part-application/api")+`[data-state="warning"]`, "API calls are failing")
 	tab.Wait(id("part-application/hooks")+`[data-state="failed"]`, "503")

@@ -49,7 +49,7 @@ func TestLossWatch(t *testing.T) {
 	if len(told) != 1 || !strings.HasPrefix(told[0], "100 clients in 203.0.113.0/24 lost after data went unacknowledged since ") || !strings.Contains(told[0], "all on node-2") {
 		t.Errorf("got %q, want the group once", told)
 	}
-	if got := text.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "many clients were lost with the same cause") {
+	if got := text.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "many client connections were lost for the same reason") {
 		t.Errorf("got %q, want one line", got)
 	}
 	if got := w.Largest.Load(); got != 2*lossThreshold {
@@ -57,7 +57,7 @@ func TestLossWatch(t *testing.T) {
 	}
 	text.Reset()
 	w.check(t.Context(), now.Add(lossWindow+time.Second))
-	if got := text.String(); !strings.Contains(got, "clients are no longer being lost with this cause") || len(w.reported)+len(w.lost)+int(w.Largest.Load()) != 0 {
+	if got := text.String(); !strings.Contains(got, "client connections are no longer being lost for this reason") || len(w.reported)+len(w.lost)+int(w.Largest.Load()) != 0 {
 		t.Errorf("got %q with %d groups and %d losses left, want the end", got, len(w.reported), len(w.lost))
 	}
 }

@@ -47,7 +47,7 @@ func TestReadEnviron_Notes(t *testing.T) {
 		{endpoint + " OTEL_EXPORTER_OTLP_PROTOCOL=http/json", "http://127.0.0.1:4318/v1/metrics", "http://127.0.0.1:4318/v1/traces", `using http/protobuf`},
 		{endpoint + " OTEL_SPAN_EVENT_COUNT_LIMIT=3", "http://127.0.0.1:4318/v1/metrics", "http://127.0.0.1:4318/v1/traces", "ignoring unsupported variables: OTEL_SPAN_EVENT_COUNT_LIMIT"},
 		{endpoint + " OTEL_TRACES_SAMPLER_ARG=2", "http://127.0.0.1:4318/v1/metrics", "http://127.0.0.1:4318/v1/traces", "a number between 0 and 1"},
-		{endpoint + " OTEL_EXPORTER_OTLP_HEADERS=secret", "http://127.0.0.1:4318/v1/metrics", "http://127.0.0.1:4318/v1/traces", "no headers are sent"},
+		{endpoint + " OTEL_EXPORTER_OTLP_HEADERS=secret", "http://127.0.0.1:4318/v1/metrics", "http://127.0.0.1:4318/v1/traces", "ignoring these headers"},
 		{"OTEL_EXPORTER_OTLP_ENDPOINT=127.0.0.1:4318", "", "", "must be a URL such as"},
 		{"OTEL_EXPORTER_OTLP_PROTOCOL=grpc OTEL_EXPORTER_OTLP_INSECURE=true OTEL_EXPORTER_OTLP_ENDPOINT=127.0.0.1:4317", "http://127.0.0.1:4317", "http://127.0.0.1:4317", ""},
 		{endpoint + " OTEL_EXPORTER_OTLP_TRACES_CERTIFICATE=missing.pem", "http://127.0.0.1:4318/v1/metrics", "", "missing.pem"},

@@ -19,7 +19,7 @@ func TestAuditNamesWhatIsWrong(t *testing.T) {
 		t.Errorf("got %+v, want it exact with 3 open", a)
 	}
 	a := auditOf([]*journal.SegmentReport{dead, live}, view)
-	if a.Exact || len(a.Problems) != 1 || !strings.Contains(a.Problems[0], "n1/1 is lost") {
+	if a.Exact || len(a.Problems) != 1 || !strings.Contains(a.Problems[0], "n1/1 has failed") {
 		t.Errorf("got %+v, want the lost one named", a)
 	}
 	dead.State, dead.Closed, dead.Forgotten = "sealed", 2, 1
@@ -46,7 +46,7 @@ func TestAutopsyInWords(t *testing.T) {
 	if got, want := verdict(story), "2 connections, 1 lost in a node failure; the session is connected to n2."; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if got := verdict([]journal.SessionRecord{story[0], story[2]}); !strings.Contains(got, "it is unknown how the session ended: the cluster had lost contact with n1") {
+	if got := verdict([]journal.SessionRecord{story[0], story[2]}); !strings.Contains(got, "it is not known how the session ended, because the cluster had lost contact with n1") {
 		t.Errorf("got %q, want no claim about the end", got)
 	}
 	corrected := journal.SessionRecord{Segment: first, Writer: "n1", Corrected: true, Record: &clusterv1.JournalRecord{Kind: closed, Conn: 1, Cause: uint32(cause.Moved)}}

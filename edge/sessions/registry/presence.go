@@ -41,7 +41,7 @@ func (r *Registry) handlePresence(tenant, channel string, _ []byte, reply func([
 	case rule == nil:
 		answer(presenceError{"unknown channel: no channel rule matches it", 404})
 	case !rule.Presence:
-		answer(presenceError{"presence is not enabled for this channel; set \"presence\" in the channel's rule", 403})
+		answer(presenceError{"presence is not enabled for this channel; set presence in its channel rule", 403})
 	default:
 		r.Presence.Members(tenant, channel, func(members []*clientv1.Member, total int, err error) {
 			answer(newMemberList(members, total, err))
