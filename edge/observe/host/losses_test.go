@@ -46,7 +46,7 @@ func TestLossWatch(t *testing.T) {
 	w.check(t.Context(), now)
 	lose(lossThreshold, "203.0.113.1")
 	w.check(t.Context(), now)
-	if len(told) != 1 || !strings.HasPrefix(told[0], "100 clients in 203.0.113.0/24 lost after data went unacknowledged since ") || !strings.Contains(told[0], "all on node-2") {
+	if len(told) != 1 || !strings.HasPrefix(told[0], "100 clients in 203.0.113.0/24 were disconnected after data went unacknowledged, starting at ") || !strings.Contains(told[0], "all on node-2") {
 		t.Errorf("got %q, want the group once", told)
 	}
 	if got := text.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "many client connections were lost for the same reason") {
