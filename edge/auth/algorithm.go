@@ -31,7 +31,7 @@ const (
 )
 
 // The algorithms for each key type, with the most common algorithm first. A key is never
-// used with an algorithm of another type (CVE-2015-9235).
+// used with an algorithm that belongs to another key type (CVE-2015-9235).
 var (
 	secretMethods  = []jwt.SigningMethod{jwt.SigningMethodHS256, jwt.SigningMethodHS384, jwt.SigningMethodHS512}
 	rsaMethods     = []jwt.SigningMethod{jwt.SigningMethodRS256, jwt.SigningMethodRS384, jwt.SigningMethodRS512, jwt.SigningMethodPS256, jwt.SigningMethodPS384, jwt.SigningMethodPS512}
@@ -63,7 +63,7 @@ func algorithmsOf(methods []jwt.SigningMethod) []string {
 
 // key is a verification key together with the algorithms that it may be used with.
 type key struct {
-	methods []jwt.SigningMethod // never empty; Mint signs with the first
+	methods []jwt.SigningMethod // never empty; Mint signs with the first method
 	// material is a []byte, *ecdsa.PublicKey, *rsa.PublicKey or ed25519.PublicKey,
 	// depending on the algorithms.
 	material any
@@ -88,7 +88,7 @@ func (k key) restrictTo(alg string) (key, error) {
 	}
 	m := k.method(canonical(alg))
 	if m == nil {
-		return key{}, fmt.Errorf("alg %q does not match the key type; it must be one of %v", names.Clip(alg), algorithmsOf(k.methods))
+		return key{}, fmt.Errorf("the \"alg\" value %q does not match the key type; it must be one of %v", names.Clip(alg), algorithmsOf(k.methods))
 	}
 	return key{[]jwt.SigningMethod{m}, k.material}, nil
 }
@@ -113,8 +113,8 @@ func secretKey(secret string) key {
 	return key{secretMethods[:max(long, 1)], []byte(secret)}
 }
 
-// The accepted RSA key sizes. Smaller keys are insecure (NIST SP 800-131A). With larger
-// keys, checking one forged token would cost the node a millisecond.
+// The accepted RSA key sizes. Smaller keys are insecure (NIST SP 800-131A). With a larger
+// key, rejecting a single forged token would take about a millisecond of CPU time.
 const (
 	minRSABits = 2048
 	maxRSABits = 8192
@@ -126,7 +126,7 @@ func publicKey(public any) (key, error) {
 	switch k := public.(type) {
 	case *rsa.PublicKey:
 		if n := k.N.BitLen(); n < minRSABits || n > maxRSABits {
-			return key{}, fmt.Errorf("the RSA key has %d bits; it must have between %d and %d", n, minRSABits, maxRSABits)
+			return key{}, fmt.Errorf("the RSA key is %d bits long; it must be between %d and %d bits", n, minRSABits, maxRSABits)
 		}
 		return key{rsaMethods, k}, nil
 	case *ecdsa.PublicKey:

@@ -17,9 +17,9 @@ import (
 
 // Limits on claims.
 const (
-	maxPatterns  = 64            // subscribe and publish patterns combined
-	maxAudiences = 256           // entries in aud or the tenant claim; Keycloak lists all clients of a realm
-	maxNumeric   = 253402300799. // in seconds; 9999-12-31T23:59:59Z, the last time with a four-digit year
+	maxPatterns  = 64            // maximum number of subscribe and publish patterns combined
+	maxAudiences = 256           // maximum entries in aud or the tenant claim; Keycloak lists every client of a realm
+	maxNumeric   = 253402300799. // latest accepted time, in Unix seconds (the end of the year 9999)
 )
 
 // claims holds the claims that hawser reads from a token's payload.
@@ -33,7 +33,8 @@ type claims struct {
 	notBefore          time.Time
 	issuedAt           time.Time
 	subscribe, publish []string
-	ignored            error // why an invalid pattern was dropped from subscribe or publish, or nil
+	ignored            error  // why an invalid pattern was dropped from subscribe or publish, or nil
+	unknownField       string // the first field of the permissions claim, by name, that is neither "sub" nor "pub"
 }
 
 // claimNames holds the names of the custom claims that a provider uses for the tenant and
@@ -77,7 +78,7 @@ func parseClaims(raw []byte, at claimNames) (claims, error) {
 		return claims{}, err
 	}
 	if c.user == "" {
-		return claims{}, errors.New("the sub claim is missing; it must contain the user ID")
+		return claims{}, errors.New("the \"sub\" claim is missing; it must contain the user ID")
 	}
 	if err := names.CheckUser(c.user); err != nil {
 		return claims{}, fmt.Errorf("sub: %w", err)
@@ -101,8 +102,8 @@ func parseClaims(raw []byte, at claimNames) (claims, error) {
 }
 
 // client returns the OAuth client that the token was issued to. Amazon Cognito access
-// tokens have no aud and name the client in client_id. Keycloak tokens may have no aud and
-// name the client in azp.
+// tokens omit the aud claim and identify the client in the client_id claim. Keycloak tokens
+// may also omit aud, and they identify the client in the azp claim.
 func (o object) client() string {
 	for _, name := range []string{"client_id", "azp"} {
 		if id, err := o.text(name); err == nil && id != "" {
@@ -168,6 +169,11 @@ func (o object) permissions(c *claims, name string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", names.Clip(last), err)
 	}
+	for field := range hw {
+		if field != "sub" && field != "pub" && (c.unknownField == "" || field < c.unknownField) {
+			c.unknownField = field
+		}
+	}
 	if c.subscribe, err = hw.list("sub", maxPatterns); err != nil {
 		return fmt.Errorf("%s: %w", names.Clip(last), err)
 	}
@@ -177,8 +183,8 @@ func (o object) permissions(c *claims, name string) error {
 	if err := checkPatternCount(c.subscribe, c.publish); err != nil {
 		return err
 	}
-	// An invalid pattern is dropped instead of invalidating the token, so that the user can
-	// still connect.
+	// An invalid pattern is dropped, but the token remains valid so that the user can still
+	// connect.
 	isInvalid := func(pattern string) bool {
 		err := names.CheckPattern(pattern)
 		c.ignored = cmp.Or(c.ignored, err)
@@ -222,7 +228,7 @@ func (o object) text(name string) (string, error) {
 	}
 	var s string
 	if err := json.Unmarshal(raw, &s); err != nil {
-		return "", fmt.Errorf("%s is not a string", name)
+		return "", fmt.Errorf("%q is not a string", name)
 	}
 	return s, nil
 }
@@ -252,23 +258,23 @@ func (o object) list(name string, limit int) ([]string, error) {
 	}
 	var all []*string // pointers, so that null can be distinguished from ""
 	if err := json.Unmarshal(raw, &all); err != nil {
-		return nil, fmt.Errorf("%s must be a string or a list of strings", name)
+		return nil, fmt.Errorf("%q must be a string or a list of strings", name)
 	}
 	if len(all) > limit {
-		return nil, fmt.Errorf("%s has %d entries; the limit is %d", name, len(all), limit)
+		return nil, fmt.Errorf("%q contains %d entries; the limit is %d", name, len(all), limit)
 	}
 	list := make([]string, len(all))
 	for i, s := range all {
 		if s == nil {
-			return nil, fmt.Errorf("%s has a null entry", name)
+			return nil, fmt.Errorf("%q contains a null entry", name)
 		}
 		list[i] = *s
 	}
 	return list, nil
 }
 
-// date returns the value of a field that holds seconds since 1970, possibly with a
-// fraction. It returns the zero time if the field is absent.
+// date parses a field that contains a Unix time in seconds, possibly with a fractional
+// part. It returns the zero time if the field is absent.
 func (o object) date(name string) (time.Time, error) {
 	raw, found := o[name]
 	if !found || isNull(raw) {
@@ -276,10 +282,10 @@ func (o object) date(name string) (time.Time, error) {
 	}
 	var s float64
 	if err := json.Unmarshal(raw, &s); err != nil {
-		return time.Time{}, fmt.Errorf("%s is not a number", name)
+		return time.Time{}, fmt.Errorf("%q is not a number", name)
 	}
 	if s < 0 || s > maxNumeric {
-		return time.Time{}, fmt.Errorf("%s is out of range; it must be in seconds since 1970", name)
+		return time.Time{}, fmt.Errorf("%q is out of range; it must be in seconds since 1970", name)
 	}
 	whole, fraction := math.Modf(s)
 	return time.Unix(int64(whole), int64(fraction*1e9)), nil

@@ -15,16 +15,16 @@ import (
 const (
 	DefaultJWKSRefresh     = 15 * time.Minute
 	DefaultJWKSMinInterval = 30 * time.Second
-	DefaultJWKSTimeout     = 5 * time.Second // below the clients' connect timeout of 10s
+	DefaultJWKSTimeout     = 5 * time.Second // shorter than the clients' connect timeout of 10s
 	DefaultLeeway          = 30 * time.Second
-	DefaultMaxTokenBytes   = 16 << 10 // a Microsoft Entra token with the maximum of 200 groups is 11 KB
+	DefaultMaxTokenBytes   = 16 << 10 // fits a Microsoft Entra token that lists the maximum of 200 groups (11 KB)
 )
 
 // Limits on Config.
 const (
 	minSecretBytes = 32               // RFC 7518 §3.2: an HS256 key must be at least as long as the hash
 	maxLeeway      = 10 * time.Minute // a larger clock skew should be fixed, not tolerated
-	minTokenBytes  = 256              // no signed token with the required claims is shorter
+	minTokenBytes  = 256              // a signed token with the required claims needs at least this many bytes
 	maxTokenBytes  = 1 << 20
 	maxStaticKeys  = 16
 )
@@ -49,13 +49,14 @@ type Config struct {
 	// https, or http with a loopback address. If it is empty, no key set is fetched.
 	JWKSURL string
 	// JWKSRefresh is how often the key set is fetched. The default is 15m and the minimum
-	// is 1s. A shorter interval removes revoked keys sooner. New keys do not depend on this
-	// interval, because a token with an unknown key ID triggers a fetch.
+	// is 1s. With a shorter interval, revoked keys stop working sooner. The interval does
+	// not delay the use of new keys, because a token with an unknown key ID triggers a
+	// fetch.
 	JWKSRefresh time.Duration
 	// JWKSMinInterval is the minimum time between fetches that are triggered by unknown key
-	// IDs. The default is 30s and the maximum is 1h. With a shorter interval, a new key is
-	// found sooner when forged key IDs are also triggering fetches. A longer interval
-	// reduces the load on the issuer.
+	// IDs. The default is 30s and the maximum is 1h. Tokens with forged key IDs count
+	// toward this rate limit and can delay the discovery of a new key by up to one
+	// interval. A longer interval reduces the load on the issuer.
 	JWKSMinInterval time.Duration
 	// JWKSTimeout is the timeout for one fetch, including connecting and reading the body.
 	// The default is 5s and the maximum is 1m. Keep it below the clients' connect timeout.
@@ -68,31 +69,33 @@ type Config struct {
 	// Issuers lists the accepted values of the iss claim. If it is empty, any issuer is
 	// accepted.
 	Issuers []string
-	// Audiences lists the accepted audiences. The aud claim must contain one of them. If a
-	// token has no aud claim, its client_id or azp claim is used instead. When Audiences is
-	// set, the tenant may come from either the "tenant" claim or aud. When Audiences is
-	// empty, aud must name the tenant. See the package documentation.
+	// Audiences lists the accepted audiences. The aud claim must contain at least one of
+	// these values. If a token does not include an aud claim, its client_id or azp claim is
+	// used instead. When Audiences is set, the tenant may come from either the "tenant"
+	// claim or the aud claim. When Audiences is empty, the aud claim must specify the
+	// tenant. See the package documentation.
 	Audiences []string
-	// Tenant assigns all tokens to a single tenant. If it is empty, each token names its
-	// own tenant. If JWKSURL is set, Tenant and TenantClaim both require Audiences.
+	// Tenant assigns all tokens to a single tenant. If it is empty, each token specifies
+	// its own tenant. If JWKSURL is set, Audiences must be set in order to use Tenant or
+	// TenantClaim.
 	Tenant string
-	// TenantClaim identifies the claim that names the tenant. The claim's value may be a
+	// TenantClaim identifies the claim that contains the tenant. The claim's value may be a
 	// string or a list. TenantClaim is either a claim name (possibly a URL) or a dotted
 	// path into nested objects. If it is empty, the rules described for Audiences apply.
 	TenantClaim string
-	// PermissionsClaim is the claim that holds the channel patterns. It has the same syntax
-	// as TenantClaim. The default is "hw".
+	// PermissionsClaim identifies the claim that contains the channel patterns. It uses the
+	// same syntax as TenantClaim. The default is "hw".
 	PermissionsClaim string
 
 	// Leeway is the clock skew that is tolerated when checking exp, nbf and iat. The
 	// default is 30s and the maximum is 10m.
 	Leeway time.Duration
-	// RequireExpiry rejects tokens that have no exp claim. The default is true, because a
-	// stolen token without exp is valid forever.
+	// RequireExpiry rejects tokens without an exp claim. The default is true, because such
+	// a token would remain valid forever if it were stolen.
 	RequireExpiry bool
-	// AllowAnonymous admits clients that send no token. They have no user and no
-	// permissions. If a client does send a token, the token must be valid. The default is
-	// false.
+	// AllowAnonymous allows clients to connect without a token. Such clients do not have a
+	// user ID or any permissions. If a client does send a token, the token must be valid.
+	// The default is false.
 	AllowAnonymous bool
 	// MaxTokenBytes is the maximum length of a token. It must be between 256 and 1048576,
 	// and the default is 16384. A larger limit leaves room for claims that hawser does not
@@ -110,9 +113,9 @@ type Config struct {
 // PublicKey is a statically configured key that verifies tokens.
 type PublicKey struct {
 	// ID is the key ID (kid) of the tokens that this key verifies. If ID is empty, the key
-	// is tried for every token that has a matching algorithm, unless the token's kid names
-	// another key. At most 4 keys may have an empty ID. If JWKSURL is set, every key needs
-	// an ID, because an unknown kid then triggers a fetch of the key set.
+	// is tried for every token with a matching algorithm, unless the token's kid selects
+	// another key. At most 4 keys may have an empty ID. If JWKSURL is set, every key must
+	// have an ID, because an unknown kid then triggers a fetch of the key set.
 	ID string
 	// PEM is a PKIX "PUBLIC KEY", a PKCS #1 "RSA PUBLIC KEY" or a "CERTIFICATE". Only the
 	// public key of a certificate is used. The supported key types are RSA with at least
@@ -120,8 +123,8 @@ type PublicKey struct {
 	PEM string
 }
 
-// DefaultConfig returns a Config with the default values. It has no keys, so it is not
-// valid until a key is added or AllowAnonymous is set.
+// DefaultConfig returns a Config with the default values. It does not contain any keys, so
+// it is not valid until a key is added or AllowAnonymous is set.
 func DefaultConfig() Config {
 	return Config{
 		JWKSRefresh:     DefaultJWKSRefresh,
@@ -133,8 +136,8 @@ func DefaultConfig() Config {
 	}
 }
 
-// Validate returns an error for the first invalid field. The error names the configuration
-// key, its value and the accepted range, but never includes a secret.
+// Validate returns an error for the first invalid field. The error includes the
+// configuration key, its value and the accepted range, but never a secret.
 func (c Config) Validate() error {
 	for _, check := range []func() error{c.checkSources, c.checkJWKS, c.checkTenants, c.checkRules, c.checkPublicClaims} {
 		if err := check(); err != nil {
@@ -150,7 +153,7 @@ func (c Config) checkSources() error {
 		return fmt.Errorf("auth: no keys are configured; set auth.hmac_secret, auth.public_keys, auth.jwks_url or auth.allow_anonymous")
 	}
 	if c.HMACSecret != "" && len(c.HMACSecret) < minSecretBytes {
-		return fmt.Errorf("auth.hmac_secret has %d bytes; it must have at least %d", len(c.HMACSecret), minSecretBytes)
+		return fmt.Errorf("auth.hmac_secret is %d bytes long; it must be at least %d bytes", len(c.HMACSecret), minSecretBytes)
 	}
 	if c.HMACPrevious == "" {
 		return nil
@@ -159,7 +162,7 @@ func (c Config) checkSources() error {
 		return fmt.Errorf("auth.hmac_previous is set without auth.hmac_secret; set the current secret too")
 	}
 	if len(c.HMACPrevious) < minSecretBytes {
-		return fmt.Errorf("auth.hmac_previous has %d bytes; it must have at least %d", len(c.HMACPrevious), minSecretBytes)
+		return fmt.Errorf("auth.hmac_previous is %d bytes long; it must be at least %d bytes", len(c.HMACPrevious), minSecretBytes)
 	}
 	return nil
 }
@@ -203,7 +206,7 @@ func isLoopback(host string) bool {
 
 // checkTenants validates Tenant and TenantClaim. If a key set is configured, both settings
 // require Audiences, because a provider uses the same keys to sign tokens for other
-// applications. Google, for example, uses the same keys for all of its users.
+// applications. Google, for example, uses the same keys for all of its customers.
 func (c Config) checkTenants() error {
 	if c.Tenant == "" && c.TenantClaim == "" {
 		return nil
@@ -212,7 +215,7 @@ func (c Config) checkTenants() error {
 		return fmt.Errorf("auth.tenant and auth.tenant_claim cannot be used together")
 	}
 	if c.JWKSURL != "" && len(c.Audiences) == 0 {
-		return fmt.Errorf("auth.audience is required if auth.jwks_url is used with auth.tenant or auth.tenant_claim; otherwise the provider's tokens for any application would be accepted")
+		return fmt.Errorf("auth.audience is required when auth.jwks_url is used with auth.tenant or auth.tenant_claim; without it, tokens that the provider issued for other applications would be accepted")
 	}
 	if c.Tenant == "" {
 		return nil

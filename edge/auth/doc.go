@@ -23,14 +23,14 @@
 //	  "hw": {"sub": ["room.*"], "pub": ["room.>"]}    optional permissions; at most 64 patterns
 //	}
 //
-// An invalid pattern is logged and grants nothing. It does not invalidate the token.
+// An invalid pattern is logged and ignored. It does not invalidate the token.
 //
 // A client selects its tenant in the URL path, /ws/{tenant}, and the token must be valid
 // for that tenant. Some identity providers put the name of an API in aud. List such names
 // in Config.Audiences. The aud claim must then contain one of those names, and the tenant
 // may be given in the "tenant" claim, as a string or a list. Without Config.Audiences, the
-// "tenant" claim grants nothing, because the provider's tokens for other services might
-// contain it too. In either case, a token is rejected if its "tenant" claim names a
+// "tenant" claim is not sufficient, because the provider's tokens for other services might
+// contain it too. In either case, a token is rejected if its "tenant" claim specifies a
 // different tenant. An API name is never accepted as a tenant name.
 //
 // If a provider stores the tenant in a different claim, set Config.TenantClaim. If the
@@ -54,7 +54,7 @@
 // # Deliberate omissions
 //
 //   - The token does not choose its algorithm (CVE-2015-9235). The key determines the
-//     allowed algorithms, and a token that names any other algorithm is rejected.
+//     allowed algorithms, and a token that specifies any other algorithm is rejected.
 //   - The jku, jwk, x5u and x5c headers are ignored. A kid is used only as a map key.
 //   - Encrypted tokens (JWE), symmetric keys in a key set, and token introspection are not
 //     supported.

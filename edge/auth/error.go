@@ -35,24 +35,24 @@ const (
 
 // reasons holds the metric label and the description of each Reason.
 var reasons = [reasonCount]struct{ name, sentence string }{
-	ReasonOK:              {"ok", "the token is valid, or no token was required"},
-	ReasonMissing:         {"missing", "the client sent no token, and anonymous clients are not allowed"},
+	ReasonOK:              {"ok", "the token is valid"},
+	ReasonMissing:         {"missing", "the client did not send a token, and anonymous clients are not allowed"},
 	ReasonTooLong:         {"too_long", "the token exceeds the length limit and was not parsed"},
 	ReasonMalformed:       {"malformed", "the token is not a signed JWT in compact form"},
-	ReasonOverflow:        {"overflow", "too many verifications are waiting for the key set; the client can retry"},
-	ReasonKeysUnavailable: {"keys_unavailable", "the key set cannot be fetched at the moment; the client can retry"},
+	ReasonOverflow:        {"overflow", "too many tokens are waiting for the signing keys (JWKS) to be fetched; the client can retry"},
+	ReasonKeysUnavailable: {"keys_unavailable", "the signing keys (JWKS) cannot be fetched at the moment; the client can retry"},
 	ReasonUnknownKey:      {"unknown_key", "no key matches the token's key ID"},
 	ReasonBadSignature:    {"bad_signature", "the signature is invalid, or the key does not support the token's algorithm"},
-	ReasonBadClaims:       {"bad_claims", "a claim is missing, has the wrong type or is out of range"},
+	ReasonBadClaims:       {"bad_claims", "a claim is missing, has the wrong type, or is out of range"},
 	ReasonExpired:         {"expired", "the token has expired"},
-	ReasonNotYet:          {"not_yet", "the token's nbf or iat claim is in the future"},
-	ReasonWrongIssuer:     {"wrong_issuer", "the token's iss claim is not a configured issuer"},
-	ReasonWrongAudience:   {"wrong_audience", "the token's aud claim does not contain a configured audience"},
+	ReasonNotYet:          {"not_yet", "the token's \"nbf\" or \"iat\" claim is in the future"},
+	ReasonWrongIssuer:     {"wrong_issuer", "the token's \"iss\" claim does not match a configured issuer"},
+	ReasonWrongAudience:   {"wrong_audience", "the token's \"aud\" claim does not contain a configured audience"},
 	ReasonWrongTenant:     {"wrong_tenant", "the token is not valid for the tenant in the URL path"},
 }
 
-// Reasons returns all reasons. The list is used for the documentation and to create the
-// metrics in advance.
+// Reasons returns all Reason values. Callers use the list to generate documentation and to
+// create the metrics in advance.
 func Reasons() []Reason {
 	all := make([]Reason, reasonCount)
 	for i := range all {

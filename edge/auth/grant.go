@@ -5,13 +5,13 @@ import (
 	"encoding/binary"
 )
 
-// grantPrefix is the first byte of the signed content of a grant. A resume token has its
-// version number in that position, so a grant cannot be used as a resume token, or vice
+// grantPrefix is the first byte of the signed content of a grant. In a resume token, the
+// first byte is the version number, so a grant cannot be used as a resume token, or vice
 // versa.
 const grantPrefix = 'g'
 
 // Grant returns signed proof that the backend has subscribed a session to a channel. The
-// grant is not valid for any other session. The since argument is a number chosen by the
+// grant is not valid for any other session. The since parameter is a number chosen by the
 // caller, such as a timestamp. If the number is nonzero, it is stored in the grant after
 // the authentication tag.
 func (r *Resumer) Grant(tenant, session, channel string, since int64) string {
@@ -23,8 +23,9 @@ func (r *Resumer) Grant(tenant, session, channel string, since int64) string {
 	return base64url.EncodeToString(b)
 }
 
-// VerifyGrant verifies a grant and returns the since value that was passed to Grant. ok is
-// false if the grant was not issued for this tenant, session and channel.
+// VerifyGrant verifies a grant and returns the value that was passed to Grant as the since
+// parameter. The ok result is false if the grant was not issued for the given tenant,
+// session and channel.
 func (r *Resumer) VerifyGrant(tenant, session, channel, grant string) (since int64, ok bool) {
 	b, err := base64url.DecodeString(grant)
 	if err != nil || len(b) < resumeTagBytes {

@@ -45,3 +45,45 @@ func TestSplitClaims(t *testing.T) {
 		t.Errorf("got %s and %s", public, private)
 	}
 }
+
+// TestAdviceForCommonMistakes verifies that the error for a recognizable mistake explains how
+// to correct it.
+func TestAdviceForCommonMistakes(t *testing.T) {
+	good := signSecret(t, nil, goodClaims())
+	noAudience := goodClaims()
+	delete(noAudience, "aud")
+	otherSecret, withAudience := secretConfig(), secretConfig()
+	otherSecret.HMACSecret = strings.Repeat("x", 64)
+	withAudience.Audiences = []string{"shop"}
+	for name, tc := range map[string]struct {
+		cfg         Config
+		token, want string
+	}{
+		"JSON object":    {secretConfig(), `{"token":"` + good + `"}`, "token looks like JSON"},
+		"JSON string":    {secretConfig(), `"` + good + `"`, "token looks like JSON"},
+		"wrong secret":   {otherSecret, good, "sign the token with the exact text of the server's auth.hmac_secret"},
+		"missing tenant": {secretConfig(), signSecret(t, nil, noAudience), `token has no "aud" claim; set it to "hawser:demo"`},
+		"missing aud":    {withAudience, signSecret(t, nil, noAudience), `token has no "aud" claim; set it to "shop"`},
+	} {
+		_, err := verifyNow(t, newVerifier(t, tc.cfg, Options{}), "demo", tc.token)
+		if err == nil || !strings.Contains(err.Error(), tc.want) {
+			t.Errorf("%s: got %v, want %q", name, err, tc.want)
+		} else if strings.Contains(err.Error(), good) || strings.Contains(err.Error(), tc.cfg.HMACSecret) {
+			t.Errorf("%s: %q reveals a secret", name, err)
+		}
+	}
+}
+
+// TestInspectReportsUnknownPermissionField verifies that a misspelled field in the
+// permissions claim is reported but does not invalidate the token.
+func TestInspectReportsUnknownPermissionField(t *testing.T) {
+	token := signSecret(t, nil, goodClaims().with(fields{"hw": fields{"subscribe": []string{"news"}}}))
+	const want = `the "hw" claim contains the unknown field "subscribe"; use "sub" or "pub"`
+	in := newVerifier(t, secretConfig(), Options{}).Inspect(t.Context(), "demo", token)
+	if !in.Accepted || !strings.Contains(in.Message, want) {
+		t.Errorf("got %+v", in)
+	}
+	if in := Inspect(token); !strings.Contains(in.Message, want) {
+		t.Errorf("without keys: got %q", in.Message)
+	}
+}

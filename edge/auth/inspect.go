@@ -2,15 +2,17 @@ package auth
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"hawser/actors/ports"
+	"hawser/proto/names"
 )
 
 // Inspection is a human-readable analysis of a token. Unless the token has been verified,
-// the fields only repeat its claims and must not be trusted.
+// the fields are simply copied from its claims and must not be trusted.
 type Inspection struct {
 	Algorithm string     `json:"algorithm,omitempty"`
 	KeyID     string     `json:"key_id,omitempty"`
@@ -74,8 +76,8 @@ func Inspect(text string) Inspection {
 }
 
 // Inspect decodes a token and explains why this verifier accepts or rejects the token for
-// the given tenant. If tenant is empty, the first tenant that the token names is used. If a
-// key must be fetched, Inspect waits until the fetch completes or ctx ends.
+// the given tenant. If tenant is empty, the first tenant listed in the token is used. If a
+// key must be fetched, Inspect waits until the fetch completes or ctx is done.
 func (v *Verifier) Inspect(ctx context.Context, tenant, text string) Inspection {
 	in, _ := describe(text, v.rules.Load().Config)
 	if tenant == "" && len(in.Tenants) > 0 {
@@ -108,6 +110,9 @@ func describe(text string, cfg Config) (Inspection, error) {
 	in.Tenants = cfg.tenantsOf(c)
 	in.IssuedAt, in.NotBefore, in.Expires = optional(c.issuedAt), optional(c.notBefore), optional(c.expires)
 	in.Subscribe, in.Publish, in.ignored = c.subscribe, c.publish, c.ignored
+	if in.ignored == nil && c.unknownField != "" {
+		in.ignored = fmt.Errorf(`the %q claim contains the unknown field %q; use "sub" or "pub"`, cfg.claimNames().permissions, names.Clip(c.unknownField))
+	}
 	return in, nil
 }
 

@@ -32,8 +32,8 @@ const (
 // no key ID.
 const maxTried = 4
 
-// jwk is one key of a key set (RFC 7517 §4). It has only the fields that hawser reads or
-// writes.
+// jwk is one key of a key set (RFC 7517 §4). It includes only the fields that hawser reads
+// or writes.
 type jwk struct {
 	Type       string   `json:"kty"`
 	ID         string   `json:"kid,omitempty"`
@@ -47,13 +47,14 @@ type jwk struct {
 	N     string `json:"n,omitempty"` // for RSA keys
 	E     string `json:"e,omitempty"`
 
-	Private string `json:"d,omitempty"` // read only in order to reject private keys
-	Secret  string `json:"k,omitempty"` // read only in order to reject symmetric keys
+	Private string `json:"d,omitempty"` // parsed only so that private keys can be rejected
+	Secret  string `json:"k,omitempty"` // parsed only so that symmetric keys can be rejected
 }
 
 // parseKeySet parses a key set. In addition to the keys, it returns an error for each key
-// that was skipped. A set with no usable key is an error, because a broken endpoint is far
-// more likely than an issuer that intends to reject all clients.
+// that was skipped. A set without any usable keys is treated as an error, because it is far
+// more likely that the endpoint is broken than that the issuer intends to reject all
+// clients.
 func parseKeySet(body []byte) (keyring, []error, error) {
 	text, err := textfile.Decode(body) // RFC 8259 §8.1: a parser may ignore a byte order mark
 	if err != nil {
@@ -68,10 +69,10 @@ func parseKeySet(body []byte) (keyring, []error, error) {
 		return nil, nil, fmt.Errorf("not a JSON key set: %w", err)
 	}
 	if len(set.Keys) > maxSetKeys {
-		return nil, nil, fmt.Errorf("the set has %d keys; the limit is %d", len(set.Keys), maxSetKeys)
+		return nil, nil, fmt.Errorf("the key set contains %d keys; the limit is %d", len(set.Keys), maxSetKeys)
 	}
 	if set.Keys == nil && set.JWKSURI != "" {
-		return nil, nil, fmt.Errorf("the URL returned a discovery document, not a key set; use its jwks_uri, %q", set.JWKSURI)
+		return nil, nil, fmt.Errorf("the URL returned a discovery document instead of a key set; use the URL in the document's \"jwks_uri\" field, %q", set.JWKSURI)
 	}
 	ring := keyring{}
 	var skipped []error
@@ -84,7 +85,7 @@ func parseKeySet(body []byte) (keyring, []error, error) {
 		skipped = ring.addCertificates(body)
 	}
 	if len(ring) == 0 {
-		return nil, skipped, errors.Join(append([]error{errors.New("the set has no usable key")}, skipped...)...)
+		return nil, skipped, errors.Join(append([]error{errors.New("the key set does not contain a usable key")}, skipped...)...)
 	}
 	return ring, skipped, nil
 }
@@ -117,7 +118,7 @@ func (r keyring) addJWK(raw json.RawMessage) error {
 		return fmt.Errorf("kid %q: %w", names.Clip(j.ID), err)
 	}
 	if len(r[j.ID]) == maxTried {
-		return fmt.Errorf("kid %q: more than %d keys have this ID", names.Clip(j.ID), maxTried)
+		return fmt.Errorf("kid %q: more than %d keys share this ID", names.Clip(j.ID), maxTried)
 	}
 	r[j.ID] = append(r[j.ID], k)
 	return nil
@@ -130,13 +131,13 @@ func (j jwk) key() (key, error) {
 		return key{}, errors.New("the key contains private key material, so anyone could use it to sign tokens")
 	}
 	if j.Use != "" && j.Use != "sig" {
-		return key{}, fmt.Errorf("use is %q; it must be sig", names.Clip(j.Use))
+		return key{}, fmt.Errorf("the \"use\" field is %q; it must be \"sig\"", names.Clip(j.Use))
 	}
 	if len(j.Operations) > 0 && !slices.Contains(j.Operations, "verify") {
-		return key{}, errors.New("key_ops does not include verify")
+		return key{}, errors.New("the \"key_ops\" field does not include \"verify\"")
 	}
 	if len(j.ID) > maxKeyIDBytes {
-		return key{}, fmt.Errorf("kid has %d bytes; the limit is %d", len(j.ID), maxKeyIDBytes)
+		return key{}, fmt.Errorf("the key ID is %d bytes long; the limit is %d", len(j.ID), maxKeyIDBytes)
 	}
 	public, err := j.public()
 	if err != nil {
@@ -158,7 +159,7 @@ func (j jwk) public() (crypto.PublicKey, error) {
 	case "OKP":
 		return j.ed25519()
 	default:
-		return nil, fmt.Errorf("unsupported kty %q; it must be RSA, EC or OKP", names.Clip(j.Type))
+		return nil, fmt.Errorf("unsupported key type %q in the \"kty\" field; it must be RSA, EC or OKP", names.Clip(j.Type))
 	}
 }
 
@@ -166,11 +167,11 @@ func (j jwk) rsa() (*rsa.PublicKey, error) {
 	n, errN := decodeNumber(j.N)
 	e, errE := decodeNumber(j.E)
 	if errN != nil || errE != nil || len(e) == 0 || len(e) > maxExponent {
-		return nil, errors.New("n or e is not a base64url-encoded number")
+		return nil, errors.New("the RSA modulus \"n\" or exponent \"e\" is not a base64url-encoded number")
 	}
 	exponent := new(big.Int).SetBytes(e).Int64()
 	if exponent < 3 || exponent%2 == 0 || exponent > 1<<31-1 {
-		return nil, fmt.Errorf("e is %d; it must be an odd number between 3 and 2^31-1", exponent)
+		return nil, fmt.Errorf("the RSA exponent \"e\" is %d; it must be an odd number between 3 and 2^31-1", exponent)
 	}
 	return &rsa.PublicKey{N: new(big.Int).SetBytes(n), E: int(exponent)}, nil
 }
@@ -181,13 +182,13 @@ var curves = map[string]elliptic.Curve{"P-256": elliptic.P256(), "P-384": ellipt
 func (j jwk) ecdsa() (*ecdsa.PublicKey, error) {
 	curve, known := curves[j.Curve]
 	if !known {
-		return nil, fmt.Errorf("unsupported crv %q; it must be P-256, P-384 or P-521", names.Clip(j.Curve))
+		return nil, fmt.Errorf("unsupported curve %q in the \"crv\" field; it must be P-256, P-384 or P-521", names.Clip(j.Curve))
 	}
 	size := coordinateBytes(curve)
 	x, errX := decodeNumber(j.X)
 	y, errY := decodeNumber(j.Y)
 	if errX != nil || errY != nil || j.X == "" || j.Y == "" || len(x) > size || len(y) > size {
-		return nil, fmt.Errorf("x and y must each be %d bytes, encoded in base64url", size)
+		return nil, fmt.Errorf("the \"x\" and \"y\" fields must each contain %d bytes, encoded in base64url", size)
 	}
 	// RFC 7518 §6.2.1.2 requires full-length coordinates, but some issuers omit leading
 	// zeros. The first byte, 4, marks an uncompressed point (SEC 1 §2.3.3). The parser
@@ -203,18 +204,18 @@ func coordinateBytes(curve elliptic.Curve) int { return (curve.Params().BitSize 
 
 func (j jwk) ed25519() (ed25519.PublicKey, error) {
 	if j.Curve != "Ed25519" {
-		return nil, fmt.Errorf("unsupported crv %q; it must be Ed25519", names.Clip(j.Curve))
+		return nil, fmt.Errorf("unsupported curve %q in the \"crv\" field; it must be Ed25519", names.Clip(j.Curve))
 	}
 	x, err := decodeText(j.X)
 	if err != nil || len(x) != ed25519.PublicKeySize {
-		return nil, fmt.Errorf("x must be %d bytes, encoded in base64url", ed25519.PublicKeySize)
+		return nil, fmt.Errorf("the \"x\" field must contain %d bytes, encoded in base64url", ed25519.PublicKeySize)
 	}
 	return ed25519.PublicKey(x), nil
 }
 
 // decodeText decodes base64url. It also accepts padding and standard base64, because some
-// issuers use them. Strict decoding matters for tokens, which must have a unique encoding,
-// but adds no security for keys.
+// issuers use these variants. Strict decoding matters for tokens, which must have a unique
+// encoding, but it does not make keys any more secure.
 func decodeText(s string) ([]byte, error) {
 	s = strings.NewReplacer("+", "-", "/", "_").Replace(strings.TrimRight(s, "="))
 	return base64.RawURLEncoding.DecodeString(s)

@@ -13,14 +13,14 @@ import (
 )
 
 // keyring maps key IDs to keys. Keys without an ID are stored under "". A keyring is
-// immutable once it is built. An ID can have several keys, because RFC 7517 §4.5 allows
+// immutable once it is built. An ID can map to several keys, because RFC 7517 §4.5 allows
 // keys of different types to share an ID.
 type keyring map[string][]key
 
 // staticKeys returns a keyring with the configured public keys and secrets.
 func (c Config) staticKeys() (keyring, error) {
 	if len(c.PublicKeys) > maxStaticKeys {
-		return nil, fmt.Errorf("auth.public_keys has %d entries; the limit is %d", len(c.PublicKeys), maxStaticKeys)
+		return nil, fmt.Errorf("auth.public_keys contains %d entries; the limit is %d", len(c.PublicKeys), maxStaticKeys)
 	}
 	ring := keyring{}
 	for i, p := range c.PublicKeys {
@@ -29,14 +29,14 @@ func (c Config) staticKeys() (keyring, error) {
 		}
 	}
 	if n := len(ring[""]); n > maxTried {
-		return nil, fmt.Errorf("auth.public_keys has %d entries without a key ID; the limit is %d", n, maxTried)
+		return nil, fmt.Errorf("auth.public_keys contains %d entries without a key ID; the limit is %d", n, maxTried)
 	}
 	return ring, c.addSecrets(ring)
 }
 
 func (c Config) addPublicKey(ring keyring, p PublicKey) error {
 	if len(p.ID) > maxKeyIDBytes {
-		return fmt.Errorf("the key ID has %d bytes; the limit is %d", len(p.ID), maxKeyIDBytes)
+		return fmt.Errorf("the key ID is %d bytes long; the limit is %d", len(p.ID), maxKeyIDBytes)
 	}
 	if p.ID == "" && c.JWKSURL != "" {
 		return fmt.Errorf("a key ID is required because auth.jwks_url is also set")
@@ -55,17 +55,18 @@ func (c Config) addPublicKey(ring keyring, p PublicKey) error {
 	return nil
 }
 
-// checkUse returns an error if Config.Algorithms excludes every algorithm of the key.
+// checkUse returns an error if Config.Algorithms excludes every algorithm that the key
+// supports.
 func (c Config) checkUse(k key) error {
 	algorithms := algorithmsOf(k.methods)
 	if slices.ContainsFunc(algorithms, c.allows) {
 		return nil
 	}
-	return fmt.Errorf("the key supports only %s, but auth.algorithms is %v", strings.Join(algorithms, ", "), c.Algorithms)
+	return fmt.Errorf("the key supports only %s, but auth.algorithms allows only %v", strings.Join(algorithms, ", "), c.Algorithms)
 }
 
-// addSecrets adds the HMAC secrets to ring. The current secret comes first, because it
-// signs nearly all tokens.
+// addSecrets adds the HMAC secrets to ring. The current secret comes first, because nearly
+// all tokens are signed with it.
 func (c Config) addSecrets(ring keyring) error {
 	for _, secret := range []string{c.HMACSecret, c.HMACPrevious} {
 		if secret == "" {
@@ -108,8 +109,8 @@ func parsePublicBlock(block *pem.Block) (crypto.PublicKey, error) {
 		}
 		return cert.PublicKey, nil
 	default:
-		// In particular, reject private keys. A node that only verifies tokens must not
-		// hold them.
+		// Reject all other block types, especially private keys. A node only verifies
+		// tokens, so it must not store a private key.
 		return nil, fmt.Errorf("the PEM block has type %s; it must be a PUBLIC KEY", block.Type)
 	}
 }
@@ -141,8 +142,8 @@ func concat(a, b []key) []key {
 	return slices.Concat(a, b)
 }
 
-// ofAlgorithm returns the keys that support the given algorithm. In the usual case where
-// all keys do, it returns the original slice without copying.
+// ofAlgorithm returns the keys that support the given algorithm. In the usual case, all
+// keys support the algorithm, and the original slice is returned without copying.
 func ofAlgorithm(keys []key, alg string) []key {
 	other := slices.IndexFunc(keys, func(k key) bool { return k.method(alg) == nil })
 	if other < 0 {

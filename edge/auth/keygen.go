@@ -24,7 +24,7 @@ type KeyPair struct {
 	Private   string // PKCS #8 in PEM format, for MintOptions.PrivateKey
 	Public    string // PKIX in PEM format, for PublicKey.PEM
 	ID        string // RFC 7638 thumbprint, which Mint uses as the default kid
-	JWKS      string // JSON key set with only the public key, to serve at a JWKSURL
+	JWKS      string // JSON key set that contains only the public key, to be served at JWKSURL
 }
 
 // GenerateKey generates a key for one of the algorithms in KeyAlgorithms.

@@ -54,7 +54,7 @@ type remoteKeys struct {
 	minInterval time.Duration
 	timeout     time.Duration
 	client      *http.Client
-	ownClient   bool // the client was created here, so close must close its idle connections
+	ownClient   bool // whether newRemoteKeys created the client; if so, close closes its idle connections
 	clock       ports.Clock
 	log         *slog.Logger
 	wake        chan struct{} // capacity 1, never closed; await uses it to request a fetch
@@ -64,9 +64,9 @@ type remoteKeys struct {
 	mu sync.Mutex
 	// Guarded by mu.
 	waiting []waiter // at most maxWaiting; further verifications fail with ReasonOverflow
-	// missing is a negative cache. It holds the key IDs that waiters needed but that were
-	// absent from the last successful fetch. Each successful fetch replaces the whole map,
-	// so the map has at most maxWaiting entries.
+	// missing is a negative cache. It contains the key IDs that waiting verifications
+	// needed but that were absent from the last successful fetch. Each successful fetch
+	// replaces the whole map, so the map never exceeds maxWaiting entries.
 	missing     map[string]struct{}
 	triggeredAt time.Time // when an unknown key ID last triggered a fetch
 	due         bool      // a fetch has been requested but has not started
@@ -81,8 +81,8 @@ type remoteKeys struct {
 // keyRequest identifies the key that a verification is waiting for.
 type keyRequest struct {
 	keyID string
-	// guess is true if the ID does not select a key, either because the token has no key ID
-	// or because some keys have none. The keys from the next fetch must then be tried one
+	// guess is true if the ID does not select a specific key, because either the token or
+	// some of the keys lack a key ID. The keys from the next fetch must then be tried one
 	// by one.
 	guess bool
 }
@@ -90,9 +90,9 @@ type keyRequest struct {
 // waiter is a verification that is waiting for a fetch.
 type waiter struct {
 	keyRequest
-	// late is true if the fetch was already in progress when the token arrived. A missing
-	// key is then inconclusive, because the key may have been published after the fetch
-	// started.
+	// late is true if the fetch was already in progress when the token arrived. If that
+	// fetch does not return the key, the key may still exist, because it may have been
+	// published after the fetch started.
 	late bool
 	then func(settled bool, err error)
 }
@@ -116,7 +116,7 @@ func newHTTPClient() *http.Client {
 			Proxy:                  http.ProxyFromEnvironment,
 			ForceAttemptHTTP2:      true,
 			MaxResponseHeaderBytes: maxHeaderBytes,
-			IdleConnTimeout:        time.Minute, // below the default JWKSRefresh, so no idle socket stays open
+			IdleConnTimeout:        time.Minute, // shorter than the default JWKSRefresh, so the socket is closed between fetches
 		},
 		CheckRedirect: checkRedirect,
 	}
@@ -177,12 +177,12 @@ func (r *remoteKeys) snapshot() KeySetStats {
 	return s
 }
 
-// await waits for a key and invokes the callback exactly once. A nil error means that the
-// caller should look up the key again. Any other error is the reason for rejecting the
-// token. The settled argument is false if the key might be newer than the fetched set, in
-// which case the key's absence is inconclusive.
+// await waits for a key and invokes the callback exactly once. If the callback receives a
+// nil error, the caller should look up the key again. Any other error is the reason for
+// rejecting the token. The callback's settled parameter is false if the key might have been
+// published after the set was fetched, so the key may exist even if it is not in the set.
 //
-// If no fetch is needed, or if no fetch is allowed now, await invokes the callback before
+// If a fetch is not needed or is not allowed yet, await invokes the callback before
 // returning. Otherwise, refreshLoop invokes the callback after the fetch.
 func (r *remoteKeys) await(request keyRequest, then func(settled bool, err error)) {
 	r.mu.Lock()
@@ -208,14 +208,14 @@ func (r *remoteKeys) enqueue(request keyRequest, then func(settled bool, err err
 	case missing && !open:
 		return false, unknownKey(request.keyID)
 	case len(r.waiting) >= maxWaiting:
-		return false, temporaryError(ReasonOverflow, "too many tokens are waiting for the key set; try again")
+		return false, temporaryError(ReasonOverflow, "too many tokens are waiting for the signing keys to be fetched; try again")
 	case r.due || r.running:
 		// Share the pending fetch.
 	case !open:
 		return false, tooSoon(loaded, r.minInterval-now.Sub(r.triggeredAt))
 	default:
 		r.triggeredAt, r.due = now, true
-		r.wake <- struct{}{} // does not block, because due was false
+		r.wake <- struct{}{} // cannot block, because no fetch request was pending
 	}
 	r.waiting = append(r.waiting, waiter{request, r.running, then})
 	return true, nil
@@ -231,8 +231,8 @@ func tooSoon(loaded bool, wait time.Duration) *Error {
 	return temporaryError(reason, "the token's signing key is not known yet; try again in %s", formatDuration(wait+time.Second))
 }
 
-// unavailable returns the error that a client receives after a failed fetch. The cause may
-// contain host names, so it appears only in the log.
+// unavailable returns the error that a client receives after a failed fetch. The underlying
+// error may contain host names, so it is only logged and is not sent to the client.
 func unavailable() *Error {
 	return temporaryError(ReasonKeysUnavailable, "the token signing keys cannot be fetched at the moment; try again")
 }
@@ -277,7 +277,7 @@ func (r *remoteKeys) nextDelay(failures int) time.Duration {
 	if failures == 0 {
 		return r.refresh
 	}
-	const doublings = 10 // enough to exceed any reasonable minInterval
+	const doublings = 10 // enough for the backoff to exceed any reasonable minInterval
 	return min(firstRetry<<min(failures-1, doublings), r.minInterval, r.refresh)
 }
 
@@ -336,9 +336,9 @@ func missingFrom(ring keyring, waiting []waiter) map[string]struct{} {
 }
 
 // complete passes the result of a fetch to a waiter. An issuer publishes a key before
-// signing with it, so a fetch that started after the token arrived is conclusive. A fetch
-// that was already in progress is inconclusive. In that case, the waiter waits for one more
-// fetch if the rate limit allows it.
+// signing with it, so a fetch that started after the token arrived must include the token's
+// key, if that key exists. A fetch that was already in progress may have missed the key. In
+// that case, the verification waits for one more fetch if the rate limit allows it.
 func (r *remoteKeys) complete(w waiter, ring keyring, err error) {
 	switch {
 	case err != nil:

@@ -31,7 +31,7 @@ type MintOptions struct {
 	// tenant. Each is omitted if it is empty.
 	Issuer, Audience string
 	// Subscribe and Publish are the channel patterns to grant. They are stored in the claim
-	// that PermissionsClaim names, which is "hw" by default.
+	// specified by PermissionsClaim, which is "hw" by default.
 	Subscribe, Publish []string
 	PermissionsClaim   string
 
@@ -41,14 +41,14 @@ type MintOptions struct {
 	// algorithm, such as RS256, ES256 or EdDSA.
 	PrivateKey string
 	// KeyID sets the kid header. For a private key, the default is its RFC 7638 thumbprint,
-	// as in KeyPair.ID. For a secret, the default is no kid.
+	// as in KeyPair.ID. For a secret, the header is omitted by default.
 	KeyID string
 
 	// Now is the time at which the token is issued. The default is the current time.
 	Now time.Time
 }
 
-// Mint returns a signed token. If an option is invalid, the error names the option.
+// Mint returns a signed token. If an option is invalid, the error identifies the option.
 func Mint(opts MintOptions) (string, error) {
 	if err := opts.check(); err != nil {
 		return "", err
@@ -79,7 +79,7 @@ func (o MintOptions) check() error {
 		return fmt.Errorf("cannot create token: TTL is %v; it must be greater than 0 and at most %v", o.TTL, MaxTTL)
 	}
 	if (o.Secret == "") == (o.PrivateKey == "") {
-		return errors.New("cannot create token: exactly one of a secret and a private key is required")
+		return errors.New("cannot create token: specify either a secret or a private key, but not both")
 	}
 	if err := checkPatterns(o.Subscribe, o.Publish); err != nil {
 		return fmt.Errorf("cannot create token: %w", err)
@@ -127,7 +127,7 @@ func (o MintOptions) permissions() map[string][]string {
 func (o MintOptions) signer() (method jwt.SigningMethod, material any, id string, err error) {
 	if o.Secret != "" {
 		if len(o.Secret) < minSecretBytes {
-			return nil, nil, "", fmt.Errorf("cannot create token: the secret has %d bytes; it must have at least %d", len(o.Secret), minSecretBytes)
+			return nil, nil, "", fmt.Errorf("cannot create token: the secret is %d bytes long; it must be at least %d bytes", len(o.Secret), minSecretBytes)
 		}
 		return jwt.SigningMethodHS256, []byte(o.Secret), o.KeyID, nil
 	}
@@ -157,7 +157,7 @@ func parsePrivatePEM(text string) (crypto.Signer, error) {
 	}
 	signer, ok := private.(crypto.Signer)
 	if !ok {
-		return nil, fmt.Errorf("a key of type %T cannot sign; use RSA, P-256 or Ed25519", private)
+		return nil, fmt.Errorf("a key of type %T cannot be used for signing; use RSA, P-256 or Ed25519", private)
 	}
 	return signer, nil
 }

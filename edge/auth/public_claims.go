@@ -27,11 +27,11 @@ func (c Config) checkPublicClaims() error {
 
 func checkNames(field string, names []string) error {
 	if n := len(names); n > maxPublicNames {
-		return fmt.Errorf("%s has %d names; the limit is %d", field, n, maxPublicNames)
+		return fmt.Errorf("%s lists %d claims; the limit is %d", field, n, maxPublicNames)
 	}
 	for _, name := range names {
 		if len(name) == 0 || len(name) > maxPublicNameBytes {
-			return fmt.Errorf("%s has a name of %d bytes; each name must have between 1 and %d bytes", field, len(name), maxPublicNameBytes)
+			return fmt.Errorf("%s contains a claim name that is %d bytes long; each name must be between 1 and %d bytes", field, len(name), maxPublicNameBytes)
 		}
 	}
 	return nil
@@ -50,10 +50,10 @@ func (v *Verifier) attachClaims(r *rules, t token, id *ports.Identity, err error
 	}
 }
 
-// selectClaims returns a JSON object with the named claims, or nil if the token has none of
-// them. A claim that does not fit, such as an inline image, is omitted so that the user can
-// still connect. The other claims are kept. selectClaims also returns the number of omitted
-// claims.
+// selectClaims returns a JSON object with the specified claims, or nil if the token does
+// not contain any of them. A claim that is too large, such as an inline image, is omitted
+// so that the user can still connect. The remaining claims are included. selectClaims also
+// returns the number of omitted claims.
 func selectClaims(names []string, payload []byte) (claims []byte, omitted int) {
 	if len(names) == 0 {
 		return nil, 0
@@ -80,7 +80,7 @@ func (v *Verifier) SplitClaims(claims, private []byte) (public, updated []byte) 
 	public, omitted := selectClaims(r.PublicClaims, claims)
 	merged := make(object)
 	for _, raw := range [][]byte{private, claims} {
-		members, _ := parseObject(raw) // private may be nil
+		members, _ := parseObject(raw) // the private parameter may be nil
 		maps.Copy(merged, members)
 	}
 	updated, more := merged.extract(r.AppClaims)

@@ -52,7 +52,7 @@ const resumeLabel = "hawser resume token v1"
 // ResumeConfig holds the secrets that sign resume tokens. All nodes of a cluster must use
 // the same secrets.
 type ResumeConfig struct {
-	// Secret signs new tokens and must have at least 32 bytes. If it is empty, a random
+	// Secret signs new tokens and must be at least 32 bytes long. If it is empty, a random
 	// secret is used, so tokens are valid only in this process.
 	Secret string
 	// Previous is the previous secret after a rotation. Tokens that were signed with it
@@ -63,13 +63,13 @@ type ResumeConfig struct {
 // Validate returns an error for the first invalid field. The error never includes a secret.
 func (c ResumeConfig) Validate() error {
 	if c.Secret != "" && len(c.Secret) < minSecretBytes {
-		return fmt.Errorf("auth.resume_secret has %d bytes; it must have at least %d", len(c.Secret), minSecretBytes)
+		return fmt.Errorf("auth.resume_secret is %d bytes long; it must be at least %d bytes", len(c.Secret), minSecretBytes)
 	}
 	if c.Previous != "" && c.Secret == "" {
 		return errors.New("auth: ResumeConfig.Previous is set without Secret; set the current secret too")
 	}
 	if c.Previous != "" && len(c.Previous) < minSecretBytes {
-		return fmt.Errorf("auth: ResumeConfig.Previous has %d bytes; it must have at least %d", len(c.Previous), minSecretBytes)
+		return fmt.Errorf("auth: ResumeConfig.Previous is %d bytes long; it must be at least %d bytes", len(c.Previous), minSecretBytes)
 	}
 	return nil
 }
@@ -79,7 +79,7 @@ type ResumeClaims struct {
 	Session    string // at most MaxSessionBytes
 	Tenant     string
 	User       string // empty for an anonymous client
-	Generation uint64 // the session's generation; a later generation supersedes it
+	Generation uint64 // the session's generation; a token with a later generation supersedes this token
 	Node       string // the issuing node, at most MaxNodeBytes; empty if unknown
 	Expires    time.Time
 }
@@ -90,7 +90,7 @@ type ResumeClaims struct {
 type Resumer struct {
 	// Immutable after NewResumer.
 	clock   ports.Clock
-	signers []*signer // the first signs new tokens; all are used to verify
+	signers []*signer // the first signer signs new tokens; all signers are tried for verification
 }
 
 // NewResumer returns a Resumer. If clock is nil, it uses the system clock.
@@ -122,9 +122,9 @@ func deriveKey(secret string) []byte {
 var issueBuffers = sync.Pool{New: func() any { return new([maxResumeBody + sha256.Size]byte) }}
 
 // Issue returns a signed resume token for c. Expires is truncated to milliseconds. Issue
-// panics if a name exceeds its limit or if Expires is before 1970. The session, tenant and
-// user were validated when the client connected, and the node ID was validated with the
-// configuration.
+// panics if a string field exceeds its length limit or if Expires is before 1970. The
+// lengths should always be valid, because the session, tenant and user are validated when
+// the client connects, and the node ID is validated as part of the configuration.
 func (r *Resumer) Issue(c ResumeClaims) string {
 	if len(c.Session) > MaxSessionBytes || len(c.Tenant) > names.MaxTenantBytes || len(c.User) > names.MaxUserBytes ||
 		len(c.Node) > MaxNodeBytes || c.Expires.UnixMilli() < 0 {
@@ -149,7 +149,7 @@ func (r *Resumer) Issue(c ResumeClaims) string {
 // its token. The caller must still check that the tenant and user match the new connection.
 func (r *Resumer) Open(text string) (ResumeClaims, error) {
 	if len(text) > MaxResumeTokenBytes {
-		return ResumeClaims{}, permanentError(ReasonTooLong, "resume token has %d bytes; the limit is %d", len(text), MaxResumeTokenBytes)
+		return ResumeClaims{}, permanentError(ReasonTooLong, "resume token is %d bytes long; the limit is %d", len(text), MaxResumeTokenBytes)
 	}
 	raw, err := base64url.DecodeString(text)
 	if err != nil || strings.ContainsAny(text, "\r\n") || len(raw) <= resumeTagBytes {

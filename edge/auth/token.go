@@ -11,7 +11,7 @@ import (
 // limits the cost of processing a token before its signature is checked.
 const maxKeyIDBytes = 256
 
-// token is a parsed JWT. None of its contents can be trusted until the signature has been
+// token is a parsed JWT. Its contents must not be trusted until the signature has been
 // verified.
 type token struct {
 	header    header
@@ -31,16 +31,22 @@ type header struct {
 // nonzero trailing bits, so that each token has exactly one encoding.
 var base64url = base64.RawURLEncoding.Strict()
 
+// partNames holds the names of the three parts of a JWT, for use in error messages.
+var partNames = [3]string{"header", "payload", "signature"}
+
 // parseToken splits a token into its parts and decodes them. It checks the length and the
 // number of dots before splitting. This avoids CVE-2025-30204, which was caused by
 // splitting a token that consists only of dots.
 func parseToken(s string, maxBytes int) (token, error) {
 	s = bareToken(s)
 	if len(s) > maxBytes {
-		return token{}, permanentError(ReasonTooLong, "token has %d bytes; the limit is %d", len(s), maxBytes)
+		return token{}, permanentError(ReasonTooLong, "token is %d bytes long; the limit is %d", len(s), maxBytes)
+	}
+	if strings.HasPrefix(s, "{") || strings.HasPrefix(s, `"`) {
+		return token{}, permanentError(ReasonMalformed, "token looks like JSON; pass only the JWT, without an enclosing object or quotes")
 	}
 	if n := strings.Count(s, "."); n != 2 {
-		return token{}, permanentError(ReasonMalformed, "token has %d dots; a signed JWT has exactly 2", n)
+		return token{}, permanentError(ReasonMalformed, "token is not a signed JWT: it must contain exactly 2 dots, but contains %d", n)
 	}
 	signedEnd := strings.LastIndexByte(s, '.')
 	head, body, _ := strings.Cut(s[:signedEnd], ".")
@@ -49,7 +55,7 @@ func parseToken(s string, maxBytes int) (token, error) {
 	for i, part := range parts {
 		var err error
 		if raw[i], err = decodePart(part); err != nil {
-			return token{}, permanentError(ReasonMalformed, "token part %d %v", i+1, err)
+			return token{}, permanentError(ReasonMalformed, "token is not a signed JWT: its %s %v", partNames[i], err)
 		}
 	}
 	h, err := parseHeader(raw[0])
@@ -86,10 +92,11 @@ func parseHeader(raw []byte) (header, error) {
 	if err != nil {
 		return header{}, err
 	}
-	// RFC 7515 §4.1.11 requires the extensions listed in crit to be understood. This
-	// package supports no extensions.
+	// RFC 7515 §4.1.11 requires a verifier to reject a token if the crit header lists an
+	// extension that the verifier does not support. This package does not support any
+	// extensions.
 	if _, found := o["crit"]; found {
-		return header{}, errors.New("crit is not supported")
+		return header{}, errors.New("the \"crit\" parameter is not supported")
 	}
 	var h header
 	if h.alg, err = o.text("alg"); err != nil {
@@ -99,7 +106,7 @@ func parseHeader(raw []byte) (header, error) {
 		return header{}, err
 	}
 	if len(h.keyID) > maxKeyIDBytes {
-		return header{}, fmt.Errorf("kid has %d bytes; the limit is %d", len(h.keyID), maxKeyIDBytes)
+		return header{}, fmt.Errorf("the key ID is %d bytes long; the limit is %d", len(h.keyID), maxKeyIDBytes)
 	}
 	h.alg = canonical(h.alg)
 	return h, nil

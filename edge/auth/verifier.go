@@ -30,7 +30,7 @@ type Options struct {
 	// and on the same goroutine. Observe may be nil.
 	Observe func(Reason)
 	// Omitted is called with the number of claims that were omitted from a valid token
-	// because they were too large. See Config.PublicClaims. It may be nil.
+	// because they were too large. See Config.PublicClaims. Omitted may be nil.
 	Omitted func(claims int)
 }
 
@@ -97,8 +97,8 @@ func newRules(cfg Config) (*rules, error) {
 	return &rules{Config: cfg, keys: keys, algorithms: usableAlgorithms(cfg, keys)}, nil
 }
 
-// usableAlgorithms returns the algorithms that at least one key could support. A token with
-// any other algorithm is rejected before its key is looked up.
+// usableAlgorithms returns the algorithms that at least one key could support. A token that
+// uses any other algorithm is rejected before its key is looked up.
 func usableAlgorithms(cfg Config, keys keyring) []string {
 	var algs []string
 	for _, alg := range Algorithms() {
@@ -212,7 +212,8 @@ func (v *Verifier) verifyLater(r *rules, t token, tenant string, guess bool, don
 	})
 }
 
-// isUnproven reports whether err means that none of the known keys signed the token.
+// isUnproven reports whether err indicates that the token was not signed by any of the
+// known keys.
 func isUnproven(err error) bool {
 	reason := ReasonOf(err)
 	return reason == ReasonBadSignature || reason == ReasonUnknownKey
@@ -230,9 +231,9 @@ func (r *rules) checkAnonymous() error {
 	return permanentError(ReasonMissing, "token missing; this server does not allow anonymous clients")
 }
 
-// findKeys returns the candidate keys for a token. If it returns no keys and no error, the
-// key is not known yet. The guess result is true if the token does not identify a specific
-// key, which means that a newer key set might contain the right key.
+// findKeys returns the candidate keys for a token. An empty result with a nil error
+// indicates that the key is not known yet. The guess result is true if the token does not
+// identify a specific key, in which case a newer key set might contain the right key.
 func (v *Verifier) findKeys(r *rules, h header) (keys []key, guess bool, err error) {
 	if !slices.Contains(r.algorithms, h.alg) {
 		return nil, false, r.algorithmError(h.alg)
@@ -244,7 +245,7 @@ func (v *Verifier) findKeys(r *rules, h header) (keys []key, guess bool, err err
 	for _, ring := range [2]keyring{r.keys, published} {
 		if all := ring[h.keyID]; h.keyID != "" && len(all) > 0 {
 			if keys = ofAlgorithm(all, h.alg); len(keys) == 0 {
-				err = permanentError(ReasonBadSignature, "token algorithm %s does not match its key %q", h.alg, names.Clip(h.keyID))
+				err = permanentError(ReasonBadSignature, "token uses the algorithm %s, which its key %q does not support", h.alg, names.Clip(h.keyID))
 			}
 			return keys, false, err
 		}
@@ -261,7 +262,7 @@ func (v *Verifier) findKeys(r *rules, h header) (keys []key, guess bool, err err
 	case len(all) <= maxTried:
 		return all, guess, nil
 	case len(keys) == 0:
-		return nil, false, permanentError(ReasonUnknownKey, "token has no key ID, and %d keys could have signed it; add a kid to its header", len(all))
+		return nil, false, permanentError(ReasonUnknownKey, "token does not specify a key ID, and %d keys could have signed it; add \"kid\" to the token's header", len(all))
 	}
 	return keys, guess, nil
 }
@@ -269,11 +270,11 @@ func (v *Verifier) findKeys(r *rules, h header) (keys []key, guess bool, err err
 func (r *rules) algorithmError(alg string) *Error {
 	switch {
 	case len(r.algorithms) == 0:
-		return permanentError(ReasonUnknownKey, "token cannot be verified; this server has no keys and accepts only anonymous clients")
+		return permanentError(ReasonUnknownKey, "token cannot be verified because this server is configured without keys and accepts only anonymous clients")
 	case strings.EqualFold(alg, "none") || alg == "":
-		return permanentError(ReasonBadSignature, "token is unsigned; sign it with one of %s", strings.Join(r.algorithms, ", "))
+		return permanentError(ReasonBadSignature, "token is unsigned; sign it with one of these algorithms: %s", strings.Join(r.algorithms, ", "))
 	default:
-		return permanentError(ReasonBadSignature, "token algorithm %q is not accepted; use one of %s",
+		return permanentError(ReasonBadSignature, "token algorithm %q is not accepted; use one of these algorithms: %s",
 			names.Clip(alg), strings.Join(r.algorithms, ", "))
 	}
 }
@@ -285,7 +286,7 @@ func (v *Verifier) checkToken(r *rules, t token, keys []key, tenant string, now 
 		return ports.Identity{}, unknownKey(t.header.keyID)
 	}
 	if !signedByOne(t, keys) {
-		return ports.Identity{}, permanentError(ReasonBadSignature, "token signature is invalid")
+		return ports.Identity{}, badSignature(t.header.alg)
 	}
 	c, err := parseClaims(t.payload, r.claimNames())
 	if err != nil {
@@ -318,9 +319,19 @@ func (r *rules) sessionExpiry(c claims) time.Time {
 
 func unknownKey(keyID string) *Error {
 	if keyID == "" {
-		return permanentError(ReasonUnknownKey, "token has no key ID, and no key supports its algorithm")
+		return permanentError(ReasonUnknownKey, "token does not specify a key ID, and none of the server's keys supports the token's algorithm")
 	}
 	return permanentError(ReasonUnknownKey, "token has an unknown key ID %q", names.Clip(keyID))
+}
+
+// badSignature returns the error for a token that none of the candidate keys has signed.
+// The advice depends only on the token's algorithm, so it does not reveal anything about the
+// server's keys.
+func badSignature(alg string) *Error {
+	if isSymmetric(alg) {
+		return permanentError(ReasonBadSignature, "token signature is invalid; sign the token with the exact text of the server's auth.hmac_secret")
+	}
+	return permanentError(ReasonBadSignature, "token signature is invalid; check that the signing key matches one of the server's public keys")
 }
 
 func signedByOne(t token, keys []key) bool {
@@ -331,7 +342,7 @@ func signedByOne(t token, keys []key) bool {
 
 func (r *rules) checkTimes(c claims, now time.Time) error {
 	if c.expires.IsZero() && r.RequireExpiry {
-		return permanentError(ReasonBadClaims, "token has no exp claim; an expiry time is required")
+		return permanentError(ReasonBadClaims, "token has no \"exp\" claim; an expiration time is required")
 	}
 	if past := now.Sub(c.expires); !c.expires.IsZero() && past >= r.Leeway {
 		return permanentError(ReasonExpired, "token expired %s ago", formatDuration(past))
@@ -347,7 +358,7 @@ func (r *rules) checkTimes(c claims, now time.Time) error {
 
 func (r *rules) checkIssuer(c claims) error {
 	if len(r.Issuers) > 0 && !slices.Contains(r.Issuers, c.issuer) {
-		return permanentError(ReasonWrongIssuer, "token is from issuer %q, which is not accepted", names.Clip(c.issuer))
+		return permanentError(ReasonWrongIssuer, "token issuer %q is not accepted by this server", names.Clip(c.issuer))
 	}
 	return nil
 }
@@ -365,13 +376,16 @@ func (r *rules) checkAudience(c claims) error {
 	if slices.ContainsFunc(audience, r.isAudience) {
 		return nil
 	}
+	if len(audience) == 0 {
+		return permanentError(ReasonWrongAudience, `token has no "aud" claim; set it to %q`, names.Clip(r.Audiences[0]))
+	}
 	return permanentError(ReasonWrongAudience, "token is for %s, not for audience %s", quoteFirst(audience), quoteFirst(r.Audiences))
 }
 
 func (r *rules) isAudience(name string) bool { return slices.Contains(r.Audiences, name) }
 
-// audiencePrefix precedes a tenant name in aud. It distinguishes hawser's audiences from
-// the audiences of other services that use the same issuer.
+// audiencePrefix precedes a tenant name in the aud claim. It distinguishes hawser's
+// audiences from the audiences of other services that use the same issuer.
 const audiencePrefix = "hawser:"
 
 func (r *rules) checkTenant(c claims, tenant string) error {
@@ -386,19 +400,23 @@ func (r *rules) checkTenant(c claims, tenant string) error {
 	case c.tenants != nil && (r.TenantClaim != "" || len(r.Audiences) > 0):
 		return nil
 	case r.TenantClaim != "" && !slices.Contains(c.audience, audiencePrefix+tenant):
-		return permanentError(ReasonWrongTenant, "token has no %q claim, which must name the tenant", names.Clip(r.TenantClaim))
+		return permanentError(ReasonWrongTenant, "token has no %q claim; set that claim to the name of the tenant", names.Clip(r.TenantClaim))
 	}
-	// A configured API name never counts as a tenant, even if a tenant has the same name.
+	// An entry of Config.Audiences is never treated as a tenant name, even if a tenant has
+	// the same name.
 	others := slices.DeleteFunc(slices.Clone(c.audience), r.isAudience)
 	if namesTenant(others, tenant) || slices.Contains(c.audience, audiencePrefix+tenant) {
 		return nil
 	}
-	return permanentError(ReasonWrongTenant, "token is for %s, not for tenant %q; set aud to %q",
+	if len(c.audience) == 0 {
+		return permanentError(ReasonWrongTenant, `token has no "aud" claim; set it to %q`, names.Clip(audiencePrefix+tenant))
+	}
+	return permanentError(ReasonWrongTenant, "token is for %s, not for tenant %q; set the \"aud\" claim to %q",
 		quoteFirst(c.audience), names.Clip(tenant), names.Clip(audiencePrefix+tenant))
 }
 
-// checkOnlyTenant applies Config.Tenant. Any valid token is accepted for that tenant,
-// unless the token's aud claim explicitly names other tenants and omits this one.
+// checkOnlyTenant applies Config.Tenant. Any valid token is accepted for the configured
+// tenant, unless the token's aud claim explicitly lists only other tenants.
 func (r *rules) checkOnlyTenant(c claims, tenant string) error {
 	marked := slices.DeleteFunc(slices.Clone(c.audience), func(a string) bool { return !strings.HasPrefix(a, audiencePrefix) })
 	if tenant == r.Tenant && (len(marked) == 0 || slices.Contains(marked, audiencePrefix+tenant)) {

@@ -12,26 +12,27 @@ import (
 const (
 	// connectionsPerCall is the size of each of the two connection pools, as a multiple of
 	// MaxCalls. It is greater than 1 because callers keep connections open between calls. A
-	// value above 1 also guarantees that a full pool contains an idle connection to evict.
+	// value above 1 also guarantees that a full pool contains an idle connection that can
+	// be evicted.
 	connectionsPerCall = 4
 	// minConnections is the minimum size of a connection pool.
 	minConnections = 64
 
-	// An HTTP/2 connection can carry many requests that hold no call slot, such as rejected
-	// calls, health checks and reflection. Every connection may have up to
-	// streamsPerConnection such requests in progress. A connection may exceed that limit as
-	// long as the total across all connections is below sharedStreams.
+	// An HTTP/2 connection can carry many requests that do not occupy a call slot, such as
+	// rejected calls, health checks and reflection requests. Every connection may have up
+	// to streamsPerConnection such requests in progress. A connection may exceed that limit
+	// as long as the total across all connections is below sharedStreams.
 	streamsPerConnection = 4
 	sharedStreams        = 1024
 )
 
-// Eviction is the reason why a connection was closed to make room for a new one.
+// Eviction is the reason that a connection was closed to make room for a new connection.
 type Eviction string
 
 // Eviction reasons. The values are used as metric labels.
 const (
 	EvictedUnauthenticated Eviction = "unauthenticated" // the connection had not presented a valid key
-	EvictedIdle            Eviction = "idle"            // the connection had no call in progress
+	EvictedIdle            Eviction = "idle"            // the connection was not serving a call
 )
 
 // Evictions lists all reasons for an eviction.
@@ -49,8 +50,8 @@ type connections struct {
 
 	mu              sync.Mutex
 	open            map[net.Conn]*connection
-	unauthenticated list.List // holds *connection, oldest first
-	idle            list.List // holds authenticated, idle *connection, least recently used first
+	unauthenticated list.List // list of *connection, oldest first
+	idle            list.List // idle authenticated connections, least recently used first
 	authenticated   int       // number of authenticated connections, idle or busy
 	streams         int
 }
@@ -59,7 +60,7 @@ type connections struct {
 // connections.mu.
 type connection struct {
 	conn           net.Conn
-	element        *list.Element // in unauthenticated or idle; nil during a call and after removal
+	element        *list.Element // entry in the unauthenticated or idle list; nil during a call and after removal
 	authenticated  bool
 	removed        bool
 	calls, streams int
@@ -140,9 +141,9 @@ func (cs *connections) beginCall(c *connection) (end func()) {
 	}
 }
 
-// beginStream registers a request that holds no call slot. The request counts against the
-// limit until the returned function is called. The allowed result is false if too many such
-// requests are already in progress.
+// beginStream registers a request that does not occupy a call slot. The request counts
+// toward the stream limit until the returned function is called. The allowed result is
+// false if too many such requests are already in progress.
 func (cs *connections) beginStream(c *connection) (end func(), allowed bool) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -191,5 +192,5 @@ func (cs *connections) evict(c *connection, reason Eviction) {
 	if secure, ok := conn.(*tls.Conn); ok {
 		conn = secure.NetConn() // closing the TLS layer writes to the peer, which can block
 	}
-	_ = conn.Close() // fails if the server has just closed it
+	_ = conn.Close() // fails if the server has just closed the connection
 }

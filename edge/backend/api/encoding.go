@@ -33,12 +33,12 @@ const (
 )
 
 // normalizeContentType rewrites the Content-Type of r to the exact spelling that package
-// connect expects. Parameters are ignored, because JSON is always UTF-8 (RFC 8259 §8.1). If
-// the type is not supported, normalizeContentType returns an error. It also sets the type
-// to JSON in that case, so that the error response is sent as JSON.
+// connect expects. Media type parameters are ignored, because JSON is always UTF-8 (RFC
+// 8259 §8.1). If the type is not supported, normalizeContentType returns an error and
+// changes the type to JSON, so that the error response is sent as JSON.
 func normalizeContentType(r *http.Request, streaming bool) error {
 	kind := r.Header.Get("Content-Type")
-	if i := strings.IndexAny(kind, ";,"); i >= 0 { // fetch joins a repeated header with commas
+	if i := strings.IndexAny(kind, ";,"); i >= 0 { // the JavaScript fetch API joins repeated headers with commas
 		kind = kind[:i]
 	}
 	kind = strings.ToLower(strings.TrimSpace(kind))
@@ -73,7 +73,7 @@ func supportedType(kind string, streaming bool) string {
 		return ""
 	case kind == jsonType, kind == "text/json", format == "json":
 		return jsonType
-	case kind == "", kind == "text/plain", kind == "application/x-www-form-urlencoded": // the defaults of fetch and curl -d
+	case kind == "", kind == "text/plain", kind == "application/x-www-form-urlencoded": // the default types of the fetch API and curl -d
 		return jsonType
 	case kind == protoType, kind == "application/protobuf", kind == "application/x-protobuf":
 		return protoType
@@ -102,8 +102,9 @@ func encodingsOf(r *http.Request) []encoding {
 	return []encoding{plainJSON, protobufJSON}
 }
 
-// decodeRequest tries each encoding in turn to decode raw into q, and returns the first
-// encoding that succeeds. If all fail, it returns the error from the first encoding.
+// decodeRequest decodes raw into q by trying each encoding in turn, and returns the first
+// encoding that succeeds. If every encoding fails, it returns the error from the first
+// attempt.
 func decodeRequest(raw []byte, q proto.Message, encodings []encoding) (encoding, error) {
 	err := encodings[0].unmarshal(raw, q)
 	if err == nil {
@@ -111,8 +112,8 @@ func decodeRequest(raw []byte, q proto.Message, encodings []encoding) (encoding,
 	}
 	for _, e := range encodings[1:] {
 		proto.Reset(q)
-		// A Connect client sends data as a base64 string, which must not be published as
-		// literal text.
+		// A Connect client sends the data field as a base64 string, which must not be
+		// published as literal text.
 		if e.unmarshal(raw, q) == nil && (e != plainJSON || !hasStringData(q)) {
 			return e, nil
 		}
@@ -132,9 +133,9 @@ func hasStringData(q proto.Message) bool {
 	return false
 }
 
-// unmarshal decodes raw into the empty message m. An empty body is treated as a request
-// with no fields set. In JSON, an unknown field is an error. The returned error has status
-// 400.
+// unmarshal decodes raw into the empty message m. An empty body is treated as a request in
+// which all fields are unset. In JSON, an unknown field is an error. The status of the
+// returned error is 400.
 func (e encoding) unmarshal(raw []byte, m proto.Message) error {
 	var err error
 	switch {
@@ -149,7 +150,7 @@ func (e encoding) unmarshal(raw []byte, m proto.Message) error {
 	if err == nil {
 		return nil
 	}
-	const maxTextBytes = 400 // protojson quotes an invalid value in full
+	const maxTextBytes = 400 // limits the error text, because protojson quotes an invalid value in full
 	text := strings.TrimPrefix(err.Error(), codec.ErrMalformed.Error()+": ")
 	if len(text) > maxTextBytes {
 		text = text[:maxTextBytes] + "…"
@@ -193,7 +194,8 @@ func (c payloadCodec) Name() string { return string(c) }
 // Marshal implements connect.Codec.
 func (c payloadCodec) Marshal(m any) ([]byte, error) { return c.MarshalAppend(nil, m) }
 
-// MarshalAppend lets package connect reuse its buffers.
+// MarshalAppend appends the encoding of m to b, which lets package connect reuse its
+// buffers.
 func (payloadCodec) MarshalAppend(b []byte, m any) ([]byte, error) {
 	if p, ok := m.(*payload); ok {
 		return p.encoding.appendMessage(b, p.message)
@@ -201,7 +203,8 @@ func (payloadCodec) MarshalAppend(b []byte, m any) ([]byte, error) {
 	return protobuf.appendMessage(b, m.(proto.Message)) // the status details of a gRPC error
 }
 
-// Unmarshal implements connect.Codec. It copies raw, which package connect reuses.
+// Unmarshal implements connect.Codec. It copies raw, because package connect reuses the
+// buffer.
 func (payloadCodec) Unmarshal(raw []byte, m any) error {
 	m.(*payload).raw = bytes.Clone(raw)
 	return nil

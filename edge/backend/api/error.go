@@ -25,10 +25,10 @@ func newError(code uint32, message string) error {
 }
 
 var (
-	errBusy       = newError(503, "too many calls are in progress on this node (applications.max_calls); retry, or call another node")
-	errOverShare  = newError(503, "this key or tenant has used its share of applications.max_calls on this node; retry, or call another node")
-	errTimeout    = newError(504, "the call timed out; the operation had started and may still take effect")
-	errNotStarted = newError(504, "the call timed out before this operation started; it had no effect")
+	errBusy       = newError(503, "too many calls are in progress on this node (see applications.max_calls); retry, or send the call to another node")
+	errOverShare  = newError(503, "this API key or tenant has too many calls in progress on this node (its share of applications.max_calls); retry, or send the call to another node")
+	errTimeout    = newError(504, "the call timed out after the operation had started, so the operation may still take effect")
+	errNotStarted = newError(504, "the call timed out before this operation started, so the operation was not performed")
 )
 
 // statusOf converts err to the error that the caller receives. An error without a status

@@ -8,8 +8,8 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Failure is a kind of failure that needs an operator's attention if it persists. An
-// invalid request is not a Failure, because the response already describes how to correct
+// Failure is a kind of failure that requires an operator's attention if it persists. An
+// invalid request is not a Failure, because the response already explains how to correct
 // the request.
 type Failure int
 
@@ -17,17 +17,17 @@ type Failure int
 const (
 	FailureUnauthenticated Failure = iota // 401: the key is missing or unknown
 	FailureForbidden                      // 403: the key or the channel's rule does not allow the call
-	FailureOverloaded                     // 503: no call slot was available
+	FailureOverloaded                     // 503: all available call slots were in use
 	FailureUnavailable                    // 503 or 504 from NATS or other nodes, or a timeout
 	FailureInternal                       // 500: a bug in hawser
 	FailureEvicted                        // a connection was closed to make room for a new connection
 )
 
-// caller describes a call in failure reports.
+// caller identifies the origin of a call in failure reports.
 type caller struct {
 	method string
 	source string // an IP address, or "NATS"
-	key    *Key   // nil if the caller presented no valid key
+	key    *Key   // nil if the caller did not present a valid key
 }
 
 type callerKey struct{}
@@ -37,7 +37,7 @@ func withCaller(ctx context.Context, c *caller) context.Context {
 }
 
 // recordFailure reports the error of a call, or of one item in a call, if the error may
-// need an operator's attention.
+// require an operator's attention.
 func (s *Server) recordFailure(c *caller, err error) {
 	var kind Failure
 	switch code := statusOf(err).GetCode(); {
@@ -65,9 +65,9 @@ func (s *Server) recordFailure(c *caller, err error) {
 	s.report(kind, fmt.Errorf("%s from %s%s: %w", c.method, c.source, key, err))
 }
 
-// recordItem records the result of one item in a broadcast, batch or count call. It returns
-// the item's error status, or nil if the item succeeded. A failed item would otherwise go
-// unnoticed, because the call as a whole still succeeds.
+// recordItem records the result of one item in a Broadcast, Batch or Count call. It returns
+// the item's error status, or nil if the item succeeded. Items are recorded separately
+// because the call as a whole succeeds even if some of its items fail.
 func (s *Server) recordItem(ctx context.Context, err error) *clientv1.Error {
 	status := statusOf(err)
 	if status != nil {

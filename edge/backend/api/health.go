@@ -28,8 +28,8 @@ var errShuttingDown = errors.New("the node is shutting down")
 
 type controllerKey struct{}
 
-// addHealth registers the grpc.health.v1 service. The service requires no API key, because
-// health probes do not send one.
+// addHealth registers the grpc.health.v1 service. The service does not require an API key,
+// because health probes do not send credentials.
 func (s *Server) addHealth() {
 	const check, watch = "/" + healthService + "/Check", "/" + healthService + "/Watch"
 	options := standardOptions("grpc.health.v1.HealthCheckRequest")
@@ -40,7 +40,7 @@ func (s *Server) addHealth() {
 	})}
 }
 
-// healthStatus returns the status of the service that a HealthCheckRequest names.
+// healthStatus returns the status of the service specified in a HealthCheckRequest.
 func (s *Server) healthStatus(request *dynamicpb.Message) protoreflect.EnumNumber {
 	switch service := request.Get(fieldOf(request, "service")).String(); {
 	case service != "" && service != string(appService().FullName()):
@@ -65,8 +65,8 @@ func (s *Server) checkHealth(_ context.Context, request *dynamicpb.Message) (*dy
 	return newHealthResponse(status), nil
 }
 
-// watchHealth sends the current health status and then every change, until the client
-// disconnects or the server closes.
+// watchHealth sends the current health status, followed by an update whenever the status
+// changes. It returns when the client disconnects or the server closes.
 func (s *Server) watchHealth(ctx context.Context, request *dynamicpb.Message, stream *connect.ServerStream[dynamicpb.Message]) error {
 	control := ctx.Value(controllerKey{}).(*http.ResponseController)
 	ticker := time.NewTicker(healthInterval)

@@ -18,16 +18,16 @@ import (
 	"hawser/proto/trace"
 )
 
-// unknownMethod is the metric label for requests that name a nonexistent method.
+// unknownMethod is the metric label for requests to a method that does not exist.
 const unknownMethod = "unknown"
 
 // shortWriteTimeout is the write timeout for health updates and for responses to requests
-// that hold no call slot.
+// that do not occupy a call slot.
 const shortWriteTimeout = 5 * time.Second
 
 // route describes the handler for one URL path.
 type route struct {
-	method    string // method name as in /v1/NAME; empty for health and reflection, which require no key
+	method    string // NAME in /v1/NAME; empty for health and reflection, which do not require a key
 	streaming bool
 	handler   http.Handler
 }
@@ -38,7 +38,7 @@ type exchange struct {
 	caller
 	encodings []encoding // possible encodings of the request, most likely first
 	slot      *callSlot
-	received  bool // the request was read completely
+	received  bool // whether the request was read completely
 	status    int  // hawser's status code, even if the HTTP status is 200, as in gRPC
 }
 
@@ -63,7 +63,7 @@ func (x *exchange) WriteHeader(status int) {
 func (x *exchange) Unwrap() http.ResponseWriter { return x.ResponseWriter }
 
 // readFailureStatus translates the status that package connect sends for an unreadable
-// request. Such a failure is never the node's fault, so the result is always below 500.
+// request. Such a failure is not a server error, so the result is always below 500.
 func readFailureStatus(status int) int {
 	switch status {
 	case http.StatusTooManyRequests:
@@ -125,8 +125,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// serveWithoutSlot runs the respond callback for a request that holds no call slot. If too
-// many such requests are in progress, it resets the HTTP/2 stream instead.
+// serveWithoutSlot runs the respond callback for a request that does not occupy a call
+// slot. If too many such requests are in progress, it resets the HTTP/2 stream instead.
 func (s *Server) serveWithoutSlot(w http.ResponseWriter, r *http.Request, respond func()) {
 	end, allowed := s.conns.beginStream(connectionOf(r.Context()))
 	if !allowed {
@@ -136,8 +136,8 @@ func (s *Server) serveWithoutSlot(w http.ResponseWriter, r *http.Request, respon
 	defer end()
 	respond()
 	if r.ProtoMajor == 2 {
-		// The write blocks if the peer is not reading. Flush now, so that any blocking
-		// happens while the request still counts against the limit.
+		// The write blocks if the peer is not reading. Flush now, so that a blocked request
+		// still counts toward the stream limit.
 		control := http.NewResponseController(w)
 		_ = control.SetWriteDeadline(time.Now().Add(shortWriteTimeout)) // always supported on HTTP/2
 		_ = control.Flush()                                             // fails if the peer has disconnected
@@ -157,9 +157,9 @@ func (s *Server) serveStandardService(x *exchange, r *http.Request, target route
 	target.handler.ServeHTTP(x.ResponseWriter, r)
 }
 
-// rejectUnknownMethod responds to a request for a nonexistent method. It requires no API
-// key, because the schema is public. gRPC and Connect clients receive the code
-// unimplemented, as those protocols require.
+// rejectUnknownMethod responds to a request for a nonexistent method. It does not require
+// an API key, because the schema is public. gRPC and Connect clients receive the
+// "unimplemented" code, as those protocols require.
 func (s *Server) rejectUnknownMethod(x *exchange, r *http.Request) {
 	name, short := strings.CutPrefix(r.URL.Path, shortPath)
 	code := connect.CodeNotFound
@@ -190,10 +190,10 @@ func (s *Server) admit(x *exchange, r *http.Request, typeErr error) (err error) 
 	}
 	scheme, bearer, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if !strings.EqualFold(scheme, "Bearer") {
-		return newError(401, "missing API key; send the header Authorization: Bearer KEY (create a key with hawser token app)")
+		return newError(401, "missing API key; send the header \"Authorization: Bearer KEY\" (to create a key, run hawser token app)")
 	}
 	if x.key = findKey(s.access.Load().Keys, strings.TrimSpace(bearer)); x.key == nil {
-		return newError(401, "no such key; check that the API key is correct and is listed in applications.keys on this node")
+		return unknownKeyError(strings.TrimSpace(bearer))
 	}
 	s.conns.authenticate(connectionOf(r.Context()))
 	if err := checkRequest(x, r, typeErr); err != nil {
@@ -254,7 +254,7 @@ func (s *Server) execute(ctx context.Context, x *exchange, raw []byte) (*payload
 	return &payload{message: done, encoding: used}, err
 }
 
-// requestedTenant returns the tenant that a request names. For a batch, it returns the
+// requestedTenant returns the tenant specified in a request. For a batch, it returns the
 // tenant of the first command.
 func requestedTenant(q proto.Message) string {
 	if batch, ok := q.(*appv1.BatchRequest); ok && len(batch.GetCommands()) > 0 {

@@ -16,7 +16,7 @@ import (
 // Scope is a group of methods that a key may use.
 type Scope string
 
-// The scopes that a key can have.
+// The scopes that can be granted to a key.
 const (
 	ScopePublish Scope = "publish" // publish, broadcast, send
 	ScopeRead    Scope = "read"    // history, presence, count, channels, sessions, blocked
@@ -29,8 +29,8 @@ var Scopes = []Scope{ScopePublish, ScopeRead, ScopeUsers}
 // AnyTenant is the Tenant value of a key that is valid for all tenants.
 const AnyTenant = "*"
 
-// Key describes an API key and its permissions. It holds only a hash of the bearer token,
-// never the token itself.
+// Key describes an API key and its permissions. It stores only a hash of the bearer token,
+// not the token itself.
 type Key struct {
 	Name   string // identifies the key in logs
 	Tenant string // a tenant name, or AnyTenant
@@ -49,14 +49,14 @@ func NewKey(name, tenant string, scopes []Scope) (bearer string, k Key, err erro
 // check returns an error if ParseKey would be unable to parse the result of k.String.
 func (k Key) check() error {
 	if !names.IsToken(k.Name) {
-		return fmt.Errorf("API key %q: the name must consist of letters, digits, _ and -", names.Clip(k.Name))
+		return fmt.Errorf("API key %q: the name may contain only letters, digits, underscores and hyphens", names.Clip(k.Name))
 	}
 	if err := names.CheckTenant(k.Tenant); err != nil && k.Tenant != AnyTenant {
 		return fmt.Errorf("API key %s: %w (use * for all tenants)", k.Name, err)
 	}
 	for _, scope := range k.Scopes {
 		if !slices.Contains(Scopes, scope) {
-			return fmt.Errorf("API key %s: unknown scope %q; the scopes are publish, read and users, joined by +", k.Name, names.Clip(string(scope)))
+			return fmt.Errorf("API key %s: unknown scope %q; the valid scopes are \"publish\", \"read\" and \"users\" (separate multiple scopes with \"+\")", k.Name, names.Clip(string(scope)))
 		}
 	}
 	return nil
@@ -72,12 +72,12 @@ func (k Key) String() string {
 }
 
 // ParseKey parses a configuration entry of the form NAME:TENANT:SCOPES:SHA256. Its errors
-// never include the hash, because the user may have entered the bearer token there by
-// mistake.
+// never include the SHA256 part, because the user may have entered the bearer token in
+// place of the hash by mistake.
 func ParseKey(entry string) (k Key, err error) {
 	parts := strings.Split(entry, ":")
 	if len(parts) != 4 {
-		return k, fmt.Errorf("API key has %d parts; the format is NAME:TENANT:SCOPES:SHA256", len(parts))
+		return k, fmt.Errorf("API key entry has %d parts; the format is NAME:TENANT:SCOPES:SHA256", len(parts))
 	}
 	k.Name, k.Tenant = parts[0], parts[1]
 	for scope := range strings.SplitSeq(parts[2], "+") {
@@ -92,8 +92,8 @@ func ParseKey(entry string) (k Key, err error) {
 	return k, nil
 }
 
-// ReadKeys reads a file that has one key per line. Empty lines and lines that start with #
-// are skipped.
+// ReadKeys reads a file that contains one key per line. Empty lines and lines that start
+// with # are skipped.
 func ReadKeys(path string) (keys []Key, err error) {
 	text, err := textfile.Read(path)
 	if err != nil {
@@ -127,19 +127,32 @@ func findKey(keys []Key, bearer string) (found *Key) {
 	return found
 }
 
-// resolveTenant returns the tenant that a call applies to, given the tenant named in the
-// request. It returns an error if the key is not valid for that tenant.
+// unknownKeyError returns the error for a bearer token that does not match any key. It
+// recognizes two values that are easily mistaken for an API key. The message depends only on
+// the format of the token and never includes the token itself.
+func unknownKeyError(bearer string) error {
+	if _, err := ParseKey(bearer); err == nil {
+		return newError(401, "unknown API key: the value looks like an entry from applications.keys; send the key itself, which starts with hwk_")
+	}
+	if strings.HasPrefix(bearer, "hwa_") {
+		return newError(401, "unknown API key: the value looks like an admin token; to create an API key, run hawser token app")
+	}
+	return newError(401, "unknown API key; check that the key is correct and is listed in applications.keys on this node")
+}
+
+// resolveTenant returns the tenant that a call applies to, given the tenant specified in
+// the request. It returns an error if the key is not valid for that tenant.
 func (k *Key) resolveTenant(requested string) (string, error) {
 	switch {
 	case k.Tenant == AnyTenant && requested == "":
-		return "", newError(400, "tenant is required because this API key is valid for all tenants")
+		return "", newError(400, "the \"tenant\" field is required because this API key is valid for all tenants")
 	case k.Tenant == AnyTenant:
 		if err := names.CheckTenant(requested); err != nil {
 			return "", newError(400, err.Error())
 		}
 		return requested, nil
 	case requested != "" && requested != k.Tenant:
-		return "", newError(403, "tenant does not match the tenant of the API key or NATS subject")
+		return "", newError(403, "the \"tenant\" field does not match the tenant of the API key or NATS subject")
 	}
 	return k.Tenant, nil
 }

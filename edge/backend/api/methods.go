@@ -19,11 +19,11 @@ import (
 
 // Limits that apply to a single call.
 const (
-	MaxItems    = 1000 // channels in a broadcast, or commands in a batch
-	MaxCounted  = 100  // channels in a count, subscribe or unsubscribe
-	maxKeyBytes = 128  // length of an idempotency key, which is sent in a NATS header
+	MaxItems    = 1000 // maximum channels in a Broadcast call, or commands in a Batch call
+	MaxCounted  = 100  // maximum channels in a Count, Subscribe or Unsubscribe call
+	maxKeyBytes = 128  // maximum length of an idempotency key, which is sent in a NATS header
 
-	defaultPage, maxPage = 100, 1000 // default and maximum page size, the same as for clients
+	defaultPage, maxPage = 100, 1000 // default and maximum page size; the client protocol uses the same values
 )
 
 // future waits for the result of an operation that has already started.
@@ -45,7 +45,7 @@ type result[T any] struct {
 	err   error
 }
 
-// await returns the result that arrives on done, or errTimeout if ctx ends first.
+// await returns the result from the done channel, or errTimeout if ctx is done first.
 func await[T any](ctx context.Context, done <-chan result[T]) (T, error) {
 	select {
 	case r := <-done:
@@ -53,7 +53,7 @@ func await[T any](ctx context.Context, done <-chan result[T]) (T, error) {
 	case <-ctx.Done():
 	}
 	select {
-	case r := <-done: // prefer an available result to a timeout
+	case r := <-done: // if the result is also ready, return it instead of a timeout error
 		return r.value, r.err
 	default:
 		var none T
@@ -62,13 +62,14 @@ func await[T any](ctx context.Context, done <-chan result[T]) (T, error) {
 }
 
 // start begins executing a request and returns without waiting for the result. For a
-// publication or a direct message, start may first block until s.pending has room.
+// publication or a direct message, start may first block until the message fits within the
+// s.pending budget.
 func (s *Server) start(ctx context.Context, k *Key, q proto.Message) future {
 	if q, ok := q.(*appv1.BatchRequest); ok {
 		return s.batch(ctx, k, q)
 	}
 	if scope := scopeOf(q); !slices.Contains(k.Scopes, scope) {
-		return failed(newError(403, fmt.Sprintf("API key %s does not have the scope %s", k.Name, scope)))
+		return failed(newError(403, fmt.Sprintf("API key %s does not have the %q scope", k.Name, scope)))
 	}
 	tenant, err := k.resolveTenant(q.(interface{ GetTenant() string }).GetTenant())
 	if err != nil {
@@ -106,7 +107,7 @@ func (s *Server) start(ctx context.Context, k *Key, q proto.Message) future {
 	case *appv1.ChannelsRequest:
 		return s.channels(tenant, q)
 	}
-	return failed(fmt.Errorf("api: no method for request type %T", q)) // every method in the schema needs a case above
+	return failed(fmt.Errorf("api: no handler for request type %T", q)) // every method in the schema needs a case above
 }
 
 // scopeOf returns the scope that a request requires. The request must not be a batch.
@@ -130,10 +131,10 @@ type publication interface {
 
 func checkPublication(q publication) error {
 	if n := len(q.GetIdempotencyKey()); n > maxKeyBytes {
-		return newError(400, fmt.Sprintf("idempotency_key is %d bytes long; the limit is %d bytes", n, maxKeyBytes))
+		return newError(400, fmt.Sprintf(`"idempotency_key" is %d bytes long; the limit is %d bytes`, n, maxKeyBytes))
 	}
 	if !isPrintable(q.GetIdempotencyKey()) {
-		return newError(400, "idempotency_key must consist of printable ASCII characters without spaces")
+		return newError(400, `"idempotency_key" must consist of printable ASCII characters without spaces`)
 	}
 	if user := q.GetSender().GetUser(); user != "" {
 		if err := names.CheckUser(user); err != nil {
@@ -179,7 +180,7 @@ func (s *Server) publishTo(ctx context.Context, tenant, channel string, q public
 	return func(ctx context.Context) (proto.Message, error) { return await(ctx, done) }
 }
 
-var errUnknownChannel = newError(404, "unknown channel: no channel rule matches it")
+var errUnknownChannel = newError(404, "unknown channel: no channel rule matches this channel name")
 
 // isPrintable reports whether text can be used as a header value without escaping.
 func isPrintable(text string) bool {
@@ -218,13 +219,13 @@ func (s *Server) broadcast(ctx context.Context, tenant string, q *appv1.Broadcas
 
 func checkItems(name string, n, limit int) error {
 	if n < 1 || n > limit {
-		return newError(400, fmt.Sprintf("%s has %d items; it must have between 1 and %d", name, n, limit))
+		return newError(400, fmt.Sprintf("%q contains %d items; it must contain between 1 and %d", name, n, limit))
 	}
 	return nil
 }
 
-// batch starts the commands in order. Once ctx has ended, it starts no further commands, so
-// that work does not continue after the response is sent or the caller has disconnected.
+// batch starts the commands in order. It stops starting commands once ctx is done, so that
+// work does not continue after the response has been sent or the caller has disconnected.
 func (s *Server) batch(ctx context.Context, k *Key, q *appv1.BatchRequest) future {
 	if err := checkItems("commands", len(q.GetCommands()), MaxItems); err != nil {
 		return failed(err)
@@ -269,7 +270,7 @@ func (s *Server) batch(ctx context.Context, k *Key, q *appv1.BatchRequest) futur
 	}
 }
 
-var errEmptyCommand = newError(400, "the command is empty; set one field, such as publish")
+var errEmptyCommand = newError(400, "the command is empty; set exactly one field, such as \"publish\"")
 
 // bodyOf returns the field that is set in a command, or nil if the command is empty.
 func bodyOf(command *appv1.BatchRequest_Command) protoreflect.FieldDescriptor {
@@ -287,7 +288,7 @@ func requestOf(command *appv1.BatchRequest_Command) proto.Message {
 }
 
 // batchAnswer builds the response to one command of a batch. A successful result is stored
-// in the field that has the same name as the command's field.
+// in the response field with the same name as the command's field.
 func batchAnswer(command protoreflect.FieldDescriptor, done proto.Message, failure *clientv1.Error) *appv1.BatchResponse_Answer {
 	if failure != nil {
 		return &appv1.BatchResponse_Answer{Body: &appv1.BatchResponse_Answer_Error{Error: failure}}
@@ -304,11 +305,11 @@ func (s *Server) history(tenant string, q *appv1.HistoryRequest) future {
 	case err != nil:
 		return failed(err)
 	case q.GetNewest() && q.GetSince() != nil:
-		return failed(newError(400, "newest and since cannot be used together"))
+		return failed(newError(400, `"newest" and "since" cannot be used together`))
 	case q.GetBefore() != nil && q.GetSince() != nil:
-		return failed(newError(400, "before and since cannot be used together"))
+		return failed(newError(400, `"before" and "since" cannot be used together`))
 	case q.GetLimit() > maxPage:
-		return failed(newError(400, fmt.Sprintf("limit %d is too large; it must be at most %d", q.GetLimit(), maxPage)))
+		return failed(newError(400, fmt.Sprintf(`"limit" is %d; it must be at most %d`, q.GetLimit(), maxPage)))
 	}
 	filter, err := tags.Compile(q.GetFilter())
 	if err != nil {
@@ -333,7 +334,7 @@ func (s *Server) presence(tenant, channel string) future {
 	case err != nil:
 		return failed(err)
 	case !rule.Presence:
-		return failed(newError(403, "presence is not enabled for this channel; set presence in its channel rule"))
+		return failed(newError(403, "presence is not enabled for this channel; set \"presence: true\" in the channel's rule"))
 	}
 	done := make(chan result[*appv1.PresenceResponse], 1)
 	s.cluster.Members(tenant, channel, func(members []*clientv1.Member, total int, err error) {
@@ -405,7 +406,7 @@ func (s *Server) disconnect(tenant string, q *appv1.DisconnectRequest) future {
 		return failed(err)
 	}
 	return func(ctx context.Context) (proto.Message, error) {
-		s.cluster.InvalidateApprovals(ctx, tenant, q.GetUser(), q.GetSession()) // before Kick, because a client may reconnect immediately
+		s.cluster.InvalidateApprovals(ctx, tenant, q.GetUser(), q.GetSession()) // must precede Kick, because a client may reconnect immediately
 		done := &appv1.DisconnectResponse{}
 		if q.GetSession() != "" {
 			had, err := s.cluster.Kick(ctx, tenant, q.GetSession())

@@ -12,10 +12,10 @@ import (
 	"hawser/proto/trace"
 )
 
-// ServeNATS serves an API request that arrived over NATS for the given tenant. Such
-// requests are authorized by NATS permissions instead of an API key. The carrier argument
-// is the request's trace context, and may be empty. The reply callback is called exactly
-// once, on any goroutine.
+// ServeNATS handles an API request that arrived over NATS for the given tenant. Such
+// requests are authorized by NATS permissions instead of an API key. The carrier parameter
+// contains the request's trace context and may be empty. The reply callback is called
+// exactly once, on any goroutine.
 func (s *Server) ServeNATS(tenant, method, carrier string, data []byte, reply func([]byte)) {
 	began := time.Now()
 	c := &caller{method: method, source: "NATS", key: &Key{Name: "nats", Tenant: tenant, Scopes: Scopes}}
@@ -39,7 +39,7 @@ func (s *Server) ServeNATS(tenant, method, carrier string, data []byte, reply fu
 		ctx, cancel := context.WithTimeout(withCaller(trace.With(s.callCtx, carrier), c), callTimeout)
 		defer cancel()
 		done, err := s.executeJSON(ctx, c.key, request.New().Interface(), data)
-		slot.release() // before replying, because the caller may then send its next request
+		slot.release() // release first, because the caller may send its next request as soon as it has the reply
 		if err != nil {
 			s.recordFailure(c, err)
 			fail(err)

@@ -8,12 +8,12 @@ import (
 )
 
 // pendingBudget throttles publications and direct messages, so that a broadcast or a batch
-// cannot overflow the Broker's queues. The budget is measured in bytes. Each message is
-// charged a minimum size, which also limits the number of messages.
+// cannot overflow the Broker's queues. The budget is measured in bytes. Small messages are
+// counted as if they had a minimum size, so the budget also limits the number of messages.
 //
-// A single tenant can hold at most three quarters of the budget, and waiting tenants are
+// A single tenant can use at most three quarters of the budget, and waiting tenants are
 // served in round-robin order. A call waits for at most one reservation at a time, so the
-// number of call slots bounds the wait queues.
+// wait queues cannot grow beyond the number of call slots.
 type pendingBudget struct {
 	// Immutable after newPendingBudget.
 	limit, tenantLimit      int
@@ -21,7 +21,7 @@ type pendingBudget struct {
 
 	mu      sync.Mutex
 	used    int
-	tenants map[string]*tenantBudget // tenants that hold part of the budget or are waiting for it
+	tenants map[string]*tenantBudget // tenants that are using part of the budget or are waiting for a reservation
 	turns   []*tenantBudget          // waiting tenants, in the order in which they will be served
 }
 
@@ -29,13 +29,13 @@ type pendingBudget struct {
 type tenantBudget struct {
 	name    string
 	used    int
-	waiting list.List // holds *reservation, oldest first
+	waiting list.List // list of *reservation, oldest first
 }
 
 // reservation is a request for a part of the budget.
 type reservation struct {
 	cost    int
-	granted chan struct{} // closed under pendingBudget.mu
+	granted chan struct{} // closed, with pendingBudget.mu held, when the reservation is granted
 }
 
 func newPendingBudget(maxBytes, maxPublications, maxSends int) *pendingBudget {
@@ -44,14 +44,16 @@ func newPendingBudget(maxBytes, maxPublications, maxSends int) *pendingBudget {
 }
 
 // reservePublication waits until there is room for a publication of the given size in
-// bytes. The caller must call release exactly once, when the Broker has finished. If ctx
-// ends before there is room, reservePublication returns errNotStarted.
+// bytes. The caller must call release exactly once, after the Broker has finished with the
+// publication. If ctx is done before there is room, reservePublication returns
+// errNotStarted.
 func (b *pendingBudget) reservePublication(ctx context.Context, tenant string, size int) (release func(), err error) {
 	return b.reserve(ctx, tenant, max(size, b.publicationMin))
 }
 
 // reserveSend is like reservePublication, but for a direct message. A direct message passes
-// through the same queue as a publication, and also waits for a response.
+// through the same queue as a publication, but it then remains pending until a response
+// arrives.
 func (b *pendingBudget) reserveSend(ctx context.Context, tenant string, size int) (release func(), err error) {
 	return b.reserve(ctx, tenant, max(size, b.publicationMin, b.sendMin))
 }

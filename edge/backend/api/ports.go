@@ -13,9 +13,10 @@ import (
 // exactly once, on any goroutine, possibly before the method returns. The errors carry the
 // status to return to the caller.
 type Broker interface {
-	// Publish sends p to the subscribers of its channel and then calls done. If the channel
-	// has history, done is called only after JetStream has stored p. In that case, a
-	// non-empty key prevents p from being stored twice.
+	// Publish sends p to the subscribers of its channel and then calls done. If history is
+	// enabled for the channel, done is called only after JetStream has stored p. In that
+	// case, the key parameter, if not empty, is an idempotency key that prevents p from
+	// being stored twice.
 	Publish(tenant, key string, p *clientv1.Publication, done func(error))
 	// SendUser sends data to every connection of a user. SendSession sends data to one
 	// session.
@@ -28,15 +29,15 @@ type Broker interface {
 
 // Cluster queries and modifies sessions across all nodes.
 type Cluster interface {
-	// Members lists the sessions in a channel that has presence enabled. It calls done in
-	// the same way as the methods of Broker.
+	// Members lists the sessions in a channel for which presence is enabled. It calls the
+	// done callback in the same way as the Broker methods do.
 	Members(tenant, channel string, done func(members []*clientv1.Member, total int, err error))
 	// Sessions returns up to 1000 sessions of a user, sorted by ID, starting after the
 	// given ID. It queries all nodes and returns an error if any node does not respond.
 	Sessions(ctx context.Context, tenant, user, after string) (*appv1.SessionsResponse, error)
-	// InvalidateApprovals discards the cached approvals for the given user, or for the user
-	// that the given session belongs to. The next request then goes to the backend for
-	// approval.
+	// InvalidateApprovals discards the cached hook approvals for the given user, or for the
+	// user that the given session belongs to. The user's next request is then sent to the
+	// backend for approval.
 	InvalidateApprovals(ctx context.Context, tenant, user, session string)
 	// Kick ends a session. It returns false if the session was not found on any node.
 	Kick(ctx context.Context, tenant, session string) (had bool, err error)
@@ -44,7 +45,7 @@ type Cluster interface {
 	// of a user, on whichever nodes they are connected to.
 	Change(ctx context.Context, request *clusterv1.ChangeAsk) (*clusterv1.ChangeAnswer, error)
 	// Block prevents a user from connecting until the given time, and returns the number of
-	// connections that it closed. Unblock lifts a block and reports whether the user was
+	// connections that it closed. Unblock removes a block and reports whether the user was
 	// blocked.
 	Block(ctx context.Context, tenant, user string, until time.Time) (sessions int, err error)
 	Unblock(ctx context.Context, tenant, user string) (blocked bool, err error)
@@ -57,17 +58,18 @@ type Cluster interface {
 
 // Recorder updates metrics. Its methods are cheap and safe for concurrent use.
 type Recorder interface {
-	// AppCallCompleted records a completed call. The method is one of the names that
-	// Methods returns, or "unknown". The code is 200 or an error code from
-	// proto/PROTOCOL.md. The trace is the caller's traceparent header, which has not been
-	// validated.
+	// AppCallCompleted records a completed call. The method parameter is a name from
+	// Methods, or "unknown". The code parameter is 200 or an error code from
+	// proto/PROTOCOL.md. The trace parameter is the caller's traceparent header, which has
+	// not been validated.
 	AppCallCompleted(method string, code int, took time.Duration, trace string)
 	// AppPublished counts a publication that the Broker accepted.
 	AppPublished()
-	// AppItemFailed counts a failed item of a broadcast, batch or count.
+	// AppItemFailed counts a failed item in a Broadcast, Batch or Count call.
 	AppItemFailed(code int)
 	// AppCallRejected counts a request that exceeded a concurrency limit.
 	AppCallRejected(reason Rejection)
-	// AppConnectionEvicted counts a connection that was closed to make room for a new one.
+	// AppConnectionEvicted counts a connection that was closed to make room for a new
+	// connection.
 	AppConnectionEvicted(reason Eviction)
 }

@@ -19,9 +19,9 @@ import (
 // only v1alpha.
 var reflectionPackages = []protoreflect.FullName{"grpc.reflection.v1", "grpc.reflection.v1alpha"}
 
-// addReflection registers the gRPC server reflection service. Like the OpenAPI document, it
-// requires no API key. A reflection stream ends after the server's ReadTimeout, and clients
-// open a new stream if they need one.
+// addReflection registers the gRPC server reflection service. Like the OpenAPI document,
+// the service does not require an API key. A reflection stream ends after the server's
+// ReadTimeout, and clients open a new stream if necessary.
 func (s *Server) addReflection() {
 	for _, version := range reflectionPackages {
 		path := "/" + string(version) + ".ServerReflection/ServerReflectionInfo"
@@ -81,7 +81,7 @@ func resolveReflection(request, response protoreflect.Message) error {
 			return err
 		}
 		return addFiles(response, file)
-	case "file_containing_extension": // the schemas have no extensions
+	case "file_containing_extension": // the schemas do not define any extensions
 		return protoregistry.NotFound
 	}
 	symbol, err := servedFiles().FindDescriptorByName(protoreflect.FullName(request.Get(query).String()))

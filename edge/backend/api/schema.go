@@ -15,9 +15,9 @@ import (
 )
 
 // standardDescriptors holds the descriptors of the health and reflection services. To
-// recompile them from the files in grpcschema, run TestStandardDescriptors with -rewrite.
-// The services use dynamic messages, because generated types would conflict with grpc-go's
-// types in any program that links both.
+// recompile the descriptors from the files in grpcschema, run TestStandardDescriptors with
+// -rewrite. The services use dynamic messages, because generated types would conflict with
+// grpc-go's types in any program that links both this package and grpc-go.
 //
 //go:embed grpcschema/descriptors.binpb
 var standardDescriptors []byte

@@ -28,13 +28,13 @@ import (
 // default, with room to spare for a batch.
 const MaxRequestBytes = 2 << 20
 
-// DefaultMaxCalls is the default limit on calls in progress. At this limit, requests of the
-// maximum size occupy a total of 1 GiB.
+// DefaultMaxCalls is the default limit on calls in progress. If this many requests of the
+// maximum size are in progress, they occupy a total of 1 GiB.
 const DefaultMaxCalls = 512
 
-// callTimeout is the timeout for a single call. The operations within a call have shorter
+// callTimeout is the timeout for a single call. The operations within a call use shorter
 // timeouts: a publication waits up to 5 seconds for JetStream, and a request to all nodes
-// waits less than that.
+// times out even sooner.
 const callTimeout = 30 * time.Second
 
 // Config holds the settings of a Server. A limit of zero selects the default.
@@ -45,9 +45,10 @@ type Config struct {
 	// with 503. The default is DefaultMaxCalls.
 	MaxCalls int
 	// MaxPublications, MaxSends and MaxPendingBytes limit the publications and direct
-	// messages that the Broker has not yet completed. Messages beyond a limit wait instead
-	// of failing, provided that the limits are lower than the Broker's capacity. The
-	// defaults are 4096 publications, 2048 direct messages and 8 MiB.
+	// messages that the Broker has not yet completed. When a limit is reached, further
+	// messages wait instead of failing, provided that the limits are lower than the
+	// Broker's capacity. The defaults are 4096 publications, 2048 direct messages and 8
+	// MiB.
 	MaxPublications, MaxSends, MaxPendingBytes int
 }
 
@@ -57,14 +58,14 @@ type Deps struct {
 	Cluster  Cluster
 	Recorder Recorder
 	Logger   *slog.Logger
-	// Ready returns nil if the node should receive calls. It determines the gRPC health
-	// status.
+	// Ready returns nil if the node should receive calls. Its result determines the gRPC
+	// health status.
 	Ready func() error
-	// Evacuating reports whether the node is sending its clients to other nodes. During an
-	// evacuation, each connection is closed after its response, so that the next call goes
-	// through the load balancer again.
+	// Evacuating reports whether the node is moving its clients to other nodes. During an
+	// evacuation, the server closes each API connection after sending a response, so that
+	// the next call goes through the load balancer again.
 	Evacuating func() bool
-	// Report is called for each failure that may need an operator's attention. The cause
+	// Report is called for each failure that may require an operator's attention. The cause
 	// never contains a bearer token. Report must be cheap and safe for concurrent use.
 	Report func(kind Failure, cause error)
 }
@@ -83,8 +84,8 @@ type Rule struct {
 	Bytes    bool // treat data as binary, even if it looks like text
 }
 
-// rule returns the rule for the given channel. It returns an error if the name is invalid
-// or no rule matches.
+// rule returns the rule for the given channel. It returns an error if the channel name is
+// invalid or does not match any rule.
 func (a *Access) rule(channel string) (Rule, error) {
 	if err := names.CheckChannel(channel); err != nil {
 		return Rule{}, newError(400, err.Error())
@@ -201,8 +202,8 @@ func (s *Server) Serve(l net.Listener) error {
 	return fmt.Errorf("application API: %w", err)
 }
 
-// Close stops accepting calls and waits for the calls in progress. If ctx ends first, Close
-// aborts the remaining calls. ServeNATS must not be called during or after Close.
+// Close stops accepting calls and waits for the calls in progress. If ctx is done first,
+// Close aborts the remaining calls. ServeNATS must not be called during or after Close.
 func (s *Server) Close(ctx context.Context) error {
 	defer s.cancelCalls()
 	defer s.natsCalls.Wait()

@@ -529,7 +529,7 @@ func TestFailureReports(t *testing.T) {
 	post(t, url+"/v1/publish", key, `{"chanel":"news"}`)
 	post(t, url+"/", "", ``)
 	want := []string{
-		fmt.Sprint(FailureUnauthenticated, " publish from 127.0.0.1: no such key; check that the API key is correct and is listed in applications.keys on this node"),
+		fmt.Sprint(FailureUnauthenticated, " publish from 127.0.0.1: unknown API key; check that the key is correct and is listed in applications.keys on this node"),
 		fmt.Sprint(FailureForbidden, " batch from 127.0.0.1 with key reader: API key reader does not have the scope publish"),
 		fmt.Sprint(FailureInternal, " sessions from 127.0.0.1 with key all: a secret of the node"),
 	}
@@ -554,4 +554,23 @@ func askByNATS(s *Server, tenant, method, carrier, body string) <-chan string {
 	got := make(chan string, 1)
 	s.ServeNATS(tenant, method, carrier, []byte(body), func(text []byte) { got <- string(text) })
 	return got
+}
+
+// TestUnknownKeyError verifies that the error identifies a value that is not an API key,
+// without repeating the value.
+func TestUnknownKeyError(t *testing.T) {
+	bearer, key, err := NewKey("shop", "demo", Scopes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for value, want := range map[string]string{
+		bearer:       "check that the key is correct",
+		key.String(): "looks like an entry from applications.keys",
+		"hwa_secret": "looks like an admin token",
+	} {
+		e := statusOf(unknownKeyError(value))
+		if e.GetCode() != 401 || !strings.Contains(e.GetMessage(), want) || strings.Contains(e.GetMessage(), value) {
+			t.Errorf("%s: got %v, want 401 and %q", value, e, want)
+		}
+	}
 }

@@ -19,21 +19,21 @@ const (
 var Rejections = []Rejection{RejectedNodeLimit, RejectedShare, RejectedStreamLimit}
 
 // callSlots limits the number of calls in progress and prevents one caller from using all
-// slots. The number of slots that an account may hold is a fixed multiple of the number
-// that remain free. A busy caller therefore always leaves slots for other callers. An
-// account with no calls in progress may always take a free slot.
+// slots. The number of slots that an account may use is limited to a fixed multiple of the
+// number of slots that are still free. A busy caller therefore always leaves slots for
+// other callers. An account without any calls in progress may always take a free slot.
 type callSlots struct {
 	limit int // immutable
 
 	mu   sync.Mutex
 	used int
-	held map[account]int // slots in use per account; entries are deleted at zero
+	held map[account]int // slots in use per account; an entry is deleted when its count reaches zero
 }
 
 // account identifies a group of calls that share a quota of slots.
 type account struct {
 	scope  accountScope
-	key    [sha256.Size]byte // zero for calls over NATS
+	key    [sha256.Size]byte // hash of the API key; zero for calls over NATS
 	tenant string
 }
 
@@ -45,7 +45,7 @@ const (
 	wholeTenant
 )
 
-// multiple returns the number of slots that the account may hold for each free slot. On an
+// multiple returns the number of slots that the account may use for each free slot. On an
 // otherwise idle node, one key can use 3/4 of the slots for a single tenant. All keys of a
 // tenant together can use 7/8 of the slots. The same 7/8 limit applies to one key across
 // all tenants.
@@ -56,11 +56,12 @@ func (a account) multiple() int {
 	return 7
 }
 
-// callSlot is the slot that one call holds. Only the goroutine of that call may use it.
+// callSlot is a slot that is occupied by one call. Only the goroutine of that call may use
+// it.
 type callSlot struct {
 	slots  *callSlots
 	key    [sha256.Size]byte
-	tenant string // for an all-tenants key, AnyTenant until the request is decoded
+	tenant string // AnyTenant until the request is decoded, if the key is valid for all tenants
 }
 
 func newCallSlots(limit int) *callSlots {
@@ -80,9 +81,9 @@ func (cs *callSlots) acquire(k *Key) (*callSlot, error) {
 	return slot, nil
 }
 
-// assignTenant charges the slot to the tenant that the request names. It is used for keys
-// that are valid for all tenants. If that tenant has used up its share, assignTenant leaves
-// the slot unchanged and returns errOverShare.
+// assignTenant charges the slot to the tenant specified in the request. It is used for keys
+// that are valid for all tenants. If that tenant has used up its share of the slots,
+// assignTenant leaves the slot unchanged and returns errOverShare.
 func (s *callSlot) assignTenant(tenant string) error {
 	cs, moved := s.slots, *s
 	moved.tenant = tenant
@@ -108,7 +109,8 @@ func (s *callSlot) accounts() [3]account {
 	return [...]account{{keyInTenant, s.key, s.tenant}, {scope: wholeKey, key: s.key}, {scope: wholeTenant, tenant: s.tenant}}
 }
 
-// check returns an error if charging slot would exceed a limit. The caller must hold mu.
+// check returns an error if allocating the given slot would exceed a limit. The caller must
+// hold mu.
 func (cs *callSlots) check(slot *callSlot) error {
 	remaining := cs.limit - cs.used - 1
 	if remaining < 0 {
@@ -122,7 +124,8 @@ func (cs *callSlots) check(slot *callSlot) error {
 	return nil
 }
 
-// charge adds n to each account that slot belongs to. The caller must hold mu.
+// charge adds n to the usage of each account that the given slot belongs to. The caller
+// must hold mu.
 func (cs *callSlots) charge(slot *callSlot, n int) {
 	cs.used += n
 	for _, a := range slot.accounts() {

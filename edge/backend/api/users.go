@@ -35,11 +35,11 @@ func checkTarget(q target) error {
 	user, session := q.GetUser(), q.GetSession()
 	switch {
 	case (user == "") == (session == ""):
-		return newError(400, "exactly one of user and session is required")
+		return newError(400, "specify exactly one of \"user\" and \"session\"")
 	case user != "":
 		return checkUser(user)
 	case len(session) > maxSessionBytes || !names.IsToken(session):
-		return newError(400, fmt.Sprintf("invalid session %q: must be 1 to %d letters, digits, _ and -", names.Clip(session), maxSessionBytes))
+		return newError(400, fmt.Sprintf("invalid session ID %q: it must consist of 1 to %d letters, digits, underscores or hyphens", names.Clip(session), maxSessionBytes))
 	}
 	return nil
 }
@@ -55,7 +55,7 @@ func checkUser(user string) error {
 // channel name.
 func checkAfter(after string) error {
 	if len(after) > names.MaxUserBytes {
-		return newError(400, fmt.Sprintf("after is too long (%d bytes); it must be the last item of the previous page", len(after)))
+		return newError(400, fmt.Sprintf(`"after" is too long (%d bytes); set it to the last item of the previous page`, len(after)))
 	}
 	return nil
 }
@@ -72,7 +72,7 @@ func (s *Server) change(request *clusterv1.ChangeAsk, reply func(*clusterv1.Chan
 	}
 }
 
-// checkSubscription verifies that the request names a user or a session, and that every
+// checkSubscription verifies that the request specifies a user or a session, and that every
 // channel matches a rule.
 func (s *Server) checkSubscription(q target, channels []string) error {
 	if err := cmp.Or(checkTarget(q), checkItems("channels", len(channels), MaxCounted)); err != nil {
@@ -119,7 +119,7 @@ func (s *Server) refresh(tenant string, q *appv1.RefreshRequest) future {
 		return failed(newError(400, err.Error()))
 	}
 	if q.GetExpiresMs() == 0 && q.GetClaims() == nil {
-		return failed(newError(400, "at least one of expires_ms and claims is required"))
+		return failed(newError(400, "specify at least one of \"expires_ms\" and \"claims\""))
 	}
 	expiresMs := min(q.GetExpiresMs(), math.MaxInt64/uint64(time.Millisecond)) // must fit in a time.Duration
 	request := &clusterv1.ChangeAsk{Tenant: tenant, User: q.GetUser(), Session: q.GetSession(), Refresh: true, ExpiresMs: expiresMs, Claims: q.GetClaims()}
@@ -133,7 +133,7 @@ func (s *Server) block(tenant string, q *appv1.BlockRequest) future {
 		return failed(err)
 	}
 	if ms := q.GetForMs(); ms == 0 || ms > uint64(maxBlock.Milliseconds()) {
-		return failed(newError(400, fmt.Sprintf("for_ms %d is out of range; it must be between 1 and %d (366 days)", ms, maxBlock.Milliseconds())))
+		return failed(newError(400, fmt.Sprintf(`"for_ms" is %d; it must be between 1 and %d (366 days)`, ms, maxBlock.Milliseconds())))
 	}
 	return func(ctx context.Context) (proto.Message, error) {
 		sessions, err := s.cluster.Block(ctx, tenant, q.GetUser(), time.Now().Add(time.Duration(q.GetForMs())*time.Millisecond))
@@ -176,7 +176,7 @@ func (s *Server) channels(tenant string, q *appv1.ChannelsRequest) future {
 	}
 	limit := cmp.Or(q.GetLimit(), defaultPage)
 	if limit > maxPage {
-		return failed(newError(400, fmt.Sprintf("limit %d is too large; it must be at most %d", limit, maxPage)))
+		return failed(newError(400, fmt.Sprintf(`"limit" is %d; it must be at most %d`, limit, maxPage)))
 	}
 	return func(ctx context.Context) (proto.Message, error) {
 		page, err := s.cluster.Channels(ctx, &clusterv1.ChannelsAsk{Tenant: tenant, Pattern: q.GetPattern(), After: q.GetAfter(), Limit: limit})

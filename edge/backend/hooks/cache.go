@@ -14,7 +14,8 @@ import (
 
 const (
 	maxCacheBytes = 16 << 20
-	// maxCacheTime is the upper limit for cache_ms.
+	// maxCacheTime is the longest time that a decision is cached, regardless of its
+	// cache_ms field.
 	maxCacheTime = time.Hour
 	// maxOwnerEntries is the maximum number of cache entries for one user or one anonymous
 	// session.
@@ -23,13 +24,13 @@ const (
 	entryBytes = 512
 )
 
-// cache stores the decisions that have cache_ms set. When the cache is full, it evicts the
-// oldest entry of the largest tenant. When a user exceeds maxOwnerEntries, the cache evicts
-// one of that user's entries.
+// cache stores the decisions whose cache_ms field is set. When the cache is full, it evicts
+// the oldest entry of the tenant that uses the most memory. When a user exceeds
+// maxOwnerEntries, the cache evicts one of that user's entries.
 //
 // Evicting an approval costs only an extra request. Evicting a denial is riskier, because
-// hooks.outage could then approve a request that the backend has denied. The cache
-// therefore reports each evicted denial through a callback.
+// the hooks.outage policy could then approve a request that the backend has denied. The
+// cache therefore reports each evicted denial through a callback.
 type cache struct {
 	// Immutable after newCache.
 	seed    maphash.Seed
@@ -54,19 +55,19 @@ type cacheSlot struct {
 
 type tenantCache struct {
 	bytes  int
-	order  list.List // holds *entry, oldest first
+	order  list.List // list of *entry, oldest first
 	owners map[owner]map[*entry]struct{}
 }
 
 // owner is the user or anonymous session that a cache entry belongs to. Connect decisions
-// that do not name a user belong to the zero owner.
+// that do not specify a user belong to the zero value of owner.
 type owner struct{ user, session string }
 
 type entry struct {
 	key       cacheKey
 	tenant    string
 	requester requester
-	owners    []owner // two owners if the connect decision and the token name different users
+	owners    []owner // two owners if the connect decision and the token specify different users
 	decision  decision
 	at, until time.Time
 	bytes     int
@@ -124,9 +125,9 @@ func (c *cache) find(r *request, now time.Time) (decision, cacheSlot) {
 	return d, cacheSlot{}
 }
 
-// store caches a decision that has cache_ms set. It does nothing if the tenant's entries
-// have been invalidated since the call to find, because the decision may then be out of
-// date.
+// store caches a decision whose cache_ms field is set. It does nothing if the tenant's
+// entries have been invalidated since the call to find, because the decision may then be
+// out of date.
 func (c *cache) store(slot cacheSlot, r *request, d decision, now time.Time) {
 	if !slot.cacheable {
 		return
@@ -213,8 +214,8 @@ func (c *cache) evict(e *entry, now time.Time) {
 	}
 }
 
-// leastValuable chooses the entry to evict. It returns an expired entry if there is one,
-// and the oldest entry otherwise.
+// leastValuable chooses the entry to evict. It returns an expired entry if possible, and
+// the oldest entry otherwise.
 func leastValuable(entries map[*entry]struct{}, now time.Time) (oldest *entry) {
 	for e := range entries {
 		if !now.Before(e.until) {
@@ -256,7 +257,7 @@ func (c *cache) invalidate(tenant, user, session string) {
 		removeAll(owner{user: user})
 	case t.owners[owner{session: session}] != nil:
 		removeAll(owner{session: session})
-		removeAll(owner{}) // includes the decision that let the session connect
+		removeAll(owner{}) // includes the connect decision that admitted the session
 	default: // the session may belong to any user
 		for _, entries := range t.owners {
 			for e := range entries {

@@ -21,8 +21,8 @@ type Recorder interface {
 	HookCompleted(hook string, o Outcome, took time.Duration)
 	// HookCacheHit records a request that was served from the cache.
 	HookCacheHit(hook string)
-	// HookFailed is called after HookCompleted if the request failed. approved is true if
-	// the request was approved anyway because of an outage.
+	// HookFailed is called after HookCompleted if the request failed. The approved
+	// parameter is true if the request was approved anyway because of an outage.
 	HookFailed(reason Reason, approved bool)
 }
 
@@ -39,7 +39,7 @@ const (
 // Outcomes lists all outcomes, so that their metrics can be created in advance.
 var Outcomes = [...]Outcome{Allowed, Refused, Failed}
 
-// Names lists the names of all hooks. They are used as metric labels.
+// Names lists the names of all hooks. The names are used as metric labels.
 var Names = [...]string{"connect", "refresh", "subscribe", "publish", "rpc"}
 
 // Client sends hook requests to the backend. It is safe for concurrent use.
@@ -47,7 +47,7 @@ type Client struct {
 	// Immutable after New.
 	cfg       Config
 	caller    caller
-	transport *outbound.Transport // nil for NATS
+	transport *outbound.Transport // nil if requests are sent over NATS
 	recorder  Recorder
 	report    func(error)
 	ctx       context.Context // canceled by Close
@@ -63,8 +63,8 @@ type Client struct {
 	running sync.WaitGroup // requests and probes in progress; see addRequest
 }
 
-// New returns a Client. The Client passes each failure that may need an operator's
-// attention to the report callback.
+// New returns a Client. The Client calls the report callback for each failure that may
+// require an operator's attention.
 func New(cfg Config, r Recorder, report func(error)) (*Client, error) {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
@@ -99,8 +99,8 @@ func (c *Client) RecentFailure(now time.Time) error { return c.health.recentFail
 // Connect implements ports.Decider.
 func (c *Client) Connect(l ports.LoginRequest, done func(ports.Identity, error)) {
 	token := l.Identity
-	// Without a token, only the backend can identify the client, so an outage must not
-	// approve the request.
+	// Without a token, only the backend can identify the client, so the request must not be
+	// approved during an outage.
 	r := &request{hook: "connect", trace: l.Trace, tenant: l.Tenant, requester: requester{tenant: l.Tenant, user: token.User}, optional: token.User != "", fresh: l.Renewal}
 	if token.User == "" {
 		r.requester = requesterAt(l.Remote)

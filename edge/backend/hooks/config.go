@@ -28,10 +28,10 @@ type Config struct {
 	// grpcs for gRPC, or nats for requests over the node's NATS connection. The hook's name
 	// is appended to an HTTP URL, unless the path contains {hook}.
 	URL string
-	// RequestNATS sends the requests if URL has the scheme nats.
+	// RequestNATS is used to send the requests if the scheme of URL is nats.
 	RequestNATS NATSRequestFunc
 	// Claims returns a session's backend-only claims as a JSON object, or nil if the
-	// session has none. This field may be nil.
+	// session does not have any. Claims may be nil.
 	Claims func(session string) []byte
 	// ClaimFilter filters the claims in connect decisions. If it is nil, all claims are
 	// public.
@@ -50,7 +50,8 @@ type Config struct {
 	// subscriptions, to publications, and to connections that have a valid token. If
 	// AllowOutage is false, clients receive a temporary error and can retry.
 	AllowOutage bool
-	// Log receives warnings about responses, and must rate-limit them. It may be nil.
+	// Log receives warnings about the backend's responses. The logger is responsible for
+	// rate-limiting the warnings. Log may be nil.
 	Log *slog.Logger
 
 	tls *tls.Config // for tests
@@ -67,13 +68,13 @@ func CheckURL(text string) error {
 	case u.Scheme != "http" && u.Scheme != "https" && u.Scheme != "grpc" && u.Scheme != "grpcs":
 		return fmt.Errorf("unsupported scheme %q; the scheme must be http, https, grpc, grpcs or nats", u.Scheme)
 	case u.Host == "":
-		return errors.New("the URL has no host")
+		return errors.New("the URL must include a host")
 	case u.User != nil:
 		return errors.New("the URL must not contain credentials; use hooks.token instead")
 	case u.RawQuery != "" || u.Fragment != "":
-		return errors.New("the URL must not have a query or a fragment, because the hook's name is appended to its path")
+		return errors.New("the URL must not include a query or a fragment, because the hook's name is appended to its path")
 	case strings.HasPrefix(u.Scheme, "grpc") && strings.Contains(u.Path, hookPlaceholder):
-		return errors.New(hookPlaceholder + " can be used only with http and https")
+		return errors.New(hookPlaceholder + " can be used only in http and https URLs")
 	}
 	return nil
 }
@@ -81,7 +82,7 @@ func CheckURL(text string) error {
 // checkSubject validates a URL of the form nats://SUBJECT.
 func checkSubject(u *url.URL) error {
 	if u.Port() != "" || u.User != nil || u.Path != "" || u.RawQuery != "" || u.Fragment != "" || names.CheckChannel(u.Host) != nil {
-		return errors.New("a nats URL must contain only a subject, as in nats://shop.hooks, because requests use the node's own NATS connection")
+		return errors.New("a nats:// URL must contain only a subject (for example, nats://shop.hooks), because hook requests use the node's own NATS connection")
 	}
 	return nil
 }

@@ -12,14 +12,15 @@
 //   - An outage is a period in which the backend is unreachable or unavailable. If
 //     Config.AllowOutage is set, a request that fails during an outage is approved. See
 //     outageDetector for the exact conditions.
-//   - The requester is the party whose limits a request counts against. It is a user, the
+//   - The requester is the party that a request is charged to when limits are applied. It is a user, the
 //     IP address of a client that connects without a token, or all anonymous sessions of a
 //     tenant.
 //
 // # Goroutines
 //
 // Each request in flight uses two goroutines, and an outage probe uses one. A queued
-// request uses no goroutine. Client.Close cancels the goroutines and waits for them.
+// request does not use a goroutine. Client.Close cancels the goroutines and waits for them
+// to exit.
 //
 // # Limits
 //

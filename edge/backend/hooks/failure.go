@@ -15,7 +15,7 @@ type Reason string
 
 // Failure reasons. The values are used as metric labels.
 const (
-	Unreachable  Reason = "unreachable"  // no connection could be established
+	Unreachable  Reason = "unreachable"  // a connection could not be established
 	Unavailable  Reason = "unavailable"  // 502, 503, 504, gRPC UNAVAILABLE, or no NATS responders
 	Timeout      Reason = "timeout"      // no response within Config.Timeout
 	Disconnected Reason = "disconnected" // the connection closed before a response began
@@ -44,9 +44,9 @@ func failInvalid(err error) *Failure { return fail(Invalid, "invalid response: %
 
 var (
 	errStopping      = &Failure{Busy, errors.New("the node is stopping")}
-	errQueueFull     = &Failure{Busy, errors.New("too many requests are queued; the backend is too slow for the load, or hooks.max_in_flight is too low")}
-	errWaitedTooLong = &Failure{Busy, errors.New("the request timed out in the queue; the backend is too slow for the load, or hooks.max_in_flight is too low")}
-	errOwnQueueFull  = &Failure{Busy, errors.New("too many requests are queued for one user or IP address")}
+	errQueueFull     = &Failure{Busy, errors.New("too many hook requests are queued; either the backend is too slow for the load, or hooks.max_in_flight is too low")}
+	errWaitedTooLong = &Failure{Busy, errors.New("the hook request timed out in the queue; either the backend is too slow for the load, or hooks.max_in_flight is too low")}
+	errOwnQueueFull  = &Failure{Busy, errors.New("too many hook requests are queued for a single user or IP address")}
 )
 
 // denial is the error that a client receives when the backend denies its request. The Error
@@ -64,8 +64,8 @@ func (r denial) Status() (code uint32, message string, temporary bool) {
 	return cmp.Or(r.err.Code, status.Forbidden), cmp.Or(r.err.Message, "the application refused the request"), r.err.Temporary
 }
 
-// clientError returns the error to send to the client. It omits the details, which go to
-// the log.
+// clientError returns the error to send to the client. It omits the details of the failure,
+// which are only logged.
 func (f *Failure) clientError() error {
 	message := "the application is unavailable; try again later"
 	switch f.Reason {

@@ -66,7 +66,7 @@ func callGRPC[M, D any](ctx context.Context, c *connect.Client[M, D], token stri
 		return result{decision: any(response.Msg).(decision)}
 	}
 	// Package connect also reports HTTP 429 and transport errors as UNAVAILABLE, so trust a
-	// code only if the server actually sent it.
+	// gRPC status code only if the server actually sent that code.
 	status, _ := errors.AsType[*connect.Error](err)
 	switch httpStatus := int(x.status.Load()); {
 	case isUnavailable(httpStatus):
@@ -83,8 +83,8 @@ func callGRPC[M, D any](ctx context.Context, c *connect.Client[M, D], token stri
 	return result{failure: fail(reason, "gRPC status %s: %q", strings.ToUpper(status.Code().String()), names.Clip(status.Message()))}
 }
 
-// denialCodes maps the gRPC codes that deny a request to error codes of the client
-// protocol.
+// denialCodes maps the gRPC codes that indicate a denial to the corresponding error codes
+// of the client protocol.
 var denialCodes = map[connect.Code]int{
 	connect.CodeInvalidArgument: 400, connect.CodeOutOfRange: 400, connect.CodeUnauthenticated: 401, connect.CodePermissionDenied: 403,
 	connect.CodeNotFound: 404, connect.CodeAlreadyExists: 409, connect.CodeFailedPrecondition: 409, connect.CodeResourceExhausted: 429,

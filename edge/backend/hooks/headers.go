@@ -16,10 +16,10 @@ import (
 // listed in the request body, but is not sent as a header.
 const maxForwardedBytes = 7 << 10
 
-// listHeaders returns the handshake headers sorted by name, so that equal requests have the
-// same cache key. The node always captures the trace headers for its own use. Because those
-// headers differ in every handshake, they are listed only if the configuration names them
-// explicitly.
+// listHeaders returns the handshake headers sorted by name, so that identical requests
+// produce the same cache key. The node always captures the trace headers for its own use.
+// Because the trace headers differ in every handshake, they are included only if the
+// configuration lists them explicitly.
 func listHeaders(all map[string]string, configured []string) (list []*appv1.ConnectHook_Header) {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if (name == trace.Header || name == trace.StateHeader) && !slices.Contains(configured, name) {
@@ -45,7 +45,7 @@ func (c *Client) selectForwarded(r *request) (forwarded []*appv1.ConnectHook_Hea
 		case !isForwardable(header.Name):
 			continue
 		case size > room:
-			reason = "the headers exceed 7 KiB"
+			reason = "the forwarded headers would exceed 7 KiB"
 		case !isPrintable(header.Value):
 			reason = "the value contains a control character"
 		case overGRPC && !isPrintableASCII(header.Value):
@@ -54,14 +54,14 @@ func (c *Client) selectForwarded(r *request) (forwarded []*appv1.ConnectHook_Hea
 			forwarded, room = append(forwarded, header), room-size
 			continue
 		}
-		c.cfg.Log.Warn("client header was sent to the connect hook only in the request body; session middleware cannot read it", "header", header.Name, "bytes", size, "reason", reason)
+		c.cfg.Log.Warn("client header cannot be forwarded to the connect hook as a header; it is included in the request body, but session middleware will not see it", "header", header.Name, "bytes", size, "reason", reason)
 	}
 	return forwarded
 }
 
 // setHeaders sets the headers that are common to HTTP and gRPC requests. A connect request
-// also carries the handshake headers, so that the backend's session middleware can find the
-// cookie.
+// also includes the handshake headers, so that the backend's session middleware can find
+// the session cookie.
 func setHeaders(ctx context.Context, h http.Header, r *request, token string) {
 	for _, header := range r.forwarded {
 		h.Set(header.Name, header.Value)
@@ -82,7 +82,7 @@ var (
 )
 
 func isForwardable(name string) bool {
-	name = strings.ReplaceAll(strings.ToLower(name), "_", "-") // CGI treats _ and - as the same
+	name = strings.ReplaceAll(strings.ToLower(name), "_", "-") // CGI does not distinguish underscores from hyphens
 	return !slices.Contains(reservedHeaders, name) && !strings.HasSuffix(name, "-bin") && !strings.HasSuffix(name, "-ip") &&
 		!slices.ContainsFunc(reservedPrefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }

@@ -11,8 +11,8 @@ const (
 	// A hook is considered failing if its latest request failed, or if at least
 	// troubleFailures of its last 32 requests failed.
 	troubleFailures = 3
-	// A failure is reported for the duration of troubleTime. If a later request succeeds,
-	// this period is shortened to recoveryTime.
+	// A failure continues to be reported for troubleTime. If a later request succeeds, this
+	// period is shortened to recoveryTime.
 	troubleTime, recoveryTime = 2 * time.Minute, 15 * time.Second
 )
 

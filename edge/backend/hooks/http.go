@@ -40,10 +40,10 @@ func (h *httpCaller) call(ctx context.Context, r *request) result {
 	post.Header.Set("User-Agent", "hawser")
 	setHeaders(ctx, post.Header, r, h.token)
 	post.Header.Set("Content-Type", "application/json")
-	// A header without values is not sent, but it makes net/http treat the request as
-	// idempotent. The request is then retried if the backend closes an idle connection just
-	// as the request is being sent. Most servers close idle connections after a few
-	// seconds.
+	// An Idempotency-Key header without values is not sent, but it makes net/http treat the
+	// request as idempotent. The request is then retried if the backend closes an idle
+	// connection just as the request is being sent. Most servers close idle connections
+	// after a few seconds.
 	post.Header["Idempotency-Key"] = []string{}
 	response, err := h.client.Do(post)
 	if err != nil {
@@ -60,12 +60,12 @@ func (h *httpCaller) call(ctx context.Context, r *request) result {
 	return readResponse(r.hook, response, trimBody(body))
 }
 
-// readResponse interprets an HTTP response. An "error" field in the body denies the
-// request, whatever the status code.
+// readResponse interprets an HTTP response. If the body contains an "error" field, the
+// request is denied regardless of the status code.
 func readResponse(hook string, response *http.Response, body []byte) result {
 	status := response.StatusCode
 	if status/100 == 2 {
-		if string(body) == http.StatusText(status) { // the body of res.sendStatus(200) in Express
+		if string(body) == http.StatusText(status) { // Express sends this body for res.sendStatus(200)
 			body = nil
 		}
 		return readSuccess(hook, body)
@@ -95,7 +95,7 @@ func readResponse(hook string, response *http.Response, body []byte) result {
 }
 
 // isAmbiguous reports whether a 4xx status without an error body is more likely to come
-// from a router or a proxy than from the hook. In that case, the client receives a
+// from a router or a proxy than from the hook handler. In that case, the client receives a
 // temporary error.
 func isAmbiguous(status int) bool {
 	return status == http.StatusNotFound || status == http.StatusMethodNotAllowed || status == http.StatusRequestTimeout || status == http.StatusTooManyRequests
@@ -108,7 +108,7 @@ func mayBeDenial(body []byte, status int) bool {
 		return true
 	}
 	members := readMembers(body)
-	if members == nil { // for example, a PHP warning in front of the JSON
+	if members == nil { // invalid JSON, such as JSON that is preceded by a PHP warning
 		return bytes.Contains(body, []byte(`{"error"`)) || string(body) == "false"
 	}
 	for name, value := range members {
@@ -132,11 +132,11 @@ func failStatus(reason Reason, response *http.Response) *Failure {
 	location, _, _ := strings.Cut(response.Header.Get("Location"), "?")
 	switch {
 	case status/100 == 3 && strings.HasSuffix(location, path+"/"):
-		text += "; the backend requires a trailing slash, so end hooks.url with /" + hookPlaceholder + "/"
+		text += "; the backend requires a trailing slash, so hooks.url must end with /" + hookPlaceholder + "/"
 	case status/100 == 3:
-		text += fmt.Sprintf("; the redirect to %q was not followed, so set hooks.url to the final address", names.Clip(location))
+		text += fmt.Sprintf("; redirects are not followed, so set hooks.url to the final address (the backend redirected to %q)", names.Clip(location))
 	case status == http.StatusTooManyRequests:
-		text += "; exempt the hooks from the backend's rate limit"
+		text += "; exempt the hook endpoints from the backend's rate limit"
 	}
 	return fail(reason, "%s", text)
 }
@@ -152,11 +152,11 @@ func explainRejection(response *http.Response, body []byte) string {
 	case mentions("allowed_hosts") || mentions("disallowedhost") || mentions("blocked host"):
 		advice = "add the host of hooks.url to the backend's allowed hosts"
 	case status == 419 || mentions("csrf verification") || mentions("csrf token") || mentions("csrf failed") || mentions("authenticitytoken"): // Laravel uses 419
-		advice = "exempt the hooks from the CSRF check"
+		advice = "exempt the hook endpoints from the backend's CSRF check"
 	case status == http.StatusRequestEntityTooLarge || status == http.StatusRequestHeaderFieldsTooLarge:
-		advice = "raise the web server's request size limit for the hooks"
+		advice = "raise the web server's request size limit for the hook endpoints"
 	case status == http.StatusBadRequest || status == http.StatusUnsupportedMediaType || strings.HasPrefix(text, "<"):
-		advice = "check the CSRF protection, the allowed hosts (ALLOWED_HOSTS in Django) and hooks.token"
+		advice = "check that hooks.token is correct and that the request is not blocked by the backend's CSRF protection or allowed hosts (ALLOWED_HOSTS in Django)"
 	default:
 		return ""
 	}

@@ -15,12 +15,13 @@ import (
 const (
 	// maxGrants is the maximum length of each list in a connect decision.
 	maxGrants = 64
-	// maxExpiresMs is 100 years, which fits in a time.Duration.
+	// maxExpiresMs is the upper limit for expires_ms. It is 100 years, which fits in a
+	// time.Duration.
 	maxExpiresMs = 100 * 365 * 24 * 3600 * 1000
 )
 
-// validate checks the values in a connect decision. If a grant has an invalid channel name,
-// validate drops the grant instead of failing, so that the user can still connect.
+// validate checks the values in a connect decision. If a grant contains an invalid channel
+// name, validate drops the grant instead of failing, so that the user can still connect.
 func (c *Client) validate(r *request, res result) result {
 	d, ok := res.decision.(*appv1.ConnectDecision)
 	if !ok || d.Error != nil {
@@ -51,13 +52,13 @@ func (c *Client) checkConnect(d *appv1.ConnectDecision) error {
 		}
 	}
 	if n := max(len(d.Subscribe), len(d.Publish), len(d.Channels)); n > maxGrants {
-		return fmt.Errorf("subscribe, publish or channels has %d entries; the limit is %d", n, maxGrants)
+		return fmt.Errorf("the \"subscribe\", \"publish\" or \"channels\" field contains %d entries; the limit is %d", n, maxGrants)
 	}
 	if !c.filtersClaims() {
 		return codec.CheckClaims(d.Claims)
 	}
-	if len(d.Claims) > 0 && !codec.IsObject(d.Claims) { // the filter limits the size
-		return errors.New("claims must be a JSON object")
+	if len(d.Claims) > 0 && !codec.IsObject(d.Claims) { // the claim filter enforces the size limit
+		return errors.New("the \"claims\" field must be a JSON object")
 	}
 	return nil
 }

@@ -11,9 +11,10 @@ import (
 	"hawser/proto/trace"
 )
 
-// NATSRequestFunc sends a request over the node's NATS connection and calls done exactly once. If the
-// service responded with a Nats-Service-Error-Code or Nats-Service-Error header, the error
-// is a ports.StatusError. If no service responded, the error is a *Failure.
+// NATSRequestFunc sends a request over the node's NATS connection and calls done exactly
+// once. If the service responded with a Nats-Service-Error-Code or Nats-Service-Error
+// header, the error is a ports.StatusError. If no service responded, the error is a
+// *Failure.
 type NATSRequestFunc func(subject, trace string, data []byte, done func([]byte, error))
 
 // natsCaller sends hook requests to SUBJECT.connect, SUBJECT.subscribe and so on. The JSON

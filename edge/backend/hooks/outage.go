@@ -9,20 +9,20 @@ import (
 )
 
 const (
-	// largeRequestBytes is the threshold above which a request's size is a plausible cause
-	// of failure.
+	// largeRequestBytes is the size above which a request could plausibly make the backend
+	// fail.
 	largeRequestBytes = 4 << 10
-	// A requester is flooding if its recent rate exceeds floodRequests per floodTime. A
-	// request that overlaps another request from the same requester is given a weight of
-	// parallelWeight.
+	// A requester is considered to be flooding the backend if its recent rate exceeds
+	// floodRequests per floodTime. A request that overlaps another request from the same
+	// requester counts as parallelWeight requests.
 	floodRequests, floodTime, parallelWeight = 50, time.Minute, 3
 	// overloadRequests is the number of requests in flight at which slow responses are
 	// treated as a sign of overload.
 	overloadRequests = 16
-	// confirmedTime is how long an outage counts as confirmed after a probe has failed.
+	// confirmedTime is how long an outage is considered confirmed after a probe has failed.
 	confirmedTime = time.Minute
-	// slowTime is how long a timeout counts against the requester if it occurs while there
-	// is no outage.
+	// slowTime is how long a requester is excluded from outage approval after one of its
+	// requests times out while the backend is otherwise working.
 	slowTime = 10 * time.Minute
 	// maxRecords is the maximum number of requesters that are tracked.
 	maxRecords = 1 << 17
@@ -50,20 +50,20 @@ type outageDetector struct {
 	sendProbe func(done func(result)) // does not block, and calls done later
 
 	mu sync.Mutex // guards all other fields, and all attempts, probes and records
-	// clock is a logical clock that orders events. respondedAt is the clock's value at the
-	// latest response. provenAt is the latest clock value at which a request was sent that
-	// has since received a response.
+	// clock is a logical clock that orders events. respondedAt is the clock's value when
+	// the latest response arrived. provenAt is the clock's value when the most recent of
+	// the answered requests was sent.
 	clock, respondedAt, provenAt uint64
 	inFlight                     list.List // holds *attempt, oldest first
-	silent                       bool      // a request timed out, and no response has arrived since it was sent
+	silent                       bool      // a request timed out, and the backend has not responded since that request was sent
 	probe                        *probe    // nil if no probe is in flight
 	confirmed                    Reason    // why the latest probe failed; reset to "" by any response
 	confirmedAt                  time.Time
-	largeLostAt                  uint64 // clock value at the last failure of a large request that may have caused an outage
+	largeLostAt                  uint64 // clock value when a large request last failed and may have caused an outage
 	overloadedUntil              time.Time
 	records                      map[requester]*record
 	pruneAt                      int       // expired entries are removed when the records map reaches this size
-	untrackedUntil               time.Time // after the records map overflows, nothing is approved until this time
+	untrackedUntil               time.Time // if the records map overflows, outage approval is suspended until this time
 }
 
 // attempt is a request that has been sent.
@@ -74,9 +74,9 @@ type attempt struct {
 	began           time.Time
 	maxWait         time.Duration // how long to keep waiting for the response
 	sentAt          uint64
-	confirmedOutage Reason        // the type of outage that was already confirmed at send time, or ""
-	parallel        bool          // the requester had another request in flight
-	endedCh         chan struct{} // closed by end
+	confirmedOutage Reason        // reason for the outage that was confirmed when the request was sent, or ""
+	parallel        bool          // whether the requester had another request in flight
+	endedCh         chan struct{} // closed by outageDetector.end
 
 	element *list.Element
 	probe   *probe // nil if no probe was requested
@@ -93,7 +93,7 @@ type record struct {
 	inFlight      int
 	lastSentAt    uint64
 	lostAt        uint64    // clock value when a request last failed outside a confirmed outage
-	loadedUntil   time.Time // leaky bucket: the time at which the bucket will be empty
+	loadedUntil   time.Time // time at which the leaky bucket that detects flooding will be empty
 	slowUntil     time.Time
 	excludedUntil time.Time
 }
@@ -108,8 +108,8 @@ func (o *outageDetector) begin(r *request) *attempt {
 	defer o.mu.Unlock()
 	o.clock++
 	now := time.Now()
-	// Wait beyond the timeout, because a late response distinguishes an overloaded backend
-	// from a dead one.
+	// Wait beyond the timeout, because a late response shows that the backend is overloaded
+	// rather than down.
 	a := &attempt{request: r, record: o.recordOf(r.requester, now), began: now, maxWait: 2 * o.timeout, sentAt: o.clock, endedCh: make(chan struct{})}
 	if o.silent && !now.Before(o.overloadedUntil) {
 		a.maxWait = o.timeout
@@ -173,8 +173,8 @@ func (o *outageDetector) recordOverload(now time.Time) {
 	}
 }
 
-// recordLoss records a failed request that may have caused the backend to fail. The first
-// argument is true if no other request is known to have failed earlier.
+// recordLoss records a failed request that may have caused the backend to fail. The
+// parameter named first is true if no other request is known to have failed earlier.
 func (o *outageDetector) recordLoss(a *attempt, first bool) {
 	o.clock++
 	a.record.lostAt = o.clock
@@ -207,11 +207,13 @@ func (o *outageDetector) recordTimeout(a *attempt, now time.Time) {
 	}
 }
 
-// isSilent reports whether the probe was sent and has received no response. p may be nil.
+// isSilent reports whether the probe was sent but has not received a response. The receiver
+// may be nil.
 func (p *probe) isSilent() bool { return p != nil && (p.reason == "" || p.reason == Timeout) }
 
-// requestProbe attaches a probe to an attempt, starting a new probe if none is in flight.
-// It does nothing if the backend has responded to any request since the attempt was sent.
+// requestProbe attaches a probe to an attempt. It starts a new probe unless a probe is
+// already in flight. It does nothing if the backend has responded to any request since the
+// attempt was sent.
 func (o *outageDetector) requestProbe(a *attempt) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -265,7 +267,7 @@ func (o *outageDetector) approves(ctx context.Context, a *attempt, reason Reason
 }
 
 // awaitOthers waits for the requests that are currently in flight. If the failure requires
-// a probe, it waits for the probe too. It returns false if the backend responds or if the
+// a probe, it also waits for the probe. It returns false if the backend responds or if the
 // attempt's timeout expires first.
 func (o *outageDetector) awaitOthers(ctx context.Context, a *attempt, reason Reason) bool {
 	ctx, cancel := context.WithDeadline(ctx, a.began.Add(o.timeout))

@@ -13,16 +13,17 @@ import (
 	"hawser/proto/trace"
 )
 
-// requester is the party whose limits a request counts against. For a user, the tenant and
-// user fields are set. For the anonymous sessions of a tenant, only the tenant field is
-// set. For a client that connects without a token, only the address field is set.
+// requester is the party that a request is charged to when limits are applied. For a user,
+// the tenant and user fields are set. For the anonymous sessions of a tenant, only the
+// tenant field is set. For a client that connects without a token, only the address field
+// is set.
 type requester struct {
 	tenant, user string
 	address      netip.Prefix
 }
 
 // requesterAt returns the requester for a client that connects without a token. The
-// requester has no tenant, because such a client can claim any tenant.
+// requester does not include the tenant, because such a client can claim any tenant.
 func requesterAt(remote string) requester {
 	address, err := netip.ParseAddr(remote)
 	if withPort, portErr := netip.ParseAddrPort(remote); err != nil && portErr == nil {
@@ -40,8 +41,8 @@ type request struct {
 	trace     string
 	tenant    string
 	requester requester
-	session   string // "" for a connection that has no session yet
-	bytes     int    // encoded size of message
+	session   string // empty if the connection does not have a session yet
+	bytes     int    // size of the encoded message
 	// forwarded lists the handshake headers that are also sent as HTTP headers or gRPC
 	// metadata.
 	forwarded []*appv1.ConnectHook_Header
@@ -49,8 +50,8 @@ type request struct {
 	optional bool
 	// fresh is true if the request must bypass the cache.
 	fresh bool
-	// done receives either an approving decision or the error to send to the client. Both
-	// arguments are nil if the request was approved because of an outage.
+	// done is called with either an approving decision or the error to send to the client.
+	// Both arguments are nil if the request was approved because of an outage.
 	done func(decision, error)
 
 	exchange exchange // updated by caller.call
@@ -95,7 +96,7 @@ func (c *Client) addRequest() bool {
 
 // send sends a request to the backend. After a timeout, it responds to the client but keeps
 // waiting for the backend. The backend is still working on the request, so the request must
-// continue to count against the limits.
+// continue to count toward the concurrency limits.
 func (c *Client) send(r *request, slot cacheSlot) {
 	r.forwarded = c.selectForwarded(r)
 	a := c.outages.begin(r)
@@ -149,14 +150,14 @@ func (c *Client) call(r *request, timeout time.Duration) result {
 	return c.caller.call(ctx, r)
 }
 
-// probeHook is the hook name that probes use. Backends need not implement it, because any
-// response is enough, even a 404. Probing a real hook would run code that does not expect
-// the request.
+// probeHook is the hook name that probes use. Backends do not need to implement this hook,
+// because any response, even a 404, shows that the backend is running. Probing a real hook
+// would run code that does not expect the request.
 const probeHook = "ping"
 
-// sendProbe checks whether the backend responds at all, using a request that contains no
-// client input. The body is a well-formed hook request, in case one handler serves all
-// hooks.
+// sendProbe checks whether the backend responds at all, using a request that does not
+// contain any client input. The body is a well-formed hook request, in case a single
+// handler serves all hooks.
 func (c *Client) sendProbe(done func(result)) {
 	r := &request{hook: probeHook, message: &appv1.SubscribeHook{Tenant: "hawser", Session: probeHook, Channel: probeHook}}
 	c.running.Go(func() { done(c.call(r, c.cfg.Timeout)) })

@@ -53,9 +53,9 @@ func newDenial(hook string, e *clientv1.Error) decision {
 	return &appv1.ConnectDecision{Error: e}
 }
 
-// result is the outcome of a request. It holds a decision, a failure, or both. An example
-// of both is a 500 response with an error object, which denies the request and is also
-// reported to the operator.
+// result is the outcome of a request. It holds a decision, a failure, or both. For example,
+// a 500 response with an error object produces both: the request is denied, and the failure
+// is reported to the operator.
 type result struct {
 	decision decision
 	failure  *Failure
@@ -111,7 +111,7 @@ func readSuccess(hook string, body []byte) result {
 }
 
 // decode decodes a decision strictly. An unknown field is an error, because it may be a
-// misspelling of "error" or "expires_ms".
+// misspelling of a field such as "error" or "expires_ms".
 func decode(hook string, body []byte) (decision, error) {
 	d := newDecision(hook)
 	if err := codec.UnmarshalMessage(body, d); err != nil {
@@ -145,18 +145,19 @@ func readVerdict(name string, value json.RawMessage) (isVerdict, approves bool) 
 func explainVerdict(members map[string]json.RawMessage, err error) error {
 	for _, name := range slices.Sorted(maps.Keys(members)) {
 		if slices.Contains(booleanVerdicts, name) {
-			return fmt.Errorf("%s must be true or false, without quotes", name)
+			return fmt.Errorf("the %q field must be true or false, without quotes", name)
 		}
 	}
 	if members["status"] != nil {
-		return errors.New(`status must be "ok" or "success"; use "error" to deny the request`)
+		return errors.New("the \"status\" field must be \"ok\" or \"success\"; to deny the request, use the \"error\" field")
 	}
 	return err
 }
 
 // findDuplicateMember returns a field name that appears twice in a JSON object. Decoders
-// keep the last value, which could turn a denial into an approval. Names are compared by
-// the decoder's own loose rules, so expires_ms and expiresMs count as the same name.
+// use the last value, which could turn a denial into an approval. Names are compared as
+// loosely as the decoder compares them, so expires_ms and expiresMs are treated as the same
+// name.
 func findDuplicateMember(body []byte) (name string, found bool) {
 	d := json.NewDecoder(bytes.NewReader(body))
 	if first, _ := d.Token(); first != json.Delim('{') {
@@ -187,8 +188,8 @@ func readMembers(body []byte) map[string]json.RawMessage {
 	return members
 }
 
-// joinMembers is the inverse of readMembers. Unlike json.Marshal, it copies the values byte
-// for byte.
+// joinMembers is the inverse of readMembers. Unlike json.Marshal, it copies the values
+// verbatim.
 func joinMembers(members map[string]json.RawMessage) []byte {
 	object := []byte("{")
 	for name, value := range members {
@@ -220,7 +221,7 @@ func readError(value json.RawMessage) *clientv1.Error {
 }
 
 // denyWithStatus returns a denial for a response with an error status. The status is used
-// as the error code if e has no code.
+// as the error code if e does not specify a code.
 func denyWithStatus(hook string, e *clientv1.Error, status int) decision {
 	e.Code = cmp.Or(e.Code, uint32(status))
 	if e.Code == http.StatusTooManyRequests || e.Code == http.StatusRequestTimeout || e.Code/100 == 5 {

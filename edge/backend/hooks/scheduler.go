@@ -10,9 +10,9 @@ import (
 const (
 	// maxPerSession is the maximum number of requests in flight for one session.
 	maxPerSession = 8
-	// These factors determine the queue sizes. The node's queue holds nodeQueueFactor times
-	// the node's limit on requests in flight. A requester's queue holds laneQueueFactor
-	// times that requester's limit.
+	// These factors determine the queue sizes. The capacity of the node's queue is
+	// nodeQueueFactor times the node's limit on requests in flight. The capacity of a
+	// requester's queue is laneQueueFactor times that requester's limit.
 	nodeQueueFactor, laneQueueFactor = 16, 32
 	// queueUnitBytes limits the memory that the queues use. A queued request counts as one
 	// additional request for every queueUnitBytes of its message.
@@ -22,16 +22,16 @@ const (
 // scheduler divides Config.MaxInFlight fairly among clients. It applies these limits to the
 // requests in flight:
 //
-//   - A session may have maxPerSession requests.
-//   - A user or an IP address may have 1/32 of the total, and the anonymous sessions of a
-//     tenant may have 1/8. Each of these limits is raised to 16 if it is lower, and is then
+//   - A session is limited to maxPerSession requests.
+//   - A user or an IP address may use 1/32 of the total, and the anonymous sessions of a
+//     tenant may use 1/8. Each of these limits is raised to 16 if it is lower, and is then
 //     capped at a quarter of the total.
-//   - A tenant may have three quarters of the capacity that other tenants are not using.
-//     The same limit applies to all anonymous clients together, because they can claim any
+//   - A tenant may use three quarters of the capacity that other tenants are not using. The
+//     same limit applies to all anonymous clients together, because they can claim any
 //     tenant.
 //
 // A request that exceeds a limit is queued, and requesters are served in round-robin order.
-// The queue capacity is divided by the same rules.
+// The queue capacity is divided according to the same rules.
 type scheduler struct {
 	// Immutable after newScheduler.
 	capacity int
@@ -54,7 +54,7 @@ type lane struct {
 	limit    int
 	sessions map[string]int // number of requests in flight per session
 	queue    []*ticket
-	turn     *list.Element // element of scheduler.turns; nil if queue is empty
+	turn     *list.Element // this lane's element in scheduler.turns; nil if the queue is empty
 }
 
 // ticket is a request that is queued or in flight.
@@ -111,9 +111,9 @@ func (s *scheduler) admit(t *ticket) *Failure {
 
 func (t *ticket) weight() int { return 1 + t.bytes/queueUnitBytes }
 
-// isFairShare reports whether a pool that already holds the given number of units may take
-// another free unit. A quarter of the units, or one unit if that is more, is reserved for
-// other pools.
+// isFairShare reports whether a pool that is already using the given number of units may
+// take another free unit. A quarter of the units (at least one) is reserved for other
+// pools.
 func isFairShare(held, free int) bool { return free > 0 && (held == 0 || held < 3*(free-1)) }
 
 // attach finds or creates the lane and the pools of a ticket.
@@ -135,7 +135,8 @@ func (s *scheduler) attach(t *ticket) {
 	}
 }
 
-// removeIdle removes the ticket's lane and tenant if they have no requests.
+// removeIdle removes the ticket's lane and tenant if they do not have any remaining
+// requests.
 func (s *scheduler) removeIdle(t *ticket) {
 	if t.lane.usage == (usage{}) {
 		delete(s.lanes, t.requester)
@@ -159,7 +160,8 @@ func (s *scheduler) addUsage(t *ticket, inFlight, waiting int) {
 	}
 }
 
-// hasRoom reports whether a ticket is within all limits, ignoring the per-session limit.
+// hasRoom reports whether a ticket can start without exceeding any limit other than the
+// per-session limit.
 func (s *scheduler) hasRoom(t *ticket) bool {
 	for _, pool := range t.pools {
 		if !isFairShare(pool.inFlight, s.capacity-s.total.inFlight) {
@@ -182,8 +184,8 @@ func (s *scheduler) release(t *ticket) {
 	s.dispatch()
 }
 
-// dispatch starts as many queued tickets as the limits allow. A lane moves to the back of
-// the line each time it is served.
+// dispatch starts as many queued tickets as the limits allow. Each time a ticket starts,
+// its lane moves to the back of s.turns.
 func (s *scheduler) dispatch() {
 	for turn := s.turns.Front(); turn != nil; {
 		t := s.nextTicket(turn.Value.(*lane))
@@ -201,8 +203,8 @@ func (s *scheduler) dispatch() {
 	}
 }
 
-// nextTicket returns the oldest ticket of the session that has the fewest requests in
-// flight. It returns nil if no ticket in the lane can start.
+// nextTicket returns the oldest ticket of the session with the fewest requests in flight.
+// It returns nil if none of the lane's tickets can start.
 func (s *scheduler) nextTicket(l *lane) (best *ticket) {
 	if !s.hasRoom(l.queue[0]) {
 		return nil

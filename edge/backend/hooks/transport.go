@@ -42,12 +42,12 @@ func newCaller(cfg Config) (caller, *outbound.Transport, error) {
 	return newHTTPCaller(client, base, cfg.Token), transport, nil
 }
 
-// exchange records how far a request progressed. The error alone does not show this,
-// because net/http retries a request when the connection closes. For example, a request
-// that crashes the backend ends with "connection refused".
+// exchange records how far a request progressed. The error alone does not provide this
+// information, because net/http retries a request when the connection closes. For example,
+// a request that crashes the backend ends with "connection refused".
 type exchange struct {
-	sent     atomic.Bool           // the request was written at least once
-	received atomic.Bool           // the first byte of a response arrived
+	sent     atomic.Bool           // whether the request was written at least once
+	received atomic.Bool           // whether the first byte of a response arrived
 	status   atomic.Int32          // 0 until the response headers are complete
 	err      atomic.Pointer[error] // error from the HTTP client
 }
@@ -92,15 +92,15 @@ func (x *exchange) classify(ctx context.Context, err error) *Failure {
 func (x *exchange) describeTimeout(timeout time.Duration) *Failure {
 	switch {
 	case x.received.Load():
-		return fail(Invalid, "the response was not complete within hooks.timeout (%s)", timeout)
+		return fail(Invalid, "the backend did not finish sending its response within hooks.timeout (%s)", timeout)
 	case !x.sent.Load():
 		return fail(Timeout, "could not connect within hooks.timeout (%s)", timeout)
 	}
 	return fail(Timeout, "no response within hooks.timeout (%s)", timeout)
 }
 
-// isMisconfiguredTLS reports whether err means that the server was reachable but one side
-// rejected the other during the TLS handshake.
+// isMisconfiguredTLS reports whether err indicates that the server was reachable but one
+// side rejected the other during the TLS handshake.
 func isMisconfiguredTLS(err error) bool {
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
@@ -109,7 +109,7 @@ func isMisconfiguredTLS(err error) bool {
 }
 
 // isOutOfResources reports whether the node lacked the resources to open a socket. Clients
-// can cause this condition, so it must not count as an outage.
+// can cause this condition, so it must not be treated as an outage.
 func isOutOfResources(err error) bool {
 	for _, errno := range []syscall.Errno{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM} {
 		if strings.Contains(err.Error(), errno.Error()) { // resolver errors preserve only the text of the errno

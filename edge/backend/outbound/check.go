@@ -15,13 +15,14 @@ const deadAfter = 10 * time.Second
 // checkKey is the context key that pins a health check's requests to one destination.
 type checkKey struct{}
 
-// Check runs an application-level health check against all endpoints concurrently. When the
-// check callback sends a request through t with the context that it was given, the request
-// goes to the endpoint under test. Such requests must have a deadline, and a healthy server
-// must respond to them immediately.
+// Check runs an application-level health check against all endpoints concurrently. The
+// check callback receives a context, and any request that it sends through t with that
+// context goes to the endpoint under test. Such requests must have a deadline, and a
+// healthy server must respond to them immediately.
 //
-// An endpoint that fails receives no ordinary requests until it passes a later Check. Check
-// returns the number of healthy endpoints and an error that lists the unhealthy endpoints.
+// An endpoint that fails the check does not receive ordinary requests until it passes a
+// later check. Check returns the number of healthy endpoints and an error that lists the
+// unhealthy endpoints.
 func (t *Transport) Check(ctx context.Context, check func(context.Context) error) (healthy int, err error) {
 	if err := t.resolve(ctx); err != nil {
 		return 0, err
@@ -68,7 +69,7 @@ func (t *Transport) checkEndpoint(ctx context.Context, e *endpoint, check func(c
 	connected := used != nil && len(used.conns) > 0 && !e.unhealthy
 	t.mu.Unlock()
 	err := check(ctx)
-	if err != nil && connected && ctx.Err() == nil { // the fault may lie with the connection alone, so retry on a new connection
+	if err != nil && connected && ctx.Err() == nil { // the endpoint may be healthy even if this connection is not, so retry on a new connection
 		t.retire(used)
 		err = check(ctx)
 	}

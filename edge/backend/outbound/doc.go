@@ -7,7 +7,7 @@
 //   - An endpoint is one IP address of the host. Requests are distributed over the
 //     endpoints in round-robin order. If an endpoint is unreachable, the request is sent to
 //     the next endpoint.
-//   - A pool is the set of connections to one endpoint. A retired pool receives no new
+//   - A pool is the set of connections to one endpoint. A retired pool does not receive new
 //     requests, and its connections are closed when their requests have ended.
 //
 // # Dead connections
@@ -20,7 +20,7 @@
 //     retired. Other requests on the connection continue, because the backend may merely be
 //     slow.
 //   - If the function passed to Transport.Check fails, the pool is retired. If a connection
-//     in that pool responds to no checks for the next 10 seconds, it is closed.
+//     in that pool does not respond to any check for the next 10 seconds, it is closed.
 //   - TCP keepalive and, on Linux, TCP_USER_TIMEOUT close a connection whose peer has not
 //     acknowledged anything for 30 seconds.
 //   - An HTTP/2 connection with open requests is pinged after 5 minutes of silence.

@@ -17,8 +17,8 @@ const (
 	staleAfter    = 30 * time.Second
 	staleWait     = 500 * time.Millisecond
 	lookupTimeout = 10 * time.Second
-	// avoidFor is how long an unreachable or unresponsive endpoint stays at the end of the
-	// order in which endpoints are tried.
+	// avoidFor is how long an unreachable or unresponsive endpoint is tried only after all
+	// other endpoints.
 	avoidFor = 10 * time.Second
 )
 
@@ -26,12 +26,12 @@ const (
 type endpoint struct {
 	ip         string    // empty if a proxy is used or the URL contains an IP address
 	pool       *pool     // created on demand by the next request
-	removed    bool      // the host no longer resolves to ip
-	unhealthy  bool      // the last check failed
+	removed    bool      // whether the host has stopped resolving to this address
+	unhealthy  bool      // whether the last health check failed
 	avoidUntil time.Time // zero if the last request received a response
 }
 
-// resolve ensures that t has endpoints, and refreshes them if they are old. If a lookup
+// resolve looks up the endpoints of t if they are missing or out of date. If a lookup
 // fails, the previous endpoints remain in use.
 func (t *Transport) resolve(ctx context.Context) error {
 	t.mu.Lock()
@@ -67,8 +67,8 @@ func (t *Transport) resolve(ctx context.Context) error {
 	return nil
 }
 
-// refreshEndpoints resolves the host and replaces the endpoints. An address that is still
-// listed keeps its connections.
+// refreshEndpoints resolves the host and replaces the endpoints. The connections to an
+// address stay open if the host still resolves to that address.
 func (t *Transport) refreshEndpoints() {
 	ips, err := t.lookUpAddresses()
 	var unused []*pool

@@ -12,8 +12,8 @@ import (
 
 const (
 	// pingAfter is how long an HTTP/2 connection may be silent before it is pinged. By
-	// default, a gRPC server allows one ping every 5 minutes while a call is open, and no
-	// pings at other times (gRPC proposal A8).
+	// default, a gRPC server allows one ping every 5 minutes while a call is open, and does
+	// not allow pings at other times (gRPC proposal A8).
 	pingAfter   = 5*time.Minute + 5*time.Second
 	pingTimeout = 20 * time.Second
 	// idleTimeout is how long an unused connection stays open. It is much shorter than
@@ -41,7 +41,7 @@ type pool struct {
 	endpoint *endpoint
 	http     *http.Transport
 
-	lastRead atomic.Int64 // time of the last read on any connection, as returned by now
+	lastRead atomic.Int64 // time of the last read on any connection, from the now function
 
 	// Guarded by Transport.mu.
 	conns    map[*conn]struct{}
@@ -120,7 +120,7 @@ func (t *Transport) retire(pools ...*pool) {
 		}
 		t.mu.Unlock()
 		p.http.CloseIdleConnections()
-		for _, c := range unused { // net/http may not yet have noticed that they are idle
+		for _, c := range unused { // net/http may not have noticed yet that these connections are idle
 			_ = c.Close() // no request is using the connection
 		}
 	}
@@ -168,7 +168,7 @@ type conn struct {
 	transport *Transport
 	pool      *pool
 
-	lastRead     atomic.Int64 // time of the last read, as returned by now
+	lastRead     atomic.Int64 // time of the last read, from the now function
 	suspectSince atomic.Int64 // time of the first timeout since the last read, or 0
 }
 

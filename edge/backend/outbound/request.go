@@ -23,11 +23,11 @@ type destination struct {
 type attempt struct {
 	transport *Transport
 	pool      *pool
-	probe     bool // the request checks a retired pool and does not affect the endpoint's state
+	probe     bool // whether the request checks a retired pool, which does not affect the endpoint's state
 	ctx       context.Context
 	began     int64
 
-	connecting atomic.Bool // net/http is waiting for a connection
+	connecting atomic.Bool // whether net/http is waiting for a connection
 	conn       atomic.Pointer[conn]
 	finishOnce sync.Once
 }
@@ -64,7 +64,8 @@ func (t *Transport) send(r *http.Request, to destination, connectTimeout time.Du
 	return nil, err
 }
 
-// unwrapConn returns the connection underneath any TLS layers, including that of a proxy.
+// unwrapConn returns the connection underneath any TLS layers, including the TLS layer of a
+// proxy.
 func unwrapConn(c net.Conn) *conn {
 	for {
 		secure, ok := c.(*tls.Conn)
@@ -89,7 +90,8 @@ func (a *attempt) setAvoided(avoided bool) {
 	a.pool.endpoint.avoidUntil = until
 }
 
-// finish ends the attempt. complete reports whether the whole response was received.
+// finish ends the attempt. The complete parameter is true if the whole response was
+// received.
 func (a *attempt) finish(complete bool) {
 	a.finishOnce.Do(func() {
 		defer a.transport.release(a.pool)
@@ -107,8 +109,8 @@ func (a *attempt) finish(complete bool) {
 	})
 }
 
-// handleTimeout retires the pool if c received nothing during the second half of the
-// request's duration. Data that arrived in the first half does not count, because the
+// handleTimeout retires the pool if c did not receive any data during the second half of
+// the request's duration. Data that arrived in the first half is ignored, because the
 // connection may have died since then.
 func (a *attempt) handleTimeout(c *conn) {
 	end := now()
@@ -118,7 +120,7 @@ func (a *attempt) handleTimeout(c *conn) {
 	}
 	c.suspectSince.CompareAndSwap(0, end)
 	if since := c.suspectSince.Load(); a.probe && since != 0 && time.Duration(end-since) >= a.transport.deadAfter {
-		_ = c.Close() // the requests on the connection report the failure
+		_ = c.Close() // the requests that use the connection will report the failure
 	}
 	if a.pool.lastRead.Load() <= middle {
 		a.setAvoided(true)

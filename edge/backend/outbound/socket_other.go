@@ -4,5 +4,5 @@ package outbound
 
 import "syscall"
 
-// setPeerTimeout does nothing, because only Linux has TCP_USER_TIMEOUT.
+// setPeerTimeout does nothing, because TCP_USER_TIMEOUT is available only on Linux.
 func setPeerTimeout(_, _ string, _ syscall.RawConn) error { return nil }

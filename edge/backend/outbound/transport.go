@@ -15,20 +15,20 @@ import (
 )
 
 // failoverTimeout is the dial timeout that applies while there are other endpoints to try.
-// It is short enough that a hook request still has most of its default 3-second timeout
-// left.
+// It is short enough that most of a hook request's default 3-second timeout remains for the
+// next endpoint.
 const failoverTimeout = time.Second
 
 var (
 	errClosed    = errors.New("the transport is closed")
-	errUnhealthy = errors.New("no address has passed its health check")
+	errUnhealthy = errors.New("none of the backend's addresses has passed a health check")
 )
 
 // Config holds the origin and the connection settings of a Transport.
 type Config struct {
-	// URL specifies the origin. Its path is ignored. The schemes http and https use
-	// HTTP/1.1, or HTTP/2 if the server offers it over TLS. The schemes grpc and grpcs
-	// always use HTTP/2, and their requests must use the schemes http and https
+	// URL specifies the origin. Its path is ignored. The http and https schemes use
+	// HTTP/1.1, or HTTP/2 if the server offers it over TLS. The grpc and grpcs schemes
+	// always use HTTP/2. With those two schemes, request URLs must use http and https,
 	// respectively.
 	URL string
 	// Proxy selects a proxy in the same way as http.ProxyFromEnvironment. It is called only
@@ -41,9 +41,9 @@ type Config struct {
 	LookupHost func(ctx context.Context, host string) ([]string, error)
 }
 
-// UnreachableError reports that a request failed because no connection could be
-// established. Possible causes are a failed host name lookup, a dial or TLS handshake that
-// failed or timed out, and the lack of a healthy endpoint.
+// UnreachableError reports that a request failed because a connection could not be
+// established. Either the host name lookup failed, the dial or TLS handshake failed or
+// timed out, or none of the endpoints is healthy.
 type UnreachableError struct{ Err error }
 
 // Error returns the message of the underlying error.
@@ -56,7 +56,7 @@ func (e *UnreachableError) Unwrap() error { return e.Err }
 type Transport struct {
 	// Immutable after New.
 	cfg       Config
-	origin    url.URL // its scheme is always http or https
+	origin    url.URL // the scheme is always http or https, even for gRPC
 	grpc      bool
 	proxy     *url.URL // nil for direct connections
 	proxyErr  error    // if not nil, every request fails with this error
@@ -69,7 +69,7 @@ type Transport struct {
 
 	// Guarded by mu, as are the fields of endpoints and pools.
 	mu         sync.Mutex
-	endpoints  []*endpoint // replaced, never modified
+	endpoints  []*endpoint // the slice is replaced instead of modified
 	retired    map[*pool]struct{}
 	turn       int
 	resolvedAt time.Time
@@ -93,7 +93,7 @@ func New(cfg Config) (*Transport, error) {
 		return nil, fmt.Errorf("unsupported scheme %q; the scheme must be http, https, grpc or grpcs", u.Scheme)
 	}
 	if u.Host == "" {
-		return nil, errors.New("the URL has no host")
+		return nil, errors.New("the URL must include a host")
 	}
 	if cfg.LookupHost == nil {
 		t.cfg.LookupHost = net.DefaultResolver.LookupHost
@@ -112,11 +112,12 @@ func (t *Transport) Client() *http.Client {
 	return &http.Client{Transport: t, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 }
 
-// Origin returns the prefix that every request URL must have, such as http://shop:9000.
+// Origin returns the prefix that every request URL must start with, such as
+// http://shop:9000.
 func (t *Transport) Origin() string { return t.origin.String() }
 
 // Connections returns the number of connections that t has opened so far. A change in this
-// number means that the server may have restarted.
+// number indicates that the server may have restarted.
 func (t *Transport) Connections() uint64 { return t.connections.Load() }
 
 // Close rejects further requests and closes each connection as soon as its requests have
@@ -138,7 +139,7 @@ func (t *Transport) Close() {
 // set.
 func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Scheme != t.origin.Scheme || !strings.EqualFold(strings.TrimSuffix(r.URL.Host, ":"), strings.TrimSuffix(t.origin.Host, ":")) {
-		return reject(r, fmt.Errorf("the request URL does not have the origin %s", t.Origin()))
+		return reject(r, fmt.Errorf("the request URL does not match the origin %s", t.Origin()))
 	}
 	if to, ok := r.Context().Value(checkKey{}).(destination); ok {
 		return t.send(r, to, dialTimeout)

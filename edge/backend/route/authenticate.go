@@ -16,8 +16,8 @@ var errAuthenticating = status.Temporary(status.Unauthorized, "authentication is
 // Authenticates implements ports.Router.
 func (t *Table) Authenticates() bool { return t.authenticates.Load() }
 
-// authorize returns an error if the connection may not call the route e. e is nil if the
-// method has no route. The caller must hold t.mu.
+// authorize returns an error if the connection is not allowed to call the route e. If the
+// method does not match a route, e is nil. The caller must hold t.mu.
 func (t *Table) authorize(c ports.Call, e *entry) error {
 	switch {
 	case slices.ContainsFunc(t.calls[c.Conn], func(c *call) bool { return c.route.Authenticates }):
@@ -49,7 +49,7 @@ func (c *call) fail(err error) ports.Response {
 	if !c.route.Authenticates {
 		return answer
 	}
-	answer.Close = cause.Overload // the credentials may be valid
+	answer.Close = cause.Overload // a temporary failure does not imply that the credentials are invalid
 	if e, ok := errors.AsType[ports.StatusError](err); ok && err != errNoSchema {
 		if _, _, temporary := e.Status(); !temporary {
 			answer.Close = cause.BadToken

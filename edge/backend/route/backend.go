@@ -16,7 +16,7 @@ import (
 
 const (
 	// checkInterval is the time between health checks while a backend is healthy.
-	// recheckInterval applies after a check has failed.
+	// recheckInterval is used instead after a check has failed.
 	checkInterval   = 5 * time.Second
 	recheckInterval = time.Second
 	checkTimeout    = 3 * time.Second
@@ -35,17 +35,17 @@ type backend struct {
 	recheckCh  chan struct{}      // capacity 1, never closed; signals that a call has failed
 
 	file     atomic.Pointer[schema] // schema from the descriptor set; if nil, reflection is used
-	unusable atomic.Pointer[error]  // why the backend cannot serve calls; holds nil if it can
+	unusable atomic.Pointer[error]  // why the backend cannot serve calls; the error is nil if the backend is usable
 
-	// users is a reference count. Each call in progress holds one reference, and the
-	// backend's routes together hold one more. The count is guarded by Table.mu.
+	// users is a reference count. Each call in progress holds one reference, and all of the
+	// backend's routes share one additional reference. The count is guarded by Table.mu.
 	users int
 
 	// Guarded by mu.
 	mu      sync.Mutex
 	schemas map[protoreflect.FullName]*reflectionResult
 	clients map[string]*client // keyed by procedure
-	targets []target           // targets of this backend's routes; replaced, never modified
+	targets []target           // targets of this backend's routes; the slice is replaced instead of modified
 }
 
 func newBackend(ctx context.Context, origin string, token bearer, report func(error)) (*backend, error) {
@@ -101,8 +101,8 @@ func (b *backend) monitor() {
 }
 
 // verifyTargets returns an error for the first routed service or method that the backend
-// does not provide. As a side effect, it loads the schema of a restarted server before a
-// client needs it.
+// does not provide. As a side effect, it reloads the schema after a server restart, so that
+// clients do not have to wait for the schema.
 func (b *backend) verifyTargets() error {
 	ctx, cancel := context.WithTimeout(b.ctx, checkTimeout)
 	defer cancel()
@@ -126,7 +126,7 @@ func (b *backend) verifyTargets() error {
 func (b *backend) Do(r *http.Request) (*http.Response, error) {
 	select {
 	case <-b.checkedCh:
-	case <-r.Context().Done(): // the request then fails immediately below
+	case <-r.Context().Done(): // the request below then fails immediately
 	}
 	response, err := b.httpClient.Do(r)
 	if err == nil {
@@ -172,10 +172,10 @@ type reflectionResult struct {
 // schema returns the schema that contains the given service. A schema that was obtained by
 // reflection is reloaded in two cases:
 //
-//   - A new connection has been opened, which may lead to a different version of the
-//     service.
-//   - The cached schema is the one passed as outdated. Callers pass a schema that lacks a
-//     method or field that a client used.
+//   - A new connection has been opened, so the server may be running a different version of
+//     the service.
+//   - The cached schema equals the outdated parameter. Callers set that parameter when a
+//     schema lacks a method or field that a client used.
 func (b *backend) schema(ctx context.Context, service protoreflect.FullName, outdated *schema) (*schema, error) {
 	if s := b.file.Load(); s != nil {
 		return s, nil
@@ -203,7 +203,7 @@ func (b *backend) schema(ctx context.Context, service protoreflect.FullName, out
 	case !IsPermanent(err) && r.schema == nil:
 		return nil, err
 	case !IsPermanent(err):
-		return r.schema, nil // the previous schema is better than none
+		return r.schema, nil // fall back to the previous schema
 	case r.schema == nil:
 		r.err = err
 	}

@@ -28,10 +28,10 @@ type call struct {
 	cancel    context.CancelCauseFunc
 	streamCtx context.Context // for streaming methods; also canceled by Table.EndStreams
 	endStream context.CancelCauseFunc
-	creditCh  chan struct{} // capacity 1, never closed; signals that credit has grown
+	creditCh  chan struct{} // capacity 1, never closed; signals that the client has granted more credit
 
-	streaming atomic.Bool  // the method streams its responses
-	credit    atomic.Int64 // number of further messages that the client will accept
+	streaming atomic.Bool  // whether the method streams its responses
+	credit    atomic.Int64 // number of additional messages that the client will accept
 }
 
 func newCall(ctx context.Context, c ports.Call, e *entry) *call {
@@ -58,8 +58,8 @@ func (c *call) applyFlowControl(messages int, end bool) {
 	}
 }
 
-// run calls the gRPC service and returns the final response. For a streaming RPC, run
-// itself sends the preceding messages to the client.
+// run calls the gRPC service and returns the final response. For a streaming RPC, run sends
+// all earlier messages directly to the client.
 func (c *call) run() ports.Response {
 	data, metadata, err := c.invoke()
 	interrupted := context.Cause(c.ctx)

@@ -14,7 +14,7 @@ import (
 
 // Default values for Route.
 const (
-	DefaultTimeout     = 5 * time.Second // the same as for an RPC over NATS
+	DefaultTimeout     = 5 * time.Second // matches the timeout of an RPC over NATS
 	DefaultMaxInFlight = 1000
 )
 
@@ -37,8 +37,8 @@ type Route struct {
 	Token string
 	// Timeout is the timeout for a unary call.
 	Timeout time.Duration
-	// MaxInFlight is the maximum number of calls in progress. Zero means that there is no
-	// per-route limit.
+	// MaxInFlight is the maximum number of calls in progress. Zero disables the per-route
+	// limit.
 	MaxInFlight int
 	// Authenticates requires anonymous clients to call this route before they send any
 	// other command. If the call fails, the connection is closed.
@@ -66,9 +66,9 @@ func parseService(text string) (target, error) {
 	case u.Scheme != "grpc" && u.Scheme != "grpcs":
 		return target{}, fmt.Errorf("unsupported scheme %q; use grpc, or grpcs for TLS", u.Scheme)
 	case u.Hostname() == "" || u.Port() == "":
-		return target{}, errors.New("the URL must have a host and a port")
+		return target{}, errors.New("the URL must include a host and a port")
 	case u.User != nil || u.RawQuery != "" || u.Fragment != "":
-		return target{}, errors.New("the URL must not have credentials, a query or a fragment")
+		return target{}, errors.New("the URL must not include credentials, a query or a fragment")
 	}
 	service, method, named := strings.Cut(strings.TrimPrefix(u.Path, "/"), "/")
 	t := target{u.Scheme + "://" + u.Host, protoreflect.FullName(service), protoreflect.Name(method)}
@@ -87,7 +87,7 @@ func CheckRPC(text string) error {
 		return err
 	}
 	if !strings.Contains(text, ".") && text != ">" {
-		return errors.New("the pattern must name a service and a method, such as shop.order or shop.*")
+		return errors.New("the pattern must specify a service and a method, such as shop.order or shop.*")
 	}
 	return nil
 }
@@ -110,8 +110,8 @@ func CheckService(text string) error {
 	return err
 }
 
-// Check validates the route's destination. If the route has a descriptor set, Check reads
-// the set and verifies that it contains the route's service and method.
+// Check validates the route's destination. If the route specifies a descriptor set, Check
+// reads the set and verifies that it contains the route's service and method.
 func (r Route) Check() error {
 	if r.Subject != "" {
 		return CheckSubject(r.Subject)

@@ -14,10 +14,10 @@ import (
 var (
 	errStopping     = status.Temporary(status.Unavailable, "the node is stopping; call the method again after reconnecting")
 	errUnavailable  = status.Temporary(status.Unavailable, "the service is unavailable; try again later")
-	errStreamBroken = status.Temporary(status.Unavailable, "the connection to the service was lost during the stream")
+	errStreamBroken = status.Temporary(status.Unavailable, "the connection to the service was lost while the response was being streamed")
 	errTimeout      = status.Temporary(status.Timeout, "the service did not respond in time")
 	errTooLarge     = status.Permanent(status.Internal, fmt.Sprintf("the service's response is larger than %d bytes", maxResponseBytes))
-	errNoSchema     = status.Permanent(status.Internal, "the node has no usable schema for this service; the operator must correct the route or set its descriptor_file")
+	errNoSchema     = status.Permanent(status.Internal, "a usable schema is not available for this service; the operator must correct the route or set the route's descriptor_file")
 )
 
 // schemaError reports that the schema of a service is missing or invalid.

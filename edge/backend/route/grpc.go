@@ -53,7 +53,7 @@ func newClient(httpClient connect.HTTPClient, url string, maxBytes int) *client 
 }
 
 // bearer is the token that authenticates the node to a backend. It is empty if the route
-// has no token.
+// does not specify a token.
 type bearer string
 
 func (b bearer) set(h http.Header) {
@@ -63,14 +63,15 @@ func (b bearer) set(h http.Header) {
 }
 
 // statusServing is the SERVING value of grpc.health.v1.HealthCheckResponse.ServingStatus,
-// and statusField is the number of the field that holds it.
+// and statusField is the number of the status field in that response.
 const (
 	statusServing = 1
 	statusField   = 1
 )
 
-// checkHealth runs a gRPC health check against one server. If the server does not implement
-// grpc.health.v1 or denies the node access to that service, any response counts as healthy.
+// checkHealth runs a gRPC health check against one server. A server that does not implement
+// grpc.health.v1, or that denies the node access to that service, is considered healthy as
+// long as it responds.
 func checkHealth(ctx context.Context, health *client, token bearer) error {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
@@ -134,7 +135,7 @@ func loadByReflection(ctx context.Context, httpClient connect.HTTPClient, origin
 	default:
 		return nil, err
 	}
-	return nil, schemaError{fmt.Errorf("cannot load the schema by gRPC reflection (%v); set descriptor_file in the route, or correct the service name or the server", err)}
+	return nil, schemaError{fmt.Errorf("cannot load the schema by gRPC reflection (%v); check the service name and the server, or set descriptor_file in the route", err)}
 }
 
 func fetchSchema(ctx context.Context, c *client, token bearer, service protoreflect.FullName) (*schema, error) {
@@ -152,12 +153,12 @@ func fetchSchema(ctx context.Context, c *client, token bearer, service protorefl
 	if err := requestFiles(stream, fieldFileBySymbol, string(service), files); err != nil {
 		return nil, err
 	}
-	// Most servers send a file together with its imports. Some require a separate request
-	// for each import.
+	// Most servers send a file together with its imports, but some servers require a
+	// separate request for each import.
 	for missing := missingImports(files); len(missing) > 0; missing = missingImports(files) {
 		for _, path := range missing {
 			if len(files) >= maxFiles {
-				return nil, fmt.Errorf("the schema has more than %d files", maxFiles)
+				return nil, fmt.Errorf("the schema contains more than %d files", maxFiles)
 			}
 			if err := requestFiles(stream, fieldFileByName, path, files); err != nil {
 				return nil, fmt.Errorf("%s: %w", path, err)

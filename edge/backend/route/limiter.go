@@ -20,15 +20,15 @@ const (
 // Limits lists all limits, so that their metrics can be created in advance.
 var Limits = [...]Limit{LimitTotal, LimitUser, LimitAnonymous, LimitTenant}
 
-// These constants set how many slots a group of callers may hold for each slot that remains
-// free. On an otherwise idle node, a single user can take 1/2 of the slots. The anonymous
-// clients of a tenant can take 4/5, and a whole tenant can take 9/10.
+// These constants determine how many slots a group of callers may use for each slot that
+// remains free. On an otherwise idle node, a single user can take 1/2 of the slots. The
+// anonymous clients of a tenant can take 4/5, and a whole tenant can take 9/10.
 const (
 	heldPerFreeAnonymous = 4
 	heldPerFreeTenant    = 9
-	// streamWeight is the factor by which a streaming RPC needs more free slots than a
-	// unary call. Streaming RPCs have no timeout, so they get a stricter limit that leaves
-	// room for the group's other calls.
+	// streamWeight multiplies the number of slots that must remain free for a streaming
+	// RPC, compared with a unary call. Streaming RPCs do not time out, so a stricter limit
+	// applies to them in order to leave room for the group's other calls.
 	streamWeight = 2
 )
 
@@ -41,8 +41,8 @@ type group struct {
 	tenant, user, session string
 }
 
-// groups returns the groups that c belongs to. Each anonymous session counts as a separate
-// user.
+// groups returns the groups that c belongs to. Each anonymous session is treated as a
+// separate user.
 func (c Caller) groups() []group {
 	tenant := group{limit: LimitTenant, tenant: c.Tenant}
 	if c.User != "" {
@@ -89,8 +89,8 @@ func (l *Limiter) Release(c Caller) {
 	l.add(groups, -1)
 }
 
-// checkStream returns an error if a call that already holds a slot exceeds the stricter
-// limit for streaming RPCs.
+// checkStream returns an error if a call that has already acquired a slot exceeds the
+// stricter limit for streaming RPCs.
 func (l *Limiter) checkStream(c Caller) error {
 	groups := c.groups()
 	l.mu.Lock()
@@ -129,8 +129,8 @@ func (l *Limiter) check(groups []group, weight int) error {
 	return nil
 }
 
-// reserve returns the number of slots that must stay free for other groups, given the
-// number of slots that g holds.
+// reserve returns the number of slots that must remain free for other groups, given the
+// number of slots that g is using.
 func (g group) reserve(held, weight int) int {
 	switch g.limit {
 	case LimitAnonymous:

@@ -63,7 +63,7 @@ func isAny(data []byte) bool {
 	return json.Unmarshal(data, &o) == nil && o["@type"] != nil
 }
 
-// checkType returns an error if the type URL of an Any does not name the method's request
+// checkType returns an error if the type URL of an Any does not match the method's request
 // type.
 func checkType(url string, want protoreflect.MessageDescriptor) error {
 	if name := url[strings.LastIndexByte(url, '/')+1:]; name != string(want.FullName()) {
@@ -73,8 +73,8 @@ func checkType(url string, want protoreflect.MessageDescriptor) error {
 }
 
 // decode converts a response to JSON or packs it in an Any. The JSON includes fields with
-// zero values, because a client that lacks the schema cannot tell that an omitted field is
-// zero.
+// zero values, because a client without the schema cannot infer the value of an omitted
+// field.
 func (s *schema) decode(message []byte, m protoreflect.MethodDescriptor, packed bool) ([]byte, error) {
 	if packed {
 		return proto.Marshal(&anypb.Any{TypeUrl: typePrefix + string(m.Output().FullName()), Value: message})

@@ -32,8 +32,8 @@ func (c *call) setMetadata(h http.Header) {
 	for _, claim := range claims.Headers(c.Claims) {
 		h.Set(claim.Name, headerText(claim.Value))
 	}
-	// A call without a trace gets no traceparent. Generating an unsampled parent would stop
-	// the service from recording its own spans.
+	// If the call is not part of a trace, do not send a traceparent header. Generating an
+	// unsampled parent would stop the service from recording its own spans.
 	parent := trace.Parse(c.Trace)
 	if parent.IsValid() {
 		trace.Inject(c.Trace, h.Set)
@@ -58,7 +58,7 @@ func headerText(text string) string {
 }
 
 // readUser returns the user ID from the hw-user header or trailer of a service's response,
-// or "" if there is none.
+// or "" if the response does not include hw-user.
 func readUser(metadata []http.Header) (string, error) {
 	var values []string
 	for _, h := range metadata {
@@ -66,7 +66,7 @@ func readUser(metadata []http.Header) (string, error) {
 	}
 	switch values = slices.Compact(values); {
 	case len(values) > 1:
-		return "", status.Permanent(status.Internal, "the service returned several different values of hw-user")
+		return "", status.Permanent(status.Internal, "the service returned conflicting values in the \"hw-user\" metadata")
 	case len(values) == 0 || values[0] == "":
 		return "", nil
 	}
@@ -75,7 +75,7 @@ func readUser(metadata []http.Header) (string, error) {
 		err = names.CheckUser(user)
 	}
 	if err != nil {
-		return "", status.Permanent(status.Internal, "the service returned an invalid hw-user: "+err.Error())
+		return "", status.Permanent(status.Internal, "the service returned an invalid user ID in the \"hw-user\" metadata: "+err.Error())
 	}
 	return user, nil
 }

@@ -8,8 +8,8 @@ import (
 )
 
 // Reload replaces the routes and rereads their descriptor sets. Calls in progress continue,
-// and they count against the limit of the new route with the same pattern. If Reload
-// returns an error, the routes are unchanged.
+// and they count toward the limit of the new route with the same pattern. If Reload returns
+// an error, the routes are unchanged.
 func (t *Table) Reload(routes []Route) error {
 	entries, files, err := readRoutes(routes)
 	if err != nil {

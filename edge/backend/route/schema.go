@@ -34,7 +34,7 @@ func readSchema(path string) (*schema, error) {
 	}
 	set := new(descriptorpb.FileDescriptorSet)
 	if err := proto.Unmarshal(raw, set); err != nil || len(set.File) == 0 {
-		return nil, fmt.Errorf("%s is not a descriptor set; create one with protoc --include_imports --descriptor_set_out", path)
+		return nil, fmt.Errorf("%s is not a descriptor set; to create a descriptor set, run protoc with --include_imports and --descriptor_set_out", path)
 	}
 	s, err := newSchema(set.File)
 	if err != nil {
@@ -88,7 +88,7 @@ func (s *schema) service(name protoreflect.FullName) (protoreflect.ServiceDescri
 	return nil, schemaError{fmt.Errorf("unknown service %s%s", name, spell.DidYouMean(string(name), all))}
 }
 
-// errNoMethod is returned if an RPC names a method that the service does not have.
+// errNoMethod is returned if an RPC specifies a method that the service does not define.
 var errNoMethod = errors.New("unknown method")
 
 // method looks up a method by name. A client may spell the name in the style of its own
@@ -128,8 +128,8 @@ func foldName(name protoreflect.Name) string {
 	}, string(name))
 }
 
-// verify returns an error if the schema lacks the route's service. If the route names a
-// method, the schema must contain that method too.
+// verify returns an error if the schema does not contain the route's service. If the route
+// specifies a method, the schema must also contain that method.
 func (s *schema) verify(t target) error {
 	if _, err := s.service(t.service); err != nil || t.method == "" {
 		return err

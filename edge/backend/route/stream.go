@@ -13,16 +13,16 @@ import (
 	"hawser/proto/support/status"
 )
 
-// firstPause and maxPause are the initial and maximum intervals at which a streaming RPC
-// polls for room in the client's outbox.
+// A streaming RPC polls until there is room in the client's outbox. firstPause is the
+// initial polling interval, and maxPause is the maximum.
 const (
 	firstPause = 2 * time.Millisecond
 	maxPause   = 100 * time.Millisecond
 )
 
-// forwardStream forwards the messages of a streaming RPC to the client. It sends each
-// message only when the client has room for it. It returns the response's headers and
-// trailers.
+// forwardStream forwards the messages of a streaming RPC to the client. Before sending each
+// message, it waits until the client can accept the message. It returns the response's
+// headers and trailers.
 func (c *call) forwardStream(procedure *client, request *connect.Request[raw], decode func([]byte) ([]byte, error)) ([]http.Header, error) {
 	c.streaming.Store(true)
 	if err := c.route.limiter.checkStream(c.caller()); err != nil {
@@ -56,8 +56,8 @@ func (c *call) forwardStream(procedure *client, request *connect.Request[raw], d
 	return []http.Header{stream.ResponseHeader(), stream.ResponseTrailer()}, nil
 }
 
-// awaitRoom waits until the client has granted credit for another message and its outbox
-// has room for the message.
+// awaitRoom waits until the client has granted credit for another message and the client's
+// outbox has room for that message.
 func (c *call) awaitRoom(bytes int) error {
 	for pause := firstPause; c.streamCtx.Err() == nil; pause = min(2*pause, maxPause) {
 		var again <-chan time.Time // nil while waiting for credit
@@ -84,12 +84,12 @@ type pacerKey struct{}
 
 // pacer wraps the response body of a streaming RPC. After reading the prefix of a message,
 // the pacer waits until the client can accept that message. A stalled stream therefore
-// buffers one HTTP/2 window but never a whole message. The end of the stream is delivered
-// even if the client has no credit left.
+// buffers at most one HTTP/2 window instead of a whole message. The end of the stream is
+// delivered even if the client has run out of credit.
 type pacer struct {
 	io.ReadCloser
 	call      *call
-	atMessage bool // the next Read starts at a message boundary
+	atMessage bool // whether the next Read starts at a message boundary
 }
 
 // Read implements io.Reader.

@@ -20,8 +20,8 @@ var _ ports.Router = (*Table)(nil)
 
 // Recorder records metrics for routed calls. Package edge/observe/metrics implements it.
 type Recorder interface {
-	// RouteCompleted records a completed gRPC call. code is the error code that the client
-	// received, or 0 on success.
+	// RouteCompleted records a completed gRPC call. The code parameter is the error code
+	// that the client received, or 0 on success.
 	RouteCompleted(code uint32, took time.Duration, trace string)
 }
 
@@ -36,8 +36,8 @@ type Deps struct {
 	// Request sends a request to a NATS subject. It must not block, and must call done
 	// exactly once.
 	Request func(subject, tenant, user, session, path, trace string, data []byte, done func([]byte, error))
-	// Fallback is called for each authorized call whose method has no route. It reports
-	// whether it has taken over the call, and must not block. Fallback may be nil.
+	// Fallback is called for each authorized call whose method does not match a route. It
+	// reports whether it will handle the call. Fallback must not block, and it may be nil.
 	Fallback func(ports.Call) bool
 }
 
@@ -55,7 +55,7 @@ type Table struct {
 	mu       sync.Mutex
 	routes   []*entry
 	calls    map[any][]*call // calls in progress, by connection
-	accepted map[any]bool    // connections that a service has authenticated without naming a user
+	accepted map[any]bool    // connections that a service has authenticated without returning a user ID
 	backends map[backendKey]*backend
 }
 
@@ -66,7 +66,7 @@ type backendKey struct{ origin, descriptors, token string }
 type entry struct {
 	Route
 	target
-	backend *backend // nil for NATS
+	backend *backend // nil if the route forwards calls to NATS
 	limiter *Limiter
 }
 
@@ -90,8 +90,8 @@ func (t *Table) Close() {
 	t.work.Wait()
 }
 
-// Unusable returns an error for each backend that cannot serve calls because it has no
-// healthy address or no usable schema.
+// Unusable returns an error for each backend that cannot serve calls because it lacks a
+// healthy address or a usable schema.
 func (t *Table) Unusable() []error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -141,8 +141,8 @@ func (t *Table) Call(c ports.Call) bool {
 	return true
 }
 
-// beginCall authorizes and registers a call. It returns nil and no error if the method has
-// no route.
+// beginCall authorizes and registers a call. It returns nil, nil if the method does not
+// match a route.
 func (t *Table) beginCall(c ports.Call) (*call, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

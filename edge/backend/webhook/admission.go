@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-// stalledAfter applies to a user or tenant that has used up its share of the queue. It
-// limits how long that user or tenant may block the journal reader while none of its events
-// are being delivered.
+// stalledAfter applies to a user or tenant that has used up its share of the queue. If none
+// of its events are being delivered, that user or tenant may block the journal reader for
+// at most this long.
 const stalledAfter = 2 * time.Second
 
-// Names of the pseudo-users that hold a tenant's anonymous sessions and its channels. No
-// real user can have these names.
+// Names of the pseudo-users that represent a tenant's anonymous sessions and its channels.
+// These names cannot collide with real user IDs.
 const (
 	anonymousUser = ""
 	channelsUser  = "\x00channels"
@@ -33,7 +33,7 @@ const (
 )
 
 // idOf returns the ID under which a checkpoint stores the origin's tenant, user or lane, as
-// selected by s. The ID is a hash, so it has a fixed length.
+// selected by s. The ID is a hash, so its length is fixed.
 func (o origin) idOf(s scope) string {
 	sum := sha256.Sum256([]byte([...]string{"t" + o.tenant, "u" + o.tenant + "/" + o.user, "l" + o.lane}[s]))
 	return base64.RawURLEncoding.EncodeToString(sum[:12])
@@ -41,13 +41,14 @@ func (o origin) idOf(s scope) string {
 
 // checkRoom reports whether the queue can accept the next event from the given origin. If
 // fits is false and overflowing is noScope, the caller should wait for deliveries to free
-// up room. Any other value of overflowing names a scope that is failing and has used up its
-// share. That scope's events should stay in the journal.
+// up room. Any other value of overflowing identifies a scope that is failing and has used
+// up its share of the queue. That scope's events should stay in the journal.
 //
-// The shares depend on the free space, so that no scope can fill the queue. A user may have
-// as many queued events as the queue has free slots. A tenant may have nine times that
-// number. The narrowest argument is the narrowest scope to check. The size of each scope is
-// multiplied by the factor argument before the comparison.
+// The shares depend on the free space, so that a single scope cannot fill the queue. A user
+// may have as many queued events as the queue has free slots. A tenant may have nine times
+// that number. Scopes below the one given by the narrowest parameter are not checked. The
+// size of each scope is multiplied by the factor parameter before it is compared with the
+// scope's share.
 func (q *queue) checkRoom(o origin, narrowest scope, factor int, now time.Time) (fits bool, overflowing scope) {
 	free := q.capacity - q.len()
 	t := q.tenants[o.tenant]
@@ -58,8 +59,8 @@ func (q *queue) checkRoom(o origin, narrowest scope, factor int, now time.Time) 
 		return false, laneScope
 	}
 	if u := t.users[o.user]; u != nil && narrowest >= userScope {
-		// A failing user gets a smaller share, so that the queue has room for several such
-		// users. This does not apply to the shared pseudo-users.
+		// A failing user is given a smaller share, so that the queue has room for several
+		// such users. The smaller share does not apply to the shared pseudo-users.
 		fails := !u.isShared() && (u.breaker.isOpen() || u.failedLanes >= openAfter)
 		if size := factor * u.size; fails && 4*size >= free || size >= free && q.isStuck(&u.group, now) {
 			return false, userScope
@@ -76,8 +77,8 @@ func (q *queue) checkRoom(o origin, narrowest scope, factor int, now time.Time) 
 	return false, noScope
 }
 
-// isStuck reports whether a group is making no progress. Waiting for such a group would
-// delay the deliverable events of other groups.
+// isStuck reports whether a group has stopped making progress. Waiting for such a group
+// would delay the deliverable events of other groups.
 func (q *queue) isStuck(g *group, now time.Time) bool {
 	return !q.unreachable && (g.breaker.isOpen() || now.Sub(g.progress) >= stalledAfter)
 }

@@ -11,9 +11,9 @@ import (
 
 const (
 	// maxBacklogs is the maximum number of backlogs per receiver. Backlogs for lanes may
-	// use up to half of this number, and backlogs for users up to three quarters. Beyond
-	// those limits, either the backlog is created for a wider scope or the journal reader
-	// waits.
+	// use up to half of this number, and backlogs for users may use up to three quarters.
+	// Beyond those limits, either the backlog is created for a wider scope or the journal
+	// reader waits.
 	maxBacklogs = 100
 	// roomCheckInterval is how often a journal reader that is waiting for room checks
 	// whether a scope has stalled.
@@ -30,12 +30,12 @@ const (
 type backlog struct {
 	from   position // position of the scope's first event that has not been queued
 	scope  scope
-	origin *origin // origin of one of the events; this field and scope are unset until an event is read
-	active bool    // the current catch-up pass includes this backlog
+	origin *origin // origin of one of the events; origin and scope are unset until an event is read
+	active bool    // whether the current catch-up pass includes this backlog
 }
 
-// findBacklog returns the backlog that an event belongs to, or nil. nested is true if a
-// wider scope of the event also has a backlog. The caller must hold mu.
+// findBacklog returns the backlog that an event belongs to, or nil. The nested result is
+// true if a backlog also exists for a wider scope of the event. The caller must hold mu.
 func (t *term) findBacklog(o origin, at position) (found *backlog, nested bool) {
 	if len(t.backlogs) == 0 {
 		return nil, false
@@ -52,11 +52,11 @@ func (t *term) findBacklog(o origin, at position) (found *backlog, nested bool) 
 	return found, false
 }
 
-// startBacklog starts leaving a scope's events in the journal, beginning at the given
-// position. The caller must hold mu.
+// startBacklog creates a backlog, so that the scope's events from the given position onward
+// are left in the journal. The caller must hold mu.
 func (t *term) startBacklog(o origin, s scope, from position) {
 	if t.backlogs[o.idOf(s)] == nil {
-		t.log.Warn("a failing session, user or tenant has used up its share of the webhook queue; its remaining events wait in the journal",
+		t.log.Warn("a session, user or tenant whose events are failing has used up its share of the webhook queue; its remaining events will wait in the journal",
 			"webhook", t.receiver.Name, "tenant", o.tenant, "user", strings.TrimPrefix(o.user, channelsUser))
 	}
 	t.backlogs[o.idOf(s)], t.changed = &backlog{from: from, scope: s, origin: &o}, true
@@ -142,9 +142,9 @@ func (t *term) activateBacklogs(now time.Time) (found bool) {
 // errCaughtUp ends a catch-up pass.
 var errCaughtUp = errors.New("webhook: catch-up pass complete")
 
-// catchUp makes one pass over the journal. The pass ends when no backlog is active or when
-// the pass has caught up with readLoop. In the latter case, the active backlogs are
-// removed, and readLoop takes over their scopes again.
+// catchUp makes one pass over the journal. The pass ends when there are no active backlogs
+// or when the pass has caught up with readLoop. In the latter case, the active backlogs are
+// removed, and readLoop resumes queuing the events of their scopes.
 func (t *term) catchUp(ctx context.Context) {
 	events := newEventReader(t.receiver)
 	t.follow(ctx, func(from, batch uint64, b *clusterv1.JournalBatch) error {
@@ -190,7 +190,7 @@ func (t *term) addFromBacklog(ctx context.Context, c candidate) error {
 	case err != nil:
 		return err
 	case overflowing == noScope:
-		t.queue.pushed++ // skip a number, so that a dead-letter range cannot span unrelated events
+		t.queue.pushed++ // skip a sequence number, so that a dead-letter range cannot span unrelated events
 		t.queue.push(c.build(), time.Now())
 		t.queue.pushed++
 		notify(t.wake)
@@ -205,8 +205,8 @@ func (t *term) addFromBacklog(ctx context.Context, c candidate) error {
 }
 
 // countLostFromBacklogs is called when the journal has discarded the batches in [from,
-// batch). If an active backlog still needed any of those batches, they are reported as
-// lost. The caller must hold mu.
+// batch). If an active backlog still needed any of those batches, the batches are reported
+// as lost. The caller must hold mu.
 func (t *term) countLostFromBacklogs(from, batch uint64) {
 	needed := batch
 	for _, b := range t.backlogs {

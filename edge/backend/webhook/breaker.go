@@ -11,9 +11,9 @@ const (
 	// An open circuit breaker allows one probe after each pause. The pause starts at
 	// minProbePause and doubles up to maxProbePause.
 	minProbePause, maxProbePause = time.Second, time.Minute
-	// An event that is unrelated to the earlier failures will probably succeed, so the
-	// pause before it is sent is shorter. The pause is at most probeNew if the event
-	// arrived after the last probe, and at most probeUntried otherwise.
+	// An event that is unrelated to the earlier failures will probably be accepted, so it
+	// can be sent as a probe after a shorter pause. The pause is at most probeNew if the
+	// event arrived after the last probe, and at most probeUntried otherwise.
 	probeNew, probeUntried = 2 * time.Second, 10 * time.Second
 )
 
@@ -27,7 +27,7 @@ type breaker struct {
 	failures int
 	since    time.Time // time of the first counted failure
 	probes   int       // number of probes since the breaker opened
-	probed   time.Time // when the last probe started, or the breaker opened
+	probed   time.Time // when the last probe started, or when the breaker opened if no probe has started
 	retryAt  time.Time // end of the current pause
 }
 
@@ -55,8 +55,9 @@ func (b *breaker) startProbe(now time.Time) {
 	}
 }
 
-// probeAt returns the time at which the breaker allows the next probe. The longest argument
-// caps the pause. If the breaker is closed, probeAt returns the zero time.
+// probeAt returns the time at which the breaker allows the next probe. The parameter named
+// longest is an upper limit on the pause. If the breaker is closed, probeAt returns the
+// zero time.
 func (b *breaker) probeAt(longest time.Duration) time.Time {
 	if !b.isOpen() {
 		return time.Time{}
@@ -65,7 +66,7 @@ func (b *breaker) probeAt(longest time.Duration) time.Time {
 }
 
 // pauseFor returns the maximum pause before an event can be sent as a probe, given the
-// event's arrival time. The suspect argument is true if the event belongs to a failing
+// event's arrival time. The suspect parameter is true if the event belongs to a failing
 // session or user.
 func (b *breaker) pauseFor(arrived time.Time, suspect bool) time.Duration {
 	switch {
@@ -77,9 +78,9 @@ func (b *breaker) pauseFor(arrived time.Time, suspect bool) time.Duration {
 	return probeNew
 }
 
-// backOff returns an exponential backoff delay. The delay starts at the first argument and
-// doubles with each try until it reaches the limit. A random jitter of up to half the delay
-// is subtracted.
+// backOff returns an exponential backoff delay. The parameter named first is the initial
+// delay, which doubles with each attempt until it reaches the limit. A random jitter of up
+// to half the delay is subtracted.
 func backOff(first, limit time.Duration, tries int) time.Duration {
 	d := limit
 	if tries < 20 {
@@ -88,7 +89,8 @@ func backOff(first, limit time.Duration, tries int) time.Duration {
 	return d - rand.N(d/2)
 }
 
-// earlier returns the earlier of two times. The zero time means never.
+// earlier returns the earlier of two times. The zero time is treated as later than any
+// other time.
 func earlier(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b

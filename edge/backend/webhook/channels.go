@@ -26,7 +26,7 @@ type nodeIncarnation struct {
 }
 
 // change records that a channel became occupied or vacant. The index field is the event's
-// index in the batch. It does not depend on the changes to other channels.
+// index in the batch, and is independent of the changes to other channels.
 type change struct {
 	channelKey
 	kind  string
@@ -38,8 +38,8 @@ func newChannels(patterns []string) *channels {
 }
 
 // add applies a journal batch and returns the resulting changes, sorted by index. When a
-// node's incarnation ends, the node is removed from all channels that it had subscribers
-// on.
+// node's incarnation ends, the node is removed from every channel on which it had
+// subscribers.
 func (c *channels) add(b *clusterv1.JournalBatch) (all []change) {
 	if len(c.patterns) == 0 {
 		return nil

@@ -9,11 +9,11 @@ import (
 )
 
 const (
-	// maxOwed limits the length of a checkpoint's list of undelivered events before Next.
-	// If there are more such events, Next is moved back.
+	// maxOwed is the maximum number of undelivered events that a checkpoint lists in its
+	// Owed field. If there are more such events, the checkpoint's Next field is moved back.
 	maxOwed = 1000
-	// maxOwedWithBacklogs replaces maxOwed if there are backlogs, so that the checkpoint
-	// stays within its size limit.
+	// maxOwedWithBacklogs is used instead of maxOwed if there are backlogs, so that the
+	// checkpoint stays within its size limit.
 	maxOwedWithBacklogs = 750
 	// maxDead is the maximum number of dead-letter ranges in a checkpoint.
 	maxDead = 200
@@ -28,12 +28,12 @@ type checkpoint struct {
 	Next storedPosition `json:"next"`
 	// Owed lists the events before Next that have not been delivered.
 	Owed []storedPosition `json:"owed,omitempty"`
-	// Exact supersedes Next and Owed if there are backlogs. Next is then set to the first
-	// undelivered event. As a result, an earlier release that ignores Exact repeats some
-	// events but does not lose any.
+	// Exact supersedes the Next and Owed fields if there are backlogs. Next is then set to
+	// the first undelivered event. As a result, an earlier release that ignores Exact
+	// repeats some events but does not lose any.
 	Exact *progress `json:"exact,omitempty"`
 	// Dead lists the events whose delivery was abandoned. Replay lists the dead letters
-	// that are to be sent again at an operator's request.
+	// that an operator has asked to resend.
 	Dead   []deadRange `json:"dead,omitempty"`
 	Replay []deadRange `json:"replay,omitempty"`
 
@@ -42,9 +42,9 @@ type checkpoint struct {
 	Saved     time.Time `json:"saved"`
 	Waiting   int       `json:"waiting"`
 	Oldest    time.Time `json:"oldest,omitzero"`
-	Down      string    `json:"down,omitempty"` // why the receiver accepts no events
+	Down      string    `json:"down,omitempty"` // why the receiver is not accepting any events
 	DownSince time.Time `json:"down_since,omitzero"`
-	Failing   string    `json:"failing,omitempty"`  // describes the users whose events fail, if the receiver is not down
+	Failing   string    `json:"failing,omitempty"`  // describes the users whose events are failing, unless the receiver is down
 	Deferred  int       `json:"deferred,omitempty"` // number of backlogs
 }
 
@@ -90,7 +90,7 @@ type deadRange struct {
 	First  time.Time      `json:"first"`          // when the oldest event occurred
 	Asked  time.Time      `json:"asked,omitzero"` // when the replay was requested
 
-	last uint64 // event.number of To; valid only in the term that created the range
+	last uint64 // event.number of the event at To; valid only in the term that created the range
 }
 
 func parseCheckpoint(text []byte) (*checkpoint, error) {
@@ -110,8 +110,8 @@ func (m *checkpoint) encode() []byte {
 }
 
 // addDeadLetter records e as a dead letter. If e directly follows the last range, that
-// range is extended. If there are too many ranges, the two oldest are merged into a range
-// that also covers the events between them.
+// range is extended. If there are too many ranges, the two oldest ranges are merged, and
+// the merged range also covers the events between them.
 func (m *checkpoint) addDeadLetter(e *event) {
 	if n := len(m.Dead); n > 0 && m.Dead[n-1].last != 0 && m.Dead[n-1].last+1 == e.number {
 		last := &m.Dead[n-1]
@@ -141,7 +141,7 @@ func (m *checkpoint) replayRequested(p position) (requestedAt time.Time, ok bool
 	return m.Replay[i].Asked, true
 }
 
-// replay marks all dead letters for replay and returns their number.
+// replay marks all dead letters for replay and returns the number of events marked.
 func (m *checkpoint) replay(now time.Time) (events int) {
 	for _, l := range m.Dead {
 		l.Asked = now

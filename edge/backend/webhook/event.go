@@ -46,9 +46,9 @@ type event struct {
 	origin
 	at     position
 	id     string
-	time   time.Time // when the event occurred or its replay was requested; its age is measured from here
+	time   time.Time // when the event occurred, or when its replay was requested; used to compute its age
 	body   json.RawMessage
-	replay bool // the event is a replayed dead letter
+	replay bool // whether the event is a replayed dead letter
 
 	// These fields are managed by the queue.
 	element *list.Element
@@ -132,8 +132,8 @@ func newChannelEvent(c change, b *clusterv1.JournalBatch, at position) *event {
 	return e
 }
 
-// idOf returns the event ID for a record. Every node computes the same ID. The ID contains
-// no dot, because Standard Webhooks uses dots as separators in the signed content.
+// idOf returns the event ID for a record. Every node computes the same ID. The ID does not
+// contain dots, because Standard Webhooks uses dots as separators in the signed content.
 func idOf(b *clusterv1.JournalBatch, index int) string {
 	text := []byte(b.GetNode() + "/")
 	for _, n := range []uint64{b.GetIncarnation(), b.GetNumber(), uint64(b.GetTimeMs()), uint64(index)} {

@@ -12,14 +12,14 @@ import (
 // safe for concurrent use.
 type ledger struct {
 	seed     maphash.Seed
-	sessions map[uint64]sessionState // keyed by a hash of tenant and session, because there may be millions
+	sessions map[uint64]sessionState // keyed by a hash of tenant and session to save memory, as there may be millions of sessions
 }
 
 // sessionState is the state of a session that has at least one open connection.
 type sessionState struct {
 	newest     uint64 // hash of the newest connection, or 0 if that connection has ended
 	generation uint64 // generation of the newest connection
-	open       int    // number of connections that have no close record yet
+	open       int    // number of connections whose close record has not been read yet
 }
 
 func newLedger() *ledger {
@@ -28,7 +28,7 @@ func newLedger() *ledger {
 
 // add applies one record and returns its event type. When a node crashes, its clients
 // reconnect long before its connections are recorded as closed. Such a late close record
-// yields SessionReplaced, not SessionClosed.
+// produces SessionReplaced instead of SessionClosed.
 func (l *ledger) add(b *clusterv1.JournalBatch, r *clusterv1.JournalRecord) (kind string) {
 	key, conn := l.sessionOf(r), l.connOf(b, r)
 	s := l.sessions[key]
@@ -66,6 +66,6 @@ func (l *ledger) sessionOf(r *clusterv1.JournalRecord) uint64 {
 
 // connOf returns a nonzero hash that identifies the connection of a record.
 func (l *ledger) connOf(b *clusterv1.JournalBatch, r *clusterv1.JournalRecord) uint64 {
-	const odd = 0x9e3779b97f4a7c15 // spreads small numbers over all 64 bits
+	const odd = 0x9e3779b97f4a7c15 // an odd multiplier that spreads small numbers over all 64 bits
 	return max(1, maphash.String(l.seed, b.GetNode())^b.GetIncarnation()*odd^bits.RotateLeft64(r.GetConn()*odd, 32))
 }

@@ -113,18 +113,18 @@ func (q *queue) countFailure(r *request, f *failure, now time.Time) {
 	}
 }
 
-// updateDown marks the receiver as down if requests for several users have failed and no
-// request has succeeded since. If all clients are anonymous, each session counts as a
-// separate user.
+// updateDown marks the receiver as down if requests for several users have failed without
+// any later success. If all clients are anonymous, each session is treated as a separate
+// user.
 func (q *queue) updateDown(u *user, err error) {
 	t := u.tenant
 	switch {
 	case q.breaker.isOpen():
 		q.setDown(err, q.breaker.since)
 	case t.breaker.isOpen() && !q.succeeded.After(t.breaker.since):
-		q.setDown(fmt.Errorf("%w (events of tenant %s)", err, t.name), t.breaker.since)
+		q.setDown(fmt.Errorf("%w (while sending events for tenant %s)", err, t.name), t.breaker.since)
 	case !q.hasUsers && u.breaker.isOpen() && !q.succeeded.After(u.breaker.since):
-		q.setDown(fmt.Errorf("%w (events of %s)", err, u.describe()), u.breaker.since)
+		q.setDown(fmt.Errorf("%w (while sending events for %s)", err, u.describe()), u.breaker.since)
 	}
 }
 

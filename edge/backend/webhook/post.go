@@ -24,13 +24,13 @@ const (
 // failure describes why a receiver did not accept a request.
 type failure struct {
 	err         error
-	unreachable bool          // no connection could be established
-	unavailable bool          // the HTTP status suggests a problem with the receiver rather than with the events
+	unreachable bool          // whether the node failed to establish a connection
+	unavailable bool          // whether the HTTP status suggests a problem with the receiver rather than with the events
 	wait        time.Duration // retry delay that the receiver requested
 }
 
 // post sends a group of events to a receiver. The events must belong to the same tenant.
-// post returns nil if the receiver accepted them.
+// post returns nil if the receiver accepted the events.
 func post(ctx context.Context, client *http.Client, r Receiver, events []*event) *failure {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
@@ -58,7 +58,7 @@ func post(ctx context.Context, client *http.Client, r Receiver, events []*event)
 }
 
 // requestOf returns the ID and the body of a request. The body is a single event, or a JSON
-// array of events if the receiver has batching enabled.
+// array of events if batching is enabled for the receiver.
 func requestOf(r Receiver, events []*event) (id string, body []byte) {
 	if r.Batch == 1 {
 		return events[0].id, events[0].body
@@ -77,7 +77,7 @@ func requestOf(r Receiver, events []*event) (id string, body []byte) {
 	return id, append(body, ']')
 }
 
-// failureOf classifies the error of a request that received no response.
+// failureOf classifies the error of a request that did not receive a response.
 func failureOf(err error) *failure {
 	if request, ok := errors.AsType[*url.Error](err); ok {
 		err = request.Err // omit the URL, which may contain a secret
@@ -101,10 +101,10 @@ func classifyResponse(response *http.Response) *failure {
 	f := &failure{err: fmt.Errorf("status %d %s", code, http.StatusText(code)), wait: retryAfter(response.Header.Get("Retry-After"))}
 	switch {
 	case code >= 300 && code < 400:
-		f.err = fmt.Errorf("status %d: redirects are not followed; set url to the redirect target", code)
+		f.err = fmt.Errorf("status %d: redirects are not followed; set the webhook's \"url\" to the redirect target", code)
 		f.unavailable = true
 	case code == http.StatusGone:
-		f.err = errors.New("status 410 Gone: the receiver no longer accepts events; remove it from webhooks in the configuration")
+		f.err = errors.New("status 410 Gone: the receiver no longer accepts events; remove the receiver from the \"webhooks\" section of the configuration")
 		f.unavailable, f.wait = true, maxRetryAfter
 	case code == http.StatusTooManyRequests, code == http.StatusServiceUnavailable:
 		f.unavailable = true

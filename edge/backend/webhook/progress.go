@@ -8,9 +8,8 @@ import (
 )
 
 const (
-	// minSummarized is the number of undelivered events that a user or tenant must have
-	// before a checkpoint may record them as a backlog instead of listing them
-	// individually.
+	// minSummarized is the minimum number of undelivered events for which a checkpoint may
+	// record a user or tenant as a backlog instead of listing the events individually.
 	minSummarized = 20
 	// maxStatusBytes is the maximum length of each error message in a checkpoint.
 	maxStatusBytes = 600
@@ -63,8 +62,8 @@ func (t *term) progress(next storedPosition, now time.Time) progress {
 	if len(p.Backlogs)+len(summarized) > 0 {
 		limit = maxOwedWithBacklogs
 	}
-	// If an event does not fit in Owed, move Next back to it. The events after it will then
-	// be sent again if this node fails.
+	// If an event does not fit in the Owed list, move Next back to that event. All later
+	// events will then be sent again if this node fails.
 	owe := func(at position) {
 		if len(p.Owed) < limit {
 			p.Owed = append(p.Owed, storePosition(at))
@@ -93,8 +92,8 @@ func (t *term) progress(next storedPosition, now time.Time) progress {
 	return p
 }
 
-// largestStuckGroups returns the scope IDs of the failing tenants and users that have the
-// most queued events. Listing their events individually would leave no room in the
+// largestStuckGroups returns the scope IDs of the failing tenants and users with the most
+// queued events. Listing their events individually would not leave any room in the
 // checkpoint for the events of other users.
 func (q *queue) largestStuckGroups(limit int, now time.Time) map[*group]string {
 	type stuck struct {

@@ -10,31 +10,31 @@ import (
 const maxWaiting = 10_000
 
 // queue holds the undelivered events of one receiver, grouped by tenant, user and lane. It
-// does not read the clock or take locks. The caller must pass in the time and handle the
-// locking.
+// does not read the clock or acquire locks. The caller must pass in the current time and is
+// responsible for locking.
 type queue struct {
 	concurrency, batch int
 	capacity           int // maximum number of events
 
-	waiting  list.List     // holds *event in journal order, including events in flight
+	waiting  list.List     // list of *event in journal order, including events in flight
 	inserted *list.Element // the last event that was inserted out of order
 	pushed   uint64
 	tenants  map[string]*tenant
 	lanes    map[string]*lane
-	ready    list.List // holds each *tenant that has a ready user, in round-robin order
-	retrying list.List // holds each *lane that is waiting for a retry
-	wakeAt   time.Time // no lane in retrying is due before this time
+	ready    list.List // list of *tenant with at least one ready user, in round-robin order
+	retrying list.List // list of *lane that are waiting for a retry
+	wakeAt   time.Time // earliest time at which a lane in the retrying list may be due
 	inFlight int       // requests in flight
-	suspects int       // requests in flight for failing lanes or users
+	suspects int       // number of requests in flight for failing lanes or users
 
 	breaker     breaker
-	hold        time.Time // no request starts before this time
-	unreachable bool      // the last request could not connect
+	hold        time.Time // requests must not start before this time
+	unreachable bool      // whether the last request failed to connect
 	succeeded   time.Time // when the last request succeeded
-	hasUsers    bool      // an event has been queued for a real user, as opposed to a pseudo-user
-	down        error     // why the receiver accepts no events, or nil
+	hasUsers    bool      // whether an event has been queued for a real user, as opposed to a pseudo-user
+	down        error     // why the receiver is not accepting any events, or nil
 	downSince   time.Time
-	failing     map[*user]bool // users that have a failed lane
+	failing     map[*user]bool // users with at least one failed lane
 }
 
 // group holds the state that is common to tenants and users.
@@ -43,15 +43,15 @@ type group struct {
 	size     int           // events in the queue
 	inFlight int           // requests in flight
 	turn     *list.Element // element of the parent's ready list; nil if the group is not ready
-	progress time.Time     // when the group was created, or a request last succeeded
+	progress time.Time     // time of the group's last successful request, or else of its creation
 	breaker  breaker
-	hold     time.Time // no request starts before this time
+	hold     time.Time // the group's requests must not start before this time
 }
 
 type tenant struct {
 	group
 	users map[string]*user
-	ready list.List // holds each *user that has a ready lane, in round-robin order
+	ready list.List // list of *user with at least one ready lane, in round-robin order
 }
 
 // user holds the lanes of one user. The anonymous sessions of a tenant share one
@@ -59,11 +59,11 @@ type tenant struct {
 type user struct {
 	group
 	tenant         *tenant
-	fresh, retries list.List // ready lanes: failed lanes are in retries, all others in fresh
-	retryNext      bool      // alternates between fresh and retries
+	fresh, retries list.List // lanes that are ready to send; retries holds the failed lanes, and fresh the others
+	retryNext      bool      // whether the retries list is served next; the two lists take turns
 	failedLanes    int
 	failedSince    time.Time // when failedLanes last became nonzero
-	lastFailed     bool      // the last request with this user's events failed
+	lastFailed     bool      // whether the last request with this user's events failed
 	err            error     // error of the last failed request
 }
 
@@ -77,9 +77,9 @@ type lane struct {
 	list    *list.List // the list that holds the lane; nil while a request is in flight
 	element *list.Element
 	arrived time.Time // when the lane was created
-	retryAt time.Time // when the lane leaves queue.retrying
-	failed  bool      // the lane's last single-event request failed
-	alone   bool      // the lane was part of a failed batch, so its next event is sent alone
+	retryAt time.Time // when the lane's next retry is due
+	failed  bool      // whether the lane's last single-event request failed
+	alone   bool      // set if the lane was part of a failed batch; its next event is then sent alone
 }
 
 func newQueue(concurrency, batch int) *queue {
@@ -146,8 +146,8 @@ func (q *queue) userOf(o origin, now time.Time) *user {
 	return t.users[o.user]
 }
 
-// preferAsProbe makes a new lane the next probe for each open circuit breaker, so that the
-// lane does not wait behind the lanes that opened the breaker.
+// preferAsProbe selects a new lane as the next probe for each open circuit breaker, so that
+// the new lane does not wait behind the lanes whose failures opened the breaker.
 func (q *queue) preferAsProbe(l *lane) {
 	u, t := l.user, l.user.tenant
 	if u.breaker.isOpen() {
@@ -186,8 +186,8 @@ func (q *queue) move(l *lane, to *list.List) {
 	t.setReady(&q.ready, t, t.ready.Len() > 0)
 }
 
-// setReady adds owner to the given ready list or removes it from that list, depending on
-// the ready argument. The owner is the tenant or user that embeds g.
+// setReady adds owner to the given list if the ready parameter is true, and removes it from
+// the list otherwise. The owner is the tenant or user that embeds g.
 func (g *group) setReady(turns *list.List, owner any, ready bool) {
 	switch {
 	case ready && g.turn == nil:
@@ -207,7 +207,7 @@ func (q *queue) requeue(l *lane) {
 	}
 }
 
-// requeueDue requeues the lanes whose retry time has come.
+// requeueDue requeues the lanes that are due for a retry.
 func (q *queue) requeueDue(now time.Time) {
 	if q.wakeAt.IsZero() || now.Before(q.wakeAt) {
 		return
@@ -251,8 +251,7 @@ func (q *queue) drop(e *event) {
 }
 
 // removeExpired removes and returns the expired events. An event has expired if it is older
-// than the given time and it has either failed or been held back by an open circuit
-// breaker.
+// than the given time and has either failed or been delayed by an open circuit breaker.
 func (q *queue) removeExpired(before time.Time) (expired []*event) {
 	for at := q.waiting.Front(); at != nil; {
 		e := at.Value.(*event)

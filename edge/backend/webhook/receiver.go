@@ -14,14 +14,14 @@ import (
 
 // Receiver describes a URL that receives events. Its slices must not be modified.
 type Receiver struct {
-	// Name identifies the receiver in checkpoints, logs and commands. It must be unique,
-	// and may contain only letters, digits, _ and -.
+	// Name identifies the receiver in checkpoints, logs and commands. It must be unique and
+	// may contain only letters, digits, underscores and hyphens.
 	Name string
 	URL  string
 	// Secrets holds the keys that sign each request, newest first. See ParseSecret.
 	Secrets [][]byte
 	// Events and Tenants restrict the receiver to the listed event types and tenants. An
-	// empty list allows all.
+	// empty list does not impose any restriction.
 	Events, Tenants []string
 	// Channels lists channel patterns. Channel events are sent only for matching channels,
 	// so an empty list disables channel events.
@@ -33,8 +33,8 @@ type Receiver struct {
 	Concurrency int
 	// Timeout is the timeout for a request, including reading the response.
 	Timeout time.Duration
-	// GiveUp is how long to retry an event that the receiver keeps rejecting. An event of
-	// this age becomes a dead letter.
+	// GiveUp is how long to retry an event that the receiver keeps rejecting. When the
+	// event reaches this age, it becomes a dead letter.
 	GiveUp time.Duration
 }
 
@@ -68,10 +68,10 @@ func ParseSecret(text string) ([]byte, error) {
 	}
 	key, err := base64.StdEncoding.DecodeString(encoded)
 	if err != nil {
-		return nil, errors.New("the secret must be valid base64 after whsec_")
+		return nil, errors.New("the part of the secret after whsec_ must be valid base64")
 	}
 	if len(key) < 24 || len(key) > 64 {
-		return nil, fmt.Errorf("the secret must contain 24 to 64 bytes in base64, but it contains %d", len(key))
+		return nil, fmt.Errorf("the secret must decode to between 24 and 64 bytes, but it decodes to %d bytes", len(key))
 	}
 	return key, nil
 }

@@ -9,8 +9,9 @@ import (
 // at most lookAhead times the batch size.
 const lookAhead = 4
 
-// rescanAfter is how long to skip a tenant whose circuit breaker is open when a search
-// finds no eligible user. This keeps repeated searches from slowing down other tenants.
+// rescanAfter is how long the scheduler skips a tenant with an open circuit breaker after
+// failing to find an eligible user in that tenant. The delay prevents repeated searches
+// from slowing down other tenants.
 const rescanAfter = 50 * time.Millisecond
 
 // request is one HTTP request. It holds events of a single tenant, in journal order.
@@ -18,13 +19,13 @@ type request struct {
 	events  []*event
 	lanes   []*lane
 	users   []*user
-	suspect bool // counted in queue.suspects
+	suspect bool // whether the request is counted in queue.suspects
 }
 
 // nextRequest starts the next request. Tenants are served in round-robin order, and so are
-// the users within a tenant. If no request can start now, next is the earliest time at
-// which a request can start. next is zero if the queue is waiting for a new event or for a
-// request to end.
+// the users within a tenant. If a request cannot start now, the second result is the
+// earliest time at which a request can start. That time is zero if the queue is waiting for
+// a new event or for a request to end.
 func (q *queue) nextRequest(now time.Time) (r *request, next time.Time) {
 	if q.inFlight >= q.concurrency || q.unreachable && q.inFlight > 0 || q.len() == 0 {
 		return nil, time.Time{}
@@ -61,8 +62,8 @@ func (q *queue) nextRequest(now time.Time) (r *request, next time.Time) {
 // request that hangs occupies its slot until it times out.
 
 // slotsOf returns the number of requests that a tenant may have in flight. One slot is
-// reserved for other tenants, unless that would leave too few slots to isolate the tenant's
-// own users from each other.
+// reserved for other tenants, unless the remaining slots would be too few to isolate the
+// tenant's own users from each other.
 func (q *queue) slotsOf(t *tenant) int {
 	switch {
 	case t.breaker.isOpen() && q.concurrency >= 4:
@@ -111,7 +112,7 @@ func (q *queue) nextLane(u *user, now time.Time) (l *lane, next time.Time) {
 }
 
 // allowedFrom returns the time at which the circuit breakers allow a request for the given
-// lane. The possible result is false if another request must end first.
+// lane. The second result is false if another request must end first.
 func (q *queue) allowedFrom(l *lane) (from time.Time, possible bool) {
 	u, t := l.user, l.user.tenant
 	if (l.failed || u.breaker.isOpen()) && q.suspects >= max(1, q.concurrency/2) {
@@ -121,8 +122,8 @@ func (q *queue) allowedFrom(l *lane) (from time.Time, possible bool) {
 	if t.breaker.isOpen() && len(q.tenants) > 1 {
 		arrived = time.Time{} // new events from other tenants make better probes
 	}
-	// If there is no other user, the new sessions of a failing user are the best available
-	// probes.
+	// If there are no other users, the new sessions of a failing user are the best
+	// available probes.
 	suspect := l.failed || l.isSuspect() && (len(q.tenants) > 1 || len(t.users) > 1)
 	from, possible = u.hold, true
 	check := func(b *breaker, inFlight int, arrived time.Time, suspect bool) {
@@ -199,8 +200,8 @@ func (q *queue) addLane(r *request, l *lane, limit int) {
 	}
 }
 
-// countInFlight updates the in-flight counters. change is 1 when a request starts and -1
-// when it ends.
+// countInFlight updates the in-flight counters. The change parameter is 1 when a request
+// starts and -1 when it ends.
 func (q *queue) countInFlight(r *request, change int) {
 	if q.inFlight += change; r.suspect {
 		q.suspects += change

@@ -34,8 +34,8 @@ type Journal interface {
 
 // CheckpointStore stores one checkpoint for each receiver. All nodes share the store.
 type CheckpointStore interface {
-	// Load returns a receiver's checkpoint and its revision number. The number is 0 if
-	// there is no checkpoint.
+	// Load returns a receiver's checkpoint and its revision number. The revision number is
+	// 0 if the checkpoint does not exist.
 	Load(ctx context.Context, receiver string) (text []byte, number uint64, err error)
 	// Save replaces the checkpoint and returns the new revision number. If the stored
 	// revision no longer matches the given number, Save returns ErrConflict instead.
@@ -46,8 +46,8 @@ type CheckpointStore interface {
 // operator has changed it.
 var ErrConflict = errors.New("the delivery progress was changed by another node")
 
-// Condition tracks a problem that lasts for some time. It logs one line when the problem
-// begins and another when it ends.
+// Condition tracks an ongoing problem. It logs one line when the problem begins and another
+// when it ends.
 type Condition interface {
 	// Report records the current error, or nil if the problem is not present.
 	Report(err error, attrs ...any)
@@ -59,14 +59,14 @@ type Deps struct {
 	IsLeader    func() bool // reports whether this node is the sender
 	Journal     Journal
 	Checkpoints CheckpointStore
-	// Condition creates a Condition for the given receiver. The began argument is the
+	// Condition creates a Condition for the given receiver. The first parameter is the
 	// message to log when the problem begins.
 	Condition func(began, receiver string) Condition
 	Logger    *slog.Logger // must rate-limit repeated lines
 
 	// These fields are for tests.
-	capacity int         // capacity of each queue; 0 means maxWaiting
-	tls      *tls.Config // nil means the system's root certificates
+	capacity int         // capacity of each queue; 0 selects maxWaiting
+	tls      *tls.Config // nil selects the system's root certificates
 }
 
 // Service delivers events to the receivers while this node is the cluster leader. It is
@@ -128,8 +128,8 @@ func (s *Service) Reload(receivers []Receiver) {
 			next.counts, next.receiverDown, next.usersFailing, next.readFailing, next.saveFailing = old.counts, old.receiverDown, old.usersFailing, old.readFailing, old.saveFailing
 		} else {
 			next.receiverDown = s.deps.Condition("webhook receiver is down; events remain queued", r.Name)
-			next.usersFailing = s.deps.Condition("webhook receiver is rejecting the events of some users", r.Name)
-			next.readFailing = s.deps.Condition("cannot read the journal for a webhook", r.Name)
+			next.usersFailing = s.deps.Condition("webhook receiver is rejecting events for some users", r.Name)
+			next.readFailing = s.deps.Condition("cannot read the session journal for webhook delivery", r.Name)
 			next.saveFailing = s.deps.Condition("cannot save webhook delivery progress", r.Name)
 		}
 		s.senders[r.Name] = next
@@ -232,7 +232,7 @@ type Stats struct {
 	Lost     uint64        // batches that the journal discarded before they were read
 	Waiting  int           // undelivered events in memory
 	Oldest   time.Duration // age of the oldest undelivered event in memory
-	Down     int           // receivers that accept no events
+	Down     int           // receivers that are not accepting any events
 	Failing  int           // users whose events are failing
 	Backlogs int           // failing sessions, users or tenants with events left in the journal
 }
@@ -270,9 +270,9 @@ type Status struct {
 	Saved     time.Time // when this status was saved
 	Waiting   int
 	Oldest    time.Time // time of the oldest undelivered event; zero if there is none
-	Down      string    // why the receiver accepts no events; empty if it is up
+	Down      string    // why the receiver is not accepting any events; empty if it is healthy
 	DownSince time.Time
-	Failing   string // describes the users whose events fail, if the receiver is not down
+	Failing   string // describes the users whose events are failing, unless the receiver is down
 	Backlogs  int    // failing sessions, users or tenants with events left in the journal
 	Dead      int    // number of dead letters
 	Replaying int    // number of dead letters that are being replayed

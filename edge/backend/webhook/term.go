@@ -18,7 +18,7 @@ const (
 	// delivered. If the node crashes, the events that were delivered since the last save
 	// are sent again.
 	saveInterval = 200 * time.Millisecond
-	saveAfter    = 200 // events
+	saveAfter    = 200 // number of delivered events that triggers an early save
 	// idleCheckInterval is how often the loops run when they are idle. On each such run,
 	// sendLoop checks for expired events, and saveLoop checks whether another node has
 	// changed the checkpoint.
@@ -40,12 +40,12 @@ type term struct {
 
 	mu         sync.Mutex
 	queue      *queue              // this and all following fields are guarded by mu
-	checkpoint *checkpoint         // as loaded, except that Dead and Replay are updated and Next comes from Exact if present
+	checkpoint *checkpoint         // the loaded checkpoint; Dead and Replay are kept current, and Next is copied from Exact if set
 	number     uint64              // revision of the checkpoint, for the next Save
-	read       position            // every event before this position is delivered, abandoned, queued, in owed or in a backlog
+	read       position            // every event before this position is delivered, abandoned, queued, or tracked in owed or backlogs
 	owed       map[position]bool   // undelivered events from the checkpoint that have not been reread yet
-	replays    int                 // number of replayed dead letters in queue
-	changed    bool                // the state has changed since the last Save
+	replays    int                 // number of replayed dead letters in the queue
+	changed    bool                // whether the state has changed since the last Save
 	unsaved    int                 // events delivered since the last Save
 	backlogs   map[string]*backlog // keyed by origin.idOf
 }
@@ -82,13 +82,13 @@ func (s *sender) serve(ctx context.Context) error {
 	if cause := context.Cause(ctx); !errors.Is(cause, ErrConflict) {
 		last, done := context.WithTimeout(context.WithoutCancel(ctx), shutdownGrace)
 		defer done()
-		_ = t.save(last) // on failure, the next term only repeats more events
+		_ = t.save(last) // a failure only causes the next term to resend more events
 	}
 	return context.Cause(ctx)
 }
 
-// load reads the receiver's checkpoint. If there is none, delivery starts at the current
-// end of the journal.
+// load reads the receiver's checkpoint. If the checkpoint does not exist, delivery starts
+// at the current end of the journal.
 func (t *term) load(ctx context.Context) error {
 	extent, err := t.journal.Extent(ctx)
 	if err != nil {
@@ -103,7 +103,7 @@ func (t *term) load(ctx context.Context) error {
 		if err := t.save(ctx); err != nil {
 			return err
 		}
-		t.log.Info("new webhook started; it receives only events that occur from now on", "webhook", t.receiver.Name, "url", t.receiver.redactedURL())
+		t.log.Info("new webhook started; it will receive only events that occur from now on", "webhook", t.receiver.Name, "url", t.receiver.redactedURL())
 		return nil
 	}
 	if t.checkpoint, err = parseCheckpoint(text); err != nil {
@@ -130,7 +130,7 @@ func (t *term) load(ctx context.Context) error {
 
 // follow calls the read callback for each journal batch, starting at the beginning and
 // continuing as new batches are written. It returns when ctx is canceled or the callback
-// returns errCaughtUp. The callback's from argument is the batch number that was expected
+// returns errCaughtUp. The callback's first parameter is the batch number that was expected
 // next.
 func (t *term) follow(ctx context.Context, read func(from, batch uint64, b *clusterv1.JournalBatch) error) {
 	from, pause := uint64(1), time.NewTimer(0)
@@ -179,7 +179,7 @@ func (t *term) countLost(from, batch uint64) {
 		return
 	}
 	t.lost.Add(batch - from)
-	t.log.Error("the journal discarded records before the webhook delivered them; raise journal.age or journal.bytes, or find out why the receiver is slow",
+	t.log.Error("the journal discarded records before they were delivered to the webhook; increase journal.age or journal.bytes, or investigate why the receiver is slow",
 		"webhook", t.receiver.Name, "batches", batch-from)
 }
 
@@ -299,8 +299,8 @@ func (t *term) deliver(ctx context.Context, r *request) {
 	notify(t.wake)
 }
 
-// reportState updates the logged conditions after a request has ended. f is nil unless the
-// request failed. The caller must hold mu.
+// reportState updates the logged conditions after a request has ended. The parameter f is
+// nil unless the request failed. The caller must hold mu.
 func (t *term) reportState(f *failure) {
 	q := t.queue
 	t.receiverDown.Report(q.down)
@@ -334,7 +334,7 @@ func (t *term) saveLoop(ctx context.Context, end context.CancelCauseFunc) {
 	}
 }
 
-// save saves the checkpoint if the state has changed. Otherwise it occasionally checks
+// save saves the checkpoint if the state has changed. Otherwise, it occasionally checks
 // whether another node has changed the stored checkpoint.
 func (t *term) save(ctx context.Context) error {
 	t.mu.Lock()
