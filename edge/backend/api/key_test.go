@@ -26,7 +26,7 @@ func TestKeys(t *testing.T) {
 	hash := k.String()[strings.LastIndex(k.String(), ":")+1:]
 	for entry, want := range map[string]string{
 		"shop:demo:" + hash:                   "has 3 parts",
-		"a b:demo:read:" + hash:               "the name must consist",
+		"a b:demo:read:" + hash:               "the name may contain only",
 		"shop:d.e:read:" + hash:               "tenant",
 		"shop:demo:write:" + hash:             `scope "write"`,
 		"shop:demo:read:" + hash[1:]:          "SHA-256",

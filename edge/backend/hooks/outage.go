@@ -21,8 +21,9 @@ const (
 	overloadRequests = 16
 	// confirmedTime is how long an outage is considered confirmed after a probe has failed.
 	confirmedTime = time.Minute
-	// slowTime is how long a requester is excluded from outage approval after one of its
-	// requests times out while the backend is otherwise working.
+	// slowTime is how long a requester is considered slow after one of its requests times
+	// out while the backend is responding to other requests. If a slow requester's request
+	// times out as an outage begins, it is treated as a possible cause of the outage.
 	slowTime = 10 * time.Minute
 	// maxRecords is the maximum number of requesters that are tracked.
 	maxRecords = 1 << 17

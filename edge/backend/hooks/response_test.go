@@ -212,7 +212,7 @@ func TestTrailingSlash(t *testing.T) {
 		}
 	})
 	c, r := asking(t, django, nil)
-	if err := subscribe(c, "ann", "doc"); codeOf(err) != 503 || !strings.Contains(r.outage.Error(), "end hooks.url with /{hook}/") {
+	if err := subscribe(c, "ann", "doc"); codeOf(err) != 503 || !strings.Contains(r.outage.Error(), "hooks.url must end with /{hook}/") {
 		t.Errorf("got %v and the failure %v, want advice", err, r.outage)
 	}
 	c, r = asking(t, django, func(cfg *Config) { cfg.URL += "{hook}/" })
@@ -226,8 +226,8 @@ func TestFrameworkRejectionsAreLogged(t *testing.T) {
 		status     int
 		body, want string
 	}{
-		{403, "<p>CSRF verification failed. Request aborted.</p>", "exempt the hooks from the CSRF check"},
-		{419, "", "exempt the hooks from the CSRF check"},
+		{403, "<p>CSRF verification failed. Request aborted.</p>", "exempt the hook endpoints from the backend's CSRF check"},
+		{419, "", "exempt the hook endpoints from the backend's CSRF check"},
 		{400, "<h1>DisallowedHost at /hawser/connect</h1>", "add the host of hooks.url"},
 		{400, "<h1>Bad Request (400)</h1>", "ALLOWED_HOSTS"},
 		{401, "Unauthorized", ""},

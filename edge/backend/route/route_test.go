@@ -343,7 +343,7 @@ func TestStream(t *testing.T) {
 	answers = begin(t, routes, "shop.prices", `{"item": "endless", "messages": 1}`, 9)
 	<-answers
 	s.kill()
-	if end := <-answers; codeOf(end.Err) != 503 || !strings.Contains(end.Err.Error(), "lost during the stream") {
+	if end := <-answers; codeOf(end.Err) != 503 || !strings.Contains(end.Err.Error(), "lost while the response was being streamed") {
 		t.Errorf("a shop that dies: got %v, want code 503", end.Err)
 	}
 }

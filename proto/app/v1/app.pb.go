@@ -31,20 +31,20 @@ const (
 // PublishRequest publishes a message to one channel.
 type PublishRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The tenant. It may be omitted if the API key is limited to one tenant.
+	// The name of the tenant. Optional if the API key is limited to one tenant.
 	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	// The name of the channel.
 	Channel string `protobuf:"bytes,2,opt,name=channel,proto3" json:"channel,omitempty"`
 	// The payload. Its size is limited by the NATS max_payload setting (1 MiB by
 	// default).
 	Data []byte `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"`
-	// A key that makes retries safe. It consists of 1 to 128 printable ASCII
-	// characters without spaces. A channel with history discards the publication
-	// if another publication with the same key was stored within the last two
-	// minutes. Channels without history ignore the key.
+	// A key that makes it safe to retry the request. It consists of 1 to 128
+	// printable ASCII characters without spaces. A channel with history discards
+	// the publication if another publication with the same key was stored within
+	// the last two minutes. Channels without history ignore the key.
 	IdempotencyKey string `protobuf:"bytes,4,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
 	// The client on whose behalf the application publishes. Subscribers see this
-	// field if the channel's rule enables the sender setting.
+	// field if the channel's rule enables the "sender" setting.
 	Sender *v1.Sender `protobuf:"bytes,5,opt,name=sender,proto3" json:"sender,omitempty"`
 	// Up to 16 tags. Subscribers can filter publications by their tags.
 	Tags          map[string]string `protobuf:"bytes,6,rep,name=tags,proto3" json:"tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
@@ -166,20 +166,20 @@ func (*PublishResponse) Descriptor() ([]byte, []int) {
 // BroadcastRequest publishes the same message to several channels.
 type BroadcastRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The tenant. It may be omitted if the API key is limited to one tenant.
+	// The name of the tenant. Optional if the API key is limited to one tenant.
 	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	// The names of 1 to 1000 channels.
 	Channels []string `protobuf:"bytes,2,rep,name=channels,proto3" json:"channels,omitempty"`
 	// The payload. Its size is limited by the NATS max_payload setting (1 MiB by
 	// default).
 	Data []byte `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"`
-	// A key that makes retries safe. It consists of 1 to 128 printable ASCII
-	// characters without spaces. A channel with history discards the publication
-	// if another publication with the same key was stored within the last two
-	// minutes. Channels without history ignore the key.
+	// A key that makes it safe to retry the request. It consists of 1 to 128
+	// printable ASCII characters without spaces. A channel with history discards
+	// the publication if another publication with the same key was stored within
+	// the last two minutes. Channels without history ignore the key.
 	IdempotencyKey string `protobuf:"bytes,4,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
 	// The client on whose behalf the application publishes. Subscribers see this
-	// field if the channel's rule enables the sender setting.
+	// field if the channel's rule enables the "sender" setting.
 	Sender *v1.Sender `protobuf:"bytes,5,opt,name=sender,proto3" json:"sender,omitempty"`
 	// Up to 16 tags. Subscribers can filter publications by their tags.
 	Tags          map[string]string `protobuf:"bytes,6,rep,name=tags,proto3" json:"tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
@@ -264,7 +264,7 @@ func (x *BroadcastRequest) GetTags() map[string]string {
 type BroadcastResponse struct {
 	state   protoimpl.MessageState      `protogen:"open.v1"`
 	Answers []*BroadcastResponse_Answer `protobuf:"bytes,1,rep,name=answers,proto3" json:"answers,omitempty"`
-	// The number of results that have an error.
+	// The number of results that contain an error.
 	Failed        uint32 `protobuf:"varint,2,opt,name=failed,proto3" json:"failed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -365,7 +365,7 @@ func (x *BatchRequest) GetCommands() []*BatchRequest_Command {
 type BatchResponse struct {
 	state   protoimpl.MessageState  `protogen:"open.v1"`
 	Answers []*BatchResponse_Answer `protobuf:"bytes,1,rep,name=answers,proto3" json:"answers,omitempty"`
-	// The number of results that have an error.
+	// The number of results that contain an error.
 	Failed        uint32 `protobuf:"varint,2,opt,name=failed,proto3" json:"failed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -415,29 +415,29 @@ func (x *BatchResponse) GetFailed() uint32 {
 	return 0
 }
 
-// HistoryRequest selects a page of a channel's history. If none of the fields
-// since, newest and before is set, the page starts with the oldest publication.
+// HistoryRequest selects a page of a channel's history. If "since", "newest"
+// and "before" are all unset, the page starts with the oldest publication.
 type HistoryRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The tenant. It may be omitted if the API key is limited to one tenant.
+	// The name of the tenant. Optional if the API key is limited to one tenant.
 	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	// The name of the channel.
 	Channel string `protobuf:"bytes,2,opt,name=channel,proto3" json:"channel,omitempty"`
 	// If set, the page starts after this position.
 	Since *v1.Position `protobuf:"bytes,3,opt,name=since,proto3" json:"since,omitempty"`
 	// If true, the page ends with the newest publication. This field cannot be
-	// combined with the since field.
+	// combined with the "since" field.
 	Newest bool `protobuf:"varint,4,opt,name=newest,proto3" json:"newest,omitempty"`
 	// The maximum number of publications to read, up to 1000. The default is 100.
 	// A page is also limited to about 128 KiB.
 	Limit uint32 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
 	// Returns only the publications whose tags match. The filter is applied after
-	// the page is read, so a page can be empty even though the response's more or
-	// earlier field is set. Nodes that run an earlier release do not support this
+	// the page is read, so a page can be empty even though "more" or "earlier" is
+	// set in the response. Nodes that run an earlier release do not support this
 	// field.
 	Filter []*v1.Condition `protobuf:"bytes,6,rep,name=filter,proto3" json:"filter,omitempty"`
 	// If set, the page contains the newest publications before this position.
-	// This field cannot be combined with the since field. Nodes that run an
+	// This field cannot be combined with the "since" field. Nodes that run an
 	// earlier release do not support this field.
 	Before        *v1.Position `protobuf:"bytes,7,opt,name=before,proto3" json:"before,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -528,19 +528,19 @@ type HistoryResponse struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	Publications []*v1.Publication      `protobuf:"bytes,1,rep,name=publications,proto3" json:"publications,omitempty"`
 	// The position at the end of the page. To read the next page, send this value
-	// in the since field.
+	// in the "since" field.
 	Position *v1.Position `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
 	// True if there are publications after the page.
 	More bool `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
 	// True if publications between the requested position and the page may have
 	// been lost.
 	Gap bool `protobuf:"varint,4,opt,name=gap,proto3" json:"gap,omitempty"`
-	// True if the channel's rule sets data to bytes. Each publication then uses
-	// data_base64 in JSON.
+	// True if the channel's rule sets "data" to "bytes". In JSON, each publication
+	// then uses the "data_base64" field.
 	Bytes bool `protobuf:"varint,5,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	// The position for paging backward. It is set if the request used the newest
-	// or before field and earlier publications may exist. To read the previous
-	// page, send this value in the before field.
+	// The position for paging backward. It is set if the request used "newest"
+	// or "before" and earlier publications may exist. To read the previous
+	// page, send this value in the "before" field.
 	Earlier       *v1.Position `protobuf:"bytes,6,opt,name=earlier,proto3" json:"earlier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -621,7 +621,7 @@ func (x *HistoryResponse) GetEarlier() *v1.Position {
 // PresenceRequest selects a channel. The channel's rule must enable presence.
 type PresenceRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The tenant. It may be omitted if the API key is limited to one tenant.
+	// The name of the tenant. Optional if the API key is limited to one tenant.
 	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	// The name of the channel.
 	Channel       string `protobuf:"bytes,2,opt,name=channel,proto3" json:"channel,omitempty"`
@@ -676,8 +676,8 @@ func (x *PresenceRequest) GetChannel() string {
 // PresenceResponse lists the members of a channel.
 type PresenceResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The first 1000 members, sorted by session ID. Fewer are returned if their
-	// claims are long.
+	// The first 1000 members, sorted by session ID. Fewer members are returned if
+	// their claims are large.
 	Members []*v1.Member `protobuf:"bytes,1,rep,name=members,proto3" json:"members,omitempty"`
 	// The total number of members.
 	Total         uint32 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
@@ -729,10 +729,11 @@ func (x *PresenceResponse) GetTotal() uint32 {
 	return 0
 }
 
-// CountRequest selects channels to count. Their rules must enable presence.
+// CountRequest selects the channels whose members are counted. The rule of each
+// channel must enable presence.
 type CountRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The tenant. It may be omitted if the API key is limited to one tenant.
+	// The name of the tenant. Optional if the API key is limited to one tenant.
 	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	// The names of 1 to 100 channels.
 	Channels      []string `protobuf:"bytes,2,rep,name=channels,proto3" json:"channels,omitempty"`
@@ -832,7 +833,7 @@ func (x *CountResponse) GetAnswers() []*CountResponse_Answer {
 // SessionsRequest selects a page of a user's sessions.
 type SessionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The tenant. It may be omitted if the API key is limited to one tenant.
+	// The name of the tenant. Optional if the API key is limited to one tenant.
 	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	// The user ID.
 	User string `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
@@ -951,11 +952,11 @@ func (x *SessionsResponse) GetMore() bool {
 // SendRequest is a direct message to a user or a session.
 type SendRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The tenant. It may be omitted if the API key is limited to one tenant.
+	// The name of the tenant. Optional if the API key is limited to one tenant.
 	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	// The user ID. Set either user or session.
+	// The user ID. Set either "user" or "session".
 	User string `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
-	// The ID of a single session. Set either user or session.
+	// The ID of a single session. Set either "user" or "session".
 	Session string `protobuf:"bytes,3,opt,name=session,proto3" json:"session,omitempty"`
 	// The payload. Its size is limited by the NATS max_payload setting (1 MiB by
 	// default).
@@ -1022,7 +1023,7 @@ func (x *SendRequest) GetData() []byte {
 	return nil
 }
 
-// SendResponse reports whether the message had a recipient.
+// SendResponse reports whether a recipient was found for the message.
 type SendResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// True if the message was queued for at least one connection.
@@ -1072,11 +1073,11 @@ func (x *SendResponse) GetDelivered() bool {
 // resumed, but the user can start a new session with a valid token.
 type DisconnectRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The tenant. It may be omitted if the API key is limited to one tenant.
+	// The name of the tenant. Optional if the API key is limited to one tenant.
 	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	// The user ID. Set either user or session.
+	// The user ID. Set either "user" or "session".
 	User string `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
-	// The ID of a single session. Set either user or session.
+	// The ID of a single session. Set either "user" or "session".
 	Session       string `protobuf:"bytes,3,opt,name=session,proto3" json:"session,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1182,11 +1183,11 @@ func (x *DisconnectResponse) GetSessions() uint32 {
 // rules and tokens do not apply.
 type SubscribeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The tenant. It may be omitted if the API key is limited to one tenant.
+	// The name of the tenant. Optional if the API key is limited to one tenant.
 	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	// The user ID. Set either user or session.
+	// The user ID. Set either "user" or "session".
 	User string `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
-	// The ID of a single session. Set either user or session.
+	// The ID of a single session. Set either "user" or "session".
 	Session string `protobuf:"bytes,3,opt,name=session,proto3" json:"session,omitempty"`
 	// The names of 1 to 100 channels.
 	Channels      []string `protobuf:"bytes,4,rep,name=channels,proto3" json:"channels,omitempty"`
@@ -1252,8 +1253,8 @@ func (x *SubscribeRequest) GetChannels() []string {
 	return nil
 }
 
-// SubscribeResponse confirms the subscriptions. Later publications reach the
-// subscribed sessions.
+// SubscribeResponse confirms the subscriptions. The subscribed sessions receive
+// later publications.
 type SubscribeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The number of sessions that are subscribed to all of the channels.
@@ -1312,11 +1313,11 @@ func (x *SubscribeResponse) GetRefusals() []*SubscribeResponse_Refusal {
 // subscribe again if a rule, its token or a hook allows it.
 type UnsubscribeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The tenant. It may be omitted if the API key is limited to one tenant.
+	// The name of the tenant. Optional if the API key is limited to one tenant.
 	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	// The user ID. Set either user or session.
+	// The user ID. Set either "user" or "session".
 	User string `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
-	// The ID of a single session. Set either user or session.
+	// The ID of a single session. Set either "user" or "session".
 	Session string `protobuf:"bytes,3,opt,name=session,proto3" json:"session,omitempty"`
 	// The names of 1 to 100 channels.
 	Channels      []string `protobuf:"bytes,4,rep,name=channels,proto3" json:"channels,omitempty"`
@@ -1428,23 +1429,23 @@ func (x *UnsubscribeResponse) GetSessions() uint32 {
 	return 0
 }
 
-// RefreshRequest updates the current connections. It requires expires_ms,
-// claims or both. When a client reconnects, the values from its token or from
+// RefreshRequest updates the current connections. Set "expires_ms", "claims"
+// or both. When a client reconnects, the values from its token or from
 // the connect hook apply again.
 type RefreshRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The tenant. It may be omitted if the API key is limited to one tenant.
+	// The name of the tenant. Optional if the API key is limited to one tenant.
 	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	// The user ID. Set either user or session.
+	// The user ID. Set either "user" or "session".
 	User string `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
-	// The ID of a single session. Set either user or session.
+	// The ID of a single session. Set either "user" or "session".
 	Session string `protobuf:"bytes,3,opt,name=session,proto3" json:"session,omitempty"`
 	// The time from now until the connection is closed with code 4401, in
-	// milliseconds. A value of 0 keeps the current expiry.
+	// milliseconds. If the value is 0, the expiry does not change.
 	ExpiresMs uint64 `protobuf:"varint,4,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"`
 	// The new claims, a JSON object of at most 1 KiB. If absent, the claims do
 	// not change. If auth.public_claims or auth.app_claims is set, the new claims
-	// are filtered in the same way as a token's claims. Otherwise, all of them
+	// are filtered in the same way as a token's claims. Otherwise, all claims
 	// are public.
 	Claims        []byte `protobuf:"bytes,5,opt,name=claims,proto3" json:"claims,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1564,7 +1565,7 @@ func (x *RefreshResponse) GetSessions() uint32 {
 // BlockRequest blocks a user. It replaces any existing block for that user.
 type BlockRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The tenant. It may be omitted if the API key is limited to one tenant.
+	// The name of the tenant. Optional if the API key is limited to one tenant.
 	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	// The user ID.
 	User string `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
@@ -1671,10 +1672,10 @@ func (x *BlockResponse) GetSessions() uint32 {
 	return 0
 }
 
-// UnblockRequest lifts a user's block.
+// UnblockRequest removes a user's block.
 type UnblockRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The tenant. It may be omitted if the API key is limited to one tenant.
+	// The name of the tenant. Optional if the API key is limited to one tenant.
 	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	// The user ID.
 	User          string `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
@@ -1774,7 +1775,7 @@ func (x *UnblockResponse) GetBlocked() bool {
 // BlockedRequest selects a page of blocked users.
 type BlockedRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The tenant. It may be omitted if the API key is limited to one tenant.
+	// The name of the tenant. Optional if the API key is limited to one tenant.
 	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	// The last user ID of the previous page.
 	After         string `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
@@ -1883,7 +1884,7 @@ func (x *BlockedResponse) GetMore() bool {
 // ChannelsRequest selects a page of channels.
 type ChannelsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The tenant. It may be omitted if the API key is limited to one tenant.
+	// The name of the tenant. Optional if the API key is limited to one tenant.
 	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	// A pattern such as room.*, where * matches one dot-separated part of the
 	// name and > matches all remaining parts. If empty, all channels match.
@@ -2242,7 +2243,7 @@ func (*BatchRequest_Command_Block) isBatchRequest_Command_Body() {}
 
 func (*BatchRequest_Command_Unblock) isBatchRequest_Command_Body() {}
 
-// Answer is the result of one command. Either the error field or the field
+// Answer is the result of one command. Either the "error" field or the field
 // named after the command is set.
 type BatchResponse_Answer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2444,7 +2445,7 @@ type CountResponse_Answer struct {
 	Channel string                 `protobuf:"bytes,1,opt,name=channel,proto3" json:"channel,omitempty"`
 	// The number of members, or 0 if there is an error.
 	Total uint32 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
-	// Absent if the channel was counted.
+	// Absent if the channel's members were counted successfully.
 	Error         *v1.Error `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2505,7 +2506,7 @@ func (x *CountResponse_Answer) GetError() *v1.Error {
 type SessionsResponse_Session struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Session string                 `protobuf:"bytes,1,opt,name=session,proto3" json:"session,omitempty"`
-	// The node that holds the connection.
+	// The node that serves the session's connection.
 	Node string `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
 	// The time when the connection was opened, in Unix milliseconds.
 	OpenedMs      uint64 `protobuf:"varint,3,opt,name=opened_ms,json=openedMs,proto3" json:"opened_ms,omitempty"`

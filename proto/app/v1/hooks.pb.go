@@ -34,7 +34,7 @@ type ConnectHook struct {
 	// The tenant that the client connected to.
 	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	// The user ID from the client's verified token. It is empty if the client
-	// sent no token.
+	// did not send a token.
 	User string `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
 	// The token claims that auth.public_claims selects, as a JSON object.
 	Claims []byte `protobuf:"bytes,3,opt,name=claims,proto3" json:"claims,omitempty"`
@@ -226,14 +226,14 @@ func (x *RefreshHook) GetAppClaims() []byte {
 type ConnectDecision struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// If set, the client is rejected and its connection is closed with code 4001.
-	// If the error is temporary, the code is 1013 and the client reconnects.
+	// If the error is temporary, the code is 1013, and the client reconnects.
 	Error *v1.Error `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
 	// The user ID. If it is empty, the user ID from the token applies.
 	User string `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
 	// The user's claims, as a JSON object. If auth.public_claims or
 	// auth.app_claims is set, the claims are filtered in the same way as a token's
-	// claims. Otherwise they are all public and are limited to 1 KiB. If the
-	// field is absent, the token's claims apply.
+	// claims. Otherwise, all claims are public and are limited to 1 KiB in total.
+	// If the field is absent, the token's claims apply.
 	Claims []byte `protobuf:"bytes,3,opt,name=claims,proto3" json:"claims,omitempty"`
 	// How long the decision is valid, in milliseconds. A client with a token must
 	// refresh the token before the decision expires. For a client without a
@@ -241,11 +241,11 @@ type ConnectDecision struct {
 	// remains valid until the token expires.
 	ExpiresMs uint64 `protobuf:"varint,4,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"`
 	// Up to 64 channel patterns that the client may subscribe to, in addition to
-	// the patterns in its token. They apply to channels whose rule sets the
-	// permission to "token".
+	// the patterns in its token. The patterns apply to channels whose rule sets
+	// the permission to "token".
 	Subscribe []string `protobuf:"bytes,5,rep,name=subscribe,proto3" json:"subscribe,omitempty"`
-	// Up to 64 channel patterns that the client may publish to. They apply in the
-	// same way as the patterns in the subscribe field.
+	// Up to 64 channel patterns that the client may publish to. The patterns apply
+	// in the same way as those in the "subscribe" field.
 	Publish []string `protobuf:"bytes,6,rep,name=publish,proto3" json:"publish,omitempty"`
 	// Up to 64 channels that the client is subscribed to immediately, regardless
 	// of the permissions in their rules.
@@ -773,7 +773,7 @@ func (x *RpcHook) GetAppClaims() []byte {
 // RpcAnswer is the response that the client receives.
 type RpcAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// If set, the client receives this error instead of data.
+	// If set, the client receives this error instead of a payload.
 	Error *v1.Error `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
 	// The response payload.
 	Data          []byte `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
