@@ -211,7 +211,7 @@ func TestWebhookReceiver(t *testing.T) {
 }
 
 // webhookBegins is the message that a node logs when it starts a new webhook.
-const webhookBegins = "new webhook started; it receives only events that occur from now on"
+const webhookBegins = "new webhook started; it will receive only events that occur from now on"
 
 // TestWebhooksAreExact repeatedly kills the node that sends webhooks while sessions connect
 // and disconnect. It verifies that the receiver gets every journal event, in order within

@@ -314,7 +314,7 @@ func TestCertificatesByID(t *testing.T) {
 	if _, err := verifyNow(t, v, "demo", sign(t, RS256, pair.Private, fields{"kid": "k1"}, goodClaims())); err != nil {
 		t.Error(err)
 	}
-	if _, _, err := parseKeySet([]byte(`{"issuer":"https://id.example","jwks_uri":"https://id.example/keys"}`)); err == nil || !strings.Contains(err.Error(), `use its jwks_uri, "https://id.example/keys"`) {
+	if _, _, err := parseKeySet([]byte(`{"issuer":"https://id.example","jwks_uri":"https://id.example/keys"}`)); err == nil || !strings.Contains(err.Error(), `"jwks_uri" field, "https://id.example/keys"`) {
 		t.Errorf("discovery document: got %v, want the address of the keys", err)
 	}
 }
@@ -393,7 +393,7 @@ func TestUnnamedTokenManyKeys(t *testing.T) {
 	v := openVerifier(t, newKeyServer(t, pairs...).config(), Options{})
 	_, err := verifyNow(t, v, "demo", sign(t, ES256, pairs[0].Private, nil, goodClaims()))
 	wantReason(t, err, ReasonUnknownKey, false)
-	if !strings.Contains(err.Error(), "5 keys could have signed it; add a kid") {
+	if !strings.Contains(err.Error(), `5 keys could have signed it; add "kid"`) {
 		t.Errorf("got %q, want it to ask for a kid", err)
 	}
 	if _, err := verifyNow(t, v, "demo", signPair(t, pairs[0])); err != nil {

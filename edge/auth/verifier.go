@@ -395,6 +395,8 @@ func (r *rules) checkTenant(c claims, tenant string) error {
 	switch {
 	case r.Tenant != "":
 		return r.checkOnlyTenant(c, tenant)
+	case c.tenants != nil && len(c.tenants) == 0:
+		return permanentError(ReasonWrongTenant, "token's %q claim is empty; set it to %q", names.Clip(r.claimNames().tenant), names.Clip(tenant))
 	case c.tenants != nil && !slices.Contains(c.tenants, tenant):
 		return permanentError(ReasonWrongTenant, "token is for tenant %s, not for %q", quoteFirst(c.tenants), names.Clip(tenant))
 	case c.tenants != nil && (r.TenantClaim != "" || len(r.Audiences) > 0):

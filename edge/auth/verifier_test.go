@@ -112,7 +112,7 @@ func TestVerifyRefuses(t *testing.T) {
 		"no audience":          {claims: fields{"aud": nil}, want: ReasonWrongTenant, message: `no "aud" claim`},
 		"tenant claim alone":   {claims: fields{"aud": "api", "tenant": "demo"}, want: ReasonWrongTenant, message: `"api"`},
 		"tenant claim differs": {claims: fields{"tenant": "other"}, want: ReasonWrongTenant, message: `for tenant "other", not for "demo"`},
-		"tenant claim empty":   {claims: fields{"tenant": []string{}}, want: ReasonWrongTenant, message: `no "aud" claim`},
+		"tenant claim empty":   {claims: fields{"tenant": []string{}}, want: ReasonWrongTenant, message: `"tenant" claim is empty`},
 		"tenant claim number":  {claims: fields{"tenant": 7}, want: ReasonWrongTenant, message: `for tenant "7"`},
 		"tenant claim object":  {claims: fields{"tenant": fields{}}, want: ReasonBadClaims, message: `"tenant" must be a string or a list`},
 		"prefix of tenant":     {claims: fields{"aud": "hawser:dem"}, want: ReasonWrongTenant},

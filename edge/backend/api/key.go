@@ -132,12 +132,12 @@ func findKey(keys []Key, bearer string) (found *Key) {
 // the format of the token and never includes the token itself.
 func unknownKeyError(bearer string) error {
 	if _, err := ParseKey(bearer); err == nil {
-		return newError(401, "unknown API key: the value looks like an entry from applications.keys; send the key itself, which starts with hwk_")
+		return newError(401, "no such key: the value looks like an entry from applications.keys; send the key itself, which starts with hwk_")
 	}
 	if strings.HasPrefix(bearer, "hwa_") {
-		return newError(401, "unknown API key: the value looks like an admin token; to create an API key, run hawser token app")
+		return newError(401, "no such key: the value looks like an admin token; to create an API key, run hawser token app")
 	}
-	return newError(401, "unknown API key; check that the key is correct and is listed in applications.keys on this node")
+	return newError(401, "no such key; check that the API key is correct and is listed in applications.keys on this node")
 }
 
 // resolveTenant returns the tenant that a call applies to, given the tenant specified in

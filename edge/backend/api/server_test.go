@@ -324,7 +324,7 @@ func TestRefusals(t *testing.T) {
 		want           string
 		headers        []string
 	}{
-		{publish, "hwk_wrong", `{}`, 401, "unknown API key", nil},
+		{publish, "hwk_wrong", `{}`, 401, "no such key", nil},
 		{publish, "", `{}`, 401, "missing API key", []string{"Authorization", ""}},
 		{publish, key, `{}`, 403, "requests from browsers are not allowed", []string{"Origin", "https://example.org"}},
 		{url + "/v1/publsh", key, `{}`, 404, "did you mean publish?", nil},
@@ -529,7 +529,7 @@ func TestFailureReports(t *testing.T) {
 	post(t, url+"/v1/publish", key, `{"chanel":"news"}`)
 	post(t, url+"/", "", ``)
 	want := []string{
-		fmt.Sprint(FailureUnauthenticated, " publish from 127.0.0.1: unknown API key; check that the key is correct and is listed in applications.keys on this node"),
+		fmt.Sprint(FailureUnauthenticated, " publish from 127.0.0.1: no such key; check that the API key is correct and is listed in applications.keys on this node"),
 		fmt.Sprint(FailureForbidden, " batch from 127.0.0.1 with key reader: API key reader does not have the \"publish\" scope"),
 		fmt.Sprint(FailureInternal, " sessions from 127.0.0.1 with key all: a secret of the node"),
 	}
@@ -564,7 +564,7 @@ func TestUnknownKeyError(t *testing.T) {
 		t.Fatal(err)
 	}
 	for value, want := range map[string]string{
-		bearer:       "check that the key is correct",
+		bearer:       "check that the API key is correct",
 		key.String(): "looks like an entry from applications.keys",
 		"hwa_secret": "looks like an admin token",
 	} {

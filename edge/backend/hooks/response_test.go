@@ -200,7 +200,7 @@ func TestOmittedHeaderIsLogged(t *testing.T) {
 }
 
 func TestVerdictOfTheWrongType(t *testing.T) {
-	if f := readSuccess("subscribe", []byte(`{"allow":"false"}`)).failure; f == nil || !strings.Contains(f.Error(), "allow must be true or false") {
+	if f := readSuccess("subscribe", []byte(`{"allow":"false"}`)).failure; f == nil || !strings.Contains(f.Error(), `"allow" field must be true or false`) {
 		t.Errorf("got %v, want an error about the type", f)
 	}
 }
