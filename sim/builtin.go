@@ -39,8 +39,8 @@ func Builtins() []string {
 }
 
 // Rules returns parser rules that validate invariant IDs and metric names. The set callback
-// validates one hawser.yml key and receives all keys that the scenario sets. If set is nil,
-// any key is accepted.
+// is called to validate each hawser.yml key, and it also receives all the settings in the
+// scenario. If set is nil, any key is accepted.
 func Rules(set func(key string, all map[string]string) error) scenario.Rules {
 	return scenario.Rules{Set: set, Invariant: checkInvariant, Figure: unitOf}
 }

@@ -9,15 +9,15 @@
 //
 //   - model is tier S0, which runs the production logic on one goroutine in virtual time.
 //   - stack is tier S1, which runs complete nodes over a simulated network.
-//   - fleet is tier S2, which models millions of connections as counts. Its results are
-//     computed from calibrated costs, not measured.
+//   - fleet is tier S2, which models millions of connections by counting them instead of
+//     simulating each one. Its results are computed from calibrated costs, not measured.
 //   - chaos is tier S3, which runs real processes.
-//   - scenario parses and shrinks scenario files. Package fault schedules and injects the
-//     faults that they describe.
+//   - scenario parses and shrinks scenario files.
+//   - fault schedules and injects the faults that a scenario describes.
 //   - driver and clients provide the operations, monitoring and clients for S1 and S3.
 //   - event records a run, check verifies the invariants, and report formats the results.
 //   - mutant verifies that the checkers detect deliberately introduced bugs.
 //
-// This package starts no goroutines and does not read the clock, files or the environment.
-// All randomness is derived from the seed.
+// This package does not start any goroutines, and it does not read the clock, files or the
+// environment. All randomness is derived from the seed.
 package sim

@@ -15,14 +15,14 @@ import (
 )
 
 // A Runner runs a scenario on one simulator tier and adds the observed events to log. The
-// scenario's set statements are applied on top of cfg, the node configuration. An error
-// means that the run is inconclusive, not that the cluster misbehaved.
+// scenario's "set" statements override the node configuration in cfg. An error indicates
+// that the run is inconclusive, not that the cluster misbehaved.
 type Runner func(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log) error
 
 // Simulation describes one run of a scenario.
 type Simulation struct {
 	Run      Runner
-	Scenario *scenario.Scenario // Run must implement the scenario's first tier
+	Scenario *scenario.Scenario // its first tier must be the tier that the Run field implements
 	Seed     uint64
 	Config   config.Config
 	Trace    *report.Trace // receives every event; may be nil
@@ -38,8 +38,8 @@ type Outcome struct {
 }
 
 // Do runs the scenario and checks its events against the invariants. It blocks until the
-// run finishes or ctx is canceled. A canceled run is inconclusive. The caller must set
-// Result.Real.
+// run finishes or ctx is canceled. A canceled run is inconclusive. The caller is
+// responsible for recording the wall-clock duration in Result.Real.
 func (r *Simulation) Do(ctx context.Context) Outcome {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -79,9 +79,9 @@ func (r *Simulation) Do(ctx context.Context) Outcome {
 	return Outcome{result, frozen}
 }
 
-// withConfiguredVoters returns s with the voter count from the node configuration, unless s
-// specifies a count. The fault scheduler needs the count so that it never disables a
-// majority of the voters.
+// withConfiguredVoters returns s with the number of voters taken from the node
+// configuration, unless s already specifies that number. The fault scheduler uses the
+// number to avoid disabling a majority of the voters.
 func withConfiguredVoters(s *scenario.Scenario, c config.Config) *scenario.Scenario {
 	odd := func(n int) int { return n - (n+1)%2 } // a cluster has an odd number of voters
 	want := c.Cluster.Voters

@@ -7,8 +7,8 @@ import (
 	"hawser/sim/event"
 )
 
-// sealedWithin is how long the surviving nodes may take to detect a dead node and close its
-// journal records, not counting the time for an election.
+// sealedWithin is the time allowed for the surviving nodes to detect a dead node and close
+// its journal records. It does not include the time for a leader election.
 const sealedWithin = 25 * time.Second
 
 // accounts checks I7: every connection is accounted for.
@@ -29,7 +29,7 @@ func (c *accounts) Observe(e *event.Event) {
 	case event.JournalOpened:
 		c.countChecks(1)
 		if c.journal.double {
-			c.violate("%s opened generation %d of session %s twice", e.Node, e.N, e.Session)
+			c.violate("%s recorded generation %d of session %s as opened twice", e.Node, e.N, e.Session)
 		}
 	case event.JournalClosed:
 		c.countChecks(1)
@@ -38,10 +38,10 @@ func (c *accounts) Observe(e *event.Event) {
 		}
 		switch {
 		case c.journal.twice:
-			c.violate("%s closed generation %d of session %s twice (second cause: %s)", e.Node, e.N, e.Session, e.Cause)
-		case c.journal.double && !c.hadJournalFault: // after a network fault, the open event may have been lost
+			c.violate("%s recorded generation %d of session %s as closed twice (second cause: %s)", e.Node, e.N, e.Session, e.Cause)
+		case c.journal.double && !c.hadJournalFault: // after a network fault, the JournalOpened event may have been lost
 			record := c.violate
-			if e.Cause == cause.NodeLost.String() { // the node may have died before publishing the open event
+			if e.Cause == cause.NodeLost.String() { // the node may have died before publishing the JournalOpened event
 				record = c.suspect
 			}
 			record("%s closed generation %d of session %s, which was not open", e.Node, e.N, e.Session)
@@ -77,7 +77,8 @@ func (c *accounts) checkCounters(e *event.Event) {
 	}
 }
 
-// settle reports journal records that are still open although their node has stopped.
+// settle reports the journal records that are still open even though their node has
+// stopped.
 func (c *accounts) settle() {
 	for _, a := range c.journal.all() {
 		n := c.Node(a.node)

@@ -7,10 +7,11 @@ import (
 	"hawser/sim/event"
 )
 
-// admin checks I9: admin operations are linearizable. The ring version is a single
-// increasing register, and each change creates a unique version. It is therefore enough to
-// check that no response has an older version than one returned before its request was
-// sent. No search through possible orderings is needed.
+// admin checks I9: admin operations are linearizable. The ring version is a single number
+// that only increases, and each change creates a unique version. It is therefore sufficient
+// to check that each response contains a version at least as new as every version returned
+// before the request was sent. The checker does not need to search through possible
+// orderings.
 type admin struct {
 	*runState
 	*verdict
@@ -22,7 +23,7 @@ type admin struct {
 // adminRequest is an admin request that is awaiting its response.
 type adminRequest struct {
 	text  string
-	floor adminResponse // the newest response at the time the request was sent
+	floor adminResponse // the response with the highest ring version at the time this request was sent
 }
 
 // adminResponse records a ring version and the operation that returned it.
@@ -60,7 +61,7 @@ func (c *admin) checkResponse(e *event.Event, q adminRequest) {
 		c.violate("%s (%s) returned ring version %d, but %s had returned version %d before the request was sent", e.ID, q.text, e.Seq, q.floor.id, q.floor.version)
 	case reads:
 	case c.creators[e.Seq] != "":
-		c.violate("%s (%s) created ring version %d, which %s also created", e.ID, q.text, e.Seq, c.creators[e.Seq])
+		c.violate("%s (%s) created ring version %d, but %s had already created that version", e.ID, q.text, e.Seq, c.creators[e.Seq])
 	default:
 		c.creators[e.Seq] = e.ID
 	}

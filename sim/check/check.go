@@ -54,12 +54,12 @@ type runState struct {
 	journalFaultUntil time.Duration // when such a fault was last active
 
 	suspicions []suspicion // in the order in which they were recorded
-	audited    bool        // the journal's final audit found no discrepancy
+	audited    bool        // the final audit of the journal did not find any discrepancies
 }
 
 // suspicion is a possible violation that could also be explained by a lost journal event,
 // because journal events are delivered at most once. A suspicion is discarded if the final
-// audit of the journal finds no discrepancy.
+// audit of the journal does not find any discrepancies.
 type suspicion struct {
 	verdict *verdict
 	broken  report.Broken
@@ -73,7 +73,7 @@ type Set struct {
 	verdicts []*verdict
 }
 
-// All returns checkers for every invariant in a run of s. It uses the default timeouts
+// All returns the checkers for all invariants in a run of s. It uses the default timeouts
 // unless s overrides them.
 func All(s *scenario.Scenario) *Set { return Of(s, DefaultTimes()) }
 
@@ -128,8 +128,8 @@ func (s *Set) Observe(e *event.Event) {
 	}
 }
 
-// Finish checks the deadlines that expired by the given time and returns the results in the
-// order of [Invariants]. No events may be added afterward.
+// Finish checks the deadlines that have expired by the given time and returns the results
+// in the order of [Invariants]. Events must not be added after Finish is called.
 func (s *Set) Finish(at time.Duration) []report.Check {
 	s.runState.Now = at
 	for _, d := range s.runState.suspicions {
@@ -157,18 +157,20 @@ func (s *Set) Broken() bool {
 }
 
 // disturbed reports whether the node was recently affected by an unplanned fault or a state
-// change (start, stop, pause or resume). The since parameter is how far back to look.
+// change (start, stop, pause or resume). The "since" parameter specifies how far back to
+// look.
 func (s *runState) disturbed(node string, since time.Duration) bool {
 	return s.Faults.Affecting(node, "", since)&event.Unplanned != 0 || s.Now-s.Node(node).Changed <= since
 }
 
-// natsHangs is how long a NATS connection that survived a network cut may keep delivering
-// old messages.
+// natsHangs is how long a NATS connection may continue to deliver old messages after
+// surviving a network partition.
 const natsHangs = 30 * time.Second
 
 // mayReceiveStale reports whether the client's node may still receive delayed messages from
-// NATS. A client that came from another node may already have seen those messages. On a
-// channel without history, the client cannot filter out the duplicates.
+// NATS. A client that was previously connected to another node may already have received
+// those messages. On a channel without history, the client cannot filter out the
+// duplicates.
 func (s *runState) mayReceiveStale(client string) bool {
 	return s.Faults.Affecting(s.Client(client).Node, "", natsHangs)&event.Unplanned != 0
 }
@@ -180,8 +182,8 @@ func (s *runState) journalEventsLost(since time.Duration) bool {
 	return s.journalFault || s.hadJournalFault && s.journalFaultUntil+natsBack >= s.Now-since
 }
 
-// natsBack is how long nodes and applications may take to reconnect to NATS after a fault.
-// Events can be lost during this time.
+// natsBack is the time allowed for nodes and applications to reconnect to NATS after a
+// fault. Journal events can be lost during this time.
 const natsBack = 10 * time.Second
 
 // trackJournalFaults records whether an active fault can drop journal events.
@@ -215,8 +217,8 @@ type verdict struct {
 // countChecks adds n to the number of evaluations, whether they passed or failed.
 func (v *verdict) countChecks(n int) { v.Judged += uint64(n) }
 
-// violate records a violation at the current event. The message should be one sentence. It
-// should name the client or node and state the expected and observed behavior.
+// violate records a violation at the current event. The message should be one sentence that
+// identifies the client or node and states the expected and observed behavior.
 func (v *verdict) violate(format string, args ...any) {
 	if v.early {
 		v.Judged--
@@ -225,8 +227,8 @@ func (v *verdict) violate(format string, args ...any) {
 	v.record(v.broken(format, args...))
 }
 
-// suspect records a violation that a missing journal event could also explain. See the
-// suspicion type.
+// suspect records a possible violation that could also be explained by a missing journal
+// event. See the suspicion type.
 func (v *verdict) suspect(format string, args ...any) {
 	v.runState.suspicions = append(v.runState.suspicions, suspicion{v, v.broken(format, args...)})
 }

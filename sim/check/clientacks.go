@@ -7,11 +7,11 @@ import (
 )
 
 // clientAcks tracks publications sent by clients. A node's acknowledgment does not include
-// a stream position, so the ledger records the position only on delivery. Only the first
-// maxPosted publications of a run are tracked.
+// a stream position, so the ledger records the position only when the publication is
+// delivered. Only the first maxPosted publications of a run are tracked.
 type clientAcks struct {
 	*runState
-	when map[string]time.Duration    // acknowledgment time by ID; 0 if unacknowledged; the constant seen if delivered
+	when map[string]time.Duration    // acknowledgment time by publication ID; 0 before the acknowledgment; set to the "seen" constant on delivery
 	gaps map[[2]string]time.Duration // time of the last reported gap by client and channel
 }
 
@@ -41,9 +41,10 @@ func (c *clientAcks) observe(e *event.Event) {
 	}
 }
 
-// expectedReader returns a reader that should have received p, or nil if there is none.
-// Such a reader subscribed to the channel with history before p was sent. It has had time
-// to receive p and has not been notified of a gap since.
+// expectedReader returns a subscriber that should have received p, or nil if there is none.
+// A subscriber qualifies if the channel has history and the subscription began before p was
+// sent. The subscriber must also have had time to receive p without being notified of a gap
+// in the meantime.
 func (c *clientAcks) expectedReader(p *posted) *reader {
 	for _, r := range c.ledger.all() {
 		who := c.Client(r.client)
@@ -55,7 +56,7 @@ func (c *clientAcks) expectedReader(p *posted) *reader {
 	return nil
 }
 
-// reportLost calls the lost callback for each acknowledged publication that some reader
+// reportLost calls the "lost" callback for each acknowledged publication that a subscriber
 // should have received by now.
 func (c *clientAcks) reportLost(lost func(*posted, *reader, time.Duration)) {
 	for _, id := range sortedKeys(c.when) {

@@ -13,7 +13,7 @@ import (
 type codes struct {
 	*runState
 	*verdict
-	stopped map[string]event.Event // clients that were told not to reconnect and have not reconnected
+	stopped map[string]event.Event // clients that were instructed not to reconnect and are still disconnected
 	kicked  bool                   // an administrator has kicked sessions
 }
 
@@ -70,12 +70,12 @@ func (c *codes) Finish(time.Duration) {
 	}
 }
 
-// checkStopped reports a violation if the client was told not to reconnect and has stayed
-// disconnected past the reconnect deadline.
+// checkStopped reports a violation if the client was instructed not to reconnect and has
+// stayed disconnected past the reconnect deadline.
 func (c *codes) checkStopped(client string) {
 	e, told := c.stopped[client]
 	delete(c.stopped, client)
 	if told && c.Now-e.At >= reconnectWithin {
-		c.violate("well-behaved client %s was told not to reconnect by %s at %.3fs (%d %s)", client, e.Node, e.At.Seconds(), e.Code, e.Cause)
+		c.violate("well-behaved client %s was disconnected by %s at %.3fs with a close code that forbids reconnecting (%d %s)", client, e.Node, e.At.Seconds(), e.Code, e.Cause)
 	}
 }

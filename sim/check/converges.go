@@ -12,10 +12,10 @@ type converges struct {
 	*runState
 	*verdict
 	newest uint64        // latest ring version
-	since  time.Duration // when the first node installed it
+	since  time.Duration // when a node first installed the latest ring version
 	done   bool          // the latest version has been checked
 	led    bool          // the leader check has already been counted
-	vacant bool          // the current lack of a leader has been reported
+	vacant bool          // a violation has already been reported for the current period without a leader
 }
 
 func newConverges(s *runState, v *verdict) Checker { return &converges{runState: s, verdict: v} }
@@ -47,11 +47,11 @@ func (c *converges) checkRing(at time.Duration) {
 	}
 }
 
-// checkLeader verifies that a leader exists once the election deadline expires. It checks
-// after the last fault and after each later loss of the leader.
+// checkLeader verifies that a leader exists once the election deadline expires. The check
+// runs after the last fault ends and whenever the cluster loses its leader after that.
 func (c *converges) checkLeader(at time.Duration) {
 	if c.Leader == "" || at < max(c.Vacant.At, c.Healed.At)+c.times.electionLimit() {
-		return // an empty Leader means that the tier does not report leaders
+		return // the Leader field is empty if the tier does not report leaders
 	}
 	switch {
 	case !c.Vacant.Happened && !c.led:

@@ -7,11 +7,12 @@ import (
 	"hawser/sim/event"
 )
 
-// redWithin is how long a node that cannot deliver may keep reporting that it is ready.
-// Guarantee P6 allows 5 s, and the simulator's monitoring adds 2 s.
+// redWithin is how long a node may continue to report that it is ready while it cannot
+// deliver publications. Guarantee P6 allows 5 s, and the simulator's monitoring adds a
+// delay of 2 s.
 const redWithin = 7 * time.Second
 
-// delivering checks I15: a node without NATS reports that it is not ready.
+// delivering checks I15: a node that cannot reach NATS reports that it is not ready.
 type delivering struct {
 	*runState
 	*verdict
@@ -19,7 +20,7 @@ type delivering struct {
 	notices map[string]healthNotice // the last notification that each client received
 }
 
-// healthNotice is a degraded or recovered notification from a node to a client.
+// healthNotice is a notification to a client that its node is degraded or has recovered.
 type healthNotice struct {
 	degraded bool
 	node     string
@@ -58,7 +59,7 @@ func (c *delivering) Advance(at time.Duration) {
 			}
 			c.countChecks(1)
 			if !n.NotReady {
-				c.violate("%s still reports ready %s after %q began", n.ID, redWithin, cut.Text)
+				c.violate("%s was still reporting that it was ready %s after %q began", n.ID, redWithin, cut.Text)
 			}
 			c.checkClients(n.ID, cut)
 		}
@@ -83,7 +84,7 @@ func (c *delivering) checkClients(node string, cut *event.Span) {
 		}
 		c.countChecks(1)
 		if !last.degraded {
-			c.violate("%s on %s had no degraded notification %s after %q began", name, node, redWithin, cut.Text)
+			c.violate("%s had not been notified that %s was degraded %s after %q began", name, node, redWithin, cut.Text)
 		}
 	}
 }

@@ -1,23 +1,23 @@
 // Package check verifies hawser's guarantees against the events of a simulator run. Each
-// invariant has one checker. Checkers see only events, never the internal state of the code
-// under test.
+// invariant has one checker. Checkers use only events and cannot access the internal state
+// of the code under test.
 //
-// [Invariants] lists the invariants. Their IDs are stable, and the first letter gives the
-// category:
+// [Invariants] lists the invariants. Their IDs are stable, and the first letter of an ID
+// indicates the category:
 //
 //   - I is a safety invariant, which must hold at all times.
 //   - L is a liveness invariant, which must become true within a deadline after the last
 //     fault.
 //   - R is a resource invariant, which is checked at the end of the run.
 //
-// The result for each invariant counts its violations and how often it was evaluated. An
-// invariant that was never evaluated proves nothing. Behavior that an injected fault
-// explains is not a violation.
+// The result for each invariant includes the number of violations and the number of times
+// that the invariant was evaluated. An invariant that was never evaluated proves nothing.
+// Behavior that can be explained by an injected fault is not a violation.
 //
 // # Deadlines
 //
 // The descriptions in [Invariants] give the deadlines for the default configuration. Each
-// run derives them from its own configuration:
+// run computes the deadlines from its own configuration:
 //
 //	I5   cluster.move_within + 5 s
 //	I14  edge.ping_interval + edge.pong_timeout + 25 s, at least 1 minute
@@ -32,31 +32,30 @@
 // Many channels share one JetStream stream, so a channel's sequence numbers are not
 // consecutive. The checkers consider a publication stored once it has been acknowledged or
 // delivered to any client. If a subscriber has already skipped a publication's sequence
-// number when the acknowledgment arrives, the publication counts as lost. I1 is evaluated
-// on each later delivery, when a client exits while no fault is active, and at the end of
-// the settle period.
+// number when the acknowledgment arrives, the publication is considered lost. Invariant I1
+// is evaluated on each later delivery, when a client exits while no fault is active, and at
+// the end of the settle period.
 //
 // # Exclusions
 //
 // The following are not checked:
 //
 //   - liveness conditions, if the run ends before the L1, L2 or L5 deadline
-//   - undelivered publications, if a fault occurred within the preceding L2 deadline
+//   - undelivered publications, if less time than the L2 deadline has passed since a fault
 //   - publications acknowledged in the last 5 s
 //   - ordering while a client changes connections, if the channel has no history
-//   - late or duplicate publications from a node that was cut off from NATS, if the
-//     channel has no history
+//   - late or duplicate publications from a node that was cut off from NATS, if the channel
+//     has no history
 //   - journal records of clients that exit at the very end of the run
-//   - missing journal records after a network or NATS fault, because NATS delivers them at
-//     most once
-//   - two nodes that both consider themselves a session's owner, unless clients can observe
-//     it
+//   - missing journal records after a network or NATS fault, because NATS delivers those
+//     records at most once
+//   - two nodes that both act as a session's owner, unless clients can observe the conflict
 //
 // # Limits
 //
 // A [Set] retains the last 4096 publications of each channel and the last 65536
 // publications of the run. Older publications are checked only for order.
 //
-// The package starts no goroutines. A Set must receive its events from a single
+// The package does not start any goroutines. A Set must receive its events from a single
 // [event.Log].
 package check

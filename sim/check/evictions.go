@@ -9,7 +9,7 @@ import (
 // Eviction limits.
 const (
 	recoveredAfter = 30 * time.Second // how long after a fault a node may still be evicted
-	fewEvictions   = 2                // evictions allowed in any cluster; a larger cluster may evict a third of its nodes
+	fewEvictions   = 2                // number of evictions allowed in a cluster of any size; a large cluster may evict up to a third of its nodes
 )
 
 // evictions checks I13: healthy nodes are not evicted.
@@ -37,7 +37,7 @@ func (c *evictions) Observe(e *event.Event) {
 	c.reported[eviction{e.Session, e.N}] = true
 	c.countChecks(1)
 	if n := c.Node(e.Session); n.Up && !n.Paused && !c.disturbed(n.ID, recoveredAfter) {
-		c.violate("%s reports %s as down, although it has been running without faults for %s", e.Node, n.ID, (e.At - n.Changed).Round(time.Millisecond))
+		c.violate("%s reports node %s as down, although that node has been running without faults for %s", e.Node, n.ID, (e.At - n.Changed).Round(time.Millisecond))
 	}
 	c.last[e.Session] = e.At
 	recent := 0
@@ -47,7 +47,7 @@ func (c *evictions) Observe(e *event.Event) {
 		}
 	}
 	if limit := max(fewEvictions, len(c.Nodes)/3); recent > limit {
-		c.violate("%d of %d nodes were evicted within %s; the limit is %d", recent, len(c.Nodes), recoveredAfter, limit)
+		c.violate("%d of %d nodes were evicted within %s; at most %d evictions are allowed", recent, len(c.Nodes), recoveredAfter, limit)
 	}
 }
 

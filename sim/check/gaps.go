@@ -36,12 +36,12 @@ func (c *silent) Observe(e *event.Event) {
 func (*silent) Finish(time.Duration) {}
 
 // purgeStream is the ID of the fault that purges history. After a purge, the server cannot
-// verify a client's position even if the client has missed nothing.
+// verify a client's position, even if the client has not missed any publications.
 const purgeStream = "F55"
 
-// needless checks I16: no gap is reported to a client that is up to date. The invariant
-// holds for any retention setting, because a channel's latest publication is the last to be
-// removed.
+// needless checks I16: a client that is up to date is never notified of a gap. The
+// invariant holds for any retention setting, because a channel's latest publication is the
+// last to be removed.
 type needless struct {
 	*runState
 	*verdict
@@ -57,7 +57,7 @@ func (c *needless) Observe(e *event.Event) {
 	}
 	c.countChecks(1)
 	if stood := c.ledger.stood; e.Kind == event.Gap && stood.epoch == e.Epoch && !c.ledger.hasLater(e.Channel, stood) {
-		c.violate("%s on %s was notified of a gap up to seq %d, but had received every publication through the latest at %s", e.Client, e.Channel, e.Seq, stood)
+		c.violate("%s on %s was notified of a gap up to seq %d, although it had already received every publication (the latest is at %s)", e.Client, e.Channel, e.Seq, stood)
 	}
 }
 

@@ -25,8 +25,8 @@ func (c *halfOpen) Observe(e *event.Event) {
 	}
 }
 
-// sweeps is the maximum delay in detecting a timeout. The ping and the pong timeout can
-// each be late by one sweep interval.
+// sweeps is the maximum delay in detecting a timeout. Sending the ping and detecting the
+// missing pong can each be late by one sweep interval.
 const sweeps = 2 * time.Second
 
 // checkConnection verifies that a running node did not keep a connection open for too long
@@ -38,7 +38,7 @@ func (c *halfOpen) checkConnection(a *account, did string, record func(string, .
 	}
 	c.countChecks(1)
 	limit := c.times.detectionLimit() + c.times.Close + sweeps
-	heard := !c.journalEventsLost(c.Now - a.opened) // otherwise the events of a later generation may be missing
+	heard := !c.journalEventsLost(c.Now - a.opened) // if journal events were lost, a newer connection of the session may have gone unnoticed
 	if c.Healed.Happened {
 		since = max(since, c.Healed.At)
 	}

@@ -16,7 +16,7 @@ type account struct {
 	opened      time.Duration
 }
 
-// closedAccount identifies a connection that the journal has closed.
+// closedAccount identifies a connection that the journal has recorded as closed.
 type closedAccount struct {
 	node       string
 	generation int64
@@ -29,7 +29,7 @@ const maxPast = 8
 // session.
 type journal struct {
 	runState *runState
-	open     map[string][]*account      // by session, oldest first
+	open     map[string][]*account      // open connections by session, oldest first
 	past     map[string][]closedAccount // recently closed connections by session
 	owners   map[string]string          // the client that most recently connected to each session
 
@@ -89,17 +89,17 @@ func (j *journal) begin(e *event.Event) {
 	j.open[e.Session] = append(j.open[e.Session], a)
 }
 
-// ended reports whether the process that owned the given connection has stopped. If so, the
-// connection's last events may be missing, because a node publishes them after writing the
-// journal record.
+// ended reports whether the process that owned the given connection has stopped. In that
+// case, the connection's last events may be missing, because a node publishes each event
+// only after writing the journal record.
 func (j *journal) ended(a *account) bool {
 	n := j.runState.Node(a.node)
 	return !n.Up || n.Incarnation != a.incarnation
 }
 
-// gone reports whether the given connection has lost its client, and if so, when and why. A
-// connection loses its client when its node stops, or when the client disconnects or
-// switches sessions.
+// gone reports whether the given connection has lost its client. If so, it also returns the
+// time and the reason. A connection loses its client when the node stops, or when the
+// client disconnects or switches sessions.
 func (j *journal) gone(a *account) (since time.Duration, why string, yes bool) {
 	s := j.runState
 	if j.ended(a) {

@@ -11,8 +11,8 @@ import (
 // Retention limits of the ledger.
 const (
 	maxStored = 4096    // publications per channel and epoch
-	maxPosted = 1 << 16 // publications per run, indexed by ID
-	maxHoles  = 16      // missed ranges per reader
+	maxPosted = 1 << 16 // publications per run that can be looked up by ID
+	maxHoles  = 16      // ranges of missed publications per reader
 	maxRecent = 16      // publications per reader on a channel without history
 )
 
@@ -33,7 +33,7 @@ func (p position) String() string {
 // posted is the publisher's record of a publication.
 type posted struct {
 	id, channel, by string
-	number          uint64 // order of publication within the run
+	number          uint64 // number that reflects the order in which the run's publications were sent
 	sent            time.Duration
 	after           position // the channel's last acknowledged position when this publication was sent
 }
@@ -44,14 +44,14 @@ type stored struct {
 	seq   uint64
 	id    string
 	acked time.Duration // time of the acknowledgment; 0 if none was observed
-	leap  leap          // the largest sequence jump with which any reader reached this publication
+	leap  leap          // the largest jump in sequence numbers that any subscriber made to reach this publication
 }
 
-// leap is the jump in sequence numbers between two consecutive publications that a reader
-// received.
+// leap is the jump in sequence numbers between two publications that a subscriber received
+// consecutively.
 type leap struct {
 	from   uint64
-	client string // empty if no reader has made a jump
+	client string // the subscriber that made the jump; empty if there was no jump
 }
 
 // stream holds the known publications of one channel in one epoch, sorted by sequence
@@ -62,8 +62,8 @@ type stream struct {
 	delivered bool   // at least one publication was delivered to a client
 }
 
-// ledger tracks all publications and readers. It classifies each event for the delivery
-// checkers.
+// ledger tracks all publications and subscribers. It classifies each event for the checkers
+// that verify delivery.
 type ledger struct {
 	runState *runState
 	posts    map[string]*posted
@@ -77,10 +77,10 @@ type ledger struct {
 
 	// These fields describe the current event.
 	delivery delivery
-	leapt    *leap // set if a reader had already skipped this newly observed publication
+	leapt    *leap // set if the event revealed a publication that a subscriber had already skipped
 	leapTo   uint64
-	left     map[string]*reader // for ClientEnded: the client's readers by channel
-	stood    position           // for Gap: the reader's previous position, or zero if unknown
+	left     map[string]*reader // in a ClientEnded event, the client's subscriptions by channel
+	stood    position           // in a Gap event, the subscriber's previous position, or zero if it is unknown
 }
 
 func newLedger(s *runState) *ledger {
@@ -121,7 +121,7 @@ func (l *ledger) hasLater(channel string, after position) bool {
 
 func (l *ledger) post(e *event.Event) {
 	if l.posts[e.ID] != nil || e.ID == "" {
-		return // a retry
+		return // the publisher is retrying an earlier publication
 	}
 	l.number++
 	l.posts[e.ID] = &posted{e.ID, e.Channel, e.Client, l.number, e.At, l.last[e.Channel]}
@@ -148,9 +148,9 @@ func (l *ledger) ack(e *event.Event) {
 	}
 }
 
-// store records a stored publication and detects readers that have already skipped it. It
-// returns the ledger entry, the preceding entry, and whether the entry is new. The entry is
-// nil if the publication is too old to check.
+// store records a stored publication and detects subscribers that have already skipped it.
+// It returns the ledger entry, the preceding entry, and whether the entry is new. The entry
+// is nil if the publication is too old to check.
 func (l *ledger) store(channel string, e *event.Event) (s, before *stored, fresh bool) {
 	byEpoch := l.streams[channel]
 	if byEpoch == nil {
@@ -192,8 +192,8 @@ func (l *ledger) store(channel string, e *event.Event) (s, before *stored, fresh
 	return &t.all[i], before, !found
 }
 
-// find searches for seq. It checks the end of the list first, because most publications are
-// new.
+// find searches the stream's publications for the given sequence number. It checks the end
+// of the list first, because most searches are for new publications.
 func (t *stream) find(seq uint64) (int, bool) {
 	if n := len(t.all); n == 0 || t.all[n-1].seq < seq {
 		return n, false

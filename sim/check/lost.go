@@ -6,7 +6,8 @@ import (
 	"hawser/sim/event"
 )
 
-// lateness is how long delivery may take after the acknowledgment when no fault is active.
+// lateness is the time allowed between the acknowledgment of a publication and its delivery
+// when no fault is active.
 const lateness = 5 * time.Second
 
 // lost checks I1: acknowledged publications are not lost.
@@ -56,8 +57,8 @@ func (c *lost) Finish(at time.Duration) {
 	}
 }
 
-// settle checks whether any reader is missing the last publications of a channel. It does
-// so only if clients have had time to catch up.
+// settle checks whether any subscriber is missing the last publications of a channel. The
+// check is skipped unless clients have had time to catch up.
 func (c *lost) settle() {
 	if c.done || c.Faults.Affecting("", "", c.times.reconnectLimit()-1)&event.Unplanned != 0 {
 		return
@@ -67,12 +68,12 @@ func (c *lost) settle() {
 		c.checkCaughtUp(r)
 	}
 	c.acks.reportLost(func(p *posted, r *reader, ago time.Duration) {
-		c.violate("%s was acknowledged to %s %s ago but never delivered, although %s stayed subscribed to %s", p.id, p.by, ago.Round(time.Millisecond), r.client, p.channel)
+		c.violate("publication %s was acknowledged to its publisher %s %s ago but was never delivered, although %s stayed subscribed to %s", p.id, p.by, ago.Round(time.Millisecond), r.client, p.channel)
 	})
 }
 
-// checkCaughtUp verifies that a reader has received the latest publication that should have
-// arrived by now. It skips disconnected readers, which may still resume.
+// checkCaughtUp verifies that a subscriber has received the latest publication that should
+// have arrived by now. It skips disconnected subscribers, because they may still resume.
 func (c *lost) checkCaughtUp(r *reader) {
 	who := c.Client(r.client)
 	if c.hostile[r.client] || !r.subscribed || who.Cut.Happened || c.Now-who.Since < lateness {

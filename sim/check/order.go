@@ -21,7 +21,7 @@ func (c *order) Observe(e *event.Event) {
 	if p := c.ledger.posts[e.ID]; p != nil && e.Seq > 0 && p.after.seq > 0 && p.after.epoch == e.Epoch {
 		c.countChecks(1)
 		if e.Seq <= p.after.seq {
-			c.violate("%s on %s was sent after %s was acknowledged, but was stored earlier, at seq %d", e.ID, p.channel, p.after, e.Seq)
+			c.violate("%s on %s was sent after the publication at %s was acknowledged, but was stored before that publication, at seq %d", e.ID, p.channel, p.after, e.Seq)
 		}
 	}
 	h := &c.ledger.delivery

@@ -6,8 +6,8 @@ import (
 	"hawser/sim/event"
 )
 
-// fenceWithin is how long two connections may both serve one session while their nodes can
-// reach each other.
+// fenceWithin is how long two connections may be active for the same session while their
+// nodes can reach each other.
 const fenceWithin = 5 * time.Second
 
 // owner checks I5: each session has one owner.
@@ -65,7 +65,8 @@ func (c *owner) checkDelivery(e *event.Event) {
 }
 
 // checkOverlap verifies that the given connection did not overlap for too long with other
-// connections of the same session. A client legitimately has two connections during a move.
+// connections of the same session. A brief overlap is normal while a client moves to
+// another node.
 func (c *owner) checkOverlap(a *account, others []*account, record func(string, ...any)) {
 	for _, older := range others {
 		newer := a
@@ -78,7 +79,7 @@ func (c *owner) checkOverlap(a *account, others []*account, record func(string, 
 			if older != a && c.journal.ended(older) {
 				record = c.suspect
 			}
-			record("%s kept generation %d of session %s for %s after a newer connection opened; the limit is %s", older.node, older.generation, older.session,
+			record("%s kept generation %d of session %s open for %s after a newer connection opened; the limit is %s", older.node, older.generation, older.session,
 				since.Round(time.Millisecond), most)
 		}
 	}

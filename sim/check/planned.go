@@ -17,11 +17,11 @@ const socketlessLimit = 5 * time.Second
 type planned struct {
 	*runState
 	*verdict
-	after time.Duration // how long after a fault a disconnect is excused
-	lossy bool          // the scenario's links lose segments even without a fault
+	after time.Duration // disconnects within this time after a fault are not violations
+	lossy bool          // the scenario's links drop TCP segments even when no fault is active
 
 	sockets    map[string]int           // number of open sockets by client
-	socketless []socketless             // socket losses that have not been checked yet
+	socketless []socketless             // times when a client's last socket closed that have not been checked yet
 	since      map[string]time.Duration // when each client's last socket closed
 }
 
@@ -71,7 +71,7 @@ func (c *planned) Advance(at time.Duration) {
 		if c.sockets[b.client] > 0 || c.since[b.client] != b.at || !c.Client(b.client).Online || c.excused(b.client) {
 			continue
 		}
-		c.violate("%s has had no socket since %.3fs without notifying its application, although no fault was active (planned work: %s)", b.client, b.at.Seconds(), c.work())
+		c.violate("%s has been without a socket since %.3fs and has not notified its application, although no fault was active (planned work: %s)", b.client, b.at.Seconds(), c.work())
 	}
 }
 

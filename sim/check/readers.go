@@ -13,15 +13,15 @@ type reader struct {
 	subscribed      bool
 	since           time.Duration
 	at              position  // position of the last publication received or reported lost
-	known           bool      // the position is known
+	known           bool      // the "at" field is valid
 	first           uint64    // the subscription started after this sequence number
-	begun           bool      // the reader has advanced since it subscribed
+	begun           bool      // the client's position has advanced since it subscribed
 	holes           []hole    // missed ranges in the current epoch, oldest first
 	recent          []*posted // recent publications on a channel without history, oldest first
-	stood           position  // position before a failed recovery; a Gap event follows
+	stood           position  // position before a failed recovery; retained for the Gap event that follows
 }
 
-// hole is a range of sequence numbers (from, to] that a reader did not receive.
+// hole is a range of sequence numbers, (from, to], that a subscriber did not receive.
 type hole struct{ from, to uint64 }
 
 // delivery is the ledger's classification of a Delivered event.
@@ -97,7 +97,8 @@ func (r *reader) hole(from, to uint64) {
 	r.holes = append(r.holes, hole{from, to})
 }
 
-// received reports whether the reader received seq. The reader must already be past seq.
+// received reports whether the client received the publication with the given sequence
+// number. The client's position must already be past that number.
 func (r *reader) received(seq uint64) bool {
 	return seq > r.first && !slices.ContainsFunc(r.holes, func(h hole) bool { return h.from < seq && seq <= h.to })
 }
@@ -145,8 +146,8 @@ func (l *ledger) deliver(e *event.Event) {
 	r.at.seq, r.begun = e.Seq, true
 }
 
-// changingConnection reports whether the client may be switching connections. Publications
-// without history can be duplicated or reordered during a switch.
+// changingConnection reports whether the client may be switching connections. On a channel
+// without history, publications can be duplicated or reordered during the switch.
 func (l *ledger) changingConnection(client string) bool {
 	at, ever := l.shifted[client]
 	return ever && l.runState.Now-at < l.runState.times.MoveWithin
@@ -180,7 +181,7 @@ func (l *ledger) all() (readers []*reader) {
 	return readers
 }
 
-// duePublication is a publication that a reader must have received.
+// duePublication is a publication that a subscriber should have received by now.
 type duePublication struct {
 	position
 	id    string

@@ -4,8 +4,8 @@ import (
 	"time"
 )
 
-// readyWithin is how long a node may take to become ready, not counting the time for an
-// election.
+// readyWithin is the time allowed for a node to become ready. It does not include the time
+// for a leader election.
 const readyWithin = 25 * time.Second
 
 // readiness checks L5: nodes become ready after the last fault.

@@ -36,12 +36,12 @@ func (c *ring) Observe(e *event.Event) {
 		if !known {
 			c.hashes[e.Seq] = ringHash{e.ID, e.Node}
 		} else if first.hash != e.ID {
-			c.violate("%s has ring version %d with hash %s, but %s has that version with hash %s", e.Node, e.Seq, e.ID, first.node, first.hash)
+			c.violate("%s reports ring version %d with hash %s, but %s reports the same version with hash %s", e.Node, e.Seq, e.ID, first.node, first.hash)
 		}
 	case event.LeaderSeen:
 		c.countChecks(1)
 		if first, known := c.leaders[e.Seq]; known && first != e.Node {
-			c.violate("%s is the leader in term %d, but so is %s", e.Node, e.Seq, first)
+			c.violate("%s claims to be the leader in term %d, but %s was already the leader in that term", e.Node, e.Seq, first)
 		}
 		c.leaders[e.Seq] = e.Node
 	}

@@ -6,9 +6,9 @@ import (
 	"hawser/sim/event"
 )
 
-// once runs a check at a fixed time after the last fault. If the settle period ends first,
-// the check runs then, but a failure is not a violation because the deadline has not
-// expired.
+// once runs a check at a fixed time after the last fault. If the settle period ends
+// earlier, the check runs at the end of that period. In that case, a failure is not a
+// violation, because the deadline has not expired.
 type once struct {
 	verdict *verdict
 	within  time.Duration
@@ -26,7 +26,7 @@ func (o *once) Observe(e *event.Event) {
 	}
 }
 
-// Finish implements Checker. It covers runs that end without a Settled event.
+// Finish implements Checker. It handles runs that end without a Settled event.
 func (o *once) Finish(at time.Duration) { o.Advance(at) }
 
 // Advance implements clocked.

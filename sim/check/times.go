@@ -36,7 +36,7 @@ func (t Times) in(s *scenario.Scenario) Times {
 func (t Times) electionLimit() time.Duration { return max(5*time.Second, 10*t.Leader) }
 
 // reconnectLimit returns the time allowed for clients to reconnect and receive the
-// publications they missed.
+// publications that they missed.
 func (t Times) reconnectLimit() time.Duration {
 	return max(reconnectWithin, t.detectionLimit()+10*time.Second)
 }

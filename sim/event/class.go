@@ -40,7 +40,7 @@ func ClassOf(code string) Class {
 		return ByNATS
 	case n < 80:
 		return ByClient
-	case n == 87: // a node has late heartbeats or slow pings
+	case n == 87: // a node sends late heartbeats or answers pings slowly
 		return ByNode
 	}
 	return Planned

@@ -8,8 +8,8 @@ import (
 // Kind identifies the type of an event. The zero Kind is invalid.
 type Kind uint8
 
-// Event kinds, grouped by where they are observed. Fields that a kind's comment does not
-// mention are zero.
+// Event kinds, grouped by where the events are observed. The comment on each kind describes
+// the [Event] fields that it uses. All other fields are zero.
 const (
 	_ Kind = iota
 
@@ -28,61 +28,61 @@ const (
 	// Node events. The Node field identifies the node.
 	NodeStarted // the node is serving; N is its incarnation
 	NodeCrashed // the node lost its in-memory state
-	NodeStopped // the node drained and exited; OK means without an error
+	NodeStopped // the node drained and exited; OK is true if it exited without an error
 	NodePaused
 	NodeResumed
 	NodePanicked // a goroutine panicked; Text is the panic message
 	RingSeen     // the node installed ring version Seq, whose hash is ID
 	LeaderSeen   // the node is the Raft leader in term Seq
-	LeaderLost   // the node has no known leader
+	LeaderLost   // the node does not know of a Raft leader
 	Ready        // OK is the node's readiness; Text is the reason if it is not ready
-	NodeEvicted  // Node's ring lists another node as down; Session holds the other node's ID
+	NodeEvicted  // the ring on Node lists another node as down; Session holds that node's ID
 
 	// Client events, as observed through the SDK. The Client field identifies the client.
 	Dialed       // the client is opening a socket to Node
-	Connected    // Session is connected on Node; N is the generation; OK means that the session was resumed
+	Connected    // Session is connected on Node; N is the generation; OK is true if the session was resumed
 	Disconnected // the application was notified of a disconnect with Code and Cause
 	SocketClosed // a socket closed, whether or not the application was notified
 	Moved        // the session moved to Node without a disconnect
-	Subscribed   // delivery on Channel starts after Epoch and Seq; OK means that missed publications were recovered
+	Subscribed   // delivery on Channel starts after Epoch and Seq; OK is true if missed publications were recovered
 	Unsubscribed
-	Delivered // publication ID arrived on Channel; Epoch and Seq are zero if the channel has no history
+	Delivered // the publication with this ID arrived on Channel; Epoch and Seq are zero if the channel has no history
 	Gap       // publications on Channel up to Epoch and Seq were reported lost; ID and N are the previous position, if known
 	DegradedNotified
 	// ClientEnded indicates that the application closed the client.
 	ClientEnded
 
 	// Publisher events. The Client field identifies the backend application or client.
-	Published // publication ID was sent to Channel
-	Acked     // ID was stored at Epoch and Seq; both are zero if the publisher is a client
-	Refused   // ID was not stored; Code and Text give the reason
-	Unknown   // ID may or may not have been stored
+	Published // the publication with this ID was sent to Channel
+	Acked     // the publication was stored at Epoch and Seq; both are zero if the publisher is a client
+	Refused   // the publication was not stored; Code and Text give the reason
+	Unknown   // the publication may or may not have been stored
 
 	// Session journal events, as received by backend applications.
-	JournalOpened // Session opened on Node; N is the generation; OK means that it restores a connection closed as node_lost
-	JournalClosed // like JournalOpened, with the close Cause
+	JournalOpened // Session opened on Node; N is the generation; OK is true if the record restores a connection that was closed as node_lost
+	JournalClosed // same fields as JournalOpened, plus the close cause in Cause
 
-	// Accounts reports a node's connection counters. N is the number opened, Seq the number
-	// closed, and Size the number currently open.
+	// Accounts reports a node's connection counters. N is the number of connections opened,
+	// Seq is the number closed, and Size is the number currently open.
 	Accounts
-	// Queue reports a bounded queue on Node. Text is its name, N its length, and Size its
-	// limit.
+	// Queue reports the state of a bounded queue on Node. Text is the queue's name, N is
+	// its length, and Size is its capacity.
 	Queue
 
 	// Admin events. ID identifies the operation, and Text describes it.
 	AdminInvoked
-	AdminAnswered // OK means success; Seq is the ring version read or created; Text is the response
+	AdminAnswered // OK is true on success; Seq is the ring version read or created; Text is the response
 
-	// Left reports a resource count at the end of the run. Text names the resource, and N
-	// is the increase since the start.
+	// Left reports a resource count at the end of the run. Text identifies the resource,
+	// and N is the increase since the start of the run.
 	Left
 
 	// Note is an informational message.
 	Note
 )
 
-// Skipped is the Text prefix of a Note about a step that was skipped because it had no
-// target. The step and the reason follow the prefix.
+// Skipped is the prefix of the Text field in a Note event that reports a step skipped for
+// lack of a target. The prefix is followed by the step and the reason.
 const Skipped = "skipped "
 
 // Event is one observation made from outside the production code.
@@ -119,8 +119,8 @@ type Log struct {
 	step  uint64
 }
 
-// NewLog returns a Log that uses now to timestamp events that have no time. A sink must not
-// call Add or retain the event pointer.
+// NewLog returns a Log that calls the now function to timestamp events whose time is not
+// set. A sink must not call Add or retain the event pointer.
 func NewLog(now func() time.Duration, sinks ...func(*Event)) *Log {
 	return &Log{now: now, sinks: sinks}
 }

@@ -7,9 +7,10 @@ import (
 	"time"
 )
 
-// faultRetention is how long a [Faults] retains a fault after it ends. It exceeds the
-// longest time that a reaction to a fault can take. With the maximum edge.ping_interval and
-// edge.pong_timeout, a client takes 15 minutes to detect a dead network path.
+// faultRetention is how long [Faults] retains a fault after the fault ends. It must be
+// longer than the slowest possible reaction to a fault. With the maximum values of
+// edge.ping_interval and edge.pong_timeout, a client takes 15 minutes to detect a dead
+// network path.
 const faultRetention = 16 * time.Minute
 
 // Span records one fault and the period during which it was active.
@@ -18,10 +19,10 @@ type Span struct {
 	Code  string // fault ID
 	Text  string // the step in scenario syntax, with resolved targets
 	Began time.Duration
-	Ended time.Duration // valid only if On is false
+	Ended time.Duration // when the fault ended; valid only if the On field is false
 	On    bool
 
-	nodes   []string // targeted nodes on either side
+	nodes   []string // targeted nodes, including those on the other side of a network fault
 	clients [][2]int // inclusive ranges of targeted client numbers
 }
 
@@ -29,7 +30,7 @@ type Span struct {
 var everyone = [2]int{0, 1 << 62}
 
 // Affects reports whether the fault may affect the given node or client. A fault without
-// targets affects everything. If both arguments are empty, the result is true.
+// targets affects every node and client. If both arguments are empty, Affects returns true.
 func (s *Span) Affects(node, client string) bool {
 	if len(s.nodes) == 0 && len(s.clients) == 0 || node == "" && client == "" {
 		return true
@@ -41,7 +42,7 @@ func (s *Span) Affects(node, client string) bool {
 	return ok && slices.ContainsFunc(s.clients, func(r [2]int) bool { return r[0] <= n && n <= r[1] })
 }
 
-// addTarget adds the nodes or clients named by a word such as "n2", "c5", "c5-c9" or
+// addTarget adds the nodes or clients specified by a word such as "n2", "c5", "c5-c9" or
 // "clients". It ignores other words.
 func (s *Span) addTarget(word string) {
 	first, last, isRange := strings.Cut(word, "-")
@@ -126,5 +127,5 @@ func (f *Faults) targetsNode(node string) bool {
 }
 
 // Spans returns the retained faults in order of their start times. The caller must not
-// modify them.
+// modify the result.
 func (f *Faults) Spans() []*Span { return f.spans }

@@ -11,7 +11,7 @@ type State struct {
 	Nodes   []*Node // every node seen so far, in order of appearance
 	Leader  string  // the most recent leader; empty before the first election
 	Term    uint64  // Raft term of Leader
-	Vacant  Moment  // set if Leader stopped or stepped down and has not been replaced
+	Vacant  Moment  // set if the leader has stopped or stepped down and has not been replaced
 	Online  int     // number of connected clients
 	Healed  Moment  // all faults have ended
 	Settled Moment  // the recovery period is over
@@ -33,7 +33,7 @@ type Node struct {
 	Paused           bool
 	Incarnation      int64
 	Changed          time.Duration // when Up or Paused last changed
-	Version          uint64        // current ring version; 0 before the first ring
+	Version          uint64        // version of the node's placement ring; 0 until the node receives a ring
 	NotReady         bool          // the node reports that it is not ready
 	ReadinessChanged time.Duration // when the node's readiness last changed
 }
@@ -50,7 +50,7 @@ type Client struct {
 	EverConnected bool          // the client has connected at least once
 	Changed       time.Duration // when Online last changed
 	Since         time.Duration // when the client connected to its current node
-	Cut           Moment        // the last socket closed and has not been replaced
+	Cut           Moment        // set if the client's last socket has closed and has not been replaced
 	dialed        string        // destination of the most recently opened socket
 }
 
@@ -84,8 +84,8 @@ func (s *State) Client(name string) *Client {
 func (s *State) Clients() map[string]*Client { return s.clients }
 
 // Behind returns the running nodes whose ring is older than the given version. It omits
-// nodes that are paused, have no ring yet, or are the target of an active fault or planned
-// operation.
+// nodes that are paused, have not received a ring yet, or are the target of an active fault
+// or planned operation.
 func (s *State) Behind(version uint64) (ids []string) {
 	for _, n := range s.Nodes {
 		if n.Up && !n.Paused && n.Version > 0 && n.Version < version && !s.Faults.targetsNode(n.ID) {
@@ -174,11 +174,12 @@ func (c *Client) observe(e *Event) {
 		}
 	case SocketClosed:
 		if e.Node == c.Entry {
-			c.Entry = c.dialed // when a move only ends a relay, the home node stays the same
+			c.Entry = c.dialed // if the client moved only to bypass a relay, its home node is unchanged
 		} else if e.Node == c.dialed {
 			c.dialed = c.Entry
 		}
-		// After a move, ignore the closure of the socket to the previous node.
+		// After a client moves to another node, ignore the closure of its socket to the
+		// previous node.
 		if !c.Cut.Happened && (e.Node == "" || e.Node == c.Node) {
 			c.Cut = Moment{e.At, true}
 		}

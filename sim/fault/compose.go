@@ -31,7 +31,7 @@ func (d *driver) compose(ctx context.Context, r *running) error {
 // flap begins one network cut and schedules the next.
 func (d *driver) flap(ctx context.Context, r *running, draws *rand.Rand) error {
 	f := r.fault
-	about := func(name string) time.Duration { // 0.5 to 1.5 times the argument
+	about := func(name string) time.Duration { // between 0.5 and 1.5 times the value of the named argument
 		return time.Duration((0.5 + draws.Float64()) * float64(f.Duration(name))).Round(time.Millisecond)
 	}
 	down, up := about("down"), about("up")
@@ -39,13 +39,13 @@ func (d *driver) flap(ctx context.Context, r *running, draws *rand.Rand) error {
 	return d.begin(ctx, r.part(d.now(), down, f.Nodes, f.Others), r, nil)
 }
 
-// swizzle cuts off nodes one at a time and reconnects them in a different order before the
-// fault ends. If the fault has no duration, all nodes reconnect at the heal time, when all
-// faults end.
+// swizzle disconnects nodes from the network one at a time and reconnects them in a
+// different order before the fault ends. If the fault does not specify a duration, the
+// nodes reconnect at the scenario's heal time, when all faults end.
 func (d *driver) swizzle(ctx context.Context, r *running) error {
 	f, draws, step := r.fault, newRand(r.fault.Seed), r.fault.Duration("step")
 	ids, _ := d.w.Nodes()
-	back := draws.Perm(len(f.Nodes)) // back[i] is the reconnect order of the i-th node to be cut off
+	back := draws.Perm(len(f.Nodes)) // back[i] is the position of the i-th disconnected node in the reconnect order
 	for i, j := range draws.Perm(len(f.Nodes)) {
 		id, gone := f.Nodes[j], time.Duration(i)*step
 		var lasts time.Duration

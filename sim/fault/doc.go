@@ -7,18 +7,19 @@
 // Drive resolves targets such as "leader" and passes the resulting [Fault] to the World.
 // [Freeze] converts the faults of a finished run into a scenario without randomness.
 //
-// Some verbs are composed of simpler faults, called parts. For example, a flap is a series
-// of cuts. A part's ID is its parent's ID followed by a dot and a number.
+// Some faults are composed of simpler faults, called parts. For example, a "flap" fault is
+// a series of "cut" faults. A part's ID is its parent's ID followed by a dot and a number.
 //
 // # Randomness
 //
 // Each step has its own random number generator, seeded from the run's seed and the step's
-// text. Adding a line or extending the run does not change the other steps. Randomly chosen
-// targets never disable a majority of the voters.
+// text. Adding a line to the scenario or extending the run therefore does not change the
+// other steps. A fault with randomly chosen targets never disables a majority of the
+// voters.
 //
 // # Concurrency
 //
 // Drive runs on the caller's goroutine and uses only the World's clock. If the World is
-// [Overlapping], each slow operation runs on its own goroutine, and Drive waits for it
-// before returning.
+// [Overlapping], each slow operation runs on its own goroutine, and Drive waits for those
+// goroutines before returning.
 package fault

@@ -13,8 +13,9 @@ import (
 )
 
 // Drive executes a schedule against w and reports each fault to sink. It must be called
-// after all clients have connected. It blocks until the settle period ends. An error means
-// that the run is inconclusive, because w failed to inject a fault or ctx was canceled.
+// after all clients have connected. It blocks until the scenario's settle period ends. It
+// returns an error if w fails to inject a fault or ctx is canceled, in which case the run
+// is inconclusive.
 func Drive(ctx context.Context, schedule *Schedule, w World, sink event.Sink) error {
 	ctx, cancel := context.WithCancel(ctx)
 	d := &driver{
@@ -57,7 +58,7 @@ type driver struct {
 
 	queue  []action   // sorted by time; FIFO for equal times
 	active []*running // sorted by start time
-	begun  int        // number of faults begun, used to assign IDs
+	begun  int        // number of faults started so far; used to assign IDs
 	joined int        // number of the last node that joined
 	equal  map[string]int
 
@@ -81,7 +82,7 @@ type running struct {
 	fault  *Fault
 	verb   *scenario.Verb
 	parent *running // the composite fault that this fault is part of
-	parts  int      // number of parts begun
+	parts  int      // number of parts started so far
 	works  bool     // a slow operation is in progress on a separate goroutine
 	ended  bool
 }
@@ -97,8 +98,8 @@ func (d *driver) schedule(at time.Duration, owner *running, do func(context.Cont
 	d.queue = slices.Insert(d.queue, i, action{at, owner, do})
 }
 
-// runUntil executes the actions that are due before the given end time. It returns when
-// that time is reached.
+// runUntil executes the actions that are due before the given end time. It blocks until the
+// end time.
 func (d *driver) runUntil(ctx context.Context, end time.Duration) error {
 	for {
 		if err := d.finish(ctx); err != nil {
@@ -157,7 +158,7 @@ func (d *driver) heal(ctx context.Context) error {
 	}
 }
 
-// sleep blocks until the given time, until a slow operation finishes, or until ctx is
+// sleep blocks until the given time is reached, a slow operation finishes, or ctx is
 // canceled.
 func (d *driver) sleep(ctx context.Context, at time.Duration) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -171,7 +172,7 @@ func (d *driver) sleep(ctx context.Context, at time.Duration) {
 	}
 }
 
-// settle blocks until the given time, until a [Settling] world has recovered, or until ctx
+// settle blocks until the given time is reached, a [Settling] world has recovered, or ctx
 // is canceled.
 func (d *driver) settle(ctx context.Context, at time.Duration) {
 	if w, ok := d.w.(Settling); ok && w.Settled() != nil {

@@ -83,8 +83,8 @@ func (f *Fault) step() *scenario.Step {
 	return s
 }
 
-// begin starts a fault. If the fault completes by itself, begin calls the "then" callback,
-// which may be nil.
+// begin starts a fault. If the fault completes on its own, begin calls the "then" callback
+// unless the callback is nil.
 func (d *driver) begin(ctx context.Context, f *Fault, parent *running, then func(context.Context) error) error {
 	r := &running{fault: f, verb: scenario.VerbNamed(f.Verb), parent: parent}
 	d.emit(event.FaultBegan, f, f.step().Words())
@@ -130,7 +130,7 @@ func (d *driver) startOperation(ctx context.Context, r *running, then func(conte
 	})
 }
 
-// complete handles a fault that finished by itself.
+// complete handles a fault that has finished on its own.
 func (d *driver) complete(ctx context.Context, r *running, then func(context.Context) error) error {
 	d.ended(r)
 	if then == nil || r.parent != nil && r.parent.ended {
@@ -139,8 +139,8 @@ func (d *driver) complete(ctx context.Context, r *running, then func(context.Con
 	return then(ctx)
 }
 
-// end reverts a fault. If it is a composite fault, its parts are reverted first, except for
-// slow operations, which keep running.
+// end reverts a fault. The parts of a composite fault are reverted first. Parts that are
+// slow operations are left running.
 func (d *driver) end(ctx context.Context, r *running) error {
 	for _, part := range slices.Backward(slices.Clone(d.active)) {
 		if part.parent != r || part.works {

@@ -11,10 +11,10 @@ import (
 	"hawser/sim/scenario"
 )
 
-// Freeze returns a copy of s whose steps are the faults that actually began in a run, with
-// fixed times and targets. It ignores all events except FaultBegan. With the same seed, the
-// frozen scenario injects the same faults. Removing a step from it does not affect the
-// other steps.
+// Freeze returns a copy of s whose steps are the faults that were actually injected during
+// a run, with fixed times and targets. It ignores all events except FaultBegan. With the
+// same seed, the frozen scenario injects the same faults. Removing a step from the frozen
+// scenario does not affect the other steps.
 func Freeze(s *scenario.Scenario, events []event.Event) (*scenario.Scenario, error) {
 	frozen := *s
 	frozen.Steps, frozen.Random = nil, nil
@@ -25,7 +25,7 @@ func Freeze(s *scenario.Scenario, events []event.Event) (*scenario.Scenario, err
 		}
 		step, err := scenario.ParseStep(fmt.Sprintf("at %v %s", time.Duration(e.N), e.Text))
 		if err != nil {
-			return nil, fmt.Errorf("fault: freeze %s: %w", e.ID, err)
+			return nil, fmt.Errorf("fault: cannot convert fault %s to a scenario step: %w", e.ID, err)
 		}
 		step.Line = 0
 		frozen.Steps = append(frozen.Steps, step)

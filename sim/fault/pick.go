@@ -11,13 +11,14 @@ import (
 	"hawser/sim/scenario"
 )
 
-// Names of the link endpoints that are not nodes.
+// Names of the network endpoints other than nodes.
 const (
 	natsEnd    = "nats"
 	clientsEnd = "clients"
 )
 
-// errNoTarget explains why a step has no target. The step is skipped and the run continues.
+// errNoTarget explains why no target could be found for a step. The step is skipped, and
+// the run continues.
 type errNoTarget string
 
 func (e errNoTarget) Error() string { return string(e) }
@@ -28,12 +29,13 @@ type picker struct {
 	up       map[string]bool
 	disabled map[string]bool // nodes disabled by active faults
 	leader   string
-	voters   int // number of voters, which come first in ids
+	voters   int // number of voters; the voters are listed first in the ids field
 	rand     *rand.Rand
 }
 
-// resolve chooses the targets on both sides of a step. If the careful parameter is true, a
-// target given as a count or percentage never disables a majority of the voters.
+// resolve chooses a step's targets, including both sides of a network fault. If the careful
+// parameter is true, targets that are specified as a count or percentage are chosen so that
+// a majority of the voters stays healthy.
 func (p *picker) resolve(verb *scenario.Verb, step *scenario.Step, careful bool) (nodes, others []string, err error) {
 	for _, word := range step.Target {
 		found, err := p.pick(word, nodes, verb.DisablesNode, careful)
@@ -60,12 +62,13 @@ func (p *picker) resolve(verb *scenario.Verb, step *scenario.Step, careful bool)
 		others = append(others, found...)
 	}
 	if len(others) == 0 {
-		return nil, nil, errNoTarget("the other side of the link is empty")
+		return nil, nil, errNoTarget("no hosts are left for the other side of the link")
 	}
 	return p.ordered(nodes), p.ordered(others), nil
 }
 
-// pick resolves one target word, excluding the nodes that are already taken.
+// pick resolves one word of a step's target list, excluding the nodes that have already
+// been chosen.
 func (p *picker) pick(word string, taken []string, hurts, careful bool) ([]string, error) {
 	free := slices.DeleteFunc(slices.Clone(p.ids), func(id string) bool { return slices.Contains(taken, id) })
 	switch {
@@ -104,9 +107,10 @@ func quantity(word string, all int) (n int, asked bool) {
 }
 
 // draw chooses n healthy nodes at random. The hurts parameter indicates that the fault
-// disables nodes. In that case, draw chooses voters only while a majority would remain
-// healthy, although it may always choose one voter. If this rule yields too few nodes, draw
-// adds more voters, or fails if the careful parameter is true.
+// disables its targets. In that case, draw chooses a voter only if a majority of the voters
+// would remain healthy, although one voter may always be chosen. If this rule yields too
+// few nodes, draw adds more voters. If the careful parameter is true, it returns an error
+// instead.
 func (p *picker) draw(free []string, n int, hurts, careful bool) ([]string, error) {
 	p.rand.Shuffle(len(free), func(i, j int) { free[i], free[j] = free[j], free[i] })
 	spare := max((p.voters-1)/2, 1)
@@ -141,7 +145,8 @@ func (p *picker) draw(free []string, n int, hurts, careful bool) ([]string, erro
 	return drawn, nil
 }
 
-// ordered sorts endpoints so that the nodes come first, in the order in which they started.
+// ordered sorts network endpoints so that the nodes come first, in the order in which they
+// were started.
 func (p *picker) ordered(ends []string) []string {
 	rank := func(end string) int {
 		if i := slices.Index(p.ids, end); i >= 0 {
@@ -198,8 +203,8 @@ func clientRange(word string) (first, last int) {
 	return first, last
 }
 
-// clientWords formats sorted client numbers as target words, merging consecutive numbers
-// into ranges.
+// clientWords formats sorted client numbers in scenario syntax, merging consecutive numbers
+// into ranges such as "c10-c19".
 func clientWords(clients []int) []string {
 	var words []string
 	for i := 0; i < len(clients); {

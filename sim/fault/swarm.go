@@ -9,24 +9,25 @@ import (
 	"hawser/sim/scenario"
 )
 
-// Random faults use swarm testing (Groce et al., 2012). Runs with many faults of a few
-// types find bugs that an even mix of all types would hide. Each type is enabled with
-// probability 1/2. In every 8 consecutive seeds, one seed has no random faults and serves
-// as a baseline. Another enables at least three types.
+// Random faults use swarm testing (Groce et al., 2012), because runs with many faults of a
+// few types find bugs that an even mix of all types would hide. Each type of fault is
+// enabled with probability 1/2. Out of every 8 consecutive seeds, one seed disables random
+// faults to provide a baseline, and another seed enables at least three types.
 const (
 	seedsInRow  = 8
-	calmSeed    = 0 // seed modulo seedsInRow
+	calmSeed    = 0 // a seed disables random faults if seed%seedsInRow equals this value
 	crowdedSeed = 1
 	crowd       = 3
 )
 
-// class pairs a candidate verb with the random number that decides whether it is enabled.
+// class pairs a scenario verb with the random number that determines whether the verb is
+// enabled.
 type class struct {
 	verb *scenario.Verb
 	u    float64
 }
 
-// classes returns the verbs that the seed enables.
+// classes returns the scenario verbs that are used for random faults with the given seed.
 func classes(s *scenario.Scenario, seed uint64) []*scenario.Verb {
 	if seed%seedsInRow == calmSeed {
 		return nil
@@ -49,8 +50,9 @@ func classes(s *scenario.Scenario, seed uint64) []*scenario.Verb {
 	return on
 }
 
-// addSwarm schedules each enabled verb as a Poisson process. It divides the total rate
-// equally among the verbs and then scales each verb's rate by a factor between 0.5 and 2.
+// addSwarm schedules the random faults of each enabled verb as a Poisson process. It
+// divides the total rate equally among the verbs and then scales each verb's rate by a
+// factor between 0.5 and 2.
 func (s *Schedule) addSwarm() {
 	on := classes(s.scenario, s.seed)
 	for _, verb := range on {

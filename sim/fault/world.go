@@ -14,23 +14,23 @@ type World interface {
 	Now() time.Duration
 	// SleepUntil blocks until the given time or until ctx is canceled.
 	SleepUntil(ctx context.Context, at time.Duration)
-	// Nodes returns the ID of every node that has ever started, in start order, and whether
-	// each is running.
+	// Nodes returns the IDs of all nodes that have ever started, in start order, and
+	// reports which of them are running.
 	Nodes() (ids []string, up []bool)
 	// Leader returns the ID of the Raft leader, or "" if it is unknown.
 	Leader() string
 	// Clients returns the number of clients. They are named "c0", "c1" and so on.
 	Clients() int
-	// Begin injects f and returns once f is active or complete. An error means that the
-	// fault could not be injected, which makes the run inconclusive.
+	// Begin injects f and returns once f is active or complete. It returns an error if the
+	// fault cannot be injected, which makes the run inconclusive.
 	Begin(ctx context.Context, f *Fault) error
 	// End reverts a fault that Begin injected.
 	End(ctx context.Context, f *Fault) error
 }
 
-// Overlapping is a World that accepts other calls while Begin runs a slow operation on
-// another goroutine. In any other World, steps that become due during a slow operation are
-// delayed.
+// Overlapping is a World whose methods may be called while Begin is running a slow
+// operation on another goroutine. In any other World, steps that become due during a slow
+// operation are delayed.
 type Overlapping interface {
 	World
 	// Overlaps reports whether overlapping calls are allowed. The result must not change.
@@ -52,18 +52,19 @@ type Fault struct {
 	Verb    string // a name from scenario.Verbs
 	Code    string // fault ID, such as "F20"
 	At      time.Duration
-	For     time.Duration     // 0 means until all faults end or the operation completes
+	For     time.Duration     // duration; if 0, the fault lasts until all faults end or its operation completes
 	Nodes   []string          // targeted nodes; a network fault may also list "nats" and "clients"
-	Others  []string          // the other side of a network fault; never empty for such a fault
+	Others  []string          // hosts on the other side of a network fault; never empty for a network fault
 	OneWay  bool              // only traffic from Nodes to Others is affected
 	Clients []int             // numbers of the targeted clients
 	Args    map[string]string // arguments, including defaults; see Value
 	Seed    uint64            // seed for the fault's own random choices
 }
 
-// Value returns the numeric value of the named argument, or its default. The value is in
-// seconds or bytes, or is a fraction from 0 to 1. A flag is 1 if present and 0 otherwise.
-// Value panics if the verb has no such argument.
+// Value returns the numeric value of the named argument, or its default. The value is a
+// number of seconds, a number of bytes, or a fraction from 0 to 1. The value of a flag is 1
+// if the flag is present and 0 otherwise. Value panics if the verb does not accept the
+// argument.
 func (f *Fault) Value(name string) float64 { return scenario.VerbNamed(f.Verb).Value(f.Args, name) }
 
 // Duration returns the value of the named duration argument, or its default.

@@ -12,11 +12,11 @@ func (c Config) Assumptions() []string {
 	f := c.Faults
 	var kinds []string
 	for _, k := range c.Clients.Kinds {
-		kinds = append(kinds, fmt.Sprintf("%.3g%% %s (round trip %s, network change %s, path reset %s, %.2g%% miss a move)",
+		kinds = append(kinds, fmt.Sprintf("%.3g%% %s (round-trip time %s, network change %s, path reset %s, %.2g%% fail to move when asked)",
 			100*k.Share, k.Name, short(k.RTT), every(k.NetworkChange), every(k.PathReset), 100*k.MoveMiss))
 	}
 	return []string{
-		fmt.Sprintf("Faults of each node: crash %s (%.3g%% of crashes take down the machine); pause of %s %s; slowdown of %s %s.",
+		fmt.Sprintf("Faults per node: crash %s (%.3g%% of crashes take down the machine); pause of %s %s; slowdown of %s %s.",
 			every(f.CrashMTBF), 100*f.MachineShare, short(f.PauseMean), every(f.PauseMTBF), short(f.JitterLength), every(f.JitterMTBF)),
 		fmt.Sprintf("Other faults: failure of %.3g%% of network paths for %s %s; NATS outage of %s %s. Deploys per day: %.3g.",
 			100*f.CutShare, short(f.CutMean), every(f.CutMTBF), short(f.NATSMean), every(f.NATSMTBF), c.Operations.DeploysPerDay),
@@ -34,7 +34,7 @@ func (c Config) writeAssumptions(w io.Writer) {
 	}
 }
 
-// every formats a mean time between events. Zero is formatted as "disabled".
+// every formats the mean time between events. A value of zero is formatted as "disabled".
 func every(mean time.Duration) string {
 	switch {
 	case mean == 0:

@@ -56,15 +56,16 @@ type cohort struct {
 	count      int
 	kind       uint8
 	cause      Cause // noCause for new clients
-	notices    bool  // the next action is detecting the disconnect, not dialing
+	notices    bool  // the clients' next action is to detect the disconnect rather than to dial
 	tries      uint8 // consecutive failed attempts
 	storm      int16 // index of the cohort's storm, or noStorm
 	cut        time.Duration
 	detectedAt time.Duration // when the clients detected the disconnect
 }
 
-// cohorts is a binary min-heap of scheduled cohorts. It avoids container/heap because there
-// are many cohorts, and boxing each in an interface would double the cost.
+// cohorts is a binary min-heap of scheduled cohorts. It does not use container/heap,
+// because there are many cohorts and converting each one to an interface value would double
+// the cost.
 type cohorts struct {
 	heap    []cohort
 	count   uint64
@@ -92,7 +93,7 @@ func (q *cohorts) add(c cohort) {
 	}
 }
 
-// next removes and returns the earliest cohort if it is due before end.
+// next removes and returns the earliest cohort if it is due before the given end time.
 func (q *cohorts) next(end time.Duration) (cohort, bool) {
 	if len(q.heap) == 0 || q.heap[0].at >= end {
 		return cohort{}, false

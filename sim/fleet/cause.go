@@ -2,8 +2,8 @@ package fleet
 
 import "hawser/proto/cause"
 
-// Cause is the true reason that a connection closed, which a real node cannot always
-// determine. [Causes] lists the close code that the node would record.
+// Cause is the actual reason that a connection closed. A real node cannot always determine
+// this reason, so [Causes] also lists the close code that the node would record.
 type Cause uint8
 
 // Close causes. [Causes] describes each of them.
@@ -26,7 +26,7 @@ const (
 // noCause marks clients that are connecting for the first time.
 const noCause = numCauses
 
-// Group identifies the party responsible for a close.
+// Group identifies the party responsible for closing a connection.
 type Group uint8
 
 // Groups of close causes.
@@ -47,7 +47,7 @@ func (g Group) String() string {
 type CauseInfo struct {
 	Name     string
 	Group    Group
-	Planned  bool       // the close resulted from planned work
+	Planned  bool       // the connection was closed because of planned work
 	Code     cause.Code // the close code that the node records
 	Sentence string
 }
@@ -58,14 +58,14 @@ var Causes = [numCauses]CauseInfo{
 	NetworkChanged:  {"network_changed", Client, false, cause.PeerLost, "The device switched networks."},
 	PathReset:       {"path_reset", Network, false, cause.PeerLost, "A NAT, proxy or router dropped the connection."},
 	PathCut:         {"path_cut", Network, false, cause.PongTimeout, "A network path dropped all packets for longer than the ping interval plus the pong timeout."},
-	StormCut:        {"storm_cut", Network, false, cause.PeerLost, "A carrier or region dropped its connections simultaneously, as configured by the storm setting."},
+	StormCut:        {"storm_cut", Network, false, cause.PeerLost, "A carrier or region dropped all its connections at the same time, as configured by the storm setting."},
 	ProcessCrashed:  {"process_crashed", Fabric, false, cause.PeerLost, "The node's process died, and its machine reset the connections."},
-	MachineLost:     {"machine_lost", Fabric, false, cause.PeerLost, "The node's machine died, and clients detected the failure by timeout."},
+	MachineLost:     {"machine_lost", Fabric, false, cause.PeerLost, "The node's machine failed, and clients detected the failure when they timed out."},
 	NodePaused:      {"node_paused", Fabric, false, cause.PeerLost, "The node was paused for longer than the client's ping timeout."},
 	JitterTimeout:   {"jitter_timeout", Fabric, false, cause.PongTimeout, "The node was so slow that a ping timed out."},
-	DeployClosed:    {"deploy_closed", Fabric, true, cause.Shutdown, "A deploy closed the connection because moves are disabled or the drain timed out."},
-	MoveMissed:      {"move_missed", Fabric, true, cause.Moved, "The client did not complete a move in time."},
-	RebalanceClosed: {"rebalance_closed", Fabric, true, cause.Moved, "A rebalance closed the connection because moves are disabled."},
+	DeployClosed:    {"deploy_closed", Fabric, true, cause.Shutdown, "A deploy closed the connection because session moves are disabled or the drain timed out."},
+	MoveMissed:      {"move_missed", Fabric, true, cause.Moved, "The client did not move to another node in time."},
+	RebalanceClosed: {"rebalance_closed", Fabric, true, cause.Moved, "A rebalance closed the connection because session moves are disabled."},
 }
 
 // String returns the cause's name.

@@ -19,15 +19,15 @@ func (f *fleet) fill() {
 	}
 }
 
-// enter opens count new sessions, bypassing admission control.
+// enter opens the given number of new sessions, bypassing admission control.
 func (f *fleet) enter(kind uint8, count int) {
 	f.entries.split(f.pick, count, func(entry, n int) {
 		f.placeNew(entry, kind, n)
 	})
 }
 
-// placeNew places new sessions on the entry node, or on their ring owners if the entry node
-// is full.
+// placeNew places new sessions on the entry node. If the entry node is full, it places each
+// session on the node that the ring assigns to it.
 func (f *fleet) placeNew(entry int, kind uint8, count int) {
 	if f.servesLocally(entry) {
 		f.open(entry, kind, count)
@@ -48,8 +48,8 @@ func (f *fleet) open(home int, kind uint8, count int) {
 	f.ledger.opened += int64(count)
 }
 
-// arrive connects the new users for this step. The arrival rate keeps the fleet at its
-// target size for the time of day.
+// arrive connects the users who arrive during this time step. The arrival rate keeps the
+// number of connections at its target for the time of day.
 func (f *fleet) arrive() {
 	for kind, k := range f.cfg.Clients.Kinds {
 		if k.Session == 0 {
@@ -63,8 +63,8 @@ func (f *fleet) arrive() {
 	}
 }
 
-// leave closes the connections that end in this step because of users, network changes,
-// path resets or slow nodes.
+// leave closes the connections that end during this time step because users leave, networks
+// change, paths are reset or nodes are slow.
 func (f *fleet) leave() {
 	for kind, k := range f.cfg.Clients.Kinds {
 		f.closeRandom(f.churn, uint8(kind), AppClosed, k.Session)

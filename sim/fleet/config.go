@@ -13,7 +13,8 @@ type Config struct {
 	// Conns is the number of connections at the busiest hour. The default is 1,270,000,
 	// which matches the reference deployment (see [ReferenceRate]).
 	Conns int `json:"conns"`
-	// Nodes is the number of nodes, which differ only in their weights. The default is 32.
+	// Nodes is the number of nodes. The nodes are identical except for their weights. The
+	// default is 32.
 	Nodes int `json:"nodes"`
 	// Length is the simulated duration. The default is 7 days.
 	Length time.Duration `json:"length_ns"`
@@ -22,7 +23,8 @@ type Config struct {
 	Swing float64 `json:"swing"`
 	// Clients is the mix of client kinds. The default is the "mixed" population.
 	Clients Population `json:"clients"`
-	// Weights lists the node weights in node order. Nodes without an entry have weight 100.
+	// Weights lists the node weights in node order. Nodes without an entry have a weight of
+	// 100.
 	Weights []uint32 `json:"weights"`
 	// Cores is the number of CPUs per node. The default is 4.
 	Cores float64 `json:"cores"`
@@ -42,8 +44,8 @@ type Edge struct {
 	PongTimeout    time.Duration `json:"pong_timeout_ns"`  // time to wait for the pong
 	ResumeWindow   time.Duration `json:"resume_window_ns"` // how long a session can be resumed
 	DrainTimeout   time.Duration `json:"drain_timeout_ns"` // time limit for a graceful stop
-	DrainRate      int           `json:"drain_rate"`       // sessions moved per second; 0 means 2% of the node's sessions
-	BoundedPercent uint32        `json:"bounded_percent"`  // maximum load as a percentage of a node's weighted share; 0 means 125
+	DrainRate      int           `json:"drain_rate"`       // sessions moved per second; if 0, 2% of the node's sessions per second
+	BoundedPercent uint32        `json:"bounded_percent"`  // maximum load as a percentage of a node's weighted share; defaults to 125 if 0
 }
 
 // Operations configures deploys and operational policies.
@@ -53,11 +55,12 @@ type Operations struct {
 	// DeployBatch is the number of nodes that restart at a time. The default is 1% of the
 	// nodes, with a minimum of one node.
 	DeployBatch int `json:"deploy_batch"`
-	// Moves controls whether planned work moves sessions without disconnecting them. If it
-	// is false, their connections are closed instead. The default is true.
+	// Moves controls whether planned work moves sessions to other nodes without
+	// disconnecting them. If Moves is false, the connections are closed instead. The
+	// default is true.
 	Moves bool `json:"moves"`
-	// Detector enables the failure detector. If it is false, a dead node stays in the ring
-	// until it restarts. The default is true.
+	// Detector enables the failure detector. If Detector is false, a dead node stays in the
+	// ring until the node restarts. The default is true.
 	Detector bool `json:"detector"`
 	// Rebalance starts a rebalance after each deploy and after a failed node returns. The
 	// default is true.
@@ -68,8 +71,8 @@ type Operations struct {
 	RebalanceRate int `json:"rebalance_rate"`
 }
 
-// Faults configures random failures. Each MTBF is a mean time between failures, and 0
-// disables that failure.
+// Faults configures random failures. Each field whose name ends in MTBF is a mean time
+// between failures. Setting such a field to 0 disables that type of failure.
 type Faults struct {
 	// CrashMTBF is the mean time between crashes of each node. The default is 32 weeks,
 	// which is one crash per week in a cluster of 32 nodes.
@@ -82,8 +85,9 @@ type Faults struct {
 	PauseMTBF time.Duration `json:"pause_mtbf_ns"`
 	PauseMean time.Duration `json:"pause_mean_ns"`
 	// JitterMTBF is the mean time between periods of erratic latency on each node (default
-	// 60 days). Each period lasts JitterLength (default 10 minutes). During it, the node's
-	// connections have a mean lifetime of JitterHazard (default 10 hours).
+	// 60 days). Each period lasts for JitterLength (default 10 minutes). During such a
+	// period, the mean lifetime of the node's connections is JitterHazard (default 10
+	// hours).
 	JitterMTBF   time.Duration `json:"jitter_mtbf_ns"`
 	JitterLength time.Duration `json:"jitter_length_ns"`
 	JitterHazard time.Duration `json:"jitter_hazard_ns"`
@@ -130,8 +134,8 @@ func DefaultConfig() Config {
 	}
 }
 
-// Size limits of a fleet. Every ring change rebuilds the ring, which takes 35 ms for 1000
-// nodes with 160 points each.
+// Size limits of a fleet. They are necessary because every change rebuilds the placement
+// ring, which takes 35 ms for 1000 nodes with 160 points each.
 const (
 	maxConns = 1_000_000_000
 	maxNodes = 2000
@@ -179,8 +183,8 @@ func (c Config) Validate() error {
 	return c.checkCapacity()
 }
 
-// maxFull is the highest allowed utilization at the busiest hour. Above it, most new
-// clients are rejected, and simulating their retries would take hours.
+// maxFull is the highest utilization allowed at the busiest hour. At a higher utilization,
+// most new clients would be rejected, and simulating their retries would take hours.
 const maxFull = 0.99
 
 // checkCapacity returns an error if the load exceeds the nodes' connection limit or accept
@@ -205,8 +209,8 @@ func (c Config) checkCapacity() error {
 	return nil
 }
 
-// Expect estimates the CPU time of [Run] for c. The estimate was calibrated with the
-// "mixed" population on 32 to 1000 nodes. Each node costs 0.35 s per simulated day, and
+// Expect estimates how much CPU time [Run] needs for c. The estimate was calibrated with
+// the "mixed" population on 32 to 1000 nodes. Each node costs 0.35 s per simulated day, and
 // each ring change costs 40 µs per node. Startup changes the ring once per node, and a
 // deploy changes it twice per node.
 func (c Config) Expect() time.Duration {

@@ -15,14 +15,16 @@ type Costs struct {
 	// Resume is the additional CPU time for resuming a session. The default is 67 µs,
 	// because the same benchmark measured 271 µs for a resumed connection.
 	Resume time.Duration `json:"resume_ns"`
-	// Busy is the fraction of a node's CPU used for fan-out. The default of 0.3 is an
-	// estimate.
+	// Busy is the fraction of a node's CPU time spent delivering publications to
+	// subscribers. The default of 0.3 is an estimate.
 	Busy float64 `json:"busy"`
-	// RoundTrips is the number of round trips in a connection attempt: TCP, TLS 1.3,
-	// upgrade and connect.
+	// RoundTrips is the number of network round trips in a connection attempt. It covers
+	// the TCP handshake, the TLS 1.3 handshake, the WebSocket upgrade and the connect
+	// command.
 	RoundTrips int `json:"round_trips"`
-	// PeerRTT is the round-trip time between nodes, which is added to each step of a
-	// relayed connection. The default of 0.5 ms is an estimate for a single region.
+	// PeerRTT is the round-trip time between nodes. It is added to each step of
+	// establishing a relayed connection. The default of 0.5 ms is an estimate for a single
+	// region.
 	PeerRTT time.Duration `json:"peer_rtt_ns"`
 	// RelayTimeout is how long an entry node waits for an unresponsive home node. The
 	// default matches edge/transport.
@@ -32,14 +34,14 @@ type Costs struct {
 	// defaults match cluster/detector.
 	ProbeTimeout time.Duration `json:"probe_timeout_ns"`
 	Vote         time.Duration `json:"vote_ns"`
-	// Restart is the time from a process exit until the node rejoins the ring. Repair is
-	// the corresponding time after a machine failure. The defaults of 5 s and 10 minutes
-	// are estimates.
+	// Restart is the time from when a node's process exits until the node rejoins the ring.
+	// Repair is the corresponding time after a machine failure. The defaults of 5 s and 10
+	// minutes are estimates.
 	Restart time.Duration `json:"restart_ns"`
 	Repair  time.Duration `json:"repair_ns"`
-	// EchoRTT is the median round-trip time of a node's echo messages through NATS, and
-	// EchoSpread is the standard deviation of its logarithm. The defaults match the tests
-	// in cluster/health.
+	// EchoRTT is the median round-trip time of a node's echo messages through NATS.
+	// EchoSpread is the standard deviation of the logarithm of that time. The defaults
+	// match the tests in cluster/health.
 	EchoRTT    time.Duration `json:"echo_rtt_ns"`
 	EchoSpread float64       `json:"echo_spread"`
 	// BackoffFirst and BackoffMost define the SDKs' exponential backoff with full jitter:
@@ -76,7 +78,7 @@ func DefaultCosts() Costs {
 	}
 }
 
-// backoff returns a client's maximum delay after n consecutive failures.
+// backoff returns the maximum time that a client waits after n consecutive failed attempts.
 func (c Costs) backoff(n int) time.Duration {
 	return min(c.BackoffMost, c.BackoffFirst<<min(n, 6))
 }

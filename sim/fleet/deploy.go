@@ -24,7 +24,7 @@ type nodeStopping struct {
 	drain    *clusterv1.Drain
 	deadline time.Duration
 	sessions int     // number of sessions when the drain began
-	due      float64 // sessions due to move, including the fractional remainder
+	due      float64 // number of sessions that are due to move; fractions carry over to the next time step
 }
 
 // planDeploys schedules deploys at even intervals, starting after half an interval.
@@ -39,8 +39,8 @@ func (f *fleet) planDeploys() {
 	}
 }
 
-// startDeploy queues all nodes for a restart, unless the previous deploy is still in
-// progress.
+// startDeploy queues all nodes for a restart. It does nothing if the previous deploy is
+// still in progress.
 func (f *fleet) startDeploy() {
 	d := &f.deploy
 	if len(d.queue)+len(d.stopped) > 0 {
@@ -53,8 +53,8 @@ func (f *fleet) startDeploy() {
 	}
 }
 
-// deployStep advances the deploy by one step. It does not start a restart while another
-// node is down, because that could cause an outage.
+// deployStep advances the deploy by one time step. It does not restart a node while another
+// node is down, because doing so could cause an outage.
 func (f *fleet) deployStep() {
 	d := &f.deploy
 	if len(d.queue)+len(d.stopped) == 0 {
@@ -97,8 +97,8 @@ func (f *fleet) stopNode(i int) *nodeStopping {
 	return s
 }
 
-// drainStep moves the sessions that are due and reports whether the node's restart is
-// complete.
+// drainStep moves the next batch of sessions off a draining node and reports whether the
+// node has finished restarting.
 func (f *fleet) drainStep(s *nodeStopping) bool {
 	n := f.nodes[s.node]
 	switch {

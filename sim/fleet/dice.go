@@ -35,8 +35,8 @@ func (d *dice) below(most time.Duration) time.Duration {
 	return time.Duration(d.r.Int64N(int64(most)))
 }
 
-// exact is the largest mean for which counts are drawn from their exact distribution. Above
-// it, the normal approximation is accurate enough.
+// exact is the largest mean for which counts are drawn from their exact distribution. For
+// larger means, the normal approximation is accurate enough.
 const exact = 30
 
 // poisson returns a Poisson-distributed count with the given mean.
@@ -86,7 +86,8 @@ func (d *dice) exactBinomial(n int, p float64) int {
 	}
 }
 
-// table is a discrete probability distribution over its indexes.
+// table is a discrete probability distribution over the integers from 0 to n-1, where n is
+// the number of weights.
 type table struct{ sums []float64 } // cumulative weights
 
 // set replaces the distribution with n weights, reusing the existing storage.
@@ -120,8 +121,9 @@ func (t *table) draw(d *dice) int {
 	return min(sort.Search(len(t.sums), func(i int) bool { return t.sums[i] > at }), len(t.sums)-1)
 }
 
-// split assigns each of count items to a random index, independently of the other items. It
-// calls the part callback for each index that receives items, possibly more than once.
+// split assigns each of the given number of items to a random index, independently of the
+// other items. For each index that receives items, it calls the "part" callback one or more
+// times.
 func (t *table) split(d *dice, count int, part func(i, n int)) {
 	if count <= 2*len(t.sums) { // a single draw costs about a tenth of a binomial draw
 		for range count {

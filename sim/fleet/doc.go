@@ -3,11 +3,11 @@
 // they close, and how long clients take to reconnect. Use it to compare policies before
 // applying them in production. Its results are computed from assumptions, not measured.
 //
-// The model represents connections as counts and advances in steps of one second. It makes
-// decisions with production code: the ring, placement and rebalance plans of cluster/ring,
-// the failure detector of cluster/health, the drain rates of cluster/home, and the retry
-// slots of admission control. [Costs] and [Population] hold the assumed inputs and document
-// their sources.
+// The model tracks only the number of connections and advances in steps of one second. It
+// makes decisions with production code: the ring, placement and rebalance plans of
+// cluster/ring, the failure detector of cluster/health, the drain rates of cluster/home,
+// and the retry slots of admission control. [Costs] and [Population] contain the model's
+// assumptions and document where they come from.
 //
 // # Terms
 //
@@ -17,21 +17,22 @@
 //     that the ring assigns to a session.
 //   - A move transfers a session to another node without a disconnect.
 //   - A storm is a mass reconnect with a single cause.
-//   - The disconnect rate is the number of closes per connected client per five minutes.
-//   - Detection time runs from a failure until the client notices it.
-//   - Reconnect time runs from detection until the session has resumed.
-//   - Attempt time is the part of the reconnect time that starts with the last dial. It is
-//     a multiple of the assumed round-trip time, so only the JSON report includes it.
+//   - The disconnect rate is the number of disconnects per connected client per five
+//     minutes.
+//   - Detection time is the time from a failure until the client detects it.
+//   - Reconnect time is the time from detection until the session has resumed.
+//   - Attempt time is the duration of the final, successful connection attempt. It is a
+//     multiple of the assumed round-trip time, so it is included only in the JSON report.
 //
 // # Accuracy
 //
 // Each component has its own random number generator. Counts with a mean above 30 are drawn
-// from a normal approximation, and smaller counts from the exact distribution. The tests in
-// closed_form_test.go compare the model with analytic results for user sessions (M/G/∞),
-// crashes, detection times, storms and CPU queuing (D/D/c).
+// from a normal approximation, and smaller counts are drawn from the exact distribution.
+// The tests in closed_form_test.go compare the model with analytic results for user
+// sessions (M/G/∞), crashes, detection times, storms and CPU queuing (D/D/c).
 //
 // After each step, [Run] verifies that the connection counts satisfy opened = closed +
-// online, and panics if they do not. A seed gives identical results only on the same
+// online, and panics if they do not. A seed produces identical results only on the same
 // architecture, because Go may fuse floating-point operations on some architectures.
 //
 // # Simplifications
@@ -39,23 +40,25 @@
 //   - Sockets, kernels, file descriptors, memory and publications are not modeled.
 //   - Load balancers never route to a dead node. There are no partial partitions, and
 //     voters always agree.
-//   - There are no elections. In a real cluster, losing the leader delays an eviction by
-//     0.9 to 1.8 s.
+//   - Leader elections are not modeled. In a real cluster, losing the leader delays an
+//     eviction by 0.9 to 1.8 s.
 //   - A client that fails to complete a move is disconnected immediately instead of after
 //     cluster.move_within.
-//   - The entry node serves a client unless it is full. The random choice in home.Entry is
-//     not modeled.
-//   - A session that has moved does not return to its ring owner at the next reconnect.
+//   - A client stays on its entry node unless that node is full. The random choice in
+//     home.Entry is not modeled.
+//   - A session that has moved does not return to its owner in the ring when it next
+//     reconnects.
 //
 // # Limits
 //
 // [Config.Validate] accepts at most 10^9 connections, 2000 nodes, 366 days and 4 client
 // kinds. The peak load must not exceed 99% of the nodes' connection limit or accept rate.
 //
-// A mass disconnect is split into at most 64 cohorts. It is not split at all once 2^20
-// cohorts are waiting. The model tracks 10,000 storms individually and reports the largest
-// 50. Later storms count only toward the totals.
+// The clients in a mass disconnect are split into at most 64 cohorts. They are not split at
+// all once 2^20 cohorts are waiting. The model tracks the first 10,000 storms individually
+// and reports the largest 50. Later storms are included only in the totals.
 //
-// Run starts no goroutines and depends only on its Config. [Config.Expect] estimates its
-// CPU time, which is about an hour for a simulated week with 1000 nodes.
+// Run does not start any goroutines, and its result depends only on its Config.
+// [Config.Expect] estimates the CPU time of a run. A simulated week with 1000 nodes takes
+// about an hour.
 package fleet

@@ -6,9 +6,9 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// planFaults schedules all faults before the run starts. This allows the failure detector
-// to be started ahead of each fault. It also ensures that runs with different policies see
-// the same faults.
+// planFaults schedules all faults before the run starts, which allows the failure detector
+// to be started ahead of each fault. It also ensures that runs with different policies
+// experience the same faults.
 func (f *fleet) planFaults() {
 	c := f.cfg.Faults
 	for i := range f.nodes {

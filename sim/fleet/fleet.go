@@ -104,7 +104,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// step simulates the step that finishes at the given time.
+// step simulates the time step that ends at the given time.
 func (f *fleet) step(end time.Duration) {
 	f.runScheduled(end)
 	f.now = end
@@ -117,8 +117,9 @@ func (f *fleet) step(end time.Duration) {
 	f.check()
 }
 
-// runScheduled runs the events and cohorts that are due before the given time, in time
-// order. If an event and a cohort are due at the same time, the event runs first.
+// runScheduled runs the events and cohorts that are due before the given time, in
+// chronological order. If an event and a cohort are due at the same time, the event runs
+// first.
 func (f *fleet) runScheduled(end time.Duration) {
 	for {
 		at, due := f.events.first()
@@ -144,7 +145,7 @@ func (f *fleet) check() {
 	online := 0
 	for _, n := range f.nodes {
 		if n.total < 0 || !n.up && n.total > 0 {
-			panic(fmt.Sprintf("fleet: at %v %s has %d connections, up: %v", f.now, n.id, n.total, n.up))
+			panic(fmt.Sprintf("fleet: inconsistent node state at %v: %s has %d connections (running: %v)", f.now, n.id, n.total, n.up))
 		}
 		online += n.total
 	}
@@ -153,8 +154,8 @@ func (f *fleet) check() {
 	}
 }
 
-// target returns the expected number of clients of kind k at the given time. The daily
-// minimum is at midnight, when the run starts.
+// target returns the expected number of clients of kind k at the given time. The number is
+// lowest at midnight, which is when the run starts.
 func (f *fleet) target(k Kind, at time.Duration) float64 {
 	all := k.Share * float64(f.cfg.Conns)
 	if k.Session == 0 {

@@ -52,7 +52,7 @@ const (
 // chart is one chart in the timeline.
 type chart struct {
 	Title, Unit string
-	Top         string // maximum of the y axis
+	Top         string // highest value on the y axis
 	Lines       []line
 }
 
@@ -87,8 +87,9 @@ type plot struct {
 	value func(Window) float64
 }
 
-// chart draws the series on a shared scale from 0 to their maximum. If several windows fall
-// on one pixel, the highest value is drawn so that peaks stay visible.
+// chart draws the given series on a shared scale from 0 to their maximum value. If several
+// five-minute windows map to the same pixel, the highest value is drawn so that peaks stay
+// visible.
 func (r *Report) chart(title, unit string, plots ...plot) chart {
 	top := 0.0
 	for _, p := range plots {

@@ -31,8 +31,8 @@ type ledger struct {
 // tally holds the latency histograms for one close cause.
 type tally struct{ detection, reconnect, attempt latency.Histogram }
 
-// windowLength is the unit of time for disconnect rates. It matches the unit used for the
-// reference deployment.
+// windowLength is the period over which disconnect rates are expressed. It matches the
+// period used for the reference deployment.
 const windowLength = 5 * time.Minute
 
 // Window summarizes five minutes of a run.
@@ -52,7 +52,7 @@ type Window struct {
 	Down int `json:"down"`
 }
 
-// windowSum accumulates the current window.
+// windowSum accumulates the statistics for the current five-minute window.
 type windowSum struct {
 	Window
 	steps          int
@@ -73,7 +73,7 @@ func (l *ledger) closed() (sum int64) {
 	return sum
 }
 
-// byGroup returns the number of closes in each group.
+// byGroup returns the number of closed connections in each group.
 func (l *ledger) byGroup() (sums [numGroups]int64) {
 	for c, n := range l.closedBy {
 		sums[Causes[c].Group] += n
@@ -81,7 +81,7 @@ func (l *ledger) byGroup() (sums [numGroups]int64) {
 	return sums
 }
 
-// tick records one step and completes the current window every five minutes.
+// tick records the statistics for one time step and starts a new window every five minutes.
 func (l *ledger) tick(f *fleet) {
 	online := 0
 	for _, n := range f.nodes {

@@ -1,9 +1,11 @@
 package fleet
 
-// move moves count sessions from node i to the given destination node. If the destination
-// is -1, the sessions move to their ring owners. It returns the number of sessions that
-// left node i. Each client opens its new connection before closing the old one. If
-// admission control rejects the new connection, the client stays where it is. If moves are
+// move moves the given number of sessions from node i to the destination node. If the
+// destination is -1, each session moves to the node that the ring assigns to it. The result
+// is the number of sessions that left node i.
+//
+// Each client opens its new connection before closing the old connection. If admission
+// control rejects the new connection, the client stays on node i. If session moves are
 // disabled, the connections are closed instead.
 func (f *fleet) move(i, count, to int, closed Cause) (gone int) {
 	n := f.nodes[i]
@@ -44,7 +46,7 @@ func (f *fleet) kindsOf(n *node, count int) (picked [maxKinds]int) {
 		count -= k
 		left -= online
 	}
-	for kind, online := range n.online { // assign the remainder left by the per-kind limits
+	for kind, online := range n.online { // assign the connections left over because of the limit for each kind
 		more := min(count, online-picked[kind])
 		picked[kind] += more
 		count -= more
@@ -52,7 +54,8 @@ func (f *fleet) kindsOf(n *node, count int) (picked [maxKinds]int) {
 	return picked
 }
 
-// handOver transfers up to count sessions, as many as the destination node admits.
+// handOver transfers up to the given number of sessions, depending on how many the
+// destination node admits.
 func (f *fleet) handOver(from, to int, kind uint8, count int) {
 	if to < 0 || to == from || !f.nodes[to].responds(f.now) {
 		return

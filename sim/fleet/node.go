@@ -8,7 +8,8 @@ import (
 	"hawser/edge/transport/admission"
 )
 
-// node models one machine and its process. The ring holds its membership state.
+// node models one machine and its process. The node's membership state is stored in the
+// ring.
 type node struct {
 	id          string
 	number      int
@@ -23,14 +24,14 @@ type node struct {
 	beats       uint64 // heartbeats sent by this incarnation
 
 	online [maxKinds]int
-	total  int // sum of the counts in the online field
+	total  int // sum of the counts in node.online
 
 	bucket *rate.Limiter // accept rate limiter; nil means unlimited
 	slots  admission.Slots
 	most   int           // connection limit; 0 means unlimited
 	busy   time.Duration // when the CPU will finish its queued handshakes
 
-	peak            int // highest value that the total field has reached
+	peak            int // highest value that node.total has reached
 	opened, refused int64
 }
 
@@ -60,7 +61,7 @@ func (n *node) serves(now time.Duration) bool {
 func (n *node) responds(now time.Duration) bool { return n.up && now >= n.pausedUntil }
 
 // admit applies the connection limit and then the accept rate limit to k new sockets. It
-// returns how many were admitted and how many were rejected because the node is full.
+// returns the number of sockets admitted and the number rejected because the node is full.
 func (n *node) admit(now time.Duration, k int) (admitted, full int) {
 	if n.most > 0 {
 		room := max(0, n.most-n.total)

@@ -14,11 +14,11 @@ import (
 // cluster/detector.
 const loadsEvery = 2 * time.Second
 
-// onward caches the current placement of the sessions that hash to one node. Its table is
-// computed on first use after each routing change.
+// onward caches the current placement of the sessions that hash to one node. The
+// distribution is computed on first use after each routing change.
 type onward struct {
-	here       bool // the node keeps all of these sessions
-	generation int  // generation in which table was computed
+	here       bool // all sessions that hash to the node are placed on that node
+	generation int  // routing generation in which the distribution was computed
 	table      table
 }
 
@@ -67,8 +67,8 @@ func (f *fleet) must(c *clusterv1.Command) {
 	}
 }
 
-// refresh updates the routing tables. Real nodes do this on each ring change and load
-// update.
+// refresh updates the routing tables. Real nodes update their routing after each ring
+// change and each load update.
 func (f *fleet) refresh() {
 	changed := f.stale
 	if f.stale || f.now%loadsEvery < step {
@@ -91,8 +91,8 @@ func (f *fleet) refresh() {
 	f.homes.set(len(f.nodes), func(i int) float64 { return float64(f.view.Ring.Share(f.nodes[i].id)) })
 }
 
-// updateFull applies the ring's bounded-load check to the nodes that are near their limit.
-// It reports whether any result changed.
+// updateFull applies the ring's bounded-load check to the nodes that are near their load
+// limit. It reports whether the result changed for any node.
 func (f *fleet) updateFull() (changed bool) {
 	sessions, weights := 0, 0.0
 	for _, n := range f.nodes {
@@ -120,9 +120,10 @@ func (f *fleet) boundedShare() float64 {
 // load implements ring.Load.
 func (f *fleet) load(id string) (sessions, most int) { return f.nodes[f.byID[id]].total, 0 }
 
-// homesOf returns the distribution of home nodes for the sessions that hash to node i, or
-// nil if node i keeps them all. Like View.Place, it walks the ring and skips full nodes. It
-// starts one walk from each ring point that node i owns at full health.
+// homesOf returns the distribution of home nodes for the sessions that hash to node i. It
+// returns nil if all of those sessions are placed on node i. Like View.Place, it walks the
+// ring and skips full nodes. It starts one walk from each ring point that node i owns when
+// it is fully healthy.
 func (f *fleet) homesOf(i int) *table {
 	o := &f.onward[i]
 	if o.here {
@@ -145,14 +146,14 @@ func (f *fleet) homesOf(i int) *table {
 	return &o.table
 }
 
-// points returns the number of ring points that node i has at full health.
+// points returns the number of ring points that node i owns when it is fully healthy.
 func (f *fleet) points(i int) int {
 	weight := f.view.Node(f.nodes[i].id).GetWeight()
 	return ring.PointsOf(f.view.State.GetConfig().GetPointsPerWeight_100(), weight, ring.HealthyPermille)
 }
 
-// walk returns the first node on the ring that is not full, starting at hash. If all nodes
-// are full, it returns the owner of hash.
+// walk returns the first node on the ring that is not full, starting at the given hash. If
+// all nodes are full, it returns the node that owns the hash.
 func (f *fleet) walk(hash uint64) (int, bool) {
 	owner := -1
 	for id := range f.view.Ring.Walk(hash) {
@@ -167,16 +168,16 @@ func (f *fleet) walk(hash uint64) (int, bool) {
 	return owner, owner >= 0
 }
 
-// servesLocally reports whether node i keeps the clients that the load balancer sends to
-// it. A node keeps them unless it exceeds its share of the load. This rule approximates
-// home.Entry.
+// servesLocally reports whether node i hosts the sessions of the clients that the load
+// balancer sends to it. A node does so unless it exceeds its share of the load. This rule
+// approximates home.Entry.
 func (f *fleet) servesLocally(i int) bool {
 	return f.onward[i].here || !f.full[i] && ring.Placeable(f.view.Node(f.nodes[i].id))
 }
 
-// eachHome distributes count sessions over their home nodes. The from parameter is the node
-// that the sessions hash to, or -1 for any node. If the ring is empty, the part callback
-// receives -1 as the home node.
+// eachHome distributes the given number of sessions over their home nodes. The "from"
+// parameter is the node that the sessions hash to, or -1 for any node. If the ring is
+// empty, the "part" callback receives -1 as the home node.
 func (f *fleet) eachHome(from, count int, part func(home, n int)) {
 	homes := &f.homes
 	if from >= 0 {

@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// Kind describes one type of client. Its lifetimes are exponentially distributed, so each
-// cause contributes independently to the disconnect rate.
+// Kind describes one type of client. Connection lifetimes are exponentially distributed, so
+// each cause contributes independently to the disconnect rate.
 type Kind struct {
 	Name  string  `json:"name"`
 	Share float64 `json:"share"` // fraction of all connections
 
 	// RTT is the median round-trip time to a node. RTTSpread is the standard deviation of
-	// its logarithm, and 0 makes the round-trip time constant.
+	// the logarithm of that time. If RTTSpread is 0, the round-trip time is constant.
 	RTT       time.Duration `json:"rtt_ns"`
 	RTTSpread float64       `json:"rtt_spread"`
 
@@ -25,8 +25,8 @@ type Kind struct {
 	NetworkGap time.Duration `json:"network_gap_ns"`
 	// PathReset is the mean time until the network resets a connection. Zero means never.
 	PathReset time.Duration `json:"path_reset_ns"`
-	// MoveMiss is the fraction of clients that do not complete a move in time, for example
-	// because they are asleep or do not use an SDK.
+	// MoveMiss is the fraction of clients that fail to move to another node in time when
+	// asked, for example because they are asleep or do not use an SDK.
 	MoveMiss float64 `json:"move_miss"`
 }
 
@@ -36,16 +36,17 @@ type Population struct {
 	Kinds []Kind `json:"kinds"`
 }
 
-// maxKinds limits Population.Kinds so that a node's counts fit in a small array.
+// maxKinds limits the length of Population.Kinds so that a node's connection counts fit in
+// a small array.
 const maxKinds = 4
 
-// Populations lists the built-in populations. Their failure rates are estimates, not
-// measurements of real users, so replace them with your own data. The report lists the
+// Populations lists the built-in client populations. Their failure rates are estimates, not
+// measurements of real users, so replace the rates with your own data. The report lists the
 // disconnects caused by these failures separately from those caused by hawser.
 var Populations = []Population{
-	// The lab clients are load generators that never leave or change networks. Their 10 ms
-	// round-trip time was chosen to match the reference reconnect time, so the model cannot
-	// confirm that result.
+	// The "lab" clients are load generators that never leave or change networks. Their 10
+	// ms round-trip time was chosen to match the reconnect time of the reference
+	// deployment, so the model does not independently confirm that result.
 	{"lab", []Kind{{Name: "generator", Share: 1, RTT: 10 * time.Millisecond, RTTSpread: 0.3}}},
 	{"mixed", []Kind{webKind(0.45), mobileKind(0.45), serviceKind(0.10)}},
 	{"web", []Kind{webKind(1)}},
@@ -80,7 +81,7 @@ func PopulationOf(name string) (Population, bool) {
 // validate returns an error for the first invalid field.
 func (p Population) validate() error {
 	if len(p.Kinds) == 0 || len(p.Kinds) > maxKinds {
-		return fmt.Errorf("fleet: population has %d kinds, but must have between 1 and %d", len(p.Kinds), maxKinds)
+		return fmt.Errorf("fleet: the population has %d client kinds, but must have between 1 and %d", len(p.Kinds), maxKinds)
 	}
 	sum := 0.0
 	for _, k := range p.Kinds {
@@ -90,7 +91,7 @@ func (p Population) validate() error {
 		sum += k.Share
 	}
 	if math.Abs(sum-1) > 1e-6 {
-		return fmt.Errorf("fleet: the shares of all kinds add up to %v, but must add up to 1", sum)
+		return fmt.Errorf("fleet: the shares of all client kinds must add up to 1, not %v", sum)
 	}
 	return nil
 }

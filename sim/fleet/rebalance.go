@@ -8,8 +8,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// rebalanceAfter is the delay before a rebalance that follows a deploy or a node's return.
-// New sessions correct much of the imbalance during this time.
+// rebalanceAfter is how long to wait before rebalancing after a deploy ends or a node
+// rejoins. New sessions correct much of the imbalance during this time.
 const rebalanceAfter = 5 * time.Minute
 
 // reportEvery is the interval at which nodes report rebalance progress, as in production.
@@ -22,8 +22,8 @@ type balancing struct {
 	due    []float64
 }
 
-// startRebalance starts a rebalance if one is needed and all nodes are healthy. It does
-// nothing during a deploy, which schedules its own rebalance when it finishes.
+// startRebalance starts a rebalance if the load is uneven and all nodes are healthy. It
+// does nothing during a deploy, because the deploy schedules a rebalance when it finishes.
 func (f *fleet) startRebalance() {
 	if !f.cfg.Operations.Rebalance || len(f.deploy.queue)+len(f.deploy.stopped) > 0 || !f.allHealthy() {
 		return
@@ -47,7 +47,7 @@ func (f *fleet) startRebalance() {
 	b.moved, b.due = make([]uint32, len(plan)), make([]float64, len(plan))
 }
 
-// rebalanceStep moves the sessions that are due in the current rebalance.
+// rebalanceStep moves the next batch of sessions in the current rebalance.
 func (f *fleet) rebalanceStep() {
 	r := f.view.State.GetRebalance()
 	b := &f.balancing
@@ -74,8 +74,8 @@ func (f *fleet) rebalanceStep() {
 	}
 }
 
-// advanceTransfer moves the due sessions of one transfer. The transfer is complete if its
-// source node is empty.
+// advanceTransfer moves the next batch of sessions in one transfer. The transfer is
+// considered complete if its source node is empty.
 func (f *fleet) advanceTransfer(i int, t *clusterv1.Transfer, due int) {
 	from, to := f.byID[t.GetFrom()], f.byID[t.GetTo()]
 	if f.nodes[from].total == 0 {
@@ -85,7 +85,7 @@ func (f *fleet) advanceTransfer(i int, t *clusterv1.Transfer, due int) {
 	f.balancing.moved[i] += uint32(f.move(from, due, to, RebalanceClosed))
 }
 
-// reportRebalance records the progress of each transfer in the ring, which ends the
+// reportRebalance records the progress of each transfer in the ring. The ring ends the
 // rebalance once all transfers are complete.
 func (f *fleet) reportRebalance(r *clusterv1.Rebalance) {
 	told := make([]*clusterv1.Transfer, 0, len(r.GetTransfers()))

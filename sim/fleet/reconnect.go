@@ -10,7 +10,8 @@ import (
 // noStorm is the storm index of clients whose disconnect is not part of a storm.
 const noStorm = -1
 
-// cut closes up to count connections on node i and schedules their reconnects.
+// cut closes up to the given number of connections on node i and schedules the clients to
+// reconnect.
 func (f *fleet) cut(i int, kind uint8, count int, cause Cause, storm int16) {
 	n := f.nodes[i]
 	count = min(count, n.online[kind])
@@ -35,9 +36,10 @@ func (f *fleet) cutAll(i int, cause Cause, storm int16) {
 	}
 }
 
-// scheduleDetection schedules the time at which the clients in c detect their disconnect. A
-// reset or close frame is detected immediately. A dead machine is detected only by the ping
-// timeout, whose timer started up to one ping interval before the failure.
+// scheduleDetection schedules the time at which the clients in c detect that they are
+// disconnected. A reset or close frame is detected immediately. A dead machine is detected
+// only when a ping times out. The ping timer may have started up to one ping interval
+// before the failure.
 func (f *fleet) scheduleDetection(c cohort) {
 	e, k := f.cfg.Edge, f.cfg.Clients.Kinds[c.kind]
 	switch c.cause {
@@ -64,9 +66,9 @@ func (f *fleet) scheduleDetection(c cohort) {
 // spreadParts is the number of cohorts into which a large cohort is split.
 const spreadParts = 64
 
-// maxCohorts limits the number of waiting cohorts. Once it is reached, new cohorts are no
-// longer split, and all clients in such a cohort reconnect at the same random time. This
-// limits the memory for a large storm to about 200 MB.
+// maxCohorts limits the number of waiting cohorts. Once the limit is reached, new cohorts
+// are no longer split, so all clients in such a cohort reconnect at the same random time.
+// This limit keeps the memory use of a large storm to about 200 MB.
 const maxCohorts = 1 << 20
 
 // spread schedules a cohort's clients uniformly over an interval. The clients of a small
@@ -94,8 +96,9 @@ func (f *fleet) spread(c cohort, from, over time.Duration, notices bool) {
 }
 
 // gap schedules the reconnects of a cohort whose clients are temporarily offline. The delay
-// is an exponentially distributed offline time plus the SDK's initial delay. The offline
-// time counts as detection time, because the client cannot reconnect during it.
+// is the sum of an exponentially distributed offline time and the SDK's initial delay. The
+// offline time is counted as detection time, because a client cannot reconnect while it is
+// offline.
 func (f *fleet) gap(c cohort, mean time.Duration) {
 	wait := f.cfg.Costs.AtOnce
 	each := func(count int, gap time.Duration) {
@@ -115,7 +118,8 @@ func (f *fleet) gap(c cohort, mean time.Duration) {
 	})
 }
 
-// parts distributes count clients uniformly at random over spreadParts groups.
+// parts distributes the given number of clients uniformly at random over spreadParts
+// groups.
 func (f *fleet) parts(count int, part func(i, n int)) {
 	for i := range spreadParts {
 		n := f.shape.binomial(count, 1/float64(spreadParts-i))
@@ -149,7 +153,7 @@ func (f *fleet) dial(c cohort) {
 		f.retry(c, c.count, 0)
 		return
 	}
-	var slots [maxSlotSeconds + 1]int // rejected clients by Retry-After value in seconds
+	var slots [maxSlotSeconds + 1]int // number of rejected clients, indexed by Retry-After value in seconds
 	f.entries.split(f.pick, c.count, func(entry, count int) {
 		n := f.nodes[entry]
 		admitted, full := n.admit(f.now, count)
@@ -168,7 +172,8 @@ const (
 	fullRetry      = 5
 )
 
-// refuse assigns a retry slot to each client that exceeded the node's accept rate.
+// refuse assigns a retry time to each client that was rejected by the node's accept rate
+// limit.
 func (f *fleet) refuse(n *node, count int, slots *[maxSlotSeconds + 1]int) {
 	for range count {
 		wait := n.slots.Next(epoch.Add(f.now), f.cfg.Edge.AcceptRate)
@@ -193,8 +198,8 @@ func (f *fleet) scheduleRejected(c cohort, slots *[maxSlotSeconds + 1]int) {
 	}
 }
 
-// retry schedules the next attempt for count clients. The delay is the given minimum plus
-// the backoff.
+// retry schedules the next connection attempt for the given number of clients. The delay is
+// the given minimum plus the backoff.
 func (f *fleet) retry(c cohort, count int, floor time.Duration) {
 	if count == 0 {
 		return
@@ -238,8 +243,8 @@ func (f *fleet) establish(c cohort, entry, count int) {
 	})
 }
 
-// queue adds count handshakes to the entry node's CPU queue and returns the delays of the
-// first and last handshake.
+// queue adds the given number of handshakes to the entry node's CPU queue and returns the
+// delays of the first and last handshakes.
 func (f *fleet) queue(entry, count int, resumes bool) (first, last time.Duration) {
 	costs := f.cfg.Costs
 	each := costs.Handshake
@@ -250,8 +255,8 @@ func (f *fleet) queue(entry, count int, resumes bool) (first, last time.Duration
 	return f.nodes[entry].work(f.now, each, count)
 }
 
-// relay returns the node that serves a session and the delay that relaying adds. If the
-// home node refuses the connection or times out, the entry node serves the session.
+// relay returns the node that will host a session and the delay that relaying adds. If the
+// home node refuses the connection or times out, the entry node hosts the session.
 func (f *fleet) relay(entry, home int) (at int, takes time.Duration) {
 	costs := f.cfg.Costs
 	switch {
@@ -265,9 +270,9 @@ func (f *fleet) relay(entry, home int) (at int, takes time.Duration) {
 	return entry, costs.RelayTimeout
 }
 
-// measure records the reconnect times of count clients. Their CPU delays are drawn
-// uniformly from the given range, and their round-trip times follow the distribution for
-// their client kind.
+// measure records the reconnect times of the given number of clients. Their CPU delays are
+// drawn uniformly from the given range, and their round-trip times follow the distribution
+// for their client kind.
 func (f *fleet) measure(c cohort, count int, first, last time.Duration) {
 	l := f.ledger.of(c.cause)
 	paths := &f.rtt[c.kind]

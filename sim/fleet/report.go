@@ -11,9 +11,9 @@ import (
 
 // Published results for the reference deployment, a different WebSocket system that served
 // 1.27 million connections on 32 nodes for seven days. The source does not state which
-// closes were counted or what kinds of clients were used.
+// disconnects were counted or what kinds of clients were used.
 const (
-	ReferenceRate = 0.0027 // percent of connections per five minutes
+	ReferenceRate = 0.0027 // percentage of connections closed per five minutes
 	ReferenceP99  = 83 * time.Millisecond
 )
 
@@ -37,20 +37,22 @@ type Report struct {
 	Online     int64   `json:"online"` // connections open at the end
 	Away       int     `json:"away"`   // clients still reconnecting at the end
 
-	// Groups has one row per [Group]. Causes has one row per [Cause] that occurred.
+	// Groups contains one row per [Group]. Causes contains one row per [Cause] that
+	// occurred.
 	Groups []Row `json:"groups"`
 	Causes []Row `json:"causes"`
-	// Abnormal covers all unintended closes. Planned covers the closes caused by planned
-	// work.
+	// Abnormal summarizes all connections that the user did not intend to close. Planned
+	// summarizes the connections closed by planned work.
 	Abnormal Row `json:"abnormal"`
 	Planned  Row `json:"planned"`
-	// Worst is the highest disconnect rate of the Fabric group in any five-minute window.
+	// Worst is the highest disconnect rate caused by hawser (the Fabric group) in any
+	// five-minute window.
 	Worst float64 `json:"worst_window_percent"`
 
 	// Sessions.
-	Moved           int64   `json:"moved"` // moves without a disconnect
+	Moved           int64   `json:"moved"` // sessions moved to another node without a disconnect
 	SessionsLost    int64   `json:"sessions_lost"`
-	DegradedResumes int64   `json:"degraded_resumes"` // resumes during a NATS outage
+	DegradedResumes int64   `json:"degraded_resumes"` // sessions resumed during a NATS outage
 	DegradedHours   float64 `json:"degraded_conn_hours"`
 
 	// Admission control.
@@ -73,7 +75,7 @@ type Report struct {
 	Windows []Window   `json:"windows"`
 }
 
-// Row summarizes the closes of one cause or group.
+// Row summarizes the closed connections for one cause or group of causes.
 type Row struct {
 	Name    string `json:"name"`
 	Group   string `json:"group,omitempty"`
@@ -82,7 +84,7 @@ type Row struct {
 	Closes  int64  `json:"closes"`
 	// Percent is the percentage of connections closed per five minutes.
 	Percent float64 `json:"percent"`
-	// PerConnHour is the number of closes per connection-hour.
+	// PerConnHour is the number of connections closed per hour of connected time.
 	PerConnHour float64 `json:"per_conn_hour"`
 
 	Detection Times `json:"detection"`
@@ -108,10 +110,11 @@ type NodeRow struct {
 	Weight uint32 `json:"weight"`
 	Online int    `json:"online"`
 	Peak   int    `json:"peak"`
-	// Load is Online divided by the node's weighted share. A value of 1 is perfectly
-	// balanced.
+	// Load is the Online field divided by the node's weighted share of all connections. A
+	// value of 1 indicates perfect balance.
 	Load float64 `json:"load"`
-	// PeakLoad is Peak divided by the node's weighted share of the fleet's peak.
+	// PeakLoad is the Peak field divided by the node's weighted share of the fleet's peak
+	// connection count.
 	PeakLoad float64 `json:"peak_load"`
 	Refused  int64   `json:"refused"`
 }
@@ -124,7 +127,7 @@ type StormRow struct {
 	Clients int           `json:"clients"`
 	Peak    int           `json:"peak_attempts_per_second"`
 	Refused int           `json:"refused"`
-	Most    time.Duration `json:"back_999_ns"` // time until 99.9% had reconnected; 0 if the run ended first
+	Most    time.Duration `json:"back_999_ns"` // time until 99.9% of the clients had reconnected; 0 if the run ended first
 	All     time.Duration `json:"back_all_ns"`
 }
 

@@ -26,7 +26,7 @@ func TestReport_Forms(t *testing.T) {
 	if lines := strings.Count(text.String(), "\n"); lines > 70 || !strings.HasPrefix(text.String(), "MODELLED") {
 		t.Errorf("text of %d lines: want at most 70, beginning with MODELLED:\n%s", lines, text.String())
 	}
-	for _, want := range []string{"modelled", "<svg", "process_crashed", "node-1", "0.0027%", "83 ms", "Faults of each node: crash"} {
+	for _, want := range []string{"modelled", "<svg", "process_crashed", "node-1", "0.0027%", "83 ms", "Faults per node: crash"} {
 		if !strings.Contains(page.String(), want) {
 			t.Errorf("the page has no %q", want)
 		}

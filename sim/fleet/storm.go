@@ -10,15 +10,15 @@ type storm struct {
 	clients  int
 	back     int
 	refused  int
-	second   time.Duration // the second that inSecond refers to
+	second   time.Duration // the one-second interval whose attempts are counted in the inSecond field
 	inSecond int
 	peak     int // highest number of attempts in one second
 	most     time.Duration
 	all      time.Duration
 }
 
-// maxStorms limits the number of individually tracked storms. Later storms count only
-// toward the totals.
+// maxStorms limits the number of individually tracked storms. Later storms are included
+// only in the totals.
 const maxStorms = 10_000
 
 // beginStorm starts tracking a storm and returns its index.

@@ -36,9 +36,9 @@ type StudyRun struct {
 	Reconnect time.Duration `json:"reconnect_p99_ns"`
 }
 
-// Estimate describes one quantity across the runs. Low and High bound the 95% confidence
-// interval of the mean (Student's t). The interval covers the randomness of the model, not
-// errors in its assumptions.
+// Estimate summarizes one quantity across the runs. Low and High bound the 95% confidence
+// interval of the mean, based on Student's t distribution. The interval accounts for the
+// randomness of the model, but not for errors in its assumptions.
 type Estimate struct {
 	Mean float64 `json:"mean"`
 	Low  float64 `json:"low"`
@@ -47,7 +47,8 @@ type Estimate struct {
 	Max  float64 `json:"max"`
 }
 
-// RunSeeds runs cfg sequentially with the given number of consecutive seeds.
+// RunSeeds runs cfg once for each of the given number of consecutive seeds. The runs are
+// sequential.
 func RunSeeds(cfg Config, seeds int) (*Study, error) {
 	if seeds < 2 || seeds > MaxSeeds {
 		return nil, fmt.Errorf("fleet: the number of seeds is %d, but must be between 2 and %d", seeds, MaxSeeds)
@@ -67,7 +68,8 @@ func RunSeeds(cfg Config, seeds int) (*Study, error) {
 	return s, nil
 }
 
-// estimate summarizes values. It requires at least two values, none of them negative.
+// estimate summarizes the given values. There must be at least two values, and they must
+// not be negative.
 func estimate(values []float64) Estimate {
 	n, mean, squares := float64(len(values)), 0.0, 0.0
 	for _, v := range values {
@@ -110,7 +112,7 @@ func (s *Study) WriteText(w io.Writer) error {
 	}
 	row("disconnect rate caused by hawser", s.Rate, percent)
 	row("reconnect p99, all causes", s.Reconnect, func(v float64) string { return fmt.Sprintf("%.3g s", v) })
-	fmt.Fprint(t, "\nThe rate is the percentage of connections closed per five minutes. The interval does not cover errors in the assumptions.\n")
+	fmt.Fprint(t, "\nThe rate is the percentage of connections closed per five minutes. The interval does not account for errors in the assumptions.\n")
 	c.writeAssumptions(t)
 	return t.Flush()
 }

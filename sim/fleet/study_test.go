@@ -38,7 +38,7 @@ func TestRunSeeds(t *testing.T) {
 	if err := s.WriteText(&text); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"MODELLED", "seeds 5 to 7", "95% interval", "Faults of each node: crash every 2 h"} {
+	for _, want := range []string{"MODELLED", "seeds 5 to 7", "95% interval", "Faults per node: crash every 2 h"} {
 		if !strings.Contains(text.String(), want) {
 			t.Errorf("the text has no %q:\n%s", want, &text)
 		}

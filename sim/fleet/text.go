@@ -37,8 +37,8 @@ func (r *Report) writeComparison(w io.Writer) {
 	fmt.Fprintf(w, "caused by network paths\t%s\t\t\n", percent(r.Groups[Network].Percent))
 	fmt.Fprintf(w, "caused by client networks\t%s\t\t\n", percent(r.Groups[Client].Percent))
 	fmt.Fprintf(w, "reconnect p99, all causes\t%s\t%s\t\n", short(r.Abnormal.Reconnect.P99), short(ReferenceP99))
-	fmt.Fprint(w, "\nThe rate is the percentage of connections closed per five minutes.\nThe reference is a published result for another system. Its source does not state which closes were counted.\n")
-	fmt.Fprint(w, "The rate for one seed depends on a few crashes. Use --seeds to get a confidence interval.\n")
+	fmt.Fprint(w, "\nThe rate is the percentage of connections closed per five minutes.\nThe reference is a published result for another system. Its source does not state which disconnects were counted.\n")
+	fmt.Fprint(w, "The rate from a single seed is unreliable because crashes are rare. Use --seeds to compute a confidence interval.\n")
 }
 
 func (r *Report) writeCauses(w io.Writer) {

@@ -8,13 +8,14 @@ import (
 )
 
 // The model runs the leader's failure detector only shortly before and after faults. At
-// other times, heartbeats have no effect, as the tests in cluster/health verify.
+// other times, heartbeats do not affect the outcome, which the tests in cluster/health
+// verify.
 const (
-	wakeBefore = 220 * time.Second // seven jitter-free measurement windows, plus a margin
-	wakeAfter  = 12 * time.Minute  // time for the jitter rule to restore a node's health
+	wakeBefore = 220 * time.Second // lets the detector observe seven measurement windows without jitter, plus a margin
+	wakeAfter  = 12 * time.Minute  // lets the detector restore a node's health score after jitter ends
 	watchTick  = 200 * time.Millisecond
 	heartbeat  = health.DefaultHeartbeat
-	echoes     = 33 // echo samples per heartbeat at the default echo interval
+	echoes     = 33 // latency samples per heartbeat at the default echo interval
 )
 
 // watch holds the state of the leader's failure detector.
@@ -26,7 +27,8 @@ type watch struct {
 	detector *health.Detector
 }
 
-// wake starts the failure detector, or extends its active period.
+// wake starts the failure detector. If the detector is already running, wake extends its
+// active period.
 func (f *fleet) wake() {
 	if !f.cfg.Operations.Detector {
 		return
@@ -91,7 +93,7 @@ func (f *fleet) beat() {
 	f.events.plan(f.now+heartbeat, f.beat)
 }
 
-// echoesOf returns the round-trip samples for one of the node's heartbeats.
+// echoesOf returns the latency samples to include in one of the node's heartbeats.
 func (f *fleet) echoesOf(n *node) []uint32 {
 	rtts := make([]uint32, echoes)
 	for i := range rtts {

@@ -80,7 +80,7 @@ func (a *app) emit(p *publication, e event.Event) {
 	a.w.emit(e)
 }
 
-// sendQueued sends queued publications until one requires an acknowledgment.
+// sendQueued sends queued publications until it has to wait for an acknowledgment.
 func (a *app) sendQueued() {
 	for a.current == nil && len(a.queue) > 0 {
 		p := a.queue[0]

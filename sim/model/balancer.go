@@ -34,8 +34,8 @@ func (f *balancer) scheduleCheck() {
 	})
 }
 
-// choose returns the nodes to dial, in order. If url names a node, the result is that node.
-// Otherwise it is all ready nodes in random order.
+// choose returns the nodes to dial, in order. If url identifies a node, choose returns only
+// that node. Otherwise, it returns all ready nodes in random order.
 func (f *balancer) choose(url string) []*member {
 	if id, named := strings.CutPrefix(url, "ws://"); named {
 		return []*member{f.w.named(id)}

@@ -21,14 +21,14 @@ type bus struct {
 // link is a node's connection to NATS.
 type link struct {
 	node      *member
-	life      *life // lifetime of the node's end
-	server    *life // lifetime of the server's end
+	life      *life // lifetime of the node's end of the connection
+	server    *life // lifetime of the NATS server's end of the connection
 	up, down  *pipe
-	interests map[string]bool // subjects subscribed on the server
+	interests map[string]bool // subjects for which the NATS server has a subscription from this node
 }
 
-// replicaLag is how out of date the response to a JetStream direct get can be. Any replica
-// may serve such a request.
+// replicaLag is the maximum staleness of the response to a JetStream direct get request,
+// which any replica may answer.
 const replicaLag = 5 * time.Millisecond
 
 func newBus(w *world) *bus {
@@ -131,8 +131,8 @@ func (b *bus) store(subject, tenant, channel, id string, data []byte, done func(
 	}
 }
 
-// stream returns the JetStream stream that stores the channel, or nil if the channel has no
-// history.
+// stream returns the JetStream stream that stores the channel's history, or nil if history
+// is disabled for the channel.
 func (b *bus) stream(channel string) *stream {
 	name := b.w.streamOf(channel)
 	return b.named(name)

@@ -17,7 +17,7 @@ import (
 )
 
 // client drives the Go SDK's state machine with simulated sockets, virtual timers and
-// seeded randomness. Each hostile kind of client violates one protocol rule.
+// seeded randomness. Each type of hostile client violates one protocol rule.
 type client struct {
 	w      *world
 	name   string // for example "c17"
@@ -37,7 +37,7 @@ type client struct {
 	session    string
 	generation int64
 	node       string // node ID as reported to the application
-	watches    int    // ID of the latest stability timer; older timers are ignored
+	watches    int    // ID of the latest timer that marks the connection as stable; older timers are ignored
 	subs       []*subscription
 	posts      posts
 
@@ -57,7 +57,7 @@ const (
 	stableAfter    = sdk.DefaultStableAfter
 )
 
-// lost describes a socket failure in which the node sent no close frame.
+// lost describes a socket that failed without a close frame from the node.
 func (s *socket) lost() machine.End {
 	e := machine.EndOf(cause.PeerLost)
 	e.Unanswered = !s.link.open
@@ -71,7 +71,7 @@ type socketState struct {
 	over         bool
 	lastReceived time.Duration
 	phases       map[*subscription]phase
-	health       *clientv1.Degraded // latest degraded notification from the node
+	health       *clientv1.Degraded // most recent Degraded message from the node
 	goodbye      *clientv1.Disconnect
 	slow         []frame // frames that a slow reader has not processed yet
 }
@@ -314,8 +314,9 @@ func (c *client) ended(s *socket, e machine.End) {
 	c.checkMoveReady()
 }
 
-// lost reports a failed attempt to the state machine. The twin-session and no-backoff
-// clients ignore the server's advice to stop reconnecting.
+// lost reports a failed connection attempt to the state machine. Clients of type
+// "twin-session" or "no-backoff" keep reconnecting even if the server instructs them to
+// stop.
 func (c *client) lost(attempt int, e machine.End) {
 	if attempt == c.move.attempt {
 		c.move = move{}

@@ -14,16 +14,16 @@ type move struct {
 	attempt int
 	next    *socket             // nil until a node accepts the connection
 	answer  *clientv1.Connected // connect response on the new socket
-	late    bool                // the wait for the subscribe responses has timed out
+	late    bool                // the client has timed out waiting for the subscribe responses
 }
 
-// askedToMove handles a move request received on s.
+// askedToMove handles a request, received on s, to move to another node.
 func (c *client) askedToMove(s *socket, m *clientv1.Move) {
 	c.step(machine.MoveRequested{Attempt: s.link.attempt, To: machine.Destination{URL: m.Url, Within: time.Duration(m.WithinMs) * time.Millisecond}})
 }
 
-// scheduleTwin makes a twin-session client periodically open a second socket for its
-// session, even though no move was requested.
+// scheduleTwin makes a "twin-session" client periodically open a second socket for its
+// session, even though the server did not ask it to move.
 func (c *client) scheduleTwin() {
 	const least, more = 10 * time.Second, 20 * time.Second
 	c.w.after(least+c.w.upTo(c.rng, more), c.life, func() {
@@ -34,7 +34,7 @@ func (c *client) scheduleTwin() {
 	})
 }
 
-// establishMove handles the connect response on the new socket of a move.
+// establishMove handles the connect response from the node that the client is moving to.
 func (c *client) establishMove(s *socket, m *clientv1.Connected) {
 	if !m.Resumed {
 		c.hangUp(s)
@@ -53,9 +53,9 @@ func (c *client) establishMove(s *socket, m *clientv1.Connected) {
 	c.checkMoveReady()
 }
 
-// checkMoveReady notifies the state machine when the new socket can take over. The socket
-// can take over once every subscription has a response, the wait has timed out, or the old
-// socket has closed.
+// checkMoveReady notifies the state machine when the new socket can take over. This happens
+// when all subscribe responses have arrived, when the client times out waiting for them, or
+// when the old socket closes.
 func (c *client) checkMoveReady() {
 	s := c.move.next
 	if s == nil || c.move.answer == nil {
@@ -69,7 +69,8 @@ func (c *client) checkMoveReady() {
 	c.step(machine.MoveReady{Attempt: s.link.attempt})
 }
 
-// takeOver replaces the current socket with the new socket of a move.
+// takeOver completes a move to another node by replacing the current socket with the new
+// socket.
 func (c *client) takeOver(within time.Duration) {
 	old, m := c.current, c.move
 	c.current, c.attempt, c.move = m.next, m.attempt, move{}
@@ -79,7 +80,7 @@ func (c *client) takeOver(within time.Duration) {
 		c.emitHealth()
 	}
 	c.posts.flush(c)
-	if !old.link.over && c.crowd.Kind != "twin-session" { // a twin-session client leaves the old socket for the node to close
+	if !old.link.over && c.crowd.Kind != "twin-session" { // a "twin-session" client waits for the node to close the old socket
 		c.retire(old, min(within, commandTimeout))
 	}
 }

@@ -11,9 +11,9 @@ import (
 
 // subscription is the client-side state of a channel subscription.
 type subscription struct {
-	channel, full string             // full includes the tenant
+	channel, full string             // channel name without and with the tenant prefix
 	source        *socket            // socket that delivers publications, or nil
-	read          *clientv1.Position // position of the last publication; nil without history
+	read          *clientv1.Position // position of the last publication received; nil if the channel has no history
 	since         *clientv1.Position // position sent in the last subscribe command
 	broken        bool               // the source socket closed, so publications may be missing
 	granted       bool
@@ -160,8 +160,8 @@ func (c *client) grant(s *socket, sub *subscription, m *clientv1.Subscribed) {
 }
 
 // has reports whether the client has already received every publication between the two
-// given positions. The SDKs make the same check, because the old connection keeps
-// delivering during a move.
+// given positions. The SDKs perform the same check, because the old connection continues to
+// deliver publications while a client moves to another node.
 func (s *subscription) has(since, from *clientv1.Position) bool {
 	return s.read != nil && since != nil && from != nil && since.Incarnation == from.Incarnation && from.Incarnation == s.read.Incarnation &&
 		since.Seq <= from.Seq && from.Seq <= s.read.Seq

@@ -40,7 +40,7 @@ func (w *world) Leader() string {
 // Clients implements fault.World.
 func (w *world) Clients() int { return len(w.clients) }
 
-// verbHandler holds the functions that begin and end the fault of one scenario verb.
+// verbHandler holds the functions that inject and revert the fault for one scenario verb.
 type verbHandler struct {
 	begin, end func(w *world, ctx context.Context, f *fault.Fault) error
 }
@@ -70,7 +70,7 @@ var verbHandlers = map[string]verbHandler{
 func (w *world) Begin(ctx context.Context, f *fault.Fault) error {
 	d, known := verbHandlers[f.Verb]
 	if !known {
-		return fmt.Errorf("model: tier S0 does not support %s", f.Verb)
+		return fmt.Errorf("model: tier S0 does not support %q", f.Verb)
 	}
 	return d.begin(w, ctx, f)
 }
@@ -162,8 +162,8 @@ func (w *world) addLoss(_ context.Context, f *fault.Fault) error {
 	return nil
 }
 
-// throttle limits the bandwidth from nodes to clients. Other traffic has no size in the
-// model.
+// throttle limits the bandwidth from nodes to clients. The model does not track the size of
+// other traffic.
 func (w *world) throttle(_ context.Context, f *fault.Fault) error {
 	rate := f.Value("rate")
 	w.beginLinkFault(f, func(one *netPath, sign int) {
@@ -179,8 +179,8 @@ func (w *world) throttle(_ context.Context, f *fault.Fault) error {
 	return nil
 }
 
-// dropClients breaks the sockets of the targeted clients. Both ends detect the failure
-// immediately, unless the fault has how=silent.
+// dropClients breaks the connections of the targeted clients. Both ends detect the failure
+// immediately, unless the fault specifies how=silent.
 func (w *world) dropClients(_ context.Context, f *fault.Fault) error {
 	for _, i := range f.Clients {
 		c := w.clients[i]

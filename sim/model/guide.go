@@ -6,8 +6,8 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// guide asks relayed clients to connect directly to this node. It mirrors
-// edge/sessions/place and is idle while the node has no relayed clients.
+// guide asks clients that are relayed through another node to connect directly to this
+// node. It mirrors edge/sessions/place and is idle while there are no relayed clients.
 type guide struct {
 	awake bool
 	rules home.Guide[*actors.Conn]

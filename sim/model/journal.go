@@ -14,8 +14,8 @@ import (
 )
 
 // journal models the session journal, which records when each connection opens and closes.
-// Its JetStream stream never fails. The model exists to test that the surviving nodes close
-// the records of a dead node.
+// Its JetStream stream never fails. Its purpose is to test that, when a node dies, the
+// surviving nodes record the dead node's connections as closed.
 type journal struct {
 	w    *world
 	open map[string]*account
@@ -28,7 +28,7 @@ type account struct {
 	key         string
 	node        string
 	incarnation uint64 // incarnation of the node that owns the connection
-	written     bool   // the open record has reached the journal
+	written     bool   // the journal has recorded that the connection opened
 	over        string // close cause, or "" while the connection is open
 }
 
@@ -40,7 +40,7 @@ type nodeJournal struct {
 
 func (j *journal) of(n *member) nodeJournal { return nodeJournal{j, n} }
 
-// forNode returns the journal for the actors of n, or nil if journal.mode is off.
+// forNode returns the journal for the actors of n, or nil if journal.mode is "off".
 func (j *journal) forNode(n *member) ports.Journal {
 	if j.w.cfg.Journal.Mode == config.JournalOff {
 		return nil
@@ -50,8 +50,8 @@ func (j *journal) forNode(n *member) ports.Journal {
 
 var _ ports.Journal = nodeJournal{}
 
-// journalTimeout is how long a connecting client waits for its journal record when
-// journal.mode is prefer.
+// journalTimeout is how long a connecting client waits for its journal record to be written
+// when journal.mode is "prefer".
 const journalTimeout = time.Second
 
 // Open implements ports.Journal.
@@ -77,7 +77,8 @@ func (d nodeJournal) Open(o ports.OpenRecord, done func(error)) ports.JournalHan
 	return a
 }
 
-// restore reopens a record that was closed as node_lost.
+// restore reopens the journal record of a connection that was recorded as closed with the
+// cause "node_lost".
 func (d nodeJournal) restore(a *account) {
 	if a.incarnation == d.n.start {
 		return
@@ -98,7 +99,7 @@ func (d nodeJournal) catchUp() {
 	}
 }
 
-// write adds a connection's open record to the journal.
+// write records in the journal that a connection has opened.
 func (j *journal) write(a *account) {
 	if a.written {
 		return
@@ -128,8 +129,8 @@ func (j *journal) close(a *account, why string) {
 	j.w.emit(event.Event{Kind: event.JournalClosed, Session: a.Session, Node: a.node, N: int64(a.Generation), Cause: why})
 }
 
-// closeOrphans closes the journal records that a node left open in the given incarnation or
-// an earlier one.
+// closeOrphans closes the journal records that the given incarnation of a node, or any
+// earlier incarnation, left open.
 func (j *journal) closeOrphans(node string, incarnation uint64) {
 	left := slices.Collect(maps.Values(j.open))
 	slices.SortFunc(left, func(a, b *account) int { return cmp.Compare(a.key, b.key) })

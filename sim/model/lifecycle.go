@@ -83,7 +83,7 @@ func (n *member) register() {
 	}
 	c := membership.Registration("", &clusterv1.Node{
 		Id: n.id, Incarnation: start, PublicUrl: "ws://" + n.id, PeerAddr: n.id + ":8070", AdminUrl: "http://" + n.id + ":8090", Zone: zone,
-		Weight: uint32(n.w.cfg.Cluster.Weight), VoterEligible: true, CommandSet: ring.CommandSet}, "") // S0 has no disks, so incarnations never repeat
+		Weight: uint32(n.w.cfg.Cluster.Weight), VoterEligible: true, CommandSet: ring.CommandSet}, "") // tier S0 does not simulate disks, so incarnation numbers never repeat
 	n.w.group.propose(n, c, func(r *clusterv1.Result, err error) {
 		switch {
 		case n.start != start:
@@ -100,8 +100,8 @@ func (n *member) register() {
 // evicted reports whether the ring marks this incarnation of the node as down.
 func (n *member) evicted() bool { return membership.IsDown(n.view.Node(n.id), n.start) }
 
-// rejoinAfterEviction registers an evicted node again. The node's connections stayed open,
-// so it also restores their journal records.
+// rejoinAfterEviction registers an evicted node again. It also restores the journal records
+// of the node's connections, which stayed open during the eviction.
 func (n *member) rejoinAfterEviction() {
 	if !n.registered {
 		return
@@ -121,7 +121,7 @@ type healthState struct {
 	checking bool
 	canary   time.Duration  // when the NATS connection last worked
 	polled   time.Duration  // when the ring was last requested from a voter
-	now      home.Condition // condition last sent to clients
+	now      home.Condition // health status most recently sent to clients
 	reported bool           // a Ready event has been emitted
 	ready    bool
 }
@@ -165,14 +165,16 @@ func (n *member) checkHealth() {
 	n.w.after(degradeEvery, n.life, n.checkHealth)
 }
 
-// canaryOK reports whether the node's canary, a test message that it sends to itself
-// through NATS, has returned in time. The canary is tracked only while health checks are
-// running. At other times, any connected node passes.
+// canaryOK reports whether the node's canary has returned in time. The canary is a test
+// message that the node sends to itself through NATS. It is tracked only while health
+// checks are running. At other times, canaryOK returns true for any node that is connected
+// to NATS.
 func (n *member) canaryOK() bool {
 	return n.link != nil && (!n.status.checking || n.w.now-n.status.canary <= canaryTimeout)
 }
 
-// pollEvery is the interval at which a node without NATS polls for the ring.
+// pollEvery is the interval at which a node polls for the placement ring while it is
+// disconnected from NATS.
 const pollEvery = time.Second
 
 // poll requests the ring from a voter's peer port while NATS is unavailable.

@@ -73,8 +73,8 @@ func (w *world) hosts(words []string) (all []*host) {
 // everyClient is the target name for all clients, including clients that connect later.
 const everyClient = "clients"
 
-// applyLinkFaults applies active faults to the new client host c if they target all
-// clients.
+// applyLinkFaults applies the active faults that target all clients to the new client host
+// c.
 func (w *world) applyLinkFaults(c *host) {
 	for _, s := range w.linkFaults {
 		if slices.Contains(s.fault.Nodes, everyClient) {

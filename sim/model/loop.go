@@ -26,10 +26,10 @@ type turn struct {
 // life is the lifetime of a process or connection. Its scheduled work is delayed while the
 // process is paused, and discarded once the lifetime ends.
 type life struct {
-	process *life // the owning process; nil if this is a process
+	process *life // the process that owns the connection; nil if this is the lifetime of a process
 	ended   bool
 	paused  bool     // used only for processes
-	parked  []func() // turns delayed by a pause
+	parked  []func() // work delayed by a pause
 }
 
 func (l *life) root() *life {
@@ -41,8 +41,8 @@ func (l *life) root() *life {
 
 func (l *life) over() bool { return l.ended || l.process != nil && l.process.ended }
 
-// after schedules a function to run after the delay d, unless its process or connection has
-// ended by then.
+// after schedules a function to run after the delay d. The function does not run if its
+// process or connection has ended by then.
 func (l *loop) after(d time.Duration, of *life, do func()) { l.at(l.now+d, of, do) }
 
 func (l *loop) at(at time.Duration, of *life, do func()) {
@@ -81,8 +81,8 @@ func (l *loop) pop() turn {
 	}
 }
 
-// step runs the next turn that is due by the given time. If there is no such turn, it
-// advances the clock to that time and returns false.
+// step runs the next turn (unit of work) that is due by the given time. If nothing is due,
+// it advances the clock to that time and returns false.
 func (l *loop) step(until time.Duration) bool {
 	if len(l.turns) == 0 || l.turns[0].at > until {
 		l.now = max(l.now, until)
@@ -111,7 +111,7 @@ func (l *loop) step(until time.Duration) bool {
 // pause suspends a process without notifying it.
 func (l *loop) pause(p *life) { p.paused = true }
 
-// resume continues a paused process and runs its delayed turns in order.
+// resume continues a paused process and runs its delayed work in order.
 func (l *loop) resume(p *life) {
 	p.paused = false
 	parked := p.parked

@@ -49,7 +49,7 @@ type member struct {
 	counts      *recorder
 	sockets     []*socket  // client sockets, oldest first
 	loads       home.Loads // session count of each node, as reported by the leader
-	start       uint64     // incarnation in the ring; incremented by a restart or an eviction
+	start       uint64     // incarnation number in the ring; incremented after a restart or an eviction
 	registered  bool
 	stopping    bool // SIGTERM was received, so new clients are rejected
 	mover       mover
@@ -141,7 +141,7 @@ func (n *member) dispatch(turn func()) {
 
 func (n *member) runTurn() {
 	if len(n.turns) == 0 {
-		return // receiver.Deliver already ran this turn
+		return // receiver.Deliver has already run this activation
 	}
 	turn := n.turns[0]
 	n.turns = n.turns[1:]
@@ -159,7 +159,7 @@ func (n *member) deliver(tenant, channel string, m *streams.Message, data []byte
 	n.wakeFabric()
 }
 
-// wakeFabric schedules a step of the node's fabric so that it processes pending work.
+// wakeFabric schedules the node's NATS fabric to process its pending work.
 func (n *member) wakeFabric() {
 	if !n.wakePending {
 		n.wakePending = true
@@ -218,9 +218,9 @@ type receiver struct{ *member }
 
 var _ fabric.Receiver = receiver{}
 
-// maxUndispatched is the number of delivered publications after which pending shard
-// activations are run immediately. In production, the fabric blocks until the shards catch
-// up, but blocking is impossible on a single goroutine.
+// maxUndispatched is the number of publications that can be delivered before the pending
+// shard activations are forced to run. In production, the fabric blocks until the shards
+// catch up, but the model cannot block because it runs on a single goroutine.
 const maxUndispatched = 512
 
 // Deliver implements fabric.Receiver.
@@ -279,8 +279,8 @@ func (f fence) Takeover(to string, t ports.Takeover) {
 	})
 }
 
-// knownTimeout limits a session lookup on another node. It matches the timeout in
-// edge/sessions/registry.
+// knownTimeout is the timeout for looking up a session on another node. It matches the
+// timeout in edge/sessions/registry.
 const knownTimeout = 500 * time.Millisecond
 
 // CheckSession implements ports.Fence.
@@ -314,7 +314,7 @@ func (l *link) sendTo(to *member, do func()) {
 	})
 }
 
-// follow installs v if it is newer than the node's current ring.
+// follow replaces the node's copy of the placement ring with v if v is newer.
 func (n *member) follow(v *ring.View) {
 	if before := n.view.State; v.State.GetModifyIndex() <= before.GetModifyIndex() {
 		return

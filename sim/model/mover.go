@@ -21,7 +21,8 @@ type mover struct {
 	left  bool // the node has reported that it is empty
 }
 
-// wake schedules a step of the mover if the ring has a drain or rebalance in progress.
+// wake schedules the mover's next step if the ring shows that a drain or rebalance is in
+// progress.
 func (m *mover) wake(n *member) {
 	if m.awake || !home.HasMoves(n.view.State) {
 		return

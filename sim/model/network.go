@@ -8,7 +8,8 @@ import (
 	"hawser/sim/scenario"
 )
 
-// host is a network endpoint: the machine of a node, a client, an application or NATS.
+// host is a network endpoint. It represents the machine on which a node, a client, an
+// application or NATS runs.
 type host struct {
 	name   string
 	number uint32
@@ -33,7 +34,7 @@ type netPath struct {
 	rates           []float64     // per-connection limits set by faults, in bytes per second
 }
 
-// Default one-way latencies. They give a round-trip time of 20 ms to clients and 1 ms
+// Default one-way latencies. They result in a round-trip time of 20 ms to clients and 1 ms
 // within the data center.
 const (
 	clientLatency = 10 * time.Millisecond
@@ -109,7 +110,7 @@ type pipe struct {
 	relay   *life      // the relaying process, or nil
 	to      *life      // the receiving end
 	last    time.Duration
-	held    []func() // messages waiting while a path is cut
+	held    []func() // messages that are waiting for a blocked path to reopen
 	since   time.Duration
 	hole    bool // messages are silently dropped
 }
@@ -127,8 +128,9 @@ func (p *pipe) blocked() bool {
 	return p.relay != nil && p.relay.paused
 }
 
-// stalled reports whether a message sent now would have to wait. After a cut ends, the pipe
-// stays stalled until TCP retransmits the lost data, which can happen much later.
+// stalled reports whether a message sent now would have to wait. After a network partition
+// ends, the pipe stays stalled until TCP retransmits the lost data, which can happen much
+// later.
 func (p *pipe) stalled() bool { return len(p.held) > 0 || p.blocked() }
 
 // send calls the given function when the message arrives.

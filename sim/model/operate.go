@@ -35,7 +35,7 @@ func (w *world) runAdminCommand(ctx context.Context, f *fault.Fault, what string
 	})
 	answer := event.Event{Kind: event.AdminAnswered, ID: id, OK: err == nil && ring.IsDone(result), Text: result.GetMessage()}
 	if c.GetStartRebalance() == nil && result.GetCode() == clusterv1.Code_CODE_OK {
-		answer.Seq = result.GetVersion() // the new ring version; a rebalance does not create one
+		answer.Seq = result.GetVersion() // the new ring version; a rebalance does not change the version
 	}
 	if err != nil {
 		answer.Text = err.Error()
@@ -44,7 +44,7 @@ func (w *world) runAdminCommand(ctx context.Context, f *fault.Fault, what string
 	return result, err
 }
 
-// drain drains the targeted nodes and waits until they have no connections.
+// drain drains the targeted nodes and waits until all their connections have closed.
 func (w *world) drain(ctx context.Context, f *fault.Fault) error {
 	return w.each(f, func(n *member) error {
 		_, err := w.runAdminCommand(ctx, f, "drain "+n.id, &clusterv1.Command{Body: &clusterv1.Command_StartDrain{
@@ -63,8 +63,8 @@ func (w *world) undrain(ctx context.Context, f *fault.Fault) error {
 	})
 }
 
-// ignoring returns nil if err matches the given error, and err otherwise. Callers use it to
-// ignore timeouts, because the checkers already report slow operations.
+// ignoring returns nil if err matches the second argument. Otherwise, it returns err.
+// Callers use it to ignore timeouts, because the checkers already report slow operations.
 func ignoring(err, one error) error {
 	if errors.Is(err, one) {
 		return nil

@@ -12,8 +12,8 @@ import (
 // usualPong is the round-trip time of a client ping on a healthy node.
 const usualPong = 40 * time.Millisecond
 
-// delayPongs switches the targeted nodes to a canary (trial) release on which client pings
-// are slow.
+// delayPongs switches the targeted nodes to a canary (trial) release that responds slowly
+// to client pings.
 func (w *world) delayPongs(_ context.Context, f *fault.Fault) error {
 	return w.setPongDelay(f, time.Duration(f.Value("delay")*float64(time.Second)))
 }
@@ -31,9 +31,9 @@ func (w *world) setPongDelay(f *fault.Fault, delay time.Duration) error {
 	})
 }
 
-// addRoundTrips adds two things to a heartbeat: the node's release and one second's worth
-// of ping round-trip samples. Each session contributes one sample per ping interval.
-// Nothing is added until the scenario introduces a second release.
+// addRoundTrips adds the node's release name and one second of ping latency samples to a
+// heartbeat. Each session contributes one sample per ping interval. Nothing is added until
+// the scenario introduces a second release.
 func (n *member) addRoundTrips(b *clusterv1.Heartbeat) {
 	if n.w.pongDelays == nil {
 		return

@@ -47,8 +47,8 @@ func (c *client) publish() {
 	})
 }
 
-// flush sends the waiting publications. It does nothing during a move, because the old node
-// would reject them.
+// flush sends the waiting publications. It does nothing while the client is moving to
+// another node, because the old node would reject the publications.
 func (p *posts) flush(c *client) {
 	if c.state != connected || c.move.next != nil {
 		return
@@ -71,7 +71,8 @@ func (p *posts) pending(s *socket) bool {
 	return false
 }
 
-// remove removes and returns the sent publication with the given command ID, or nil.
+// remove removes and returns the sent publication with the given command ID. It returns nil
+// if there is no such publication.
 func (p *posts) remove(command uint32) *post {
 	for i, one := range p.sent {
 		if one.command == command {
@@ -83,7 +84,7 @@ func (p *posts) remove(command uint32) *post {
 }
 
 // done handles a publish response. On a channel with history, the response confirms that
-// the publication was stored, but does not include its position.
+// the publication was stored but does not include the publication's position.
 func (p *posts) done(c *client, command uint32) {
 	if one := p.remove(command); one != nil && c.crowd.History {
 		c.emit(event.Event{Kind: event.Acked, Channel: one.sub.full, ID: one.id})

@@ -50,7 +50,7 @@ func (g *raftGroup) bootstrap() {
 	g.apply(&clusterv1.Command{Body: &clusterv1.Command_Bootstrap{Bootstrap: &clusterv1.Bootstrap{ClusterId: "sim"}}})
 }
 
-// addVoter makes n a voter if the cluster has fewer voters than its target.
+// addVoter makes n a voter if the cluster has fewer than the target number of voters.
 func (g *raftGroup) addVoter(n *member) {
 	if len(g.voters) < g.size && !slices.Contains(g.voters, n) {
 		g.voters = append(g.voters, n)
@@ -126,8 +126,9 @@ func (g *raftGroup) nodeStarted(n *member) {
 	}
 }
 
-// propose submits a command to the leader on behalf of n. The done callback runs exactly
-// once, on n. An error means that the outcome of the command is unknown.
+// propose submits a command to the leader on behalf of n. The done callback is called
+// exactly once, in the process of n. If the callback receives an error, the outcome of the
+// command is unknown.
 func (g *raftGroup) propose(n *member, c *clusterv1.Command, done func(*clusterv1.Result, error)) {
 	answered := false
 	once := func(r *clusterv1.Result, err error) {
@@ -190,9 +191,9 @@ func (g *raftGroup) apply(c *clusterv1.Command) *clusterv1.Result {
 	return result
 }
 
-// leaderReaches reports whether n receives the leader's updates. Voters receive them
-// through Raft, and other nodes through NATS. A node that misses an update catches up after
-// a later heartbeat.
+// leaderReaches reports whether n receives the leader's ring updates. Voters receive the
+// updates through Raft, and other nodes receive them through NATS. A node that misses an
+// update catches up after a later heartbeat.
 func (g *raftGroup) leaderReaches(n *member) bool {
 	if slices.Contains(g.voters, n) {
 		return g.w.network.reaches(g.leader.host, n.host)

@@ -12,12 +12,13 @@ import (
 	"hawser/sim/scenario"
 )
 
-// formTime is the time limit for forming the cluster, and also for connecting all clients.
+// formTime is the timeout for forming the cluster. The same timeout applies to connecting
+// all clients.
 const formTime = time.Minute
 
 // Run runs a scenario in virtual time on the caller's goroutine and adds the observed
-// events to log. The same scenario, seed and configuration produce the same events on every
-// machine of one architecture. An error means that the run is inconclusive.
+// events to log. The same scenario, seed and configuration produce the same events on all
+// machines with the same architecture. An error indicates that the run is inconclusive.
 //
 // Run uses only the settings in cfg that affect clients and sessions: edge,
 // auth.resume_window, channels, nats.interest_linger, cluster.placement,

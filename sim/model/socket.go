@@ -11,16 +11,17 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// socket is a client's WebSocket connection. It leads to the home node either directly or
-// through an entry node that relays it. The actors use it as their transport.
+// socket is a client's WebSocket connection to the session's home node. The connection is
+// either direct or relayed through an entry node. The actors use the socket as their
+// transport.
 type socket struct {
 	w      *world
 	client *client
 	entry  *member // the node that the client dialed
-	home   *member // the node that serves the session; nil until placement
+	home   *member // the node that hosts the session; nil until the session is placed
 	conn   *actors.Conn
-	near   *life       // lifetime of the client's end
-	far    *life       // lifetime of the server's end
+	near   *life       // lifetime of the client's end of the socket
+	far    *life       // lifetime of the server's end of the socket
 	up     *pipe       // client to server
 	down   *pipe       // server to client
 	link   socketState // client-side state
@@ -105,7 +106,7 @@ func (s *socket) attach(n *member, connect *clientv1.ClientMessage) {
 	s.conn.Receive([]*clientv1.ClientMessage{connect}, commandBytes)
 }
 
-// commandBytes is the number of bytes that each command counts against the byte rate limit.
+// commandBytes is the size that the byte rate limiter assumes for every command.
 const commandBytes = 64
 
 // refuse rejects the handshake with HTTP 503.
@@ -132,8 +133,8 @@ func (s *socket) pong() {
 	})
 }
 
-// hangUp closes the socket from the client side. The code PeerLost simulates a reset. Any
-// other code simulates a close frame.
+// hangUp closes the socket from the client side. If the code is PeerLost, it simulates a
+// TCP reset. Otherwise, it simulates a close frame.
 func (s *socket) hangUp(code cause.Code) {
 	if s.near.ended {
 		return

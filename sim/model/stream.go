@@ -12,7 +12,8 @@ import (
 
 // stream models the JetStream stream of one history class, including the guarantees that
 // the fabric relies on. Sequence numbers are never reused, and the oldest messages are
-// removed first. Each message refers to the previous message on its subject.
+// removed first. Each message includes a reference to the previous message with the same
+// subject.
 type stream struct {
 	name     string
 	keeps    int // maximum number of messages per subject
@@ -33,9 +34,9 @@ type stored struct {
 	gone time.Duration // when the message was evicted; 0 if it is still stored
 }
 
-// subjectIndex lists the sequence numbers of one subject's messages. The gone field counts
-// the leading entries that have been evicted. A lagging replica may still return those
-// messages.
+// subjectIndex lists the sequence numbers of one subject's messages. Its "gone" field is
+// the number of entries at the start of the list whose messages have been evicted. A
+// lagging replica may still return those messages.
 type subjectIndex struct {
 	seqs []uint64
 	gone int
@@ -109,7 +110,7 @@ func (s *stream) remove(seq uint64) {
 	m := &s.messages[seq-s.first]
 	of := s.subjects[m.Subject]
 	of.seqs, of.gone = of.seqs[1:], max(0, of.gone-1)
-	*m = stored{at: m.at} // keep the timestamp for the binary search in the end method
+	*m = stored{at: m.at} // retain the timestamp for the binary search in stream.end
 	for len(s.messages) > 0 && s.messages[0].Seq == 0 {
 		s.messages = s.messages[1:]
 		s.first++
@@ -137,7 +138,7 @@ func (s *stream) end(then time.Duration) uint64 {
 	return s.first + uint64(i) - 1
 }
 
-// read serves a direct get from the stream's state as of the given time.
+// read answers a JetStream direct get request using the stream's state at the given time.
 func (s *stream) read(q streams.Query, then time.Duration) (a streams.Response) {
 	if len(q.MultiLast) > 0 {
 		return s.lasts(q.MultiLast, then)

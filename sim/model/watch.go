@@ -17,15 +17,15 @@ const (
 	voteTime   = 900 * time.Millisecond // three probe timeouts
 	loadsEvery = 2 * time.Second
 
-	// Once connectivity has been stable for calmAfter, the detectors tick less often. This
-	// saves about 10% of the run time. The next connectivity change restores the normal
-	// interval.
+	// Once connectivity has been stable for calmAfter, the failure detectors run less
+	// often, which saves about 10% of the run time. The next change in connectivity
+	// restores the normal interval.
 	calmAfter = time.Minute
 	calmTick  = 800 * time.Millisecond // must be less than the pause limit in cluster/health
 )
 
-// watch starts the node's heartbeats. On a voter, it also starts the failure detector. It
-// reimplements cluster/detector but uses the production logic in cluster/health.
+// watch starts the node's heartbeats. On a voter, it also starts the failure detector. This
+// code reimplements cluster/detector but uses the production logic in cluster/health.
 func (n *member) watch() {
 	n.beat()
 	n.w.after(watchTick, n.life, n.tickDetector)

@@ -43,7 +43,7 @@ type world struct {
 	journal    *journal
 	nodes      []*member // every node ever created
 	balancer   *balancer
-	first      *actors.System // the first actor system; later systems share its registry
+	first      *actors.System // the first actor system; the systems created later share its registry
 	clients    []*client
 	linkFaults []*linkFault // active network faults
 	apps       []*app
@@ -52,7 +52,7 @@ type world struct {
 	lastChange time.Duration     // time of the last connectivity change
 	rest       func()            // suspends the running coroutine; nil outside a coroutine
 
-	pongDelays map[string]time.Duration // keyed by the nodes that run the canary (trial) release; nil if there are none
+	pongDelays map[string]time.Duration // ping delay of each node that runs the canary (trial) release; nil if no node does
 }
 
 // mutant enables deliberate bugs that are used to test the checkers.
@@ -107,14 +107,14 @@ type sink struct{ w *world }
 func (s sink) Add(e event.Event) { s.w.emit(e) }
 
 // nodeConfig returns the configuration shared by all nodes. It adds the scenario's settings
-// and channel rules to c. It also sets constant values for anything that would otherwise
+// and channel rules to c. It also uses fixed values for the settings that would otherwise
 // depend on the host machine.
 func nodeConfig(s *scenario.Scenario, c config.Config) (config.Config, error) {
 	if len(s.Set) > 0 {
 		c.Auth.AllowAnonymous = true // otherwise validation requires a signing key
 		var err error
 		if c, err = config.Load(config.Sources{Base: c, Flags: s.Set}); err != nil {
-			return c, fmt.Errorf("model: invalid set statement: %w", err)
+			return c, fmt.Errorf("model: invalid \"set\" statement: %w", err)
 		}
 	}
 	c.Channels = append(clients.Rules(s, c.Channels, 1), c.Channels...)
@@ -150,7 +150,7 @@ func (w *world) subjectOf(kind, tenant, channel string) string {
 
 // runUntil runs the event loop until the given time or until ctx is canceled.
 func (w *world) runUntil(ctx context.Context, at time.Duration) {
-	const look = 1024 // turns between checks of ctx
+	const look = 1024 // number of event loop iterations between checks of ctx
 	for n := 0; w.step(at); n++ {
 		if n%look == 0 && ctx.Err() != nil {
 			return
@@ -188,7 +188,7 @@ type coroutine struct {
 }
 
 // eachConcurrently calls the do callback for every node that f targets. Each call runs as a
-// coroutine, so a call that waits does not block the others.
+// coroutine, so a call that is waiting does not block the other calls.
 func (w *world) eachConcurrently(ctx context.Context, f *fault.Fault, do func(n *member) error) error {
 	var errs []error
 	var errands []*coroutine

@@ -17,9 +17,9 @@ const (
 	Unknown  = "unknown" // no known explanation
 )
 
-// aftermath is how long disconnects are still attributed to a fault that has ended. It is
-// longer than the default ping interval plus pong timeout, because some clients detect a
-// fault only by timeout.
+// aftermath is how long after a fault ends that disconnects are still attributed to it. It
+// is longer than the sum of the default ping interval and pong timeout, because some
+// clients detect a fault only when they time out.
 const aftermath = time.Minute
 
 // clientCauses lists the close causes for which the client is responsible, regardless of
@@ -27,8 +27,8 @@ const aftermath = time.Minute
 var clientCauses = []cause.Code{cause.ProtocolError, cause.WrongDataType, cause.BadUTF8, cause.TooBig, cause.BadToken, cause.BadRequest, cause.TokenExpired,
 	cause.Forbidden, cause.Replaced, cause.SlowConsumer, cause.RateLimited, cause.SessionLimit, cause.ConnectTimeout}
 
-// attribute returns the party responsible for a disconnect. It uses the close cause if that
-// is conclusive. Otherwise it considers recent faults.
+// attribute returns the party responsible for a disconnect. If the close cause does not
+// identify that party, attribute considers recent faults.
 func (c *Collector) attribute(e *event.Event) string {
 	row := cause.Of(cause.Code(e.Code))
 	node := e.Node

@@ -21,26 +21,26 @@ type Collector struct {
 	scenario *scenario.Scenario
 	tier     scenario.Tier
 	seed     uint64
-	lossy    bool // the scenario's links lose segments even without a fault
+	lossy    bool // the scenario's links drop TCP segments even when no fault is active
 
 	state  *event.State
 	digest digest
 	events uint64
 	counts [256]uint64 // indexed by event kind
 
-	reconnect  latency.Histogram // time from the disconnect notification to the reconnect
-	offline    latency.Histogram // time from the last socket closing to the reconnect
+	reconnect  latency.Histogram // time from when the application is notified of a disconnect until the client reconnects
+	offline    latency.Histogram // time from when a client's last socket closes until it reconnects
 	resumed    tally
 	recovered  tally
-	subscribed map[string]bool // "client channel" pairs that have subscribed before
+	subscribed map[string]bool // set of past subscriptions, keyed by "client channel"
 	closes     map[Close]uint64
 	faults     map[Injected]uint64
-	skipped    map[string]uint64 // keyed by the step and the reason
+	skipped    map[string]uint64 // counts of skipped steps, keyed by the step and the reason
 
 	rounds    []round
 	converged time.Duration // longest ring convergence time
 	red       time.Duration
-	online    float64 // client-seconds of connected time
+	online    float64 // total time that all clients were connected, in seconds
 
 	timeline timeline
 	tail     tail
@@ -56,7 +56,7 @@ func (t *tally) add(good bool) {
 	}
 }
 
-// share returns the success ratio, or 1 if there were no attempts.
+// share returns the fraction of attempts that succeeded, or 1 if there were no attempts.
 func (t tally) share() float64 {
 	if t.all == 0 {
 		return 1
@@ -77,10 +77,10 @@ func NewCollector(s *scenario.Scenario, tier scenario.Tier, seed uint64) *Collec
 		subscribed: make(map[string]bool), closes: make(map[Close]uint64), faults: make(map[Injected]uint64), skipped: make(map[string]uint64)}
 }
 
-// Around makes the result keep the events surrounding the first violation instead of the
-// final events. The broken callback reports whether a violation has occurred. It is called
-// after each event, so the Collector must come after the checkers in the log's list of
-// sinks.
+// Around configures the Collector to retain the events surrounding the first violation
+// instead of the final events of the run. The "broken" callback reports whether a violation
+// has occurred. It is called after each event, so the Collector must come after the
+// checkers in the log's list of sinks.
 func (c *Collector) Around(broken func() bool) { c.tail.broken = broken }
 
 // Observe records an event.
@@ -123,8 +123,8 @@ func (c *Collector) advance(d time.Duration) {
 	}
 }
 
-// causeName returns the event's close cause, or derives it from the close code if the event
-// has none.
+// causeName returns the event's close cause. If the event does not include a cause,
+// causeName derives it from the close code.
 func causeName(e *event.Event) string {
 	row := cause.Of(cause.Code(e.Code))
 	switch {
@@ -159,8 +159,8 @@ func (c *Collector) connect(e *event.Event) {
 	c.resumed.add(e.OK)
 }
 
-// subscribe counts the recovery result of a resubscription. A first subscription has
-// nothing to recover and is not counted.
+// subscribe records whether a resubscription recovered its missed publications. A first
+// subscription is not counted, because there is nothing to recover.
 func (c *Collector) subscribe(e *event.Event) {
 	key := e.Client + " " + e.Channel
 	if c.subscribed[key] {
@@ -190,8 +190,8 @@ func (c *Collector) converge(e *event.Event) {
 }
 
 // Result returns the summary of the run, including the given checks. The last two arguments
-// are the simulated duration and the wall-clock duration. The caller must set Version and
-// Void.
+// are the simulated duration and the wall-clock duration. The caller must set the Version
+// and Void fields of the result.
 func (c *Collector) Result(checks []Check, virtual, real time.Duration) *Result {
 	c.advance(virtual - c.state.Now)
 	r := &Result{Schema: Schema, Scenario: c.scenario.Name, File: c.scenario.File, Tier: string(c.tier), Seed: c.seed, Replay: c.replay(),

@@ -11,16 +11,17 @@ import (
 // Change compares one metric between two sets of runs.
 type Change struct {
 	Figure Figure
-	A, B   float64 // means before and after
-	// Low and High bound the 95% confidence interval for the difference of the means. Both
-	// equal B-A if either set has only one run.
+	A, B   float64 // mean values in the first and second sets
+	// Low and High bound the 95% confidence interval for the difference between the means.
+	// Both equal B-A if either set contains only one run.
 	Low, High float64
-	Pairs     int // number of paired runs; 0 if the sets were compared unpaired
+	Pairs     int // number of pairs of runs; 0 for an unpaired comparison
 }
 
-// Verdict returns "better" or "worse", or "other" if the metric has no preferred direction.
-// It returns "" if the difference is not significant. With a single run in each set, any
-// difference counts.
+// Verdict returns "better" or "worse" for a significant difference, or "other" if neither
+// higher nor lower values of the metric are preferred. It returns "" if the difference is
+// not significant. If each set contains a single run, any difference is considered
+// significant.
 func (c Change) Verdict() string {
 	switch side := Better(0); {
 	case c.Low <= 0 && c.High >= 0:
@@ -39,7 +40,7 @@ func (c Change) Verdict() string {
 // Difference is the result of [Diff].
 type Difference struct {
 	RunsA, RunsB int      // number of runs compared
-	VoidA, VoidB int      // inconclusive runs, which are excluded along with their counterparts
+	VoidA, VoidB int      // number of inconclusive runs, which are excluded along with their counterparts in the other set
 	Changes      []Change // one entry per metric, in the order of Figures
 	Broken       []string // invariants violated only in the second set
 	Mended       []string // invariants violated only in the first set
@@ -199,8 +200,9 @@ func brokenIn(runs []*Result) (ids []string) {
 	return ids
 }
 
-// Worse reports whether the second set violates a new invariant, has more inconclusive
-// runs, or has a significantly worse metric.
+// Worse reports whether the second set of runs is worse than the first. A set is worse if
+// it violates an additional invariant, contains more inconclusive runs, or shows a
+// significant regression in a metric.
 func (d *Difference) Worse() bool {
 	return len(d.Broken) > 0 || d.VoidB > d.VoidA || slices.ContainsFunc(d.Changes, func(c Change) bool { return c.Verdict() == "worse" })
 }

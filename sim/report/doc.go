@@ -2,10 +2,10 @@
 // HTML page or a trace.
 //
 // A [Collector] counts, measures and hashes events and produces a [Result]. The Result
-// includes the invariant checks from package check and the metrics listed in [Figures].
-// Scenario budgets limit these metrics, and [Diff] compares them between sets of runs. A
-// [Trace] writes one line per event.
+// includes the invariant checks from package check and the metrics listed in [Figures]. A
+// scenario's budgets set limits on these metrics, and [Diff] compares the metrics between
+// sets of runs. A [Trace] writes one line per event.
 //
-// The package starts no goroutines and does not read the clock or any files. A Collector or
-// Trace must receive events one at a time, as an [event.Log] delivers them.
+// The package does not start any goroutines, and it does not read the clock or any files. A
+// Collector or Trace must receive events one at a time, which [event.Log] guarantees.
 package report

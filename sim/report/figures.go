@@ -8,7 +8,7 @@ type Figure struct {
 	Explain string
 }
 
-// Better is the direction in which a metric improves.
+// Better indicates whether higher or lower values of a metric are preferred.
 type Better int8
 
 // Directions of improvement.
@@ -32,20 +32,20 @@ var Figures = []Figure{
 	{"reconnect.p99", "s", Lower, "99th percentile of the reconnect time."},
 	{"reconnect.p999", "s", Lower, "99.9th percentile of the reconnect time."},
 	{"reconnect.max", "s", Lower, "Longest reconnect time."},
-	{"offline.p50", "s", Lower, "Median offline time, measured from when a client's last socket closes until it reconnects."},
+	{"offline.p50", "s", Lower, "Median offline time, measured from when a client's last socket closes until the client reconnects."},
 	{"offline.p99", "s", Lower, "99th percentile of the offline time."},
 	{"offline.max", "s", Lower, "Longest offline time."},
-	{"recovered", "", Higher, "Fraction of resubscriptions that recovered all missed publications, or 1 if there were none."},
-	{"resumed", "", Higher, "Fraction of reconnects that resumed their session, or 1 if there were none."},
+	{"recovered", "", Higher, "Fraction of resubscriptions that recovered all missed publications. The value is 1 if no client resubscribed."},
+	{"resumed", "", Higher, "Fraction of reconnects that resumed the previous session. The value is 1 if no client reconnected."},
 	{"published", "", Neither, "Number of publications sent."},
 	{"acked", "", Neither, "Number of publications acknowledged as stored."},
 	{"delivered", "", Neither, "Number of publications delivered to client applications."},
-	{"lost", "", Lower, "Number of lost publications (violations of I1)."},
-	{"duplicates", "", Lower, "Number of duplicate deliveries (violations of I4)."},
+	{"lost", "", Lower, "Number of lost publications (violations of invariant I1)."},
+	{"duplicates", "", Lower, "Number of duplicate deliveries (violations of invariant I4)."},
 	{"gaps", "", Lower, "Number of gaps reported to clients."},
 	{"moves", "", Neither, "Number of times that a session moved to another node without a disconnect."},
 	{"evictions", "", Lower, "Number of eviction reports. Each node that observes an eviction reports it once."},
 	{"online.mean", "", Neither, "Mean number of connected clients during the run."},
-	{"ring.converged", "s", Lower, "Longest time for a ring version to spread from the first node to all running nodes."},
+	{"ring.converged", "s", Lower, "Longest time that a new version of the placement ring took to reach all running nodes."},
 	{"ready.red", "s", Lower, "Total time that nodes were running but not ready."},
 }

@@ -18,8 +18,8 @@ var pageTemplate = template.Must(template.New("report").Funcs(template.FuncMap{
 	"style": Style, "count": Count[uint64], "short": short, "moment": moment, "dash": dash,
 }).Parse(source))
 
-// WriteHTML writes a self-contained HTML report. In addition to the contents of the text
-// report, it shows a timeline and the events around the first violation.
+// WriteHTML writes a self-contained HTML report. It includes everything in the text report,
+// as well as a timeline and the events around the first violation.
 func (r *Result) WriteHTML(w io.Writer) error {
 	id, first, broken := r.First()
 	return pageTemplate.Execute(w, struct {
@@ -60,7 +60,7 @@ const (
 type drawing struct {
 	Width, Height, Margin int
 	Online                string // SVG path of the connected client count
-	OnlineY               int    // y coordinate of that path's baseline
+	OnlineY               int    // y coordinate of the baseline of the Online path
 	Most                  string // highest connected client count
 	Rows                  []row
 	Ticks                 []tick
@@ -74,7 +74,7 @@ type row struct {
 	Bars []bar
 }
 
-// bar is a period during which a row had one state.
+// bar is a period during which the state of a timeline row did not change.
 type bar struct {
 	X, Width float64
 	Class    string
@@ -165,8 +165,8 @@ func (r *Result) bars(name string) (bars []bar) {
 	return bars
 }
 
-// ticks returns the times at which to label an axis of the given length. They are spaced at
-// a round interval, chosen to give at most about ten labels.
+// ticks returns the times at which to label an axis of the given length. The labels are
+// spaced at a round interval, which is chosen to produce no more than about ten labels.
 func ticks(length time.Duration) (all []time.Duration) {
 	step := time.Second
 	for _, factor := range []time.Duration{5, 2, 3, 2, 5, 2, 3, 2, 6, 4} { // 5 s, 10 s, 30 s, 1 m, 5 m, 10 m, 30 m, 1 h, 6 h, 1 d

@@ -14,13 +14,13 @@ func (r *Result) WriteJSON(w io.Writer) error {
 	return e.Encode(r)
 }
 
-// ReadJSON reads one result written by [Result.WriteJSON]. It rejects a result with a
-// different [Schema].
+// ReadJSON reads one result written by [Result.WriteJSON]. It returns an error if the
+// result's schema version differs from [Schema].
 func ReadJSON(r io.Reader) (*Result, error) {
 	d := json.NewDecoder(r)
 	all, err := decode(d)
 	if err == nil && len(all) != 1 {
-		err = fmt.Errorf("report: found %d results, expected one", len(all))
+		err = fmt.Errorf("report: expected one result, but found %d", len(all))
 	}
 	if err != nil {
 		return nil, err
@@ -38,7 +38,7 @@ func decode(d *json.Decoder) (all []*Result, err error) {
 			return nil, fmt.Errorf("report: result %d: %w", len(all)+1, err)
 		}
 		if r.Schema != Schema {
-			return nil, fmt.Errorf("report: result %d has schema version %d, but this version of hawser requires %d", len(all)+1, r.Schema, Schema)
+			return nil, fmt.Errorf("report: result %d uses schema version %d, but this version of hawser requires schema version %d", len(all)+1, r.Schema, Schema)
 		}
 		all = append(all, r)
 	}

@@ -10,7 +10,7 @@ import (
 	"hawser/sim/scenario"
 )
 
-// window is the unit of time for disconnect rates.
+// window is the period over which disconnect rates are expressed.
 const window = 5 * time.Minute
 
 // figures computes the value of every metric in [Figures].
@@ -52,8 +52,8 @@ func (r *Result) breaches(id string) float64 {
 	return 0
 }
 
-// proofs returns a missed budget for each invariant that the scenario's "proves" statement
-// lists but that was never evaluated.
+// proofs returns a missed budget for each invariant that is listed in the scenario's
+// "proves" statement but was never evaluated.
 func proofs(ids []string, checks []Check) (missed []Budget) {
 	for _, id := range ids {
 		if !slices.ContainsFunc(checks, func(c Check) bool { return c.ID == id && c.Judged+c.Count > 0 }) {
@@ -63,8 +63,8 @@ func proofs(ids []string, checks []Check) (missed []Budget) {
 	return missed
 }
 
-// budgets compares each limit with its measured value. A budget for an unknown metric
-// counts as missed.
+// budgets compares each limit with its measured value. A budget for an unknown metric is
+// reported as missed.
 func budgets(limits []scenario.Budget, figures map[string]float64) (all []Budget) {
 	for _, b := range limits {
 		value, ok := figures[b.Figure]

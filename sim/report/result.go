@@ -36,7 +36,7 @@ type Result struct {
 type Check struct {
 	ID     string   `json:"id"` // for example "I2"
 	Title  string   `json:"title"`
-	Judged uint64   `json:"judged"`           // number of evaluations; 0 means untested
+	Judged uint64   `json:"judged"`           // number of times the invariant was evaluated; 0 if it was not tested
 	Broken []Broken `json:"broken,omitempty"` // the first few violations
 	Count  uint64   `json:"count"`            // total number of violations
 }
@@ -55,14 +55,14 @@ type Close struct {
 	Count uint64 `json:"count"`
 }
 
-// Injected counts the injected faults with one fault ID and verb.
+// Injected counts the injected faults that share a fault ID and verb.
 type Injected struct {
 	Code  string `json:"code"`
 	Verb  string `json:"verb"`
 	Count uint64 `json:"count"`
 }
 
-// Skipped counts the occurrences of a step that were skipped because it had no target.
+// Skipped counts how often a step was skipped because no target was available.
 type Skipped struct {
 	Text  string `json:"text"` // the step and the reason
 	Count uint64 `json:"count"`

@@ -38,8 +38,8 @@ func (r *Result) headline() string {
 	return "ok"
 }
 
-// maxLines is the number of violations, missed budgets or skipped steps that the text
-// report lists.
+// maxLines is the maximum number of violations, missed budgets or skipped steps that the
+// text report lists.
 const maxLines = 3
 
 // writeProblems writes the reason for an inconclusive run, the violations and the missed

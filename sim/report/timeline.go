@@ -9,12 +9,12 @@ import (
 
 // Timeline shows how the clients, nodes and faults changed during a run.
 type Timeline struct {
-	Part   time.Duration `json:"part_ns"` // length of each interval in Online
+	Part   time.Duration `json:"part_ns"` // length of each interval in the Online field
 	Online []float64     `json:"online"`  // mean number of connected clients per interval
 	Spans  []Span        `json:"spans"`
 }
 
-// Span is a period during which one timeline row had one state.
+// Span is a period during which the state of a timeline row did not change.
 type Span struct {
 	Row   string        `json:"row"`   // a node, "leader", or a fault such as "F20 crash"
 	State string        `json:"state"` // for a node, "up", "red" (not ready) or "paused"; otherwise the leader's ID or the fault's step
@@ -25,14 +25,14 @@ type Span struct {
 
 // Size limits of a Timeline.
 const (
-	maxParts = 512  // beyond this, adjacent intervals are merged
+	maxParts = 512  // above this number of intervals, adjacent intervals are merged
 	maxSpans = 4096 // later spans are dropped
 )
 
 // timeline builds a [Timeline] from events.
 type timeline struct {
 	part  time.Duration
-	parts []float64      // client-seconds per interval
+	parts []float64      // total connected time of all clients in each interval, in seconds
 	open  map[string]int // index of the open span for each row or fault
 	spans []Span
 }
@@ -105,7 +105,8 @@ func state(n *event.Node) string {
 	return "up"
 }
 
-// enter closes the open span for key. It then opens a new span unless state is empty.
+// enter ends the current span for the given key. It then starts a new span unless the state
+// argument is empty.
 func (t *timeline) enter(key, row, state string, at time.Duration) {
 	if t.open == nil {
 		t.open = make(map[string]int)

@@ -51,7 +51,7 @@ func formatDetails(e *event.Event) string {
 	if e.Epoch != "" || e.Seq != 0 {
 		add("%s", strings.TrimPrefix(fmt.Sprintf("%s:%d", e.Epoch, e.Seq), ":"))
 	}
-	if e.N != 0 && e.Fault == "" { // a fault's N is its start time, which the line already shows
+	if e.N != 0 && e.Fault == "" { // in a fault event, N is the start time, which the line already shows
 		add("n=%d", e.N)
 	}
 	if e.Size != 0 {
@@ -66,7 +66,7 @@ func formatDetails(e *event.Event) string {
 	return b.String()
 }
 
-// String returns the trace line with the columns time, step, kind, actor and details.
+// String formats the line with five columns: time, step, kind, actor and details.
 func (l Line) String() string {
 	return strings.TrimRight(fmt.Sprintf("%12.6f %8d  %-9s %-12s %s", l.At.Seconds(), l.Step, l.Kind, l.Who, l.What), " ")
 }
@@ -102,7 +102,7 @@ func (t *Trace) Flush() error {
 	return t.err
 }
 
-// Size limits of a tail.
+// Limits on the number of events that the tail type retains.
 const (
 	tailLen   = 200
 	tailAfter = 50 // events retained after the violation

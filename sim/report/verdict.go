@@ -8,13 +8,13 @@ type Exit int
 const (
 	ExitOK           Exit = 0
 	ExitBroken       Exit = 1 // an invariant was violated
-	ExitUsage        Exit = 2 // nothing ran, or the run was inconclusive
+	ExitUsage        Exit = 2 // no scenario was run, or the run was inconclusive
 	ExitMissed       Exit = 3 // a budget was missed
 	ExitIrreplicable Exit = 4 // the same seed produced different events
 )
 
 // Verdict reports whether an invariant was violated and whether a budget was missed. Both
-// are false for an inconclusive run.
+// results are false for an inconclusive run.
 func (r *Result) Verdict() (broken, missed bool) {
 	if r.Void != "" {
 		return false, false

@@ -9,8 +9,8 @@ import (
 // Error describes one error in a scenario file.
 type Error struct {
 	File   string
-	Line   int    // starting at 1
-	Column int    // in characters, starting at 1
+	Line   int    // line number, starting at 1
+	Column int    // column number in characters, starting at 1
 	Word   string // the offending word; empty if a word is missing
 	Text   string // the error message
 

@@ -11,7 +11,7 @@ func (l Link) Joins(a, b string) bool {
 	return MatchesHost(l.From, a) && MatchesHost(l.To, b) || MatchesHost(l.From, b) && MatchesHost(l.To, a)
 }
 
-// Lossy reports whether any link loses segments even when no fault is active.
+// Lossy reports whether any link drops TCP segments even when no fault is active.
 func (s *Scenario) Lossy() bool {
 	return slices.ContainsFunc(s.Links, func(l Link) bool { return l.Loss > 0 })
 }

@@ -7,11 +7,11 @@ type Kind struct {
 	Name    string
 	Code    string // fault ID of the misbehavior; empty for well-behaved clients
 	Tiers   []Tier
-	Hostile bool // this client's disconnects and lost messages are not violations
+	Hostile bool // disconnects and lost messages are not treated as violations for this kind of client
 	Doc     string
 }
 
-// Kinds lists the client kinds in documentation order.
+// Kinds lists the kinds of clients in the order in which the documentation shows them.
 var Kinds = []Kind{
 	{Name: "sdk", Tiers: allTiers, Doc: "Uses the Go SDK as a normal application would."},
 	{Name: "json", Tiers: socketTiers, Doc: "Uses the Go SDK with the JSON codec."},
@@ -19,7 +19,7 @@ var Kinds = []Kind{
 	{Name: "slow-reader", Code: "F62", Tiers: allTiers, Hostile: true, Doc: "Reads very slowly."},
 	{Name: "never-pong", Code: "F63", Tiers: allTiers, Hostile: true, Doc: "Never responds to pings."},
 	{Name: "ping-flood", Code: "F64", Tiers: socketTiers, Hostile: true, Doc: "Sends pings as fast as possible."},
-	{Name: "forged-token", Code: "F65", Tiers: socketTiers, Hostile: true, Doc: "Resumes with tokens that are stale, forged or taken from another client."},
+	{Name: "forged-token", Code: "F65", Tiers: socketTiers, Hostile: true, Doc: "Tries to resume sessions with tokens that are stale, forged or taken from another client."},
 	{Name: "twin-session", Code: "F66", Tiers: allTiers, Hostile: true, Doc: "Resumes the same session on two sockets."},
 	{Name: "half-handshake", Code: "F68", Tiers: socketTiers, Hostile: true, Doc: "Sends its upgrade request one byte at a time and never finishes it."},
 	{Name: "fragment-flood", Code: "F69", Tiers: socketTiers, Hostile: true, Doc: "Sends an endless stream of tiny message fragments."},

@@ -15,22 +15,22 @@ import (
 
 // Limits on a scenario file.
 const (
-	maxFile   = 1 << 18 // bytes
-	maxLine   = 1 << 12 // bytes
+	maxFile   = 1 << 18 // maximum file size in bytes
+	maxLine   = 1 << 12 // maximum line length in bytes
 	maxErrors = 50      // parsing stops after this many errors
-	maxTimes  = 10000   // repetitions of one step
+	maxTimes  = 10000   // maximum number of repetitions of one step
 )
 
-// Rules validates scenario names that are defined by other packages, such as invariant IDs.
-// A nil function accepts any name.
+// Rules validates the names in a scenario that are defined by other packages, such as
+// invariant IDs. If a function is nil, any name is accepted.
 type Rules struct {
-	// Set validates one hawser.yml key. It also receives all keys that the scenario sets,
-	// because one value can depend on another.
+	// Set validates one hawser.yml key. It also receives all the settings in the scenario,
+	// because the valid values of one key can depend on another key.
 	Set func(key string, all map[string]string) error
-	// Invariant validates an invariant ID in a proves statement.
+	// Invariant validates an invariant ID in a "proves" statement.
 	Invariant func(id string) error
-	// Figure validates the metric name in a budget statement and returns its unit: "s",
-	// "%", or "" for a plain number.
+	// Figure validates the metric name in a "budget" statement and returns the metric's
+	// unit: "s", "%", or "" for a plain number.
 	Figure func(name string) (unit string, err error)
 }
 
@@ -44,7 +44,7 @@ func (r Rules) Parse(name string, text []byte) (*Scenario, error) {
 		File: name, Tiers: []Tier{S1}, Nodes: 3, Length: 5 * time.Minute, Settle: time.Minute,
 	}}
 	if len(text) > maxFile {
-		return nil, fmt.Errorf("%s: file is %d bytes; the limit is %d", name, len(text), maxFile)
+		return nil, fmt.Errorf("%s: file is too large (%d bytes; the maximum is %d)", name, len(text), maxFile)
 	}
 	for i, source := range strings.Split(string(text), "\n") {
 		if p.read(&line{i + 1, strings.TrimSuffix(source, "\r")}); len(p.errors) >= maxErrors {
@@ -82,7 +82,7 @@ type parser struct {
 	errors     Errors
 	first      map[string]int // line number of each statement seen so far
 	atEnd      []func()       // checks that run after the whole file is parsed
-	misspelled []string       // statements that a misspelled word may have been intended as
+	misspelled []string       // statements that were suggested as corrections for misspelled words
 	line       *line
 	words      []word // unread words of the current line
 }
@@ -97,20 +97,20 @@ type statement struct {
 	args       []Arg
 }
 
-// statements is assigned in init to avoid an initialization cycle. The parse functions
-// refer to it when they suggest corrections.
+// statements is assigned in init to avoid an initialization cycle. The cycle arises because
+// the parse functions refer to this variable when they suggest corrections.
 var statements []statement
 
 func init() {
 	statements = []statement{
 		{"scenario", false, func(p *parser) { p.s.Name = p.name("the scenario name") },
-			"scenario NAME", "Names the scenario. This statement is required.", nil},
+			"scenario NAME", "Sets the name of the scenario. This statement is required.", nil},
 		{"promise", false, func(p *parser) { p.s.Promise = p.rest("a description of the guarantee") },
 			"promise TEXT", "Describes the guarantee that the scenario tests.", nil},
 		{"proves", false, (*parser).proves,
 			"proves I1 L2", "Lists the invariants that the run must evaluate at least once. All other invariants are also checked.", nil},
 		{"tier", false, (*parser).tiers,
-			"tier S1 S3", "Lists the tiers that can run the scenario. The first is used unless you pass `--tier`. The default is S1.", nil},
+			"tier S1 S3", "Lists the tiers that can run the scenario. The first tier is used unless you pass `--tier`. The default is S1.", nil},
 		{"nodes", false, (*parser).nodes,
 			"nodes 3", "Sets the initial number of nodes, which are named n1, n2 and so on. The default is 3.", nodesArgs},
 		{"clients", true, (*parser).clients,
@@ -118,7 +118,7 @@ func init() {
 		{"app", true, (*parser).app,
 			"app", "Adds a backend application that publishes directly to NATS.", appArgs},
 		{"link", true, (*parser).link,
-			"link client* <-> nats", "Configures the network between two groups of hosts. A group is `*`, `client*`, `node*`, `nats` or a node name. The last matching line applies.", linkArgs},
+			"link client* <-> nats", "Configures the network between two groups of hosts. A group is `*`, `client*`, `node*`, `nats` or a node name. If several lines match, the last one applies.", linkArgs},
 		{"set", true, (*parser).set,
 			"set KEY VALUE", "Sets a `hawser.yml` key on all nodes.", nil},
 		{"at", true, (*parser).step,
@@ -126,9 +126,9 @@ func init() {
 		{"every", true, (*parser).step,
 			"every 90s VERB …", "Repeats a step. Write `at 2m every 90s` to set the time of the first occurrence.", nil},
 		{"random", false, (*parser).random,
-			"random", "Injects random faults in addition to the steps.", swarmArgs},
+			"random", "Injects random faults in addition to the scheduled steps.", swarmArgs},
 		{"heal", false, func(p *parser) { p.skip("at"); p.s.Heal = p.time("the time at which all faults end", time.Second) },
-			"heal 4m", "Ends all faults at this time and starts no new ones. The default is the value of `length`.", nil},
+			"heal 4m", "Ends all faults at the given time. New faults are not started after that time. The default is the value of `length`.", nil},
 		{"length", false, func(p *parser) { p.s.Length = p.time("the length of the run", time.Second) },
 			"length 5m", "Sets the length of the run. The default is 5m.", nil},
 		{"settle", false, func(p *parser) { p.s.Settle = p.time("the recovery time", 0) },
@@ -163,7 +163,7 @@ func (p *parser) read(l *line) {
 		return
 	}
 	if before := p.first[first.text]; before > 0 && !statements[i].repeatable {
-		p.fail(first, "%s already appears on line %d", first.text, before)
+		p.fail(first, "%q already appears on line %d", first.text, before)
 		return
 	}
 	p.first[first.text] = p.line.number
@@ -210,8 +210,9 @@ func (p *parser) fail(w word, format string, args ...any) {
 	})
 }
 
-// maybeMisspelled reports whether an unknown word may be a misspelling of one of the given
-// statements. The parser uses it to suppress follow-on errors.
+// maybeMisspelled reports whether the file contains an unknown word that may be a
+// misspelling of one of the given statements. The parser uses the result to suppress
+// follow-on errors.
 func (p *parser) maybeMisspelled(statements ...string) bool {
 	return slices.ContainsFunc(statements, func(name string) bool { return slices.Contains(p.misspelled, name) })
 }
@@ -221,8 +222,8 @@ func (p *parser) end() word {
 	return word{"", len(strings.TrimRight(p.line.text, " \t")), p.line}
 }
 
-// next consumes the next word. At the end of the line, it records an error and returns
-// false.
+// next consumes the next word. If the line has no more words, it records an error and
+// returns false.
 func (p *parser) next(what string) (w word, ok bool) {
 	if len(p.words) == 0 {
 		p.fail(p.end(), "expected %s", what)
@@ -232,7 +233,8 @@ func (p *parser) next(what string) (w word, ok bool) {
 	return w, true
 }
 
-// skip consumes the next word if it equals text, and reports whether it did.
+// skip consumes the next word if it matches the given text, and reports whether the word
+// matched.
 func (p *parser) skip(text string) bool {
 	if len(p.words) == 0 || p.words[0].text != text {
 		return false
@@ -247,7 +249,7 @@ var plainName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,62}$`)
 func (p *parser) name(what string) string {
 	w, ok := p.next(what)
 	if ok && !plainName.MatchString(w.text) {
-		p.fail(w, "invalid name %q: use lowercase letters, digits and hyphens", w.text)
+		p.fail(w, "invalid name %q: use only lowercase letters, digits and hyphens", w.text)
 	}
 	return w.text
 }
@@ -266,7 +268,8 @@ func (p *parser) rest(what string) string {
 	return text
 }
 
-// time consumes a duration and checks its range. It returns 0 after an error.
+// time consumes a duration and checks that it is in range. It returns 0 if the duration is
+// missing or invalid.
 func (p *parser) time(what string, least time.Duration) time.Duration {
 	w, ok := p.next(what)
 	if !ok {

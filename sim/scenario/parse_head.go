@@ -11,10 +11,10 @@ import (
 	"hawser/proto/textfile"
 )
 
-// Arguments of the statements. The fields.get method applies their defaults.
+// Arguments that the statements accept. Their defaults are applied by fields.get.
 var (
 	nodesArgs = []Arg{
-		{Name: "zones", Kind: List, Doc: "zones assigned to the nodes in rotation, such as a,b,c"},
+		{Name: "zones", Kind: List, Doc: "zones to assign to the nodes in round-robin order, such as a,b,c"},
 		{Name: "voters", Kind: Count, Min: 1, Max: 9, Doc: "number of voters (default 3, or all nodes in a smaller cluster)"},
 		{Name: "embedded", Doc: "run a NATS server inside each node (S3 only; NATS faults are not allowed)"},
 	}
@@ -30,7 +30,7 @@ var (
 	appArgs = []Arg{
 		{Name: "rate", Kind: Rate, Min: 0, Max: 100000, Default: "10/s", Doc: "total publication rate across all channels"},
 		{Name: "size", Kind: Bytes, Min: 16, Max: 1 << 20, Default: "100", Doc: "bytes per publication"},
-		{Name: "channels", Kind: Word, Words: []string{"all", "history", "fire"}, Default: "all", Doc: "channels to publish to"},
+		{Name: "channels", Kind: Word, Words: []string{"all", "history", "fire"}, Default: "all", Doc: "which channels to publish to"},
 	}
 	linkArgs = []Arg{
 		{Name: "latency", Kind: Duration, Max: 60, Default: "0s", Doc: "one-way delay"},
@@ -43,7 +43,7 @@ var (
 // fields maps the argument names on a line to their canonical values.
 type fields map[string]string
 
-// args parses the rest of the line as arguments from specs.
+// args parses the rest of the line as a list of the arguments defined in specs.
 func (p *parser) args(specs []Arg) fields {
 	found := fields{}
 	for len(p.words) > 0 {
@@ -64,11 +64,11 @@ func (p *parser) arg(specs []Arg, found fields) {
 	case spec == nil:
 		p.fail(w, "unknown argument %q%s", name, spell.OneOf(name, argNames(specs)))
 	case found[name] != "":
-		p.fail(w, "duplicate argument %s", name)
+		p.fail(w, "duplicate argument %q", name)
 	case spec.Kind == Flag && !valued:
 		found[name] = "true"
 	case !valued:
-		p.fail(w, "%s requires a value: %s", name, spec.describeValues())
+		p.fail(w, "%q requires a value: %s", name, spec.describeValues())
 	default:
 		canonical, _, err := spec.parse(text)
 		if err != nil {
@@ -95,7 +95,7 @@ func (f fields) get(specs []Arg, name string) string {
 }
 
 func (f fields) number(specs []Arg, name string) float64 {
-	_, n, _ := argNamed(specs, name).parse(f.get(specs, name)) // already validated; 0 after an error
+	_, n, _ := argNamed(specs, name).parse(f.get(specs, name)) // the value has already been validated; n is 0 if it was invalid
 	return n
 }
 
@@ -134,7 +134,7 @@ func (p *parser) tiers() {
 		tier := Tier(w.text)
 		switch {
 		case !slices.Contains(allTiers, tier):
-			p.fail(w, "invalid tier %q: scenarios run on S0, S1 or S3", w.text)
+			p.fail(w, "invalid tier %q: must be S0, S1 or S3", w.text)
 		case slices.Contains(p.s.Tiers, tier):
 			p.fail(w, "duplicate tier %s", w.text)
 		default:
@@ -143,7 +143,7 @@ func (p *parser) tiers() {
 	}
 }
 
-// knownTiers returns the tiers that must support the scenario. It returns nil if the tier
+// knownTiers returns the tiers that must support the scenario. It returns nil if the "tier"
 // statement might have been misspelled.
 func (p *parser) knownTiers() []Tier {
 	if p.maybeMisspelled("tier") {
@@ -152,7 +152,8 @@ func (p *parser) knownTiers() []Tier {
 	return p.s.Tiers
 }
 
-// count consumes an integer and checks its range. It returns 0 after an error.
+// count consumes an integer and checks that it is in range. It returns 0 if the integer is
+// missing or invalid.
 func (p *parser) count(what string, least, most int) int {
 	w, ok := p.next(what)
 	n, err := strconv.Atoi(w.text)
@@ -197,18 +198,18 @@ func (p *parser) clients() {
 	crowd.Publish = found.number(clientsArgs, "publish")
 	crowd.Session = found.duration(clientsArgs, "session")
 	switch {
-	case len(p.errors) > before: // skip the combined checks if an argument is invalid
+	case len(p.errors) > before: // skip the checks that involve several arguments if any argument is invalid
 	case crowd.Each > crowd.Channels:
 		p.fail(word{line: begin}, "each=%d exceeds the number of channels (%d)", crowd.Each, crowd.Channels)
 	case crowd.Keep > 0 && !crowd.History:
-		p.fail(word{line: begin}, "keep=%d requires the history argument", crowd.Keep)
+		p.fail(word{line: begin}, "keep=%d requires the \"history\" argument", crowd.Keep)
 	}
 	p.s.Clients = append(p.s.Clients, crowd)
 	p.atEnd = append(p.atEnd, func() {
 		kind := KindNamed(crowd.Kind)
 		for _, tier := range p.knownTiers() {
 			if kind != nil && !slices.Contains(kind.Tiers, tier) {
-				p.fail(word{line: begin}, "tier %s does not support client kind %s", tier, kind.Name)
+				p.fail(word{line: begin}, "tier %s does not support client kind %q", tier, kind.Name)
 			}
 		}
 	})

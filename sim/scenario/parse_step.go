@@ -11,8 +11,8 @@ import (
 	"hawser/proto/textfile"
 )
 
-// step parses an "at" or "every" statement. The caller has already consumed the word "at",
-// but leaves "every" unread.
+// step parses an "at" or "every" statement. For an "at" statement, the caller has already
+// consumed the keyword. For an "every" statement, the keyword is still unread.
 func (p *parser) step() {
 	step := Step{Line: p.line.number, Chance: 1}
 	begin := p.line
@@ -51,8 +51,8 @@ func (p *parser) step() {
 	p.atEnd = append(p.atEnd, func() { p.checkStep(w, verb, step) })
 }
 
-// moment parses a time with optional jitter, such as "2m" or "2m~10s". It returns zeros
-// after an error.
+// moment parses a time with optional jitter, such as "2m" or "2m~10s". It returns zero
+// values if the time is missing or invalid.
 func (p *parser) moment(what string) (at, jitter time.Duration) {
 	w, ok := p.next(what)
 	if !ok {
@@ -85,16 +85,16 @@ func (p *parser) effect(verb *Verb, step *Step) {
 		case w.text == "for":
 			p.words = p.words[1:]
 			if step.For = p.time("the duration", time.Millisecond); !verb.Lasts {
-				p.fail(w, "%s has no duration; remove \"for\"", verb.Name)
+				p.fail(w, "%q does not accept a duration; remove \"for\"", verb.Name)
 			}
 		case w.text == "<->" || w.text == "->":
 			p.words = p.words[1:]
 			if verb.Scope != Neighbour || side == &step.Other {
-				p.fail(w, "%s does not accept %s here", verb.Name, w.text)
+				p.fail(w, "%q does not accept %q here", verb.Name, w.text)
 			}
 			side, step.OneWay = &step.Other, w.text == "->"
 			if len(p.words) == 0 {
-				p.fail(p.end(), "expected the other side of the link")
+				p.fail(p.end(), "expected the hosts on the other side of the link")
 			}
 		case valued || argNamed(specs, name) != nil:
 			p.arg(specs, found)
@@ -109,7 +109,7 @@ func (p *parser) effect(verb *Verb, step *Step) {
 		}
 	}
 	if wants := scopes[verb.Scope]; len(step.Target) == 0 && wants.match != nil && verb.Name != "deploy" {
-		p.fail(p.end(), "%s requires a target: %s", verb.Name, wants.words)
+		p.fail(p.end(), "%q requires a target: %s", verb.Name, wants.words)
 	}
 	step.Chance = found.number(stepArgs, "p")
 	delete(found, "p")
@@ -118,9 +118,9 @@ func (p *parser) effect(verb *Verb, step *Step) {
 	}
 }
 
-// targets defines the valid target words for one scope.
+// targets defines the valid target syntax for one [Scope].
 type targets struct {
-	match *regexp.Regexp // nil if the verb takes no target
+	match *regexp.Regexp // nil if the verb does not take a target
 	words string
 }
 
@@ -140,7 +140,7 @@ var (
 func (p *parser) target(w word, verb *Verb, t targets) {
 	switch {
 	case t.match == nil:
-		p.fail(w, "%s takes no target; unexpected word %q", verb.Name, w.text)
+		p.fail(w, "%q does not take a target; unexpected word %q", verb.Name, w.text)
 	case !t.match.MatchString(w.text):
 		p.fail(w, "invalid target %q: expected %s%s", w.text, t.words, spell.DidYouMean(w.text, append(argNames(verb.Args), "leader", "random", "for")))
 	}
@@ -174,14 +174,15 @@ func (s *Scenario) HealAt() time.Duration {
 	return s.Length
 }
 
-// healAt returns the time at which all faults end. It reports false if an earlier error
-// makes that time unknown.
+// healAt returns the time at which all faults end. It returns false if the time is unknown
+// because of an earlier error.
 func (p *parser) healAt() (at time.Duration, known bool) {
 	mistaken := p.s.Length == 0 || p.s.Heal == 0 && p.first["heal"] > 0
 	return p.s.HealAt(), !mistaken && !p.maybeMisspelled("heal", "length")
 }
 
-// times returns how often the step occurs up to and including the given end time.
+// times returns the number of times that the step occurs up to and including the given end
+// time.
 func (s *Step) times(end time.Duration) int {
 	switch {
 	case s.At > end:
@@ -192,26 +193,26 @@ func (s *Step) times(end time.Duration) int {
 	return 1 + int((end-s.At)/s.Every)
 }
 
-// checkStep runs the checks for a step that cannot be done until the whole file has been
-// parsed.
+// checkStep validates a step against the rest of the scenario. It is called after the whole
+// file has been parsed.
 func (p *parser) checkStep(w word, verb *Verb, step Step) {
 	for _, tier := range p.knownTiers() {
 		if !verb.In(tier) {
-			p.fail(w, "tier %s does not support %s", tier, verb.Name)
+			p.fail(w, "tier %s does not support %q", tier, verb.Name)
 		}
 	}
 	heal, known := p.healAt()
 	switch times := step.times(heal); {
 	case !known:
 	case step.At >= heal:
-		p.fail(w, "the step at %s must occur before all faults end at %s", textfile.Duration(step.At), textfile.Duration(heal))
+		p.fail(w, "the step is scheduled at %s, but it must occur before all faults end at %s", textfile.Duration(step.At), textfile.Duration(heal))
 	case times > maxTimes:
-		p.fail(w, "the step would occur %d times; the limit is %d", times, maxTimes)
+		p.fail(w, "the step would occur %d times; the maximum is %d", times, maxTimes)
 	}
 }
 
 var swarmArgs = []Arg{
-	{Name: "faults", Kind: List, Doc: "verbs to choose from, such as crash,cut (default: all eligible verbs of the tier)"},
+	{Name: "faults", Kind: List, Doc: "verbs to choose from, such as crash,cut (default: all verbs that the tier supports as random faults)"},
 	{Name: "rate", Kind: Rate, Min: 1.0 / 36000, Max: 10, Default: "1/m", Doc: "combined rate of all faults"},
 }
 
@@ -231,7 +232,7 @@ func (p *parser) random() {
 			case verb == nil:
 				p.fail(at, "unknown verb %q%s", name, spell.OneOf(name, swarmNames()))
 			case verb.Swarm == "":
-				p.fail(at, "%s cannot be a random fault; choose from %s", name, strings.Join(swarmNames(), ", "))
+				p.fail(at, "%q cannot be used as a random fault; choose from %s", name, strings.Join(swarmNames(), ", "))
 			default:
 				p.checkSwarm(at, verb)
 			}
@@ -242,7 +243,7 @@ func (p *parser) random() {
 func (p *parser) checkSwarm(at word, verb *Verb) {
 	for _, tier := range p.knownTiers() {
 		if !verb.In(tier) {
-			p.fail(at, "tier %s does not support %s", tier, verb.Name)
+			p.fail(at, "tier %s does not support %q", tier, verb.Name)
 		}
 	}
 }

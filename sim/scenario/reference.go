@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Reference returns Markdown tables of the statements, verbs and client kinds. A test keeps
-// the copy in deploy/manual/operate/simulator.md up to date.
+// Reference returns Markdown tables of the statements, verbs and client kinds. A test
+// verifies that the copy in deploy/manual/operate/simulator.md is up to date.
 func Reference() string {
 	var b strings.Builder
 	b.WriteString("| Statement | Description |\n|---|---|\n")

@@ -5,7 +5,8 @@ import "time"
 // Tier identifies a simulator implementation. See deploy/manual/operate/simulator.md.
 type Tier string
 
-// These tiers run scenarios. Tier S2, the fleet model, takes parameters instead.
+// Tiers that can run scenarios. Tier S2, the fleet model, is configured with parameters
+// instead of a scenario.
 const (
 	S0 Tier = "S0" // production logic under a seeded scheduler
 	S1 Tier = "S1" // complete nodes over a simulated network
@@ -21,8 +22,8 @@ type Scenario struct {
 	Proves  []string // IDs of the invariants that must be evaluated at least once
 	Tiers   []Tier   // supported tiers; the first is the default
 	Nodes   int      // initial number of nodes
-	Zones   []string // assigned to the nodes in rotation; may be empty
-	Voters  int      // 0 means 3, or all nodes in a smaller cluster
+	Zones   []string // assigned to the nodes in round-robin order; may be empty
+	Voters  int      // number of voters; if 0, defaults to 3, or to all nodes in a smaller cluster
 	// Embedded runs a NATS server inside each node. Only tier S3 supports it.
 	Embedded bool
 
@@ -35,7 +36,7 @@ type Scenario struct {
 
 	Steps   []Step
 	Random  *Swarm        // random faults in addition to Steps; may be nil
-	Heal    time.Duration // when all faults end; 0 means at Length
+	Heal    time.Duration // when all faults end; if 0, Length is used
 	Length  time.Duration // length of the run, measured from when all clients are connected
 	Settle  time.Duration // minimum recovery time after Heal
 	Budgets []Budget
@@ -48,7 +49,7 @@ type ClientGroup struct {
 	Channels int           // number of channels that the group uses
 	Each     int           // subscriptions per client
 	History  bool          // whether the channels have history
-	Keep     int           // publications retained per channel; 0 uses the hawser.yml value
+	Keep     int           // publications retained per channel; if 0, the value in hawser.yml is used
 	Publish  float64       // publications per second per client
 	Session  time.Duration // mean time until a client is replaced by a new one; 0 means never
 }
@@ -65,7 +66,7 @@ type App struct {
 type Link struct {
 	From, To  string // "*", "client*", "node*", "nats", "n1"
 	Latency   time.Duration
-	Jitter    time.Duration // maximum of a uniformly distributed extra delay
+	Jitter    time.Duration // upper bound of a uniformly distributed extra delay
 	Loss      float64       // fraction of segments that are lost and retransmitted
 	Bandwidth int           // bytes per second; 0 means unlimited
 }
@@ -80,7 +81,7 @@ type Step struct {
 	Target []string      // as written: "n2", "leader", "random", "2", "30%"
 	Other  []string      // the other side of a network fault
 	OneWay bool          // only traffic from Target to Other is affected
-	For    time.Duration // duration; 0 means until Heal, or until the operation completes
+	For    time.Duration // duration; if 0, the step lasts until the heal time or until its operation completes
 	Chance float64       // probability of each occurrence; defaults to 1
 	Args   map[string]string
 }
@@ -89,7 +90,7 @@ type Step struct {
 // run injects many faults of a few types. See package fault.
 type Swarm struct {
 	Line  int
-	Verbs []string // candidate verbs; if empty, all of the tier's verbs for which Verb.Swarm is set
+	Verbs []string // verbs to choose from; if empty, all verbs that the tier supports and for which Verb.Swarm is set
 	Rate  float64  // total faults per second
 }
 

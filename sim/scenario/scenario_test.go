@@ -175,7 +175,7 @@ func TestOn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.On(S0); err == nil || err.Error() != "line 3: tier S0 does not support twin" {
+	if _, err := s.On(S0); err == nil || err.Error() != `line 3: tier S0 does not support "twin"` {
 		t.Errorf("S0: got %v", err)
 	}
 	if only, err := s.On(S3); err != nil || len(only.Tiers) != 1 || only.Tiers[0] != S3 {

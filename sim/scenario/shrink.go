@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// A Trial runs s and reports whether it still shows the failure being investigated. An
-// error stops [Shrink].
+// A Trial runs s and reports whether it still reproduces the failure being investigated. If
+// a Trial returns an error, [Shrink] stops.
 type Trial func(s *Scenario) (fails bool, err error)
 
 // Shrink reduces the failing scenario s to a smaller scenario that still fails according to
 // the trial function. It removes steps, then removes clients and applications, and finally
-// shortens durations. It repeats this process until it makes no progress or has run the
-// given number of trials. If a trial returns an error, Shrink returns that error with the
-// best scenario so far.
+// shortens durations. It repeats this process until it stops making progress or has run the
+// given number of trials. If a trial returns an error, Shrink returns that error along with
+// the smallest failing scenario found so far.
 //
 // The scenario should be frozen (see fault.Freeze), so that removing a step does not change
 // the other steps. Trials run sequentially. The result is a local minimum, not necessarily
@@ -40,8 +40,8 @@ type shrinker struct {
 
 func (s *shrinker) canContinue() bool { return s.err == nil && s.left > 0 }
 
-// try applies the given change to a copy of the best scenario and keeps the copy if it
-// still fails.
+// try applies the given change to a copy of the smallest failing scenario found so far. If
+// the copy still fails, it replaces that scenario.
 func (s *shrinker) try(change func(*Scenario)) bool {
 	if !s.canContinue() {
 		return false

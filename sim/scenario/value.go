@@ -32,9 +32,9 @@ const (
 type Arg struct {
 	Name     string
 	Kind     ValueKind
-	Words    []string // allowed values of a Word; the first is the default
+	Words    []string // allowed values if Kind is Word; the first value is the default
 	Min, Max float64  // numeric range in seconds, fractions, bytes or events per second
-	Default  string   // empty if omitting the argument has a special meaning
+	Default  string   // default value; empty if omitting the argument has a special meaning
 	Doc      string
 }
 
@@ -52,20 +52,21 @@ var rates = []struct {
 	seconds float64
 }{{"/s", 1}, {"/m", 60}, {"/h", 3600}}
 
-// parse validates text and returns its canonical form and, for numeric kinds, its value.
+// parse validates the given text and returns its canonical form. For a numeric argument, it
+// also returns the value.
 func (a *Arg) parse(text string) (canonical string, number float64, err error) {
 	var ok bool
 	switch a.Kind {
 	case Flag:
-		return "", 0, fmt.Errorf("%s does not take a value", a.Name)
+		return "", 0, fmt.Errorf("%q does not take a value", a.Name)
 	case Word:
 		if slices.Contains(a.Words, text) {
 			return text, 0, nil
 		}
-		return "", 0, fmt.Errorf("%s must be one of %s%s", a.Name, strings.Join(a.Words, ", "), spell.DidYouMean(text, a.Words))
+		return "", 0, fmt.Errorf("%q must be one of %s%s", a.Name, strings.Join(a.Words, ", "), spell.DidYouMean(text, a.Words))
 	case List:
 		if !plainList.MatchString(text) {
-			return "", 0, fmt.Errorf("%s must be %s", a.Name, a.describeValues())
+			return "", 0, fmt.Errorf("%q must be %s", a.Name, a.describeValues())
 		}
 		return text, 0, nil
 	case Duration:
@@ -87,7 +88,7 @@ func (a *Arg) parse(text string) (canonical string, number float64, err error) {
 		canonical = formatRate(number)
 	}
 	if !ok || number < a.Min || number > a.Max {
-		return "", 0, fmt.Errorf("%s must be %s", a.Name, a.describeValues())
+		return "", 0, fmt.Errorf("%q must be %s", a.Name, a.describeValues())
 	}
 	return canonical, number, nil
 }
@@ -129,7 +130,8 @@ func parseShare(text string) (float64, bool) {
 	return share, ok
 }
 
-// formatShare formats a fraction as a percentage if that form is short and exact.
+// formatShare formats a fraction as a percentage, provided that the percentage is short and
+// exact.
 func formatShare(share float64) string {
 	text := strconv.FormatFloat(share*100, 'f', -1, 64) + "%"
 	if again, _ := parseShare(text); again != share || len(text) > 8 {

@@ -13,7 +13,7 @@ type Scope uint8
 const (
 	Nothing   Scope = iota // no target
 	Nodes                  // n2, leader, random, others, all, 2, 30%
-	NewNode                // no target in the file; the Fault names the new node
+	NewNode                // the file does not specify a target; the Fault identifies the new node
 	Clients                // c5, c10-c19, all, 20, 30%
 	Ends                   // like Nodes, plus nats and clients
 	Neighbour              // like Ends, optionally followed by "<->" or "->" and the other side
@@ -28,9 +28,9 @@ type Verb struct {
 	Args  []Arg
 	Tiers []Tier
 
-	// Lasts indicates that the fault stays active until World.End is called. That happens
-	// after the "for" duration or at the heal time. Other verbs are complete when
-	// World.Begin returns, so they do not accept "for".
+	// Lasts indicates that the fault stays active until World.End is called, which happens
+	// after the "for" duration or at the heal time. If Lasts is false, the step is complete
+	// when World.Begin returns, so the verb does not accept "for".
 	Lasts bool
 	// Slow indicates that World.Begin may block while nodes stop or sessions move. Slow and
 	// Lasts cannot both be set.
@@ -40,8 +40,8 @@ type Verb struct {
 	// Planned indicates deliberate work by an operator. Under guarantee P4, such work must
 	// not disconnect clients.
 	Planned bool
-	// As names the simpler verb that package fault uses to implement this verb. It is empty
-	// if a World implements the verb directly.
+	// As is the name of the simpler verb that package fault uses to implement this verb. It
+	// is empty if a World implements the verb directly.
 	As string
 	// Swarm is the step template used for random faults. If it is empty, the verb is never
 	// chosen at random.
@@ -54,7 +54,7 @@ var (
 	socketTiers = []Tier{S1, S3}
 )
 
-// Verbs lists all verbs in documentation order.
+// Verbs lists all verbs in the order in which the documentation shows them.
 var Verbs = []Verb{
 	{Name: "crash", Code: "F20", Codes: map[string]string{"disk=unsynced-lost": "F21", "disk=empty": "F28", "disk=old": "F29"},
 		Scope: Nodes, Tiers: allTiers, Lasts: true, DisablesNode: true, Swarm: "crash random for 20s",
@@ -66,37 +66,37 @@ var Verbs = []Verb{
 	{Name: "pause", Code: "F22", Scope: Nodes, Tiers: allTiers, Lasts: true, DisablesNode: true, Swarm: "pause random for 4s",
 		Doc: "Suspends a node's process and resumes it when the fault ends."},
 	{Name: "twin", Code: "F30", Scope: Nodes, Tiers: socketTiers, Lasts: true,
-		Doc: "Starts a second process with a node's ID and a copy of its disk."},
+		Doc: "Starts a second process that uses the ID of an existing node and a copy of that node's disk."},
 	{Name: "ragged", Code: "F87", Scope: Nodes, Tiers: allTiers, Lasts: true, As: "slow-link", Swarm: "ragged random for 1m",
 		Args: []Arg{{Name: "delay", Kind: Duration, Min: 0.001, Max: 60, Default: "2s", Doc: "maximum delay"}},
 		Doc:  "Randomly delays a node's traffic to NATS, including its heartbeats."},
 	{Name: "slow-pongs", Code: "F87", Scope: Nodes, Tiers: []Tier{S0}, Lasts: true,
 		Args: []Arg{{Name: "delay", Kind: Duration, Min: 0.001, Max: 60, Default: "1.5s", Doc: "delay added to each round trip"}},
-		Doc:  "Switches a node to a different release that reports slow client ping times."},
+		Doc:  "Switches a node to a different release that reports high latency for client pings."},
 
 	{Name: "cut", Code: "F3", Codes: map[string]string{"->": "F4"}, Scope: Neighbour, Tiers: allTiers, Lasts: true, DisablesNode: true, Swarm: "cut random <-> others for 20s",
-		Doc: "Silently drops all traffic between two sides. Connections stay open."},
+		Doc: "Silently drops all traffic between two groups of hosts. Connections stay open."},
 	{Name: "flap", Code: "F13", Scope: Neighbour, Tiers: allTiers, Lasts: true, DisablesNode: true, As: "cut", Swarm: "flap random <-> others for 30s",
 		Args: []Arg{
-			{Name: "down", Kind: Duration, Min: 0.01, Max: 600, Default: "2s", Doc: "mean duration of a cut"},
-			{Name: "up", Kind: Duration, Min: 0.01, Max: 600, Default: "3s", Doc: "mean time between cuts"},
+			{Name: "down", Kind: Duration, Min: 0.01, Max: 600, Default: "2s", Doc: "mean duration of each outage"},
+			{Name: "up", Kind: Duration, Min: 0.01, Max: 600, Default: "3s", Doc: "mean time between outages"},
 		},
-		Doc: "Repeatedly cuts and restores the network between two sides."},
+		Doc: "Repeatedly cuts and restores the network between two groups of hosts."},
 	{Name: "swizzle-clog", Code: "F14", Scope: Nodes, Tiers: allTiers, Lasts: true, DisablesNode: true, As: "cut", Swarm: "swizzle-clog random for 20s",
-		Args: []Arg{{Name: "step", Kind: Duration, Min: 0.01, Max: 60, Default: "1s", Doc: "interval between nodes"}},
-		Doc:  "Cuts off nodes one at a time and reconnects them in a different order."},
+		Args: []Arg{{Name: "step", Kind: Duration, Min: 0.01, Max: 60, Default: "1s", Doc: "delay between disconnecting one node and the next"}},
+		Doc:  "Disconnects nodes from the network one at a time and reconnects them in a different order."},
 	{Name: "slow-link", Code: "F1", Scope: Neighbour, Tiers: allTiers, Lasts: true, Swarm: "slow-link random for 1m latency=150ms jitter=100ms",
 		Args: []Arg{
 			{Name: "latency", Kind: Duration, Min: 0, Max: 60, Default: "200ms", Doc: "extra one-way delay"},
 			{Name: "jitter", Kind: Duration, Min: 0, Max: 60, Default: "0s", Doc: "maximum random delay added to each segment"},
 		},
-		Doc: "Delays traffic between two sides without reordering it."},
+		Doc: "Delays traffic between two groups of hosts without reordering it."},
 	{Name: "lossy", Code: "F2", Scope: Neighbour, Tiers: allTiers, Lasts: true, Swarm: "lossy random for 1m loss=3%",
 		Args: []Arg{{Name: "loss", Kind: Share, Min: 0, Max: 1, Default: "5%", Doc: "fraction of segments that are lost and retransmitted"}},
-		Doc:  "Drops TCP segments between two sides."},
+		Doc:  "Drops TCP segments between two groups of hosts."},
 	{Name: "throttle", Code: "F10", Scope: Neighbour, Tiers: allTiers, Lasts: true,
 		Args: []Arg{{Name: "rate", Kind: Bytes, Min: 0, Max: 1 << 30, Default: "16KiB", Doc: "bytes per second for each connection (0 blocks all traffic)"}},
-		Doc:  "Limits the bandwidth between two sides."},
+		Doc:  "Limits the bandwidth between two groups of hosts."},
 	{Name: "slice", Code: "F11", Scope: Neighbour, Tiers: socketTiers, Lasts: true, Swarm: "slice random for 1m",
 		Args: []Arg{{Name: "size", Kind: Bytes, Min: 1, Max: 65536, Default: "1", Doc: "maximum chunk size in bytes"}},
 		Doc:  "Delivers data in small chunks."},
@@ -104,13 +104,13 @@ var Verbs = []Verb{
 		Args: []Arg{{Name: "how", Kind: Word, Words: []string{"rst", "fin", "silent"}, Default: "rst", Doc: "how the connections fail"}},
 		Doc:  "Breaks client connections simultaneously with a reset, a FIN or silent packet loss."},
 	{Name: "offline", Code: "F3", Scope: Clients, Tiers: []Tier{S3}, Lasts: true,
-		Doc: "Disconnects clients and blocks reconnects until the fault ends."},
+		Doc: "Disconnects clients and prevents them from reconnecting until the fault ends."},
 	{Name: "stall", Code: "F10", Scope: Clients, Tiers: []Tier{S3}, Lasts: true,
 		Doc: "Stops clients from reading, which fills their socket buffers and then their outboxes."},
 
 	{Name: "nats-stop", Code: "F50", Tiers: allTiers, Lasts: true, Swarm: "nats-stop for 20s",
 		Args: []Arg{{Name: "servers", Kind: Word, Words: []string{"all", "one", "leader"}, Default: "all", Doc: "the servers to stop"}},
-		Doc:  "Stops NATS servers and restarts them with their data. `leader` means the leader of the history stream. S0 and S1 have only one server."},
+		Doc:  "Stops NATS servers and later restarts them with their data intact. `leader` selects the leader of the history stream. Tiers S0 and S1 simulate only one server."},
 	{Name: "nats-pause", Code: "F50", Tiers: []Tier{S3}, Lasts: true,
 		Doc: "Suspends one NATS server and resumes it when the fault ends."},
 	{Name: "nats-cut", Code: "F51", Scope: Nodes, Tiers: allTiers, Lasts: true, As: "cut", Swarm: "nats-cut random for 20s",
@@ -118,17 +118,17 @@ var Verbs = []Verb{
 	{Name: "nats-split", Code: "F51", Tiers: []Tier{S3}, Lasts: true,
 		Doc: "Isolates one NATS server from the other servers."},
 	{Name: "nats-leader", Code: "F52", Tiers: []Tier{S3},
-		Doc: "Makes the leader of the history stream step down."},
+		Doc: "Forces the leader of the history stream to step down."},
 	{Name: "nats-loss", Code: "F53", Scope: Nodes, Tiers: []Tier{S0, S1}, Lasts: true, Swarm: "nats-loss all for 1m",
 		Args: []Arg{{Name: "loss", Kind: Share, Min: 0, Max: 1, Default: "1%", Doc: "fraction of each node's messages to drop"}},
 		Doc:  "Silently drops live messages from NATS."},
 	{Name: "purge-stream", Code: "F55", Tiers: allTiers,
-		Doc: "Deletes the history while clients still hold positions in it."},
+		Doc: "Deletes the channel history while clients still have positions that refer to it."},
 
 	{Name: "drain", Code: "F82", Scope: Nodes, Tiers: allTiers, Lasts: true, Planned: true,
-		Doc: "Moves a node's sessions to other nodes. The node accepts no new sessions until the step ends."},
+		Doc: "Moves a node's sessions to other nodes. The node does not accept new sessions until the step ends."},
 	{Name: "restart", Code: "F80", Scope: Nodes, Tiers: allTiers, Slow: true, DisablesNode: true, Planned: true, Swarm: "restart random",
-		Doc: "Drains a node, stops it as SIGTERM would, and starts it again."},
+		Doc: "Drains a node, shuts it down as if it had received SIGTERM, and starts it again."},
 	{Name: "deploy", Code: "F80", Scope: Nodes, Tiers: allTiers, Slow: true, Planned: true, As: "restart",
 		Args: []Arg{
 			{Name: "batch", Kind: Count, Min: 1, Max: 100, Default: "1", Doc: "nodes per batch"},
@@ -147,7 +147,7 @@ var Verbs = []Verb{
 		Args: []Arg{{Name: "to", Kind: Count, Min: 0, Max: 1000, Default: "50", Doc: "new weight (nodes start at 100)"}},
 		Doc:  "Changes a node's weight."},
 	{Name: "rebalance", Code: "F83", Tiers: allTiers, Slow: true, Planned: true,
-		Doc: "Moves sessions until each node has its weighted share."},
+		Doc: "Moves sessions between nodes until each node's share is proportional to its weight."},
 }
 
 // VerbNamed returns the verb with the given name, or nil.
@@ -158,9 +158,10 @@ func VerbNamed(name string) *Verb {
 	return nil
 }
 
-// Value returns the numeric value of the named argument, or its default. The value is in
-// seconds or bytes, or is a fraction from 0 to 1. A flag is 1 if present and 0 otherwise.
-// Value panics if the verb has no such argument.
+// Value returns the numeric value of the named argument, or its default. The value is a
+// number of seconds, a number of bytes, or a fraction from 0 to 1. The value of a flag is 1
+// if the flag is present and 0 otherwise. Value panics if the verb does not accept the
+// argument.
 func (v *Verb) Value(args map[string]string, name string) float64 {
 	arg := v.Arg(name)
 	if arg == nil {
@@ -172,8 +173,8 @@ func (v *Verb) Value(args map[string]string, name string) float64 {
 	return fields(args).number(v.Args, name)
 }
 
-// Complete returns a copy of args with defaults added for omitted arguments. Flags have no
-// default.
+// Complete returns a copy of args with defaults added for omitted arguments. Flags do not
+// have defaults.
 func (v *Verb) Complete(args map[string]string) map[string]string {
 	all := maps.Clone(args)
 	for _, arg := range v.Args {
