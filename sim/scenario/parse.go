@@ -249,7 +249,7 @@ var plainName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,62}$`)
 func (p *parser) name(what string) string {
 	w, ok := p.next(what)
 	if ok && !plainName.MatchString(w.text) {
-		p.fail(w, "invalid name %q: use only lowercase letters, digits and hyphens", w.text)
+		p.fail(w, "invalid name %q: use lowercase letters, digits and hyphens", w.text)
 	}
 	return w.text
 }
