@@ -19,7 +19,7 @@ func TestRoutes(t *testing.T) {
 		"routes[1].rpc shop.order: must come before routes[0] (shop.*)":             {shop, {RPC: "shop.order", GRPC: shop.GRPC}},
 		`routes[0].grpc "": must be a URL`:                                          with(func(r *Route) { r.GRPC = "" }),
 		"use grpc, or grpcs for TLS":                                                with(func(r *Route) { r.GRPC = "http://127.0.0.1:9000/shop.v1.Shop" }),
-		"must have a host and a port":                                               with(func(r *Route) { r.GRPC = "grpc://127.0.0.1/shop.v1.Shop" }),
+		"must include a host and a port":                                            with(func(r *Route) { r.GRPC = "grpc://127.0.0.1/shop.v1.Shop" }),
 		"must be the full name of a service":                                        with(func(r *Route) { r.GRPC = "grpc://127.0.0.1:9000" }),
 		"routes[0].nats billing.pay: cannot be combined with \"grpc\"":              with(func(r *Route) { r.NATS = "billing.pay" }),
 		"routes[0].nats hw.fire.demo.*: must be an application subject":             {{RPC: "a.*", NATS: "hw.fire.demo.*"}},
