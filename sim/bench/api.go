@@ -161,7 +161,7 @@ func (t *apiTarget) request(publications, payload int) []byte {
 		}
 		body, path = object{"commands": commands}, t.batch
 	}
-	text, _ := json.Marshal(body) // strings always encode
+	text, _ := json.Marshal(body) // marshaling strings cannot fail
 	return fmt.Appendf(nil, "POST %s HTTP/1.1\r\nHost: %s\r\n%s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s",
 		path, t.address, t.header, len(text), text)
 }
@@ -170,7 +170,7 @@ func (t *apiTarget) request(publications, payload int) []byte {
 func (t *apiTarget) measure(ctx context.Context, o apiOptions, publications int) (Run, error) {
 	run := Run{Target: t.name, Scenario: "api", Case: fmt.Sprint(publications), Conns: o.conns}
 	request := t.request(publications, o.payload)
-	if err := t.post(ctx, request, time.Now(), new(latency.Histogram)); err != nil { // fail early if the server rejects the request
+	if err := t.post(ctx, request, time.Now(), new(latency.Histogram)); err != nil { // send one request first, to fail early if the server rejects it
 		return run, err
 	}
 	before, err := t.cpu(ctx)
@@ -214,8 +214,8 @@ func (t *apiTarget) cpu(ctx context.Context) (sum time.Duration, err error) {
 }
 
 // post sends request repeatedly on one connection until the end time. It always sends at
-// least one request. It avoids http.Client, which leaves more CPU time for a server on the
-// same machine.
+// least one request. It does not use http.Client, in order to leave more CPU time for a
+// server on the same machine.
 func (t *apiTarget) post(ctx context.Context, request []byte, end time.Time, times *latency.Histogram) error {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", t.address)
 	if err != nil {

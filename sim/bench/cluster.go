@@ -61,12 +61,12 @@ func newClusterCommand(shared *options, launch server.Launcher) *cobra.Command {
 	f := cmd.Flags()
 	f.IntVar(&o.conns, "conns", clusterConns, "total number of clients")
 	f.IntVar(&o.channels, "channels", 1000, "number of channels; each client subscribes to one")
-	f.IntSliceVar(&o.weights, "weights", []int{100, 100, 100}, "weight of each node")
+	f.IntSliceVar(&o.weights, "weights", []int{100, 100, 100}, "placement weight of each of the three nodes")
 	f.StringVar(&o.placement, "placement", "relay", "cluster.placement setting of the nodes: relay, redirect or accept")
-	f.StringVar(&o.other, "compare", "", "repeat the benchmark for comparison: accept (hawser with that placement) or centrifugo")
+	f.StringVar(&o.other, "compare", "", "repeat the benchmark for comparison: \"accept\" (hawser with cluster.placement set to accept) or \"centrifugo\"")
 	f.StringVar(&o.centrifugo, "centrifugo", "", "path of the Centrifugo binary for --compare centrifugo")
-	f.StringSliceVar(&o.phases, "phases", clusterPhaseNames(), "phases to run, always in the default order; the connect phase cannot be skipped")
-	f.DurationVar(&o.rest, "rest", 30*time.Second, "idle time to wait before measuring memory and recounting relayed sessions")
+	f.StringSliceVar(&o.phases, "phases", clusterPhaseNames(), "phases to run; phases always run in the default order, and the connect phase cannot be skipped")
+	f.DurationVar(&o.rest, "rest", 30*time.Second, "how long to leave the cluster idle before measuring memory and counting relayed sessions again")
 	return cmd
 }
 
@@ -79,9 +79,9 @@ func (o clusterOptions) validate() error {
 	if o.conns < clusterNodes {
 		return fmt.Errorf("--conns %d: must be at least %d, one for each node", o.conns, clusterNodes)
 	}
-	// While one node is down, each remaining node may accept half of the clients and relay
-	// all of those connections. It may also serve the other half, relayed by the other
-	// node.
+	// While one node is down, each of the two remaining nodes may accept half of the
+	// clients and relay all of their connections. Each node may also serve the other half
+	// of the clients through connections that the other node relays.
 	if err := checkFiles(o.conns * 3 / 2); err != nil {
 		return fmt.Errorf("a cluster node needs up to 3 file descriptors for every 2 clients: %w", err)
 	}

@@ -28,7 +28,7 @@ var centrifugoPhases = []string{"connect", "deliver", "reconnect", "kill"}
 func openCentrifugoCluster(ctx context.Context, launch server.Launcher, name string, o clusterOptions) (*cluster, error) {
 	c := &cluster{name: name, path: "/connection/websocket?cf_protocol=protobuf", dialect: centrifugal{},
 		phases:       centrifugoPhases,
-		seesAllNodes: func(map[string]float64) bool { return true }} // no membership to wait for
+		seesAllNodes: func(map[string]float64) bool { return true }} // Centrifugo does not need to wait for other members
 	var err error
 	if c.dir, err = os.MkdirTemp("", "hawser-bench-"); err != nil {
 		return c, fmt.Errorf("bench: %w", err)

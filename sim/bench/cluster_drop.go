@@ -53,7 +53,7 @@ type droppable struct {
 	back   chan time.Time // capacity 1; receives the time of each resubscription; never closed
 
 	mu    sync.Mutex
-	conns []net.Conn // guarded by mu; two during a move
+	conns []net.Conn // guarded by mu; contains two connections while the client moves to another node
 }
 
 // newDroppable connects a client through the simulated load balancer.
@@ -63,7 +63,7 @@ func (s *clusterRun) newDroppable(ctx context.Context, channel string) (*droppab
 	d.client, err = client.New(client.Config{
 		URL: "ws://balancer/ws/demo",
 		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
-			if _, ours := s.clients.nodeAt("ws://" + address); !ours { // a redirect names a node, so dial it directly
+			if _, ours := s.clients.nodeAt("ws://" + address); !ours { // a redirect specifies a node, so dial that node directly
 				address = s.clients.nextNode().String()
 			}
 			conn, err := new(net.Dialer).DialContext(ctx, network, address)
@@ -77,10 +77,10 @@ func (s *clusterRun) newDroppable(ctx context.Context, channel string) (*droppab
 		OnResubscribed: func(context.Context, client.Resubscribed) {
 			select {
 			case d.back <- time.Now():
-			default: // caused by an unplanned disconnect
+			default: // an unplanned disconnect caused this resubscription
 			}
 		},
-		StableAfter: time.Millisecond, // reset the backoff between drops
+		StableAfter: time.Millisecond, // reset the backoff between forced disconnects
 	})
 	if err != nil {
 		return nil, fmt.Errorf("bench: %w", err)

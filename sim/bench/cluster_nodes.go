@@ -24,7 +24,7 @@ type cluster struct {
 	name         string
 	dir          string // parent of the nodes' data directories
 	servers      []*server.Server
-	seesAllNodes func(metrics map[string]float64) bool // reports whether a node sees all members
+	seesAllNodes func(metrics map[string]float64) bool // reports whether a node's metrics show all cluster members
 	nats         string                                // NATS URL for publishing
 	broker       *server.Process                       // nil if the nodes embed NATS
 	path         string                                // path and query of the client URL
@@ -65,8 +65,8 @@ func openHawserCluster(ctx context.Context, launch server.Launcher, name string,
 	return c, c.start(ctx, c.servers...)
 }
 
-// start starts the given nodes concurrently and waits until every node sees the full
-// membership.
+// start starts the given nodes concurrently and waits until every node reports all members
+// of the cluster.
 func (c *cluster) start(ctx context.Context, some ...*server.Server) error {
 	for _, m := range some {
 		if err := m.Start(); err != nil {

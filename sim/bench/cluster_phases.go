@@ -52,7 +52,8 @@ func runReconnect(ctx context.Context, s *clusterRun, r *Run) error {
 }
 
 // measureConnects calls the do callback and measures the elapsed time and CPU time needed
-// to connect all clients. At most --window attempts run concurrently.
+// to connect all clients. The --window flag limits the number of concurrent connection
+// attempts.
 func (s *clusterRun) measureConnects(ctx context.Context, r *Run, do func()) error {
 	all := s.cluster.meters()
 	before, err := all.Read(ctx)
@@ -77,8 +78,9 @@ func (s *clusterRun) measureConnects(ctx context.Context, r *Run, do func()) err
 	return s.addPlaces(ctx, r)
 }
 
-// quietPeriod is how long all clients must stay connected after a fault. Relayed clients
-// notice a failed node later than direct clients.
+// quietPeriod is how long all clients must stay connected before the cluster is considered
+// to have recovered from a fault. Relayed clients detect a failed node later than directly
+// connected clients do.
 const quietPeriod = 2 * time.Second
 
 // runKill kills the second node to simulate a crash, then restarts it.

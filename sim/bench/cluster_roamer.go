@@ -9,9 +9,9 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// roamer is a client in the cluster benchmark that uses a series of connections. It
-// reconnects and follows move requests as specified under "Reconnecting" and "Moving" in
-// proto/PROTOCOL.md. All of its connections belong to the same event loop.
+// roamer is a reconnecting client in the cluster benchmark. It reconnects and follows move
+// requests as specified under "Reconnecting" and "Moving" in proto/PROTOCOL.md. All of its
+// connections belong to the same event loop.
 type roamer struct {
 	// Immutable.
 	all     *roamers
@@ -22,19 +22,19 @@ type roamer struct {
 	token      string         // latest resume token; empty before the first connection
 	active     *peer          // subscribed connection; nil while disconnected
 	next       *peer          // pending connection for a reconnect or move
-	moving     bool           // the server has requested a move
-	redirect   netip.AddrPort // address given by the server; zero means the load balancer
+	moving     bool           // true if the server has asked the client to move to another node
+	redirect   netip.AddrPort // address provided by the server; if zero, dial the load balancer
 	retryAfter time.Duration  // minimum retry delay given by the server
 	lost       time.Duration  // time of the disconnect
 	failures   int            // consecutive failed attempts
 	refusals   int            // consecutive refused connections
-	order      stampOrder     // sequence state, saved while disconnected
-	moved      bool           // moved since message counting began
+	order      stampOrder     // sequence numbers received so far, saved while disconnected
+	moved      bool           // true if the client has changed nodes since message counting began
 }
 
 // visit is one connection of a roamer (a reconnecting client). Callers of its methods must
 // hold the loop's mu. The methods accept a nil receiver, because peers in other scenarios
-// have no visit.
+// do not have a visit.
 type visit struct {
 	client *roamer
 	to     netip.AddrPort
@@ -72,7 +72,7 @@ func (v *visit) handleMessage(m *clientv1.ServerMessage) {
 			r.all.scheduleDial(r, 0)
 		}
 	case *clientv1.ServerMessage_Disconnect:
-		if r.next == nil { // otherwise a pending move replaces this connection
+		if r.next == nil { // if a move is pending, its connection will replace this connection
 			r.redirect, _ = r.all.nodeAt(body.Disconnect.Url)
 			r.retryAfter = time.Duration(body.Disconnect.RetryAfterMs) * time.Millisecond
 		}
@@ -125,13 +125,14 @@ const (
 	backoffFirst = 50 * time.Millisecond
 	backoffBase  = 500 * time.Millisecond
 	backoffMax   = 20 * time.Second
-	// attemptTimeout limits a connection attempt. It matches edge/client.
+	// attemptTimeout is the timeout for a connection attempt. Package edge/client uses the
+	// same value.
 	attemptTimeout = 10 * time.Second
 )
 
 // reconnect schedules a dial with the backoff that the protocol requires. Every successful
 // connection resets the backoff, as if faults were minutes apart. If a node refuses the
-// connection, the client immediately tries the next node, which mimics a load balancer. The
+// connection, the client immediately tries the next node, as a load balancer would. The
 // caller must hold mu.
 func (r *roamer) reconnect(err error) {
 	wait := r.retryAfter

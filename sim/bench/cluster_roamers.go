@@ -22,14 +22,14 @@ type roamers struct {
 	nodes []netip.AddrPort // client address of each node
 	all   []*roamer
 	stop  context.CancelFunc
-	loops sync.WaitGroup // dialLoop and expireLoop
+	loops sync.WaitGroup // waits for dialLoop and expireLoop
 
-	turns  atomic.Int64  // connections assigned by the load balancer
+	turns  atomic.Int64  // number of connections assigned by the load balancer
 	dialed atomic.Int64  // total connections dialed
 	window atomic.Int64  // limit on concurrent connection attempts
-	wake   chan struct{} // capacity 1; signals a new earliest entry in calls; never closed
+	wake   chan struct{} // capacity 1; signaled when the earliest scheduled dial changes; never closed
 
-	mu    sync.Mutex  // acquire after a loop's mu, never before
+	mu    sync.Mutex  // if a loop's mu is also needed, lock the loop's mu first
 	calls callQueue   // guarded by mu; at most a few entries per client
 	count clientStats // guarded by mu
 }
@@ -38,7 +38,7 @@ type roamers struct {
 type clientStats struct {
 	up    int               // clients currently connected; not reset by takeCounts
 	moves int               // completed moves to another node
-	cuts  int               // lost connections, excluding deliberate drops
+	cuts  int               // lost connections, excluding those that the benchmark closed deliberately
 	last  time.Time         // time of the last reconnect, move, disconnect or reset
 	back  latency.Histogram // time from disconnect to resubscription
 	first error             // cause of the first lost connection
@@ -68,7 +68,8 @@ func (r *roamers) nextNode() netip.AddrPort {
 	return r.nodes[int(r.turns.Add(1)-1)%len(r.nodes)]
 }
 
-// dials returns the index for the next connection. See sourcePorts.
+// dials returns the index of the next connection, which determines its source address. See
+// sourcePorts.
 func (r *roamers) dials() int { return int(r.dialed.Add(1) - 1) }
 
 // nodeAt extracts the address from a URL sent by the server. If the address does not belong
@@ -125,7 +126,7 @@ func (r *roamers) scheduleDial(client *roamer, wait time.Duration) {
 }
 
 // nextDue removes and returns the first client that is due to dial. If no client is due,
-// nextDue returns the time to wait.
+// nextDue returns how long to wait.
 func (r *roamers) nextDue() (client *roamer, wait time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -222,8 +223,8 @@ func (r *roamers) takeCounts() clientStats {
 	return taken
 }
 
-// awaitAll waits until all clients are connected and none has changed state for the given
-// period.
+// awaitAll waits until all clients are connected and no client has changed state for the
+// given period.
 func (r *roamers) awaitAll(ctx context.Context, calm time.Duration) error {
 	for {
 		r.mu.Lock()

@@ -57,8 +57,8 @@ func (s *clusterRun) close() {
 // clusterWait is the timeout for all clients to connect.
 const clusterWait = 5 * time.Minute
 
-// awaitClients waits until all clients are connected and none has changed state for the
-// given period.
+// awaitClients waits until all clients are connected and no client has changed state for
+// the given period.
 func (s *clusterRun) awaitClients(ctx context.Context, calm time.Duration) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, clusterWait, fmt.Errorf("timed out after %v", clusterWait))
 	defer cancel()
@@ -68,12 +68,12 @@ func (s *clusterRun) awaitClients(ctx context.Context, calm time.Duration) error
 // clusterWeight is the combined resource usage of all nodes.
 type clusterWeight struct {
 	usage server.Usage
-	files float64 // open descriptors
+	files float64 // number of open file descriptors
 }
 
 // measureMemory forces a garbage collection on all nodes, waits for the given idle time,
-// and reads their memory usage. Collect forces the collection by requesting a heap profile,
-// and the wait lets the nodes release the 10 MB that the profile uses.
+// and reads their memory usage. The garbage collection is triggered by requesting a heap
+// profile, and the wait allows the nodes to release the 10 MB that the profile uses.
 func (c *cluster) measureMemory(ctx context.Context, rest time.Duration) (w clusterWeight, err error) {
 	all := c.meters()
 	all.Collect(ctx)
@@ -113,13 +113,14 @@ func (s *clusterRun) addWeight(ctx context.Context, r *Run) error {
 	return nil
 }
 
-// sessionsSettle is how long to wait for the nodes to stop counting closed connections.
+// sessionsSettle is how long to wait for closed connections to disappear from the nodes'
+// metrics.
 const sessionsSettle = 5 * time.Second
 
-// addPlaces records the percentage of sessions that are relayed. It measures once
-// immediately and again after an idle period, during which relays can end. It also records
-// each node's share of the sessions. It does nothing for other products, which do not
-// relay.
+// addPlaces records the percentage of sessions that are relayed. It takes one measurement
+// immediately and another after an idle period, during which relayed clients may move to
+// their home nodes. It also records each node's share of the sessions. It does nothing for
+// other products, which do not relay connections.
 func (s *clusterRun) addPlaces(ctx context.Context, r *Run) error {
 	if s.cluster.dialect != nil {
 		return nil
@@ -154,7 +155,7 @@ func (s *clusterRun) addPlaces(ctx context.Context, r *Run) error {
 
 // clusterPlaces describes how sessions are distributed over the nodes.
 type clusterPlaces struct {
-	sessions []float64 // per node
+	sessions []float64 // number of sessions on each node
 	health   float64   // lowest health ratio of any node
 	total    float64
 	relayed  float64
@@ -183,12 +184,12 @@ func (s *clusterRun) places(ctx context.Context) (p clusterPlaces, err error) {
 		}
 	}
 	if p.total == 0 {
-		return p, errors.New("bench: the nodes report no connections")
+		return p, errors.New("bench: the nodes do not report any connections")
 	}
 	return p, nil
 }
 
-// addBack records the quantiles of the reconnect time.
+// addBack records the quantiles of the time that clients took to reconnect.
 func (r *Run) addBack(h *latency.Histogram) {
 	for _, q := range []struct {
 		name string

@@ -22,7 +22,7 @@ func newCommand(launch server.Launcher) *cobra.Command {
 	o := new(options)
 	parent := &cobra.Command{
 		Use:   "bench",
-		Short: "Benchmark a server: connections, memory, fan-out and echo",
+		Short: "Benchmark a server's connection rate, memory usage, fan-out and echo latency",
 		Long: "Generate load on a hawser server and report throughput, latency and the server's CPU and memory usage.\n" +
 			"With --spawn, the command starts its own server and stops it afterwards:\n\n" +
 			"  hawser bench all --spawn --compare bare-gws",
@@ -64,18 +64,18 @@ func addFlags(cmd *cobra.Command, o *options) {
 	f.StringVar(&o.url, "url", "ws://127.0.0.1:8080/ws/demo", "WebSocket URL of the server: ws://host:port/ws/<tenant>")
 	f.StringVar(&o.nats, "nats", "nats://127.0.0.1:4222", "NATS URL to publish to; if empty, publish over a WebSocket")
 	f.StringVar(&o.prefix, "prefix", "hw", "NATS subject prefix")
-	f.StringVar(&o.admin, "admin", "http://127.0.0.1:8090", "URL of the admin endpoint, used to read the server's CPU and memory usage; empty to disable")
-	f.IntVar(&o.pid, "pid", 0, "process ID of a local server; reads usage from /proc instead of --admin")
+	f.StringVar(&o.admin, "admin", "http://127.0.0.1:8090", "URL of the admin endpoint from which to read the server's CPU and memory usage; if empty, the endpoint is not used")
+	f.IntVar(&o.pid, "pid", 0, "process ID of a local server; if set, CPU and memory usage are read from /proc instead of the admin endpoint")
 	f.StringVar(&o.token, "token", "", "token that every client sends in its connect command")
 	f.BoolVar(&o.own, "i-own-this-target", false, "allow a target that is not on a loopback address")
-	f.BoolVar(&o.spawn, "spawn", false, "start a temporary server on free ports; ignores --url, --admin and a non-empty --nats")
+	f.BoolVar(&o.spawn, "spawn", false, "start a temporary server on free ports; --url, --admin and a non-empty --nats are then ignored")
 	f.StringVar(&o.other, "compare", "", "repeat the benchmark on a minimal server: bare-gws, or bare-epoll (Linux only)")
-	f.IntVar(&o.conns, "conns", 1000, "number of connections (for crowd, per server)")
-	f.DurationVar(&o.duration, "duration", 3*time.Second, "duration of each measurement (for crowd, how long to hold the connections)")
-	f.StringVar(&o.stall, "stall", "", "fanout: repeat each measurement while this percentage of clients (such as 1%) stops reading")
-	f.IntSliceVar(&o.bursts, "bursts", []int{1, 4, 16, 64}, "fanout: burst sizes, in messages published back to back")
+	f.IntVar(&o.conns, "conns", 1000, "number of connections (per server for the crowd command)")
+	f.DurationVar(&o.duration, "duration", 3*time.Second, "duration of each measurement (for the crowd command, how long to keep the connections open)")
+	f.StringVar(&o.stall, "stall", "", "in the fanout scenario, repeat each measurement while this percentage of clients (such as 1%) stops reading")
+	f.IntSliceVar(&o.bursts, "bursts", []int{1, 4, 16, 64}, "numbers of messages to publish back to back in each burst of the fanout scenario")
 	f.IntVar(&o.payload, "payload", 128, "payload size in bytes")
-	f.IntVar(&o.rate, "rate", 0, "connections per second (connect) or total messages per second (echo); 0 means as fast as the server responds")
+	f.IntVar(&o.rate, "rate", 0, "connections per second in the connect scenario, or total messages per second in the echo scenario; 0 runs as fast as the server responds")
 	f.IntVar(&o.window, "window", 128, "maximum number of concurrent connection attempts")
 	f.StringVar(&o.protocol, "protocol", "proto", "wire format: proto or json")
 	f.StringVar(&o.engine, "engine", "auto", "client I/O engine: poll (Linux only), goroutine, or auto (poll if available)")

@@ -19,9 +19,9 @@ const (
 	maxServers   = 64
 	crowdTimeout = 20 * time.Minute // timeout for the whole command
 	crowdJoining = 5 * time.Minute  // timeout for opening all connections
-	// crowdBytes is the memory budget for both ends of one connection. This benchmark
-	// measured about 9.5 KB in the kernel and 3 KB in the two processes. The rest is
-	// headroom.
+	// crowdBytes is the memory budget for both ends of one connection. The crowd benchmark
+	// measured about 9.5 KB in the kernel and 3 KB in the client and server processes
+	// together. The remainder is a safety margin.
 	crowdBytes = 20 << 10
 )
 
@@ -37,7 +37,7 @@ func newCrowdCommand(o *options, launch server.Launcher) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return runCrowd(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), *o, launch)
 		}}
-	cmd.Flags().IntVar(&o.servers, "servers", 12, "number of server processes; each gets its own client process")
+	cmd.Flags().IntVar(&o.servers, "servers", 12, "number of server processes; a separate client process is started for each server")
 	return cmd
 }
 
@@ -49,11 +49,11 @@ func (o options) validateCrowd() error {
 		return fmt.Errorf("--servers %d: must be between 1 and %d", o.servers, maxServers)
 	}
 	if o.other != "" {
-		return fmt.Errorf("--compare %s: not supported by crowd; use the idle scenario to compare memory", o.other)
+		return fmt.Errorf("--compare %s: not supported by the crowd command; use the idle scenario to compare memory usage", o.other)
 	}
 	m, ok := server.ReadMemory()
 	if fit := m.Available / crowdBytes; ok && int64(o.servers*o.conns) > fit {
-		return fmt.Errorf("--servers %d --conns %d: this machine only has enough memory for %d connections",
+		return fmt.Errorf("--servers %d --conns %d: this machine has enough memory for only %d connections",
 			o.servers, o.conns, fit)
 	}
 	return nil
@@ -92,8 +92,8 @@ type crowd struct {
 	clients []*crowdClient // one per server, added when started
 }
 
-// close stops all child processes. Clients stop first so that the servers have nothing to
-// drain.
+// close stops all child processes. It stops the clients first so that the servers do not
+// have any connections to drain.
 func (c *crowd) close() {
 	var ending sync.WaitGroup
 	for _, client := range c.clients {
@@ -106,7 +106,8 @@ func (c *crowd) close() {
 	ending.Wait()
 }
 
-// measure opens the connections, holds them, measures memory, and pings every connection.
+// measure opens the connections, keeps them open for --duration, measures memory usage, and
+// pings every connection.
 func (c *crowd) measure(ctx context.Context) (Run, error) {
 	total := c.options.servers * c.options.conns
 	r := Run{Target: "hawser", Scenario: "crowd", Case: strconv.Itoa(c.options.servers) + " servers", Conns: total}
@@ -202,7 +203,8 @@ func (c *crowd) pingAll(ctx context.Context) (crowdReport, error) {
 	return c.gather(ctx, c.options.tolerance+server.StartTimeout)
 }
 
-// gather waits for the next report from every client process and returns the sum.
+// gather waits for the next report from every client process and returns the combined
+// report.
 func (c *crowd) gather(ctx context.Context, most time.Duration) (sum crowdReport, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, most, fmt.Errorf("no response within %v", most))
 	defer cancel()

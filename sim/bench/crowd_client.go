@@ -35,12 +35,12 @@ func (r *crowdReport) add(other crowdReport) {
 	}
 }
 
-// newCrowdClientCommand returns the hidden command that holds the connections to one server
-// in the crowd benchmark. The process reads one instruction per line and exits at the end
-// of its input, so it also exits if its parent is killed.
+// newCrowdClientCommand returns the hidden command that maintains the connections to one
+// server in the crowd benchmark. The process reads one instruction per line and exits at
+// the end of its input, so it also exits if its parent is killed.
 func newCrowdClientCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{Use: "crowd-client", Hidden: true, Args: cobra.NoArgs,
-		Short:   "Hold the connections to one server for bench crowd",
+		Short:   "Maintain the connections to one server for \"hawser bench crowd\"",
 		PreRunE: func(*cobra.Command, []string) error { return o.validate() },
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return serveCrowdClient(cmd.Context(), cmd.InOrStdin(), cmd.OutOrStdout(), *o)
@@ -49,8 +49,8 @@ func newCrowdClientCommand(o *options) *cobra.Command {
 	return cmd
 }
 
-// serveCrowdClient opens the connections and then pings all of them each time it reads a
-// line of input.
+// serveCrowdClient opens the connections. It then pings every connection each time it reads
+// a line of input.
 func serveCrowdClient(ctx context.Context, in io.Reader, out io.Writer, o options) error {
 	u, addr, err := resolve(ctx, o.url, false)
 	if err != nil {
@@ -91,8 +91,8 @@ func (s *swarm) crowdReport() crowdReport {
 	return r
 }
 
-// pingAll sends a ping command on every connection and waits for the responses or the
-// timeout.
+// pingAll sends a ping command on every connection and waits until all responses have
+// arrived or the timeout expires.
 func (s *swarm) pingAll(ctx context.Context, most time.Duration) error {
 	asked := 0
 	s.each(func(l *loop) {
@@ -111,7 +111,7 @@ func (s *swarm) pingAll(ctx context.Context, most time.Duration) error {
 	return nil
 }
 
-// answered returns the number of ping responses since the last takeCounts.
+// answered returns the number of ping responses since the last call to takeCounts.
 func (s *swarm) answered() int {
 	n := 0
 	s.each(func(l *loop) { n += l.tally.answered })

@@ -14,11 +14,12 @@ import (
 
 const pollOffered = true
 
-// pollWait is the epoll timeout in milliseconds. It bounds how long a loop takes to stop.
+// pollWait is the epoll timeout in milliseconds. It limits how long an event loop takes to
+// stop.
 const pollWait = 50
 
-// pollEngine uses one epoll instance and one thread per loop. An idle connection costs only
-// a struct, so the load generator has little effect on the results.
+// pollEngine uses one epoll instance and one thread per event loop. An idle connection
+// requires only a struct, so the load generator has little effect on the results.
 type pollEngine struct {
 	swarm *swarm
 	polls []*poll
@@ -34,8 +35,8 @@ type poll struct {
 	fd     int // epoll descriptor
 
 	// Guarded by loop.mu.
-	sockets []*pollSocket // by descriptor
-	last    int32         // generation of the newest socket
+	sockets []*pollSocket // indexed by file descriptor
+	last    int32         // generation number of the newest socket, used to detect reused descriptors
 
 	// Owned by the run method.
 	events []unix.EpollEvent
@@ -160,7 +161,7 @@ func (p *poll) handle(event *unix.EpollEvent) {
 	if s == nil || s.generation != event.Pad {
 		return
 	}
-	if s.stalled { // only close events are enabled
+	if s.stalled { // a stalled socket reports only close events
 		p.loop.fail(s.peer, io.ErrUnexpectedEOF)
 		return
 	}
@@ -180,9 +181,9 @@ type pollSocket struct {
 	poll       *poll
 	fd         int
 	generation int32
-	open       bool   // TCP is connected
+	open       bool   // true once the TCP connection is established
 	writing    bool   // waiting for the socket to become writable
-	stalled    bool   // waiting only for the connection to close
+	stalled    bool   // true if the socket no longer reads and is only waiting to be closed
 	out        []byte // unsent bytes, or nil
 }
 
@@ -258,8 +259,8 @@ func (s *pollSocket) watch(writing bool) error {
 // this value. It is small so that the server detects the stall quickly.
 const stallBuffer = 4 << 10
 
-// stall implements staller. A stalled socket detects a reset immediately, but a FIN stays
-// queued behind the unread data.
+// stall implements staller. A stalled socket detects a reset immediately, but it does not
+// detect a FIN, which remains queued behind the unread data.
 func (s *pollSocket) stall() error {
 	if err := unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUF, stallBuffer); err != nil {
 		return os.NewSyscallError("setsockopt", err)

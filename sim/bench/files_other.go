@@ -2,5 +2,5 @@
 
 package bench
 
-// checkFiles does nothing on this platform. Dials fail when the limit is reached.
+// checkFiles does nothing on this platform. If the open file limit is reached, dials fail.
 func checkFiles(int) error { return nil }

@@ -53,7 +53,7 @@ type tally struct {
 	failed     int // peers that closed early or never subscribed
 	ready      int // peers currently subscribed; not reset by takeCounts
 	received   int
-	unstamped  int // publications without a valid stamp
+	unstamped  int // publications without a valid sequence number and send time
 	duplicated int
 	reordered  int
 	refused    int // error responses
@@ -139,7 +139,7 @@ func (l *loop) sendPing(p *peer) {
 	l.send(p, l.opcode, l.body)
 }
 
-const pingID = 3 // connect is 1, subscribe 2
+const pingID = 3 // the connect and subscribe commands use IDs 1 and 2
 
 // answered counts the first response to sendPing. The caller must hold mu.
 func (l *loop) answered(p *peer) {

@@ -18,20 +18,20 @@ import (
 // options holds the command-line flags. The zero value is not usable; addFlags sets the
 // defaults.
 type options struct {
-	// The target.
+	// Flags that describe the server under test.
 	url    string
 	nats   string
 	prefix string
 	admin  string
 	pid    int
 	token  string
-	own    bool // allow a target outside loopback
+	own    bool // allow a target with a non-loopback address
 	spawn  bool
 	other  string // "", "bare-gws" or "bare-epoll"
 
-	// The load.
+	// Flags that describe the load.
 	conns     int
-	duration  time.Duration // per case
+	duration  time.Duration // duration of each measurement
 	bursts    []int
 	payload   int
 	rate      int
@@ -39,10 +39,10 @@ type options struct {
 	protocol  string
 	engine    string
 	format    string
-	tolerance time.Duration // time after which a message counts as lost
+	tolerance time.Duration // time after which a message is considered lost
 	stall     string        // fanout only: percentage of stalled clients, such as "1%"
-	servers   int           // crowd only
-	source    int           // crowd client processes only; see swarm.source
+	servers   int           // used only by the crowd benchmark
+	source    int           // used only by crowd client processes; see swarm.source
 }
 
 // Upper limits for the flags.
@@ -50,7 +50,7 @@ const (
 	maxConns    = 1_000_000
 	maxDuration = 10 * time.Minute
 	maxBurst    = 4096
-	maxPayload  = 48 << 10 // bytes; below hawser's default message limit
+	maxPayload  = 48 << 10 // in bytes; less than hawser's default message size limit
 	maxRate     = 1_000_000
 	maxWindow   = 4096
 )

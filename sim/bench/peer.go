@@ -31,22 +31,22 @@ type peer struct {
 	order       stampOrder
 	in          []byte // incomplete frame or HTTP response header, or nil
 	text        []byte // fragments of an incomplete message, or nil
-	number      uint32 // echo: sequence number of the next message
-	waits       bool   // echo: the last publish was rejected and must be retried
-	pingPending bool   // crowd: a ping command is outstanding
-	visit       *visit // cluster: link to the owning client; nil in other scenarios
+	number      uint32 // sequence number of the next message in the echo scenario
+	waits       bool   // in the echo scenario, true if the last publication was rejected and must be retried
+	pingPending bool   // in the crowd benchmark, true while a ping command is outstanding
+	visit       *visit // link to the owning client in the cluster benchmark; otherwise nil
 }
 
 // phase is the state of a peer's connection.
 type phase uint8
 
 const (
-	upgrading  phase = iota // waiting for TCP or the upgrade response
-	connecting              // connect and subscribe were sent
-	joining                 // connected
+	upgrading  phase = iota // waiting for the TCP connection or the upgrade response
+	connecting              // the connect and subscribe commands were sent
+	joining                 // connected but not yet subscribed
 	ready                   // subscribed
 	stalled                 // subscribed but no longer reading
-	gone                    // closed, by either side
+	gone                    // closed by either side
 )
 
 const (
@@ -120,7 +120,7 @@ func checkUpgrade(head []byte) error {
 		return fmt.Errorf("server responded with %q", line)
 	}
 	if !bytes.Contains(head, []byte(bare.Accept)) {
-		return errors.New("the server's Sec-WebSocket-Accept is wrong")
+		return errors.New("the server sent an incorrect Sec-WebSocket-Accept header")
 	}
 	return nil
 }
@@ -128,7 +128,7 @@ func checkUpgrade(head []byte) error {
 func (p *peer) frame(h frame.Header, payload []byte) error {
 	switch {
 	case h.Masked:
-		return errors.New("the server masked a frame")
+		return errors.New("the server sent a masked frame")
 	case h.Op == frame.Ping:
 		p.loop.send(p, frame.Pong, payload)
 		return nil

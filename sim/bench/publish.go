@@ -29,7 +29,7 @@ type publisher interface {
 	close()
 }
 
-// natsPublisher publishes through NATS, like a backend.
+// natsPublisher publishes through NATS, as a backend does.
 type natsPublisher struct {
 	*fabric.Publisher
 	tenant, channel string
@@ -121,7 +121,8 @@ func (p *socketPublisher) connected(br *bufio.Reader) error {
 	return nil
 }
 
-// append queues one frame. It uses a zero mask, which is valid and cheap.
+// append queues one frame. It uses an all-zero masking key, which is valid and cheap to
+// apply.
 func (p *socketPublisher) append(m *clientv1.ClientMessage) {
 	op := frame.Binary
 	if p.codec.Text() {

@@ -24,8 +24,8 @@ type Report struct {
 	Notes    []string `json:"notes,omitempty"`
 }
 
-// Machine describes the host that generated the load. If the target had a loopback address,
-// it ran on this host too.
+// Machine describes the host that generated the load. If the target used a loopback
+// address, the target also ran on this host.
 type Machine struct {
 	OS   string `json:"os"`
 	Arch string `json:"arch"`
@@ -33,7 +33,8 @@ type Machine struct {
 	Go   string `json:"go"`
 }
 
-// Run holds the results of one case of a scenario on one target.
+// Run holds the results of running one case of a scenario, such as "burst 16", against one
+// target.
 type Run struct {
 	Target   string  `json:"target"`
 	Scenario string  `json:"scenario"`
@@ -42,7 +43,7 @@ type Run struct {
 	Values   []Value `json:"values"`
 }
 
-// Value is a single measurement. Its name ends with its unit.
+// Value is a single measurement. The last part of its name is the unit.
 type Value struct {
 	Name  string  `json:"name"`
 	Value float64 `json:"value"`
@@ -95,7 +96,8 @@ func (r *Run) value(name string) (float64, bool) {
 	return 0, false
 }
 
-// compared lists the measurements of server cost that are also reported as ratios.
+// compared lists the measurements of server resource usage that are also reported as
+// ratios.
 var compared = []string{"server_cpu_us_per_connection", "server_cpu_ns_per_delivery", "server_cpu_us_per_echo", "server_cpu_us_per_publication",
 	"user_bytes_per_connection", "rss_bytes_per_connection"}
 

@@ -102,21 +102,21 @@ func runIdle(ctx context.Context, t *target, o options) ([]Run, error) {
 	return []Run{r}, nil
 }
 
-// settleQuiet is how long the resident set size must go without falling before it counts as
-// stable. It is longer than 10 s because JetStream caches the journal writes from a burst
-// of connections for that long (CacheExpire in nats-server). The cache uses up to 4 MB
-// regardless of the number of connections. Tests shorten this interval.
+// settleQuiet is how long the resident set size must go without decreasing before it is
+// considered stable. It is longer than 10 s because JetStream caches the journal writes
+// from a burst of connections for that long (CacheExpire in nats-server). The cache uses up
+// to 4 MB regardless of the number of connections. Tests shorten this interval.
 var settleQuiet = 13 * time.Second
 
 const (
-	settleTimeout  = 30 * time.Second // stop waiting even if memory is still falling
-	settleInterval = 2 * time.Second  // long, because each /metrics request creates garbage
+	settleTimeout  = 30 * time.Second // maximum wait, even if memory usage is still decreasing
+	settleInterval = 2 * time.Second  // polling is infrequent because each /metrics request creates garbage
 	settleReturn   = 3 * time.Second  // time for Go to return freed memory to the OS
 )
 
-// settle waits until the server's resident set size stops falling, so that garbage from
-// connecting is not attributed to idle connections. If the server releases no memory,
-// settle returns after settleQuiet.
+// settle waits until the server's resident set size stops decreasing, so that garbage
+// created while connecting is not attributed to idle connections. If the server does not
+// release any memory, settle returns after settleQuiet.
 func settle(ctx context.Context, m server.Meter) error {
 	look := min(settleInterval, settleQuiet)
 	ticker := time.NewTicker(look)
@@ -142,9 +142,9 @@ func settle(ctx context.Context, m server.Meter) error {
 }
 
 // warmUp triggers the server's one-time allocations so that they are not attributed to
-// connections. These include pools, shards and the channel's NATS subscription. It uses
-// only a few connections, because leftover memory would make later connections look
-// cheaper.
+// connections. These allocations include pools, shards and the channel's NATS subscription.
+// warmUp opens only a few connections, because leftover memory would make later connections
+// appear cheaper.
 func warmUp(ctx context.Context, t *target, o options) error {
 	o.conns = min(o.conns, 16)
 	s, err := newSwarm(t.swarmConfig(o))
@@ -286,8 +286,8 @@ func (s *swarm) awaitReceived(ctx context.Context, want int, most time.Duration)
 	return s.await(ctx, want, most, s.received)
 }
 
-// await waits until the count callback reaches the given value. It returns false on
-// timeout.
+// await waits until the result of the count callback reaches the given value. It returns
+// false if the timeout expires first.
 func (s *swarm) await(ctx context.Context, want int, most time.Duration, count func() int) (bool, error) {
 	for begin := s.now(); count() < want; {
 		if s.now()-begin > most {
@@ -303,7 +303,7 @@ func (s *swarm) await(ctx context.Context, want int, most time.Duration, count f
 // echo is the script of the echo scenario.
 type echo struct {
 	loop    *loop
-	closed  bool   // closed loop: send the next message when the previous one returns
+	closed  bool   // if true, send the next message only after the previous message is echoed
 	payload []byte // guarded by loop.mu, like all fields of echo
 	stopped bool
 	echoes  int
@@ -331,8 +331,8 @@ func (e *echo) publication(p *peer, data []byte) {
 	}
 }
 
-// refused schedules a retry for the next tick, which gives the server's rate limit time to
-// recover.
+// refused schedules a retry for the next tick, which gives the server's rate limiter time
+// to refill.
 func (e *echo) refused(p *peer, _ *clientv1.Error) { p.waits = true }
 
 func runEcho(ctx context.Context, t *target, o options) ([]Run, error) {

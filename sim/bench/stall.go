@@ -16,11 +16,11 @@ type staller interface {
 	stall() error
 }
 
-// maxStall is the highest percentage of clients that may stall. The remaining clients
-// provide the measurements.
+// maxStall is the highest percentage of clients that may stop reading. The benchmark
+// measures the remaining clients.
 const maxStall = 50
 
-// stallShare returns the percentage given by --stall, or 0 if the flag is not set.
+// stallShare returns the percentage specified by --stall, or 0 if the flag is not set.
 func (o options) stallShare() (float64, error) {
 	if o.stall == "" {
 		return 0, nil
@@ -48,7 +48,8 @@ func (o options) validateStall() error {
 	return nil
 }
 
-// stallers returns the number of connections to stall: at least one, but never all.
+// stallers returns the number of connections to stall. The result is at least 1 and less
+// than the total number of connections.
 func (o options) stallers() int {
 	share, err := o.stallShare()
 	if err != nil {
@@ -106,8 +107,9 @@ func (l *loop) stall(p *peer) error {
 	return p.socket.(staller).stall()
 }
 
-// replaceStalled closes the stalled peers and dials n new peers, which expect the given
-// sequence number next. It must not be called while messages are in flight.
+// replaceStalled closes the stalled peers and dials n new peers. The new peers expect their
+// first message to have the given sequence number. replaceStalled must not be called while
+// messages are in flight.
 func (s *swarm) replaceStalled(ctx context.Context, n int, number uint32) error {
 	s.each(func(l *loop) {
 		for _, p := range l.peers {

@@ -38,7 +38,7 @@ func putStamp(payload []byte, number uint32, at time.Duration) {
 }
 
 // readStamp returns a payload's sequence number and timestamp. ok is false if the payload
-// has no valid stamp.
+// does not start with a valid stamp.
 func readStamp(payload []byte) (number uint32, at time.Duration, ok bool) {
 	if len(payload) < minPayload {
 		return 0, 0, false
@@ -66,7 +66,7 @@ func putHex(dst []byte, v uint64) {
 // numbers that one peer receives on one channel. The zero value expects sequence number 0.
 type stampOrder struct {
 	next    uint32              // next expected sequence number
-	missing map[uint32]struct{} // sequence numbers lower than the next field that have not arrived
+	missing map[uint32]struct{} // sequence numbers that were skipped and have not arrived since
 }
 
 // arrival classifies a received sequence number.
@@ -74,8 +74,8 @@ type arrival uint8
 
 const (
 	arrivedInOrder arrival = iota
-	arrivedLate            // a higher number arrived first
-	arrivedTwice           // the number was already received
+	arrivedLate            // a higher sequence number arrived first
+	arrivedTwice           // the sequence number was already received
 )
 
 // observe records and classifies a received sequence number.

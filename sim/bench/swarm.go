@@ -32,7 +32,7 @@ type swarm struct {
 	token   string
 	request []byte
 	dialect dialect   // nil for the hawser protocol
-	epoch   time.Time // origin of all times in stamps and counters
+	epoch   time.Time // time from which all timestamps and durations are measured
 	source  int       // index of the first 127.0.0.x source address
 	engine  engine
 	loops   []*loop
@@ -50,15 +50,15 @@ type swarmConfig struct {
 	codec  codec.Protocol
 	engine string // "poll", "goroutine", or "auto"
 	window int    // limit on concurrent connection attempts
-	source int    // see swarm
+	source int    // see swarm.source
 	// dialect is the server's protocol, or nil for the hawser protocol.
 	dialect dialect
 }
 
 // sourcePorts is the number of connections per source address. It is less than half of the
-// 28,232 ports in the default net.ipv4.ip_local_port_range. The reason is that connect(2)
-// prefers every other port. Once those ports are all in use, it rescans them for each new
-// connection. In addition, ports from the previous swarm may still be in TIME_WAIT.
+// 28,232 ports in the default net.ipv4.ip_local_port_range, because connect(2) prefers
+// even-numbered ports. Once those ports are all in use, the kernel rescans them for each
+// new connection. In addition, ports from the previous swarm may still be in TIME_WAIT.
 const sourcePorts = 10_000
 
 // sources returns the number of source addresses needed for n connections.
@@ -98,15 +98,16 @@ func newEngine(name string, s *swarm) (engine, error) {
 	return nil, fmt.Errorf("bench: engine %q: must be auto, poll or goroutine", name)
 }
 
-// now returns the current time on the clock that stamps use.
+// now returns the current time on the clock that is used for payload timestamps.
 func (s *swarm) now() time.Duration { return time.Since(s.epoch) }
 
-// release frees the slot of a peer that has subscribed or failed.
+// release frees the connection attempt slot of a peer that has subscribed or failed.
 func (s *swarm) release() { <-s.slots }
 
 // connect adds n peers and waits until all of them have subscribed or failed. It limits
-// concurrent attempts to the window size. The rate parameter limits attempts per second,
-// and 0 means no limit. The channel callback returns the channel for each peer.
+// concurrent attempts to the window size. The rate parameter is the maximum number of
+// attempts per second, or 0 for no limit. The channel callback returns the channel for each
+// peer.
 func (s *swarm) connect(ctx context.Context, n, rate int, channel func(index int) string) error {
 	begin := s.now()
 	for i := range n {
@@ -169,14 +170,15 @@ func (s *swarm) takeCounts() *tally {
 	return sum
 }
 
-// received returns the number of publications since the last takeCounts.
+// received returns the number of publications received since the last call to takeCounts.
 func (s *swarm) received() int {
 	n := 0
 	s.each(func(l *loop) { n += l.tally.received })
 	return n
 }
 
-// responseCount returns the number of publications and errors since the last takeCounts.
+// responseCount returns the number of publications and errors received since the last call
+// to takeCounts.
 func (s *swarm) responseCount() int {
 	n := 0
 	s.each(func(l *loop) { n += l.tally.received + l.tally.refused })

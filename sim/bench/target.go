@@ -60,7 +60,7 @@ func openHawser(ctx context.Context, o options, launch server.Launcher) (*target
 			return nil, err
 		}
 		if o.nats == "" {
-			t.nats = "" // publish over a WebSocket, as with a bare server
+			t.nats = "" // publish over a WebSocket, as the benchmark does for a bare server
 		}
 		return t, nil
 	}
@@ -104,7 +104,7 @@ func (t *target) publisher(ctx context.Context, o options, channel string) (publ
 }
 
 // metered returns the server's resource usage before and after it calls the do callback.
-// The known result is false if the target has no meter.
+// The result named "known" is false if the target does not have a meter.
 func (t *target) metered(ctx context.Context, do func() error) (before, after server.Usage, known bool, err error) {
 	before, err = t.meter.Read(ctx)
 	known = !errors.Is(err, server.ErrNoMeter)

@@ -51,11 +51,12 @@ func tear(file string) error {
 	if err != nil {
 		return err
 	}
-	const half = 40 // bytes; less than one line
+	const half = 40 // bytes to remove, which is less than one line
 	return os.Truncate(file, max(0, info.Size()-half))
 }
 
-// backUp copies each node's disk if the scenario has a fault that restores an old disk.
+// backUp copies each node's disk if the scenario includes a fault that restores an old copy
+// of a disk.
 func (w *world) backUp() error {
 	if !slices.ContainsFunc(w.scenario.Steps, func(s scenario.Step) bool { return s.Args["disk"] == "old" }) {
 		return nil

@@ -27,7 +27,7 @@ func Fit(s *scenario.Scenario, length time.Duration) (*scenario.Scenario, error)
 	}
 	if s.Random != nil {
 		random := *s.Random
-		random.Rate /= factor // keep the expected number of faults
+		random.Rate /= factor // preserve the expected number of faults
 		fit.Random = &random
 	}
 	return &fit, nil

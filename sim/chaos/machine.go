@@ -19,7 +19,7 @@ type machine struct {
 	// Immutable after the first Start.
 	w      *world
 	id     string
-	dir    string // holds hawser.yml, the disk and its copies
+	dir    string // directory that contains hawser.yml, the disk and copies of the disk
 	config *config.Config
 	log    *Tail
 

@@ -19,7 +19,7 @@ import (
 // NATS server names at "nats1". All methods are safe for concurrent use.
 type Network struct {
 	random func() *rand.Rand // returns a new generator for one direction of a stream
-	group  sync.WaitGroup    // acceptLoop and the goroutines of streams
+	group  sync.WaitGroup    // waits for acceptLoop and the goroutines of each proxied connection
 
 	mu        sync.Mutex
 	links     []rule // baseline conditions; the last matching rule applies
@@ -47,14 +47,15 @@ func NewNetwork(seed uint64) *Network {
 	}}
 }
 
-// Link sets the baseline conditions from one group to another. If several links match, the
-// last one applies. A group is a list of patterns in the syntax of scenario.MatchesHost.
+// Link sets the baseline conditions for traffic from one group of endpoints to another. If
+// several links match, the last one applies. A group is a list of patterns in the syntax of
+// scenario.MatchesHost.
 func (n *Network) Link(from, to []string, t Toxic) {
 	n.add(&n.links, rule{from: from, to: to, toxic: t})
 }
 
-// Break adds a fault in one direction, in addition to any existing faults. Pass id to Mend
-// to remove it. Several rules may share an ID.
+// Break adds a fault in one direction, in addition to any existing faults. To remove the
+// fault, pass id to Mend. Several rules may share an ID.
 func (n *Network) Break(id string, from, to []string, t Toxic) {
 	n.add(&n.faults, rule{id: id, from: from, to: to, toxic: t})
 }
@@ -86,8 +87,8 @@ func (n *Network) change() {
 	n.changed = make(chan struct{})
 }
 
-// between returns the current conditions from one endpoint to another, and a channel that
-// is closed when the rules change.
+// between returns the current conditions for traffic from one endpoint to another. It also
+// returns a channel that is closed when the rules change.
 func (n *Network) between(from, to string) (Toxic, <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -127,7 +128,7 @@ func (n *Network) Dial(ctx context.Context, from, to, address string) (net.Conn,
 	}
 	near, inner := net.Pipe()
 	if !n.carry(newStream(n, from, to, inner), func(context.Context) (net.Conn, error) { return far, nil }) {
-		_ = far.Close() // never returned to the caller
+		_ = far.Close() // the caller never receives this end of the pipe
 		return nil, errCut
 	}
 	return near, nil
@@ -185,7 +186,7 @@ func (n *Network) acceptLoop(l net.Listener, to, address string, sender func(net
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
-		if err != nil { // probably out of descriptors; retry later
+		if err != nil { // probably out of file descriptors; retry later
 			time.Sleep(retransmission)
 			continue
 		}
@@ -255,7 +256,7 @@ func (n *Network) Close() {
 	n.mu.Lock()
 	n.closed = true
 	for _, l := range n.listeners {
-		_ = l.Close() // a listener has no buffered data
+		_ = l.Close() // closing a listener cannot lose data
 	}
 	for s := range n.streams {
 		s.drop(Reset)

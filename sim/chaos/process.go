@@ -12,13 +12,13 @@ import (
 	"hawser/sim/chaos/suspend"
 )
 
-// Process is a child process. Kill waits for its goroutines: awaitExit and the exec.Cmd
-// goroutines that copy output.
+// Process is a child process. The Kill method waits for awaitExit and for the exec.Cmd
+// goroutines that copy the output.
 type Process struct {
 	// Immutable after StartProcess.
 	Name    string
 	command *exec.Cmd
-	stdin   io.Closer // closed when the parent exits; the child can detect this on any OS
+	stdin   io.Closer // closed when the parent exits, which the child can detect on any OS
 	exited  chan struct{}
 
 	code int // written before exited is closed
@@ -78,15 +78,16 @@ func (p *Process) Code() int {
 
 // Kill kills the process, even if it is paused, and waits for it to exit.
 func (p *Process) Kill() {
-	_ = p.command.Process.Kill() // may have already exited
+	_ = p.command.Process.Kill() // the process may have already exited
 	<-p.exited
-	_ = p.stdin.Close() // the reader has exited
+	_ = p.stdin.Close() // the process that read from this pipe has exited
 }
 
-// tailBytes is the amount of recent output that a Tail returns.
+// tailBytes is the number of bytes of recent output that a Tail returns.
 const tailBytes = 32 << 10
 
-// Tail is an io.Writer that keeps the end of a log. It is safe for concurrent use.
+// Tail is an io.Writer that retains the most recent part of a log. It is safe for
+// concurrent use.
 type Tail struct {
 	line func([]byte) // optional callback; Write calls it for each complete line
 

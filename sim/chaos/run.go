@@ -30,8 +30,9 @@ type Programs struct {
 	// Embedded runs the NATS servers inside the nodes. NATS faults are then unavailable,
 	// because the servers advertise addresses that bypass the Network.
 	Embedded bool
-	// Closing Settled ends the settle (recovery) period early. The caller closes it after
-	// verifying that the cluster has recovered. If it is nil, the full period elapses.
+	// Settled is closed by the caller to end the settle (recovery) period early, once the
+	// caller has verified that the cluster has recovered. If Settled is nil, the run waits
+	// for the full period.
 	Settled <-chan struct{}
 }
 
@@ -45,8 +46,7 @@ func Run(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Conf
 // the channel rules. The seed determines the targets and timing of faults, but not the
 // kernel's behavior.
 //
-// An error means that the run is invalid. It does not mean that the cluster violated a
-// guarantee.
+// An error indicates that the run is invalid, not that the cluster violated a guarantee.
 func (p Programs) Run(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log) (err error) {
 	if err := p.fill(); err != nil {
 		return err

@@ -7,13 +7,14 @@ import (
 	"sync/atomic"
 )
 
-// stream is one connection through the Network. The near field is the side that dialed. The
-// run method starts a reader and a writer for each direction and waits for them.
+// stream is one connection through the Network. The field named "near" is the side that
+// dialed. The run method starts a reader and a writer goroutine for each direction and
+// waits for them to exit.
 type stream struct {
 	// Immutable after newStream.
 	network *Network
 	near    net.Conn
-	sender  func(net.Conn) (from string, read []byte, err error) // nil if the from field is already set
+	sender  func(net.Conn) (from string, read []byte, err error) // nil if the sending endpoint is already known
 
 	// Guarded by Network.mu.
 	from, to string
@@ -21,9 +22,9 @@ type stream struct {
 	gone   atomic.Int32  // number of directions whose reader has finished
 	over   chan struct{} // closed when both readers have finished
 	silent chan struct{} // closed by drop(Silent)
-	done   chan struct{} // closed by any other drop
-	once   sync.Once     // closes done
-	hush   sync.Once     // closes silent
+	done   chan struct{} // closed when the stream is dropped in any other way
+	once   sync.Once     // ensures that the done channel is closed once
+	hush   sync.Once     // ensures that the silent channel is closed once
 
 	mu  sync.Mutex
 	far net.Conn // guarded by mu; nil until it is dialed
@@ -54,9 +55,9 @@ func (s *stream) drop(how Ending) {
 
 func end(c net.Conn, how Ending) {
 	if tcp, isTCP := c.(*net.TCPConn); isTCP && how == Reset {
-		_ = tcp.SetLinger(0) // fails if already closed
+		_ = tcp.SetLinger(0) // fails if the connection is already closed
 	}
-	_ = c.Close() // may already be closed
+	_ = c.Close() // the connection may already be closed
 }
 
 // setFar stores the dialed connection. If the stream has already ended, it resets the

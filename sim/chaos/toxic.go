@@ -18,8 +18,8 @@ type Toxic struct {
 	Loss float64
 	// Bandwidth is the rate limit in bytes per second. 0 means no limit.
 	Bandwidth int
-	// Slicer splits writes into pieces of this many bytes, separated by SlicerDelay. 0
-	// disables splitting.
+	// Slicer splits writes into pieces of this many bytes, which are sent SlicerDelay
+	// apart. A value of 0 disables splitting.
 	Slicer      int
 	SlicerDelay time.Duration
 	// SlowClose delays the delivery of a connection close.
@@ -27,10 +27,10 @@ type Toxic struct {
 	// Cut blocks data and connection closes for as long as it is set, so both sides still
 	// appear connected. It corresponds to a timeout of 0 in toxiproxy.
 	Cut bool
-	// Timeout blocks traffic like Cut and closes the connection after this duration. 0
-	// disables it.
+	// Timeout blocks traffic as Cut does and closes the connection after this duration. A
+	// value of 0 disables the timeout.
 	Timeout time.Duration
-	// ResetPeer resets connections after this duration. 0 disables it.
+	// ResetPeer resets connections after this duration. A value of 0 disables the reset.
 	ResetPeer time.Duration
 	// LimitData closes a connection after this many bytes. 0 means no limit.
 	LimitData int64

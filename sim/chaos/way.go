@@ -18,7 +18,7 @@ type chunk struct {
 
 const (
 	readBytes  = 16 << 10 // size of the read buffer
-	waysChunks = 32       // chunks in flight before the sender blocks
+	waysChunks = 32       // number of chunks that can be in flight before the sender blocks
 )
 
 // way is one direction of a stream.
@@ -26,8 +26,8 @@ type way struct {
 	// Immutable after newWay.
 	stream   *stream
 	from, to string
-	chunks   chan chunk    // never closed; the end field marks the final chunk
-	ended    chan struct{} // closed when read returns
+	chunks   chan chunk    // never closed; the final chunk has a non-nil chunk.end
+	ended    chan struct{} // closed when the read method returns
 
 	reader, writer ruleCache // owned by the read and write goroutines, respectively
 }
@@ -48,7 +48,7 @@ func newWay(s *stream, from, to string) *way {
 // changed.
 func (w *way) currentToxic(l *ruleCache) Toxic {
 	select {
-	case <-l.changed: // nil on the first call, so never ready
+	case <-l.changed: // the channel is nil on the first call, so this case is not selected
 	default:
 		if l.changed != nil {
 			return l.toxic
@@ -129,7 +129,7 @@ func (w *way) finish(dst net.Conn, why error) {
 		return
 	}
 	if half, canHalf := dst.(*net.TCPConn); canHalf {
-		_ = half.CloseWrite() // may already be closed
+		_ = half.CloseWrite() // the connection may already be closed
 		return
 	}
 	_ = dst.Close() // an in-memory pipe cannot be half-closed

@@ -22,8 +22,8 @@ type world struct {
 	scenario *scenario.Scenario
 	dir      string
 	network  *Network
-	web      *http.Client  // for /readyz
-	base     config.Config // shared by all nodes
+	web      *http.Client  // client for /readyz requests
+	base     config.Config // configuration shared by all nodes
 	brokers  []*broker     // empty if Programs.Embedded is set
 	natsURLs []string      // direct URLs that bypass the network
 	driver   *driver.Driver
@@ -34,7 +34,7 @@ type world struct {
 
 var _ driver.Tier = (*world)(nil)
 
-// verbs returns the scenario verbs that this tier implements.
+// verbs returns the scenario commands (verbs) that this simulator tier implements.
 func (w *world) verbs() map[string]driver.Verb {
 	impair := driver.Verb{Begin: w.impair, End: w.repair}
 	return map[string]driver.Verb{
@@ -92,7 +92,7 @@ func (w *world) takeOffline(_ context.Context, f *fault.Fault) error {
 	return nil
 }
 
-// stallClients blocks traffic to the clients. They can still send.
+// stallClients blocks traffic to the clients. The clients can still send data.
 func (w *world) stallClients(_ context.Context, f *fault.Fault) error {
 	w.network.Break(f.ID, everyEnd, w.driver.HitClients(f), Toxic{Cut: true})
 	return nil

@@ -22,8 +22,8 @@ func SessionEvent(data []byte) event.Event {
 	return e
 }
 
-// AdminAnswer converts the result of the admin operation with the given ID to an event. A
-// nil outcome with a nil error means that there was nothing to do.
+// AdminAnswer converts the result of the admin operation with the given ID to an event. If
+// both the outcome and the error are nil, the operation had nothing to do.
 func AdminAnswer(id string, outcome *api.Outcome, err error) event.Event {
 	e := event.Event{Kind: event.AdminAnswered, ID: id, OK: err == nil}
 	switch {

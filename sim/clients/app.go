@@ -18,12 +18,12 @@ import (
 	"hawser/sim/scenario"
 )
 
-// app is a backend that publishes through NATS. When the channel has history, it retries
-// with the same message ID until JetStream acknowledges the publication.
+// app is a backend that publishes through NATS. If history is enabled for the channel, the
+// backend retries with the same message ID until JetStream acknowledges the publication.
 type app struct {
 	// Immutable after startApp.
 	cfg     *Config
-	name    string // "a0"
+	name    string // for example, "a0"
 	plan    scenario.App
 	nc      *nats.Conn
 	js      jetstream.JetStream
@@ -33,7 +33,7 @@ type app struct {
 	running sync.WaitGroup // tracks the writer goroutines
 
 	mu      sync.Mutex
-	streams map[string]streamEnd // by name
+	streams map[string]streamEnd // keyed by JetStream stream name
 }
 
 // streamEnd is the latest acknowledged position in a JetStream stream.
@@ -42,12 +42,12 @@ type streamEnd struct {
 	last  uint64
 }
 
-// writers is the number of publications that an app may have in flight. At most one
-// publication is in flight per channel.
+// writers is the maximum number of publications that a simulated backend can have in
+// flight. At most one publication is in flight per channel.
 const writers = 8
 
 // startApp connects a backend, which publishes until it is closed. It returns nil if the
-// backend has no channels or its rate is zero.
+// backend does not have any channels or if its publish rate is zero.
 func (c *Config) startApp(number int, plan scenario.App) (*app, error) {
 	a := &app{cfg: c, name: fmt.Sprintf("a%d", number), plan: plan, targets: Targets(c.Scenario, plan), streams: make(map[string]streamEnd)}
 	if len(a.targets) == 0 || plan.Rate <= 0 {
@@ -75,15 +75,15 @@ func (c *Config) startApp(number int, plan scenario.App) (*app, error) {
 	return a, nil
 }
 
-// write runs one writer goroutine. No other writer of the app publishes to the same
-// channels. To preserve order, the writer waits for each acknowledgment before it
+// write runs one writer goroutine. Each of the backend's writers publishes to a different
+// set of channels. To preserve order, the writer waits for each acknowledgment before it
 // continues.
 func (a *app) write(ctx context.Context, writer int, targets []Target, rate float64, random *rand.Rand) {
 	next := time.Now()
 	for n := 0; ; n++ {
 		next = next.Add(time.Duration(random.ExpFloat64() / rate * float64(time.Second)))
 		if late := time.Since(next); late > time.Second {
-			next = time.Now() // do not catch up after an outage
+			next = time.Now() // do not make up for publications skipped during an outage
 		}
 		if !ticks.Sleep(ctx, time.Until(next)) || ctx.Err() != nil {
 			return
@@ -133,7 +133,7 @@ func (a *app) store(ctx context.Context, to Target, id string, data []byte) {
 			a.cfg.RecordEvent(e)
 			return
 		}
-		if !errors.Is(err, context.DeadlineExceeded) { // failed immediately: no connection or no leader
+		if !errors.Is(err, context.DeadlineExceeded) { // failed immediately because NATS is unreachable or has no leader
 			time.Sleep(50 * time.Millisecond)
 		}
 	}

@@ -44,7 +44,8 @@ func (h *hostile) floodPings(c *conn) error {
 	})
 }
 
-// forgeToken resumes with a stale, corrupted, truncated or invented token.
+// forgeToken tries to resume a session with a stale, corrupted, truncated or fabricated
+// token.
 func (h *hostile) forgeToken(c *conn) error {
 	forged := []byte(h.token())
 	switch {
@@ -120,7 +121,7 @@ func (h *hostile) sendBadFrame(c *conn) error {
 	}
 	bad := frame.AppendMasked(nil, frame.Text, []byte(`{"id":3,"ping":{}}`), mask)
 	switch h.random.IntN(6) {
-	case 0: // unmasked, §5.1
+	case 0: // an unmasked frame, §5.1
 		bad = []byte{0x81, 2, '{', '}'}
 	case 1: // a length with the top bit set, §5.2
 		bad = binary.BigEndian.AppendUint64([]byte{0x82, 0xff}, 1<<63|1)

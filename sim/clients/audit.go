@@ -11,11 +11,11 @@ import (
 	"hawser/sim/event"
 )
 
-// Audit checks that the journal has exactly one open record and one close record for each
-// connection. It returns the result as events. It queries the journal because live session
-// events are delivered at most once. Call it after all clients have disconnected. It
-// retries until the audit finds no discrepancies and no open connections, or until the
-// given timeout expires.
+// Audit checks that the session journal recorded the opening and the closing of each
+// connection exactly once. It returns the result as events. It queries the journal because
+// live session events are delivered at most once. Call Audit after all clients have
+// disconnected. It retries until there are no discrepancies and no open connections, or
+// until the given timeout expires.
 func Audit(ctx context.Context, client *adminclient.Client, within time.Duration) []event.Event {
 	var books *api.Audit
 	var err error

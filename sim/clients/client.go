@@ -22,7 +22,7 @@ import (
 type sdkClient struct {
 	// Immutable after connect.
 	cfg   *Config
-	name  string // "c17"
+	name  string // for example, "c17"
 	crowd *scenario.ClientGroup
 	sdk   *client.Client
 	stop  context.CancelFunc // stops the publish goroutine; nil if the client does not publish
@@ -31,24 +31,24 @@ type sdkClient struct {
 	up         atomic.Bool    // whether the application sees the client as connected
 	random     *rand.Rand     // owned by the connect method, then by the publish goroutine
 
-	session atomic.Pointer[client.Session] // as of the last recorded event; initially nil
+	session atomic.Pointer[client.Session] // session at the time of the last recorded event; initially nil
 	latest  atomic.Pointer[socket]         // most recently opened socket
 	inUse   atomic.Pointer[socket]         // socket that currently carries the session
 
 	mu       sync.Mutex
-	entry    string                   // most recently dialed node, which may relay to another
-	channels map[string]*subscription // by name
+	entry    string                   // most recently dialed node, which may relay to another node
+	channels map[string]*subscription // keyed by channel name
 }
 
 // subscription wraps an SDK subscription. If publications arrive before Subscribe returns,
-// it buffers their events.
+// the wrapper buffers their events.
 type subscription struct {
 	sub   *client.Subscription
 	early []event.Event
 }
 
-// connect creates the client for a slot, connects it, and subscribes it to its channels.
-// The returned client is non-nil even if there is an error.
+// connect creates the client for a slot (a client number), connects the client, and
+// subscribes it to its channels. The returned client is non-nil even if there is an error.
 func (c *Config) connect(ctx context.Context, p *slot) (*sdkClient, error) {
 	crowd := p.crowd
 	v := &sdkClient{cfg: c, name: p.name(), crowd: crowd, channels: make(map[string]*subscription), random: c.newRand(clientRandStream, p.number)}
@@ -169,15 +169,16 @@ func (v *sdkClient) recordState(_ context.Context, c client.StateChange) {
 	}
 }
 
-// recordMove records a move, unless the previous event already named the same node.
+// recordMove records that the client moved to another node, unless the previous event
+// already identified that node.
 func (v *sdkClient) recordMove(now client.Session) {
 	if before := v.session.Swap(&now); before.Node != now.Node {
 		v.recordEvent(event.Event{Kind: event.Moved, Node: now.Node, Session: now.ID})
 	}
 }
 
-// moved records a move if the previous socket has already closed. Otherwise, socket.Close
-// records the move.
+// moved records that the client moved to another node if the previous socket has already
+// closed. Otherwise, socket.Close records the move.
 func (v *sdkClient) moved(_ context.Context, now client.Session) {
 	if before := v.inUse.Swap(v.latest.Load()); before != nil && before.closed.Load() {
 		v.recordMove(now)
@@ -207,8 +208,8 @@ func (v *sdkClient) recordGap(_ context.Context, g client.Gap) error {
 	return nil
 }
 
-// recordDegraded records a degraded notification from the current node. During a move, the
-// notification may come from the new node before recordMove has run.
+// recordDegraded records a "degraded" notification from the current node. While the client
+// is moving, the notification may arrive from the new node before recordMove has run.
 func (v *sdkClient) recordDegraded(_ context.Context, d client.Degraded) {
 	v.recordEvent(event.Event{Kind: event.DegradedNotified, Node: v.sdk.Session().Node, OK: d.On, Text: d.Reason})
 }
@@ -237,7 +238,7 @@ type socket struct {
 }
 
 // Close implements net.Conn. If the client is still connected, another socket must have
-// taken over, so Close records a move.
+// replaced this socket, so Close records that the client moved.
 func (s *socket) Close() error {
 	s.once.Do(func() {
 		s.v.recordEvent(event.Event{Kind: event.SocketClosed, Node: s.to})

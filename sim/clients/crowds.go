@@ -67,9 +67,9 @@ func class(crowd *scenario.ClientGroup) string {
 	return "sim.history"
 }
 
-// Rules returns the channel rules that the client groups of s need. Rules with history use
-// the given number of replicas. Their other settings are copied from the first of the
-// user's rules that has history.
+// Rules returns the channel rules that the client groups of s require. Rules that enable
+// history use the given number of replicas. Their other settings are copied from the first
+// user-defined rule that enables history.
 func Rules(s *scenario.Scenario, own []config.ChannelRule, replicas int) []config.ChannelRule {
 	kept := config.ChannelRule{}
 	if i := slices.IndexFunc(own, func(r config.ChannelRule) bool { return r.Class == config.History }); i >= 0 {

@@ -17,10 +17,10 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// attacks maps each hostile client kind in scenario.Kinds to its behavior on one
-// connection. Each function returns when it has finished or the connection has closed. All
-// of them are rate-limited, because a run tests hawser's response rather than the machine's
-// speed.
+// attacks maps each kind of hostile client in scenario.Kinds to a function that implements
+// its behavior on one connection. Each function returns when it has finished or the
+// connection has closed. All of the functions are rate-limited, because a run tests how
+// hawser responds rather than how fast the machine is.
 var attacks = map[string]func(h *hostile, c *conn) error{
 	"never-pong":     (*hostile).ignorePings,
 	"ping-flood":     (*hostile).floodPings,
@@ -34,7 +34,7 @@ var attacks = map[string]func(h *hostile, c *conn) error{
 // hostile is a client that misbehaves on a series of connections.
 type hostile struct {
 	ctx     context.Context // lifetime of the client
-	kind    string          // key in attacks
+	kind    string          // key in the attacks map
 	tenant  string
 	channel string // channel to subscribe to after connecting
 	connect func(ctx context.Context) (net.Conn, error)
@@ -54,7 +54,7 @@ func (c *Config) hostile(ctx context.Context, p *slot) *hostile {
 		}}
 }
 
-// betweenAttacks is the mean pause before the next connection.
+// betweenAttacks is the mean delay before a hostile client opens its next connection.
 const betweenAttacks = time.Second
 
 // run repeats the client's misbehavior until ctx is done.
@@ -83,18 +83,19 @@ func (h *hostile) dial() (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &conn{Conn: c, stop: context.AfterFunc(h.ctx, func() { _ = c.Close() })}, nil // may already be closed
+	return &conn{Conn: c, stop: context.AfterFunc(h.ctx, func() { _ = c.Close() })}, nil // the connection may already be closed
 }
 
 func (c *conn) close() {
 	c.stop()
-	_ = c.Close() // may already be closed
+	_ = c.Close() // the connection may already be closed
 	if c.read != nil {
 		<-c.read
 	}
 }
 
-// mask can be constant because there are no intermediaries to protect. See RFC 6455 §10.3.
+// mask is the masking key. It can be constant because there are no intermediaries to
+// protect. See RFC 6455 §10.3.
 var mask = [4]byte{7, 1, 9, 3}
 
 func (c *conn) send(op frame.Opcode, payload []byte) error {
@@ -116,7 +117,7 @@ func (h *hostile) greet(c *conn, resume string) error {
 	if _, err := fmt.Fprintf(c, request, h.tenant); err != nil {
 		return err
 	}
-	_ = c.SetReadDeadline(time.Now().Add(answerWithin)) // if this fails, so does the next read
+	_ = c.SetReadDeadline(time.Now().Add(answerWithin)) // if this call fails, the next read also fails
 	in := bufio.NewReader(c)
 	answer, err := http.ReadResponse(in, nil)
 	if err != nil {
@@ -132,9 +133,9 @@ func (h *hostile) greet(c *conn, resume string) error {
 	if err := h.keepToken(in); err != nil {
 		return err
 	}
-	_ = c.SetReadDeadline(time.Time{}) // if this fails, so does the next read
+	_ = c.SetReadDeadline(time.Time{}) // if this call fails, the next read also fails
 	c.read = make(chan struct{})
-	go func() { // close waits for this goroutine
+	go func() { // the close method waits for this goroutine
 		defer close(c.read)
 		_, _ = io.Copy(io.Discard, in) // returns when the connection closes
 	}()

@@ -17,8 +17,8 @@ type queue struct {
 	limit        func(c config.Config) int64
 }
 
-// queues lists the queues that have a gauge. The other queues reject or drop items when
-// they are full, and count those items.
+// queues lists the queues whose size is reported by a gauge. The remaining queues reject or
+// drop items when they are full, and they count those items instead.
 var queues = []queue{
 	{"hawser_actors_stuck_bytes", "outboxes of blocked sockets (bytes)", func(c config.Config) int64 { return int64(c.Edge.OutboxTotalBytes) }},
 	{"hawser_actors_hot_bytes", "hot buffers (bytes)", func(c config.Config) int64 { return int64(c.Edge.HotTotalBytes) }},

@@ -28,12 +28,12 @@ type Config struct {
 	RecordEvent func(event.Event)
 	// Dial connects the named client and returns the node that it reached.
 	Dial func(ctx context.Context, client, address string) (conn net.Conn, node string, err error)
-	// NATS connects the named app. The connection must survive server restarts.
+	// NATS connects the named backend to NATS. The connection must survive server restarts.
 	NATS func(name string) (*nats.Conn, error)
 }
 
-// Each purpose has a separate random stream, so that adding a client does not change other
-// random choices.
+// Each purpose uses a separate random number stream, so that adding a client does not
+// change other random choices.
 const (
 	clientRandStream = iota + 1
 	backoffRandStream
@@ -45,7 +45,7 @@ func (c *Config) newRand(purpose, number int) *rand.Rand {
 	return rand.New(rand.NewPCG(c.Seed, uint64(purpose)<<32+uint64(number)))
 }
 
-// Users holds the clients and apps of a run. Its methods must be called from a single
+// Users holds the clients and backends of a run. Its methods must be called from a single
 // goroutine.
 type Users struct {
 	cfg     *Config
@@ -136,7 +136,7 @@ func (u *Users) replaceClients(ctx context.Context, p *slot) {
 	}
 }
 
-// Publish starts the apps, which publish until Close.
+// Publish starts the backends, which publish until Close is called.
 func (u *Users) Publish() error {
 	for i, a := range u.cfg.Scenario.Apps {
 		started, err := u.cfg.startApp(i, a)
@@ -150,7 +150,7 @@ func (u *Users) Publish() error {
 	return nil
 }
 
-// Close stops the apps and then the clients, so that clients can receive the final
+// Close stops the backends and then the clients, so that the clients can receive the final
 // publications. ctx limits the time spent closing clients.
 func (u *Users) Close(ctx context.Context) error {
 	for _, a := range u.apps {

@@ -9,8 +9,8 @@ import (
 	"hawser/sim/scenario"
 )
 
-// Founders returns the number of nodes that bootstrap the cluster: the voter count, rounded
-// down to an odd number.
+// Founders returns the number of nodes that bootstrap the cluster. This is the number of
+// voters, rounded down to an odd number.
 func Founders(s *scenario.Scenario) int {
 	n := s.VoterCount()
 	return n - (n+1)%2

@@ -41,11 +41,12 @@ type Config struct {
 	Log      *event.Log
 	// Verbs holds the tier-specific scenario verbs, which inject network and NATS faults.
 	Verbs map[string]Verb
-	// Transport reaches the admin endpoints, bypassing injected faults.
+	// Transport is used to reach the admin endpoints. It bypasses injected faults.
 	Transport http.RoundTripper
 	// Token is the admin token, or "" if none is required.
 	Token string
-	// Attempts limits the attempts per admin operation. 0 uses the adminclient default.
+	// Attempts is the maximum number of attempts per admin operation. If it is 0, the
+	// adminclient default is used.
 	Attempts int
 	// ReadyInterval is the interval between readiness checks. MetricsInterval is the interval
 	// between metrics scrapes.
@@ -55,8 +56,8 @@ type Config struct {
 	RestartAfter time.Duration
 	// DeployPause is the downtime of a node during a planned restart.
 	DeployPause time.Duration
-	// Closing Settled ends the settle (recovery) period early. If it is nil, the full
-	// period elapses.
+	// Settled is closed by the caller to end the settle (recovery) period early. If Settled
+	// is nil, the run waits for the full period.
 	Settled <-chan struct{}
 }
 
@@ -76,8 +77,8 @@ type Driver struct {
 	loops sync.WaitGroup // tracks healthLoop, ringLoop and leaderLoop
 	exits sync.WaitGroup // tracks awaitExit
 
-	start   time.Time            // when all clients were connected; owned by Play
-	twins   map[string][]Process // by fault; owned by Play
+	start   time.Time            // time at which all clients had connected; owned by Play
+	twins   map[string][]Process // duplicate node processes, keyed by fault ID; owned by Play
 	backups map[string][]byte    // cluster snapshots by fault ID; owned by Play
 
 	eventMu sync.Mutex // keeps events in timestamp order
@@ -86,7 +87,7 @@ type Driver struct {
 	nodes  []*Node    // all nodes ever added, in order
 	number int        // highest node number assigned
 	leader string     // most recently observed leader
-	random *rand.Rand // used by the balancer
+	random *rand.Rand // used by the load balancer to choose nodes
 	ready  []*Node    // nodes that passed the last readiness check
 }
 
@@ -95,8 +96,8 @@ var (
 	_ fault.Settling    = (*Driver)(nil)
 )
 
-// balancerRandStream selects the balancer's random stream. Package clients defines the
-// streams for clients.
+// balancerRandStream identifies the load balancer's random number stream. Package clients
+// defines the streams for clients.
 const balancerRandStream uint64 = 100 << 32
 
 // New returns a Driver and starts the clock for its events. Canceling ctx ends the run.
@@ -125,9 +126,9 @@ func (d *Driver) Open() error {
 // NATSConn returns the driver's own NATS connection.
 func (d *Driver) NATSConn() *nats.Conn { return d.nats }
 
-// Close stops monitoring and then stops the nodes one at a time. It calls the end callback
-// for each process. The callback must wait for the process to exit. If the callback is nil,
-// the processes are killed and no events are recorded.
+// Close stops monitoring and then stops the nodes one at a time. It calls the given
+// callback for each process. The callback must wait for the process to exit. If the
+// callback is nil, the processes are killed and no events are recorded.
 func (d *Driver) Close(end func(Process) error) error {
 	d.stop()
 	d.loops.Wait()
@@ -222,7 +223,7 @@ func (d *Driver) HitClients(f *fault.Fault) (names []string) {
 }
 
 // Play connects the clients and backends and injects the scenario's faults. It then
-// disconnects them and records the nodes' final connection counts.
+// disconnects the clients and backends and records the nodes' final connection counts.
 func (d *Driver) Play() error {
 	ctx, cancel := context.WithTimeout(d.ctx, ReadyTimeout)
 	defer cancel()
@@ -278,8 +279,8 @@ func (d *Driver) Overlaps() bool { return true }
 // Settled implements fault.Settling.
 func (d *Driver) Settled() <-chan struct{} { return d.cfg.Settled }
 
-// dial connects a client to the node at address. If address is the load balancer's, dial
-// tries the ready nodes in random order until one accepts the connection.
+// dial connects a client to the node at address. If address belongs to the load balancer,
+// dial tries the ready nodes in random order until a node accepts the connection.
 func (d *Driver) dial(ctx context.Context, client, address string) (conn net.Conn, id string, err error) {
 	d.mu.Lock()
 	choice := slices.Clone(d.ready)

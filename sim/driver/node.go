@@ -15,9 +15,9 @@ import (
 type Machine interface {
 	// Start starts a node from the current disk contents. It does not wait for readiness.
 	Start() (Process, error)
-	// Crash kills the process. The disk parameter names the resulting state of the disk,
-	// using the same values as the crash verb. If power is true, the machine sends no
-	// packets until the next Start.
+	// Crash kills the process. The disk parameter specifies the resulting state of the
+	// disk, using the same values as the "crash" verb in a scenario. If power is true, the
+	// machine does not send any packets until the next call to Start.
 	Crash(power bool, disk string) error
 	// Pause suspends the process until Resume, like SIGSTOP.
 	Pause() error
@@ -39,7 +39,7 @@ type Process interface {
 	Kill() error
 }
 
-// Node is a cluster member. It keeps its ID, disk and addresses across restarts.
+// Node is a cluster member. Its ID, disk and addresses are preserved across restarts.
 type Node struct {
 	// Immutable after Driver.Start, except that Replace changes the join settings in
 	// Config.
@@ -49,7 +49,7 @@ type Node struct {
 	Machine     Machine
 
 	mu     sync.Mutex // guards the fields below
-	run    *run       // current or most recent run; nil before and during a start
+	run    *run       // current or most recent run; nil before the first start and while starting
 	up     bool
 	paused bool
 	starts int64
@@ -92,7 +92,7 @@ func (d *Driver) Launch(n *Node) error {
 	d.RecordEvent(event.Event{Kind: event.NodeStarted, Node: n.ID, N: n.starts})
 	n.mu.Unlock()
 
-	p, err := n.Machine.Start() // called without the lock, because waiting for a mutex stops virtual time
+	p, err := n.Machine.Start() // called without the lock, because virtual time cannot advance while a goroutine waits for a mutex
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if err != nil {
@@ -132,8 +132,8 @@ func (d *Driver) awaitExit(n *Node, r *run) {
 const stopGrace = 15 * time.Second
 
 // stopNode terminates a node gracefully and waits for it to exit. It returns false if the
-// node was already down or crashed in the meantime. A node that takes too long is killed,
-// and the checkers decide whether that is a violation.
+// node was already down or crashed in the meantime. If the node takes too long to exit, it
+// is killed, and the checkers decide whether the delay violates a guarantee.
 func (d *Driver) stopNode(ctx context.Context, n *Node) (bool, error) {
 	n.mu.Lock()
 	r := n.run
@@ -185,7 +185,7 @@ func (d *Driver) AwaitReady(ctx context.Context, n *Node) error {
 }
 
 // serve launches a node and waits until it is ready. If the node does not become ready,
-// serve records a note, and the checkers decide whether that is a violation.
+// serve records a note, and the checkers decide whether the failure violates a guarantee.
 func (d *Driver) serve(ctx context.Context, n *Node) error {
 	if err := d.Launch(n); err != nil {
 		return err

@@ -140,7 +140,8 @@ func (d *Driver) beginTwin(_ context.Context, f *fault.Fault) error {
 	})
 }
 
-// endTwins kills the duplicate processes that a fault started. Most have already exited.
+// endTwins kills the duplicate processes that a fault started. Most of these processes will
+// have already exited.
 func (d *Driver) endTwins(id string) error {
 	var errs []error
 	for _, twin := range d.twins[id] {
@@ -194,7 +195,7 @@ func (d *Driver) join(ctx context.Context, f *fault.Fault) error {
 	return nil
 }
 
-// leave stops nodes and removes them from the cluster.
+// leave stops the affected nodes and removes them from the cluster.
 func (d *Driver) leave(ctx context.Context, f *fault.Fault) error {
 	return d.Each(f, func(n *Node) error {
 		if ended, err := d.stopNode(ctx, n); err != nil || !ended {

@@ -94,7 +94,7 @@ func (d *Driver) recordMetrics(n *Node) (open int64, err error) {
 }
 
 // closeGrace is the time allowed for a node to detect that its clients have disconnected.
-// If the node's ping timeout is longer, the driver waits longer.
+// The driver extends this time if the node's ping timeout is longer.
 const closeGrace = time.Minute
 
 // recordFinalCounts runs after all clients have disconnected. It records each node's
@@ -140,9 +140,10 @@ const (
 	pollRetryDelay = 500 * time.Millisecond
 )
 
-// ringLoop records each ring version that a node adopts, and each eviction in those rings.
+// ringLoop records each version of the placement ring that a node adopts, and each eviction
+// that appears in those versions.
 func (d *Driver) ringLoop(ctx context.Context, n *Node, c *adminclient.Client) {
-	down := make(map[string]uint64) // incarnation, by node
+	down := make(map[string]uint64) // incarnation numbers, keyed by node ID
 	for from := uint64(0); ctx.Err() == nil; {
 		once, done := context.WithTimeout(ctx, pollFor+10*time.Second)
 		update, err := c.RingUpdate(once, from, pollFor)
@@ -171,7 +172,7 @@ func (d *Driver) ringLoop(ctx context.Context, n *Node, c *adminclient.Client) {
 // Raft statistics.
 func (d *Driver) leaderLoop(ctx context.Context, n *Node, c *adminclient.Client) {
 	var led uint64 // last term in which this node was leader
-	last := ""     // id of the last event
+	last := ""     // ID of the last event
 	take := func(e api.Event) error {
 		var change api.LeaderEvent
 		switch e.Kind {

@@ -16,9 +16,9 @@ import (
 // tested in tier S3, because their routes cannot use the simulated network.
 type broker struct {
 	host *network.Host
-	dir  string // JetStream storage, kept across restarts
+	dir  string // JetStream storage directory, preserved across restarts
 
-	server    *server.Server // nil while it is stopped
+	server    *server.Server // nil while the server is stopped
 	listener  net.Listener
 	accepting sync.WaitGroup
 }
@@ -39,7 +39,7 @@ func (b *broker) start() error {
 		return err
 	}
 	b.server.Start()
-	b.host.SetPrompt(true) // otherwise, a Publish during a reconnect stops virtual time
+	b.host.SetPrompt(true) // otherwise, calling Publish during a reconnect would stop virtual time
 	if b.listener, err = b.host.Listen("tcp", ":"+brokerPort); err != nil {
 		return err
 	}

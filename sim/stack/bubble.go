@@ -41,7 +41,7 @@ func inBubble(f func()) (err error) {
 		done = true
 	}}}, nil, nil, nil)
 	if !flag.Parsed() {
-		if err := flag.CommandLine.Parse(nil); err != nil { // keep package testing from parsing our arguments
+		if err := flag.CommandLine.Parse(nil); err != nil { // prevent package testing from parsing the program's arguments
 			return err
 		}
 	}
@@ -59,9 +59,9 @@ func inBubble(f func()) (err error) {
 	return nil
 }
 
-// ageClock is the channel that stops nats-server's access time service. The original is
-// created at program start, outside the bubble, and waiting on such a channel stops virtual
-// time.
+// ageClock is the channel that stops nats-server's access time service. The original
+// channel is created at program start, outside the synctest bubble, and virtual time cannot
+// advance while a goroutine waits on such a channel.
 //
 //go:linkname ageClock github.com/nats-io/nats-server/v2/server/ats.done
 var ageClock chan struct{}

@@ -6,7 +6,7 @@ import (
 	"hawser/sim/stack/network"
 )
 
-// All nodes use the same ports, because each has its own host.
+// All nodes use the same ports, because each node runs on a separate host.
 const (
 	edgePort  = ":8080"
 	adminPort = ":8090"

@@ -13,7 +13,7 @@ import (
 // impairment is an active network fault.
 type impairment struct {
 	fault *fault.Fault
-	from  []string // hosts
+	from  []string // host names
 	to    []string
 	both  bool
 	worse network.Link
@@ -25,7 +25,7 @@ func (s *impairment) hits(from, to string) bool {
 	return slices.Contains(s.from, from) && slices.Contains(s.to, to) || s.both && slices.Contains(s.from, to) && slices.Contains(s.to, from)
 }
 
-// verbs returns the scenario verbs that this tier implements.
+// verbs returns the scenario commands (verbs) that this simulator tier implements.
 func (w *world) verbs() map[string]driver.Verb {
 	impair := driver.Verb{Begin: w.impair, End: w.repair}
 	return map[string]driver.Verb{
@@ -126,7 +126,8 @@ func (w *world) startBroker(context.Context, *fault.Fault) error {
 	return w.broker.start()
 }
 
-// dropClients resets, truncates or silences the connections of the affected clients.
+// dropClients resets or truncates the connections of the affected clients, or silently
+// drops their traffic.
 func (w *world) dropClients(_ context.Context, f *fault.Fault) error {
 	hit := w.driver.HitClients(f)
 	match := func(from, _ string) bool { return slices.Contains(hit, from) }

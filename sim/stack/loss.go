@@ -17,7 +17,7 @@ import (
 // the messages that NATS drops for a slow consumer.
 type messageLoss struct {
 	broker string        // host:port; other connections are unaffected
-	on     bool          // whether the scenario can drop messages
+	on     bool          // whether the scenario includes message loss
 	share  atomic.Uint64 // loss rate in parts per million
 	mu     sync.Mutex
 	rng    *rand.Rand // guarded by mu
@@ -123,7 +123,8 @@ func payload(line []byte) int {
 	return n + len("\r\n")
 }
 
-// isLive reports whether a protocol line starts a publication for subscribers.
+// isLive reports whether a NATS protocol line is the start of a publication for
+// subscribers.
 func isLive(line []byte) bool {
 	_, subject, _ := bytes.Cut(line, []byte(" "))
 	return bytes.HasPrefix(subject, []byte("hw.live.")) || bytes.HasPrefix(subject, []byte("hw.fire."))

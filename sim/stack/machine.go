@@ -24,7 +24,7 @@ type machine struct {
 	// Immutable after the first Start.
 	w      *world
 	host   *network.Host
-	disk   string         // parent of the data directories; each crash creates a new one
+	disk   string         // parent of the data directories; each crash creates a new data directory
 	config *config.Config // node configuration, except for the data directory
 	loss   *messageLoss
 
@@ -33,8 +33,8 @@ type machine struct {
 	process *process // current or most recent process
 }
 
-// lossRandStream selects the random stream for message loss. Package clients defines the
-// streams for clients.
+// lossRandStream identifies the random number stream for message loss. Package clients
+// defines the streams for clients.
 const lossRandStream uint64 = 101 << 32
 
 // newMachine creates a machine with the given host name.
@@ -68,7 +68,7 @@ func (m *machine) Start() (driver.Process, error) {
 			return nil, err
 		}
 		m.host.Restart()
-		m.host.Resume() // it may have been paused when it crashed
+		m.host.Resume() // the host may have been paused when it crashed
 	}
 	cfg := *m.config
 	cfg.Node.DataDir = m.dir()
@@ -86,7 +86,7 @@ func (m *machine) Start() (driver.Process, error) {
 	p := &process{host: m.host, node: n, done: make(chan struct{})}
 	p.ctx, p.stop = context.WithCancelCause(context.Background())
 	m.process = p
-	go func() { // closes done on exit
+	go func() { // closes the done channel on exit
 		defer close(p.done)
 		p.err = n.Run(p.ctx)
 		p.stop(nil)
@@ -159,8 +159,8 @@ func (m *machine) inherit(before, disk string) error {
 const backup = ".backup"
 
 // listenOn returns a listen function for a node. As with real sockets, writes to a client
-// connection block if the client stops reading. Blocking is safe because the transport
-// holds no locks while it writes.
+// connection block if the client stops reading. Blocking is safe because the transport does
+// not hold any locks while it writes.
 func listenOn(process *network.Process) func(via, address string) (net.Listener, error) {
 	return func(via, address string) (net.Listener, error) {
 		l, err := process.Listen(via, address)

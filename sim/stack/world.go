@@ -23,12 +23,12 @@ import (
 	"hawser/sim/stack/network"
 )
 
-// world implements driver.Tier for a cluster in a bubble.
+// world implements driver.Tier for a cluster in a synctest bubble.
 type world struct {
 	// Immutable after run has begun.
 	scenario *scenario.Scenario
 	seed     uint64
-	base     config.Config // shared by all nodes
+	base     config.Config // configuration shared by all nodes
 	net      *network.Network
 	dir      string
 	broker   *broker
@@ -43,10 +43,9 @@ var _ driver.Tier = (*world)(nil)
 
 // Run runs a scenario in virtual time. cfg is the node configuration; Run overrides the
 // machine-specific settings and the channel rules. Run must not be called concurrently or
-// from inside a bubble.
+// from inside a synctest bubble.
 //
-// An error means that the run is invalid. It does not mean that the cluster violated a
-// guarantee.
+// An error indicates that the run is invalid, not that the cluster violated a guarantee.
 func Run(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log) error {
 	dir, err := os.MkdirTemp(memoryDir(), "hawser-sim-")
 	if err != nil {
@@ -84,8 +83,8 @@ func haltLoop(ctx context.Context, cancel func(), halt *atomic.Bool) {
 }
 
 // memoryDir returns a directory on an in-memory file system, where the nodes' fsync calls
-// are cheap. If none is available, it returns "", which selects the default temporary
-// directory.
+// are cheap. If no such file system is available, it returns "", which selects the default
+// temporary directory.
 func memoryDir() string {
 	const shm = "/dev/shm"
 	if info, err := os.Stat(shm); err == nil && info.IsDir() {
@@ -155,7 +154,7 @@ func (w *world) skipJitter(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, driver.ReadyTimeout)
 	defer cancel()
-	_, err := w.driver.Admin().SetHealthPolicy(ctx, api.HealthPolicy{Jitter: false}) // zero selects the default for the other fields
+	_, err := w.driver.Admin().SetHealthPolicy(ctx, api.HealthPolicy{Jitter: false}) // the other fields are zero, which selects their defaults
 	return err
 }
 

@@ -51,7 +51,7 @@ type Cluster struct {
 	config ClusterSetup
 	Secret string // join token
 	Nodes  []*Node
-	Guard  func(net.Conn) net.Conn // optional wrapper for the connections of a Crowd
+	Guard  func(net.Conn) net.Conn // optional function that wraps each client connection of a Crowd
 }
 
 // ClusterSetup configures a Cluster.
@@ -63,23 +63,26 @@ type ClusterSetup struct {
 	plain  bool     // use the build without the race detector
 	Config string   // hawser.yml of every node; default ClusterConfig
 	URL    string   // NATS URL; by default, a new server is started
-	// Own returns extra arguments for node n. If Own is set, no separate NATS server is
-	// started, so the nodes embed NATS unless their arguments specify otherwise.
+	// Own returns extra arguments for node n. If Own is set, the harness does not start a
+	// separate NATS server, so the nodes embed NATS unless their arguments specify
+	// otherwise.
 	Own func(n *Node) []string
 }
 
-// Node is a cluster member. It keeps its ID, data directory and addresses across restarts.
+// Node is a cluster member. Its ID, data directory and addresses are preserved across
+// restarts.
 type Node struct {
 	*Process        // current or most recent process
 	ID       string // n1, n2, …
 	Host     string // dedicated loopback address
 	Dir      string
 	Join     []string
-	Peer     string // host:port for other nodes; set by Serve
+	Peer     string // host:port that other nodes connect to; set by Serve
 	Up       bool
 }
 
-// StartCluster starts a cluster and waits until every node's ring contains all members.
+// StartCluster starts a cluster and waits until the placement ring on every node contains
+// all members.
 func StartCluster(t *testing.T, s ClusterSetup) *Cluster {
 	t.Helper()
 	if s.Voters == 0 {
@@ -104,7 +107,8 @@ func StartCluster(t *testing.T, s ClusterSetup) *Cluster {
 	return c
 }
 
-// Add starts n more nodes concurrently and waits until every node's ring contains them.
+// Add starts n more nodes concurrently and waits until the placement ring on every node
+// contains the new nodes.
 func (c *Cluster) Add(n int) {
 	c.T.Helper()
 	var fresh []*Node
@@ -139,7 +143,7 @@ func (c *Cluster) Launch(n *Node, edge, admin, peer string) {
 	n.Process = Launch(c.T, Setup{Config: c.config.Config, DataDir: n.Dir, Plain: c.config.plain, Errors: c.config.Errors,
 		Args: append(args, c.config.Args...)})
 	process := n.Process
-	c.T.Cleanup(func() { // runs before the process's own cleanup, which would drain it
+	c.T.Cleanup(func() { // runs before the process's own cleanup, which would drain the node
 		if !process.Gone() {
 			process.Kill()
 		}
@@ -151,11 +155,11 @@ func (c *Cluster) Serve(n *Node) {
 	c.T.Helper()
 	n.AwaitServing()
 	if alone := len(c.Nodes) == 1; !alone || c.config.Own == nil { // a lone member of a NATS cluster cannot serve JetStream
-		testkit.Eventually(c.T, n.ID+": /readyz is green", n.Ready)
+		testkit.Eventually(c.T, n.ID+": /readyz returns 200", n.Ready)
 	}
 	n.Up = true
 	if n.Peer == "" {
-		testkit.Eventually(c.T, n.ID+" is in its own ring", func() bool {
+		testkit.Eventually(c.T, n.ID+" appears in its own placement ring", func() bool {
 			v := n.View(c.T.Context())
 			return v != nil && v.Node(n.ID) != nil
 		})
@@ -196,7 +200,7 @@ func (c *Cluster) Restart(n *Node) {
 	n.Up = false
 	c.Front.Route(n.ID, "")
 	if n.Exit() != 0 {
-		c.T.Errorf("%s: exit code %d after TERM, want 0", n.ID, n.Code)
+		c.T.Errorf("%s: exit code %d after SIGTERM, want 0", n.ID, n.Code)
 	}
 	c.Start(n)
 }
@@ -277,7 +281,7 @@ func (n *Node) View(ctx context.Context) *ring.View {
 func (n *Node) MustView() *ring.View {
 	n.T.Helper()
 	var v *ring.View
-	testkit.Eventually(n.T, n.ID+" shows its ring", func() bool { v = n.View(n.T.Context()); return v != nil })
+	testkit.Eventually(n.T, n.ID+" returns its placement ring", func() bool { v = n.View(n.T.Context()); return v != nil })
 	return v
 }
 
@@ -293,7 +297,7 @@ func (c *Cluster) AwaitRing() {
 			}
 			return slices.Equal(got, want)
 		}) {
-			c.T.Fatalf("the ring of %s has %v, want %v", n.ID, got, want)
+			c.T.Fatalf("the placement ring on %s contains %v, want %v", n.ID, got, want)
 		}
 	}
 }
@@ -362,16 +366,16 @@ func (c *Cluster) disableJitterDetector() {
 	}
 }
 
-// Scaled returns the number of clients to use. With HAWSER_SCALE=1, it returns the full
-// size n. By default, it returns a tenth of n but at least 20, so that tests can run in
-// parallel on two cores.
+// Scaled returns the number of clients to use. With HAWSER_SCALE=1, it returns n. By
+// default, it returns a tenth of n, but at least 20, so that tests can run in parallel on
+// two cores.
 func Scaled(t *testing.T, n int) int {
 	t.Helper()
 	return max(20, int(float64(n)*scale(t)))
 }
 
-// Repeated returns the number of repetitions to run. The result is n with HAWSER_SCALE=1,
-// and it is never less than n/3.
+// Repeated returns the number of repetitions to run. With HAWSER_SCALE=1, the result is n.
+// The result is never less than n/3.
 func Repeated(t *testing.T, n int) int {
 	t.Helper()
 	return max(n/3, int(float64(n)*scale(t)))
@@ -390,7 +394,7 @@ func scale(t *testing.T) float64 {
 	return factor
 }
 
-// AwaitDown waits until every running node reports lost as down.
+// AwaitDown waits until every running node reports that the given node is down.
 func (c *Cluster) AwaitDown(lost *Node) {
 	c.T.Helper()
 	for _, n := range c.Live() {
@@ -407,8 +411,8 @@ func (c *Cluster) Incarnation(n *Node) uint64 {
 	return Without(c.Live(), n)[0].MustView().Node(n.ID).GetIncarnation()
 }
 
-// CheckOneHome waits until the total session count across all nodes equals the size of the
-// crowd. A session held by two nodes would make the total too high.
+// CheckOneHome waits until the total number of sessions across all nodes equals the number
+// of clients in w. If a session existed on two nodes, the total would be too high.
 func (c *Cluster) CheckOneHome(w *Crowd) {
 	c.T.Helper()
 	var sum float64
@@ -419,7 +423,7 @@ func (c *Cluster) CheckOneHome(w *Crowd) {
 		}
 		return sum == float64(len(w.Listeners))
 	}) {
-		c.T.Errorf("the nodes hold %v sessions for %d clients", sum, len(w.Listeners))
+		c.T.Errorf("the nodes report %v sessions for %d clients", sum, len(w.Listeners))
 	}
 }
 

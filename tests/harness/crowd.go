@@ -21,12 +21,12 @@ type Crowd struct {
 	Listeners []*Listener
 }
 
-// Listener is one client in a Crowd. On its history channel, it must receive each number
-// from the Publisher exactly once and in order.
+// Listener is one client in a Crowd. On its history channel, it must receive each numbered
+// message from the Publisher exactly once and in order.
 type Listener struct {
 	Client  *client.Client
 	Number  int    // index in the crowd
-	channel string // history channel; the other channel is fire.<channel>
+	channel string // name of the channel with history; the channel without history is fire.<channel>
 	session string // session ID from the first connection
 
 	mu      sync.Mutex // guards the fields below
@@ -34,21 +34,22 @@ type Listener struct {
 	conn    net.Conn   // most recently dialed connection
 	history Tally
 	fire    Tally
-	joined  bool                 // the first connect has been reported
+	joined  bool                 // true once the first connection has been reported
 	Changes []client.StateChange // state changes after the first connection
 	gaps    []client.Gap         // gaps on the history channel
 	resumed []client.Resubscribed
 }
 
-// Tally checks the numbers received on one channel against the sequence 1, 2, 3 and so on.
+// Tally checks that the message numbers received on one channel form the sequence 1, 2, 3
+// and so on.
 type Tally struct {
 	last    uint64          // highest number received
-	missing map[uint64]bool // numbers below last that have not arrived
+	missing map[uint64]bool // numbers that were skipped and have not arrived since
 	late    uint64          // count of numbers received out of order
 	doubled uint64
 }
 
-// record counts one received number.
+// record adds a received message number to the tally.
 func (a *Tally) record(n uint64) {
 	if a.missing == nil {
 		a.missing = make(map[uint64]bool)
@@ -67,8 +68,8 @@ func (a *Tally) record(n uint64) {
 	}
 }
 
-// Gather connects and subscribes n clients, half of which use each wire format. Call it
-// before the first publication.
+// Gather connects and subscribes n clients, divided equally between the two wire formats.
+// Call it before the first publication.
 func (c *Cluster) Gather(n int, channels []string) *Crowd {
 	c.T.Helper()
 	w, front := &Crowd{T: c.T, channels: channels}, c.Front
@@ -92,7 +93,7 @@ func (c *Cluster) Gather(n int, channels []string) *Crowd {
 	return w
 }
 
-// begin connects and subscribes.
+// begin connects the client and subscribes it to its channels.
 func (l *Listener) begin(ctx context.Context) error {
 	if err := l.Client.Connect(ctx); err != nil {
 		return fmt.Errorf("client %d: %w", l.Number, err)
@@ -130,7 +131,7 @@ func (l *Listener) dialed(conn net.Conn) {
 func (l *Listener) Cut() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	_ = l.conn.Close() // may already be closed
+	_ = l.conn.Close() // the connection may already be closed
 }
 
 func (l *Listener) changed(_ context.Context, change client.StateChange) {
@@ -214,7 +215,7 @@ func (w *Crowd) each(do func(l *Listener) error) {
 	}
 }
 
-// SessionsByNode counts the sessions of each node.
+// SessionsByNode returns the number of sessions on each node.
 func (w *Crowd) SessionsByNode() map[string]int {
 	count := make(map[string]int)
 	for _, l := range w.Listeners {
@@ -268,7 +269,7 @@ func (w *Crowd) AwaitNewsOf(p *Publisher, some []*Listener) {
 }
 
 // AwaitLast waits until every client has received the final publication of a stopped
-// Publisher. Any duplicates will have arrived by then.
+// Publisher. Any duplicates will have arrived by the time it returns.
 func (w *Crowd) AwaitLast(p *Publisher) {
 	w.T.Helper()
 	if !testkit.PollFor(DrainTime, func() bool {
@@ -277,7 +278,7 @@ func (w *Crowd) AwaitLast(p *Publisher) {
 		few := FirstErrors{T: w.T}
 		for _, l := range w.Listeners {
 			if state, err := l.Client.State(); l.lastReceived() < p.LastFor(l) {
-				few.Errorf("client %d is %v (%v) and has %d of %d publications of %s", l.Number, state, err, l.lastReceived(), p.LastFor(l), l.channel)
+				few.Errorf("client %d is %v (%v) and has received %d of %d publications on %s", l.Number, state, err, l.lastReceived(), p.LastFor(l), l.channel)
 			}
 		}
 		few.Done()
@@ -288,9 +289,9 @@ func (w *Crowd) AwaitLast(p *Publisher) {
 // LastFor returns the number of the last publication on a listener's history channel.
 func (p *Publisher) LastFor(l *Listener) uint64 { return p.numbers[l.Number%len(p.numbers)].Load() }
 
-// CheckHistory fails the test if any client's history channel had a gap or a lost,
-// duplicated or reordered message. Losses on channels without history are only logged,
-// because delivery there is not guaranteed.
+// CheckHistory fails the test if any client saw a gap or a lost, duplicated or reordered
+// message on its history channel. Losses on channels without history are only logged,
+// because those channels do not guarantee delivery.
 func (w *Crowd) CheckHistory(p *Publisher) {
 	w.T.Helper()
 	var fire Tally
@@ -319,7 +320,7 @@ type FirstErrors struct {
 
 const fewErrors = 5 // number of errors reported in full
 
-// Errorf reports an error, or only counts it after the first few.
+// Errorf reports an error. After the first few errors, it only counts them.
 func (f *FirstErrors) Errorf(format string, args ...any) {
 	f.T.Helper()
 	if f.n++; f.n <= fewErrors {
@@ -358,7 +359,7 @@ func (w *Crowd) CheckSessions() {
 	defer few.Done()
 	for _, l := range w.Listeners {
 		if s := l.Client.Session(); s.ID != l.session {
-			few.Errorf("client %d has session %s on %s, began with %s", l.Number, s.ID, s.Node, l.session)
+			few.Errorf("client %d has session %s on %s, want its original session %s", l.Number, s.ID, s.Node, l.session)
 		}
 	}
 }
@@ -371,7 +372,7 @@ func ChannelNames(n int) (all []string) {
 	return all
 }
 
-// CountMoves returns the total number of moves that the clients have completed.
+// CountMoves returns the total number of times that clients have moved to another node.
 func (w *Crowd) CountMoves() (sum uint64) {
 	for _, l := range w.Listeners {
 		sum += l.Client.Stats().Moves
@@ -389,18 +390,18 @@ func (w *Crowd) ListenersOn(n *Node) (all []*Listener) {
 	return all
 }
 
-// CheckBack checks that the listener resumed its session on a node other than the lost
-// node, and that it recovered its history channel.
+// CheckBack checks that the listener resumed its session on a node other than the failed
+// node, and that the listener recovered its history channel.
 func (l *Listener) CheckBack(t *testing.T, lost string) {
 	t.Helper()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := l.Client.Session()
 	if s.ID != l.session || !s.Resumed || s.Node == lost {
-		t.Errorf("client %d is back as %+v; want session %s, resumed, not on %s", l.Number, s, l.session, lost)
+		t.Errorf("client %d reconnected as %+v; want session %s resumed on a node other than %s", l.Number, s, l.session, lost)
 	}
 	i := slices.IndexFunc(l.resumed, func(r client.Resubscribed) bool { return r.Channel == l.channel })
 	if i < 0 || !l.resumed[i].Recovered {
-		t.Errorf("client %d resubscribed %+v; want %s, recovered", l.Number, l.resumed, l.channel)
+		t.Errorf("client %d resubscribed with %+v; want channel %s to be recovered", l.Number, l.resumed, l.channel)
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// NeedFiles raises the open file limit to the hard limit. It skips the test if that is less
-// than n.
+// NeedFiles raises the open file limit to the hard limit. It skips the test if the hard
+// limit is less than n.
 func NeedFiles(t *testing.T, n int) {
 	t.Helper()
 	var limit unix.Rlimit

@@ -11,8 +11,8 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 )
 
-// natsFileEnv names the variable that makes the test binary run as a NATS server. Its value
-// is the path of a configuration file.
+// natsFileEnv is the environment variable that makes the test binary run as a NATS server.
+// Its value is the path of a configuration file.
 const natsFileEnv = "HAWSER_TEST_NATS_FILE"
 
 func natsFileMain() int {
@@ -39,7 +39,7 @@ func natsFileMain() int {
 // certificates and passwords generated as in deploy/manual/operate/nats.md.
 type ConfiguredNATS struct {
 	t      *testing.T
-	Dir    string // holds ca.crt, NAME.crt, NAME.key and the nodes' secret
+	Dir    string // directory that contains ca.crt, NAME.crt, NAME.key and the nodes' secret
 	listen []string
 }
 
@@ -57,7 +57,7 @@ func StartConfiguredNATS(t *testing.T) *ConfiguredNATS {
 	for n, route := range routes {
 		from := fmt.Sprintf("10.0.1.%d:6222", n+1)
 		if !strings.Contains(text, from) {
-			t.Fatalf("nats.conf has no route to %s", from)
+			t.Fatalf("nats.conf does not contain a route to %s", from)
 		}
 		text = strings.ReplaceAll(text, from, route)
 	}
@@ -91,7 +91,7 @@ func (f *ConfiguredNATS) start(file string, environ ...string) {
 	}
 	f.t.Cleanup(func() {
 		_ = command.Process.Kill()
-		_ = command.Wait() // it was killed
+		_ = command.Wait() // an error is expected, because the server was killed
 		if f.t.Failed() {
 			f.t.Logf("%s:\n%s", filepath.Base(file), log)
 		}

@@ -18,11 +18,11 @@ import (
 	"hawser/tests/testkit"
 )
 
-// childEnv names the variable that makes the test binary run as a NATS server. Its value is
-// the listen address.
+// childEnv is the environment variable that makes the test binary run as a NATS server. Its
+// value is the listen address.
 const childEnv = "HAWSER_TEST_NATS_LISTEN"
 
-// storeEnv names the variable that holds the JetStream storage directory.
+// storeEnv is the environment variable that specifies the JetStream storage directory.
 const storeEnv = "HAWSER_TEST_NATS_STORE"
 
 // natsServerMain runs a NATS server. It prints the listen address and serves until standard
@@ -105,7 +105,7 @@ func (n *NATSServer) Kill() {
 		return
 	}
 	_ = n.command.Process.Kill()
-	_ = n.command.Wait() // it was killed
+	_ = n.command.Wait() // an error is expected, because the server was killed
 	_ = n.stdin.Close()
 	n.command = nil
 }
@@ -125,7 +125,7 @@ func (n *NATSServer) Restart() {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	number, _ := strconv.Atoi(port) // the server printed this port
+	number, _ := strconv.Atoi(port) // cannot fail, because the server printed this port
 	n.start(number)
 }
 
@@ -189,8 +189,8 @@ func NextMessage(t *testing.T, sub *nats.Subscription) *nats.Msg {
 	return m
 }
 
-// FreeAddresses returns n unused loopback addresses, for servers that need each other's
-// addresses before they start.
+// FreeAddresses returns n unused loopback addresses. It is intended for servers that must
+// be configured with each other's addresses before they start.
 func FreeAddresses(t *testing.T, n int) (all []string) {
 	t.Helper()
 	for range n {

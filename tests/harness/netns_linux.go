@@ -72,7 +72,7 @@ func needNamespaces(t *testing.T) {
 	}
 }
 
-// freeSubnet returns a subnet in which this machine has no addresses.
+// freeSubnet returns a subnet that does not contain any of this machine's addresses.
 func freeSubnet(t *testing.T) string {
 	t.Helper()
 	taken, err := net.InterfaceAddrs()
@@ -190,8 +190,8 @@ func (v *Machines) Dial(ctx context.Context, from int, address string) (conn net
 	return conn, err
 }
 
-// inNamespace switches the current thread to another network namespace, calls the do
-// function and switches back. Discarding the thread afterward is not an option, because its
+// inNamespace switches the current thread to another network namespace, calls the given
+// function and switches back. The thread cannot simply be discarded afterward, because its
 // exit would kill any child processes that it started for other tests. See Tie.
 func inNamespace(path string, do func() error) error {
 	runtime.LockOSThread()
@@ -211,7 +211,7 @@ func inNamespace(path string, do func() error) error {
 	}
 	err = do()
 	if back := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); back != nil {
-		panic(fmt.Sprintf("this thread cannot leave %s: %v", path, back)) // other tests would run in the wrong namespace
+		panic(fmt.Sprintf("cannot switch this thread back from network namespace %s: %v", path, back)) // other tests would run in the wrong namespace
 	}
 	return err
 }

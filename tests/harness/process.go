@@ -28,10 +28,11 @@ auth: {allow_anonymous: true}
 channels: [{pattern: '>', subscribe: allow, publish: allow, publish_to: channel}]
 `
 
-// Setup configures a hawser process. The zero value runs a node that requires no tokens.
+// Setup configures a hawser process. The zero value runs a node that does not require
+// tokens.
 type Setup struct {
-	Command string   // default serve
-	Config  string   // hawser.yml; default OpenConfig
+	Command string   // subcommand to run; the default is "serve"
+	Config  string   // contents of hawser.yml; the default is OpenConfig
 	Args    []string // extra arguments
 	Environ []string // extra environment variables, as NAME=value
 	DataDir string   // default: a new temporary directory
@@ -58,7 +59,7 @@ type Process struct {
 
 	// Owned by awaitExit until exited is closed.
 	Code        int
-	ExitChecked bool // the test has checked the exit code
+	ExitChecked bool // true if the test has already checked the exit code
 }
 
 // Start starts a node and waits until it is ready. The node is stopped when the test ends.
@@ -67,7 +68,7 @@ func Start(t *testing.T, s Setup) *Process {
 	t.Helper()
 	h := Launch(t, s)
 	h.AwaitServing()
-	testkit.Eventually(t, "/readyz is green", h.Ready)
+	testkit.Eventually(t, "/readyz returns 200", h.Ready)
 	return h
 }
 
@@ -91,11 +92,11 @@ func Launch(t *testing.T, s Setup) *Process {
 	}
 	h := &Process{T: t, Log: new(Log), file: filepath.Join(dir, "hawser.yml"), errors: s.Errors, exited: make(chan struct{})}
 	h.Configure(s.Config)
-	at := Loopback() + ":0" // a dedicated address keeps other tests from reaching these ports
+	at := Loopback() + ":0" // a dedicated address prevents other tests from reaching these ports
 	args := []string{cmp.Or(s.Command, "serve"), "--config=" + h.file, "--node.data_dir=" + s.DataDir,
 		"--edge.listen=" + at, "--admin.listen=" + at, "--nats.listen=" + at, "--cluster.listen=" + at}
 	if s.Command == "dev" {
-		args = append(args, "--applications.listen="+at) // dev enables this listener by default; serve does not
+		args = append(args, "--applications.listen="+at) // "hawser dev" enables this listener by default, but "hawser serve" does not
 	}
 	if present && !s.Plain && !s.Kernel {
 		args = append(args, "--edge.ebpf=off")
@@ -107,7 +108,7 @@ func Launch(t *testing.T, s Setup) *Process {
 	if err := h.command.Start(); err != nil {
 		t.Fatal(err)
 	}
-	go h.awaitExit() // finish waits for this goroutine
+	go h.awaitExit() // the finish method waits for this goroutine
 	t.Cleanup(h.finish)
 	return h
 }
@@ -141,7 +142,7 @@ func cleanEnviron() []string {
 	return append(own, "GORACE=atexit_sleep_ms=10")
 }
 
-// Configure writes hawser.yml. Send SIGHUP to reload it.
+// Configure writes hawser.yml. To reload the file, send SIGHUP to the process.
 func (h *Process) Configure(text string) {
 	h.T.Helper()
 	if err := os.WriteFile(h.file, []byte(text), 0o600); err != nil {
@@ -169,7 +170,7 @@ func (h *Process) Gone() bool {
 func (h *Process) AwaitServing() {
 	h.T.Helper()
 	var line map[string]any
-	testkit.Eventually(h.T, "hawser serves", func() bool {
+	testkit.Eventually(h.T, "hawser is serving", func() bool {
 		line = h.Log.Find("serving")
 		return line != nil || h.Gone()
 	})
@@ -211,7 +212,7 @@ func (h *Process) Stop() {
 	h.T.Helper()
 	h.Signal(syscall.SIGTERM)
 	if code := h.Exit(); code != 0 {
-		h.T.Errorf("exit code %d after TERM, want 0", code)
+		h.T.Errorf("exit code %d after SIGTERM, want 0", code)
 	}
 }
 
@@ -236,7 +237,7 @@ func (h *Process) finish() {
 		h.T.Errorf("exit code %d, want 0", h.Code)
 	}
 	for _, complaint := range h.Log.Complaints(h.errors) {
-		h.T.Errorf("in the log: %s", complaint)
+		h.T.Errorf("unexpected log output: %s", complaint)
 	}
 	if h.T.Failed() {
 		h.T.Logf("log of hawser %d:\n%s", h.command.Process.Pid, h.Log)
@@ -255,7 +256,7 @@ func (h *Process) fds() (all []string) {
 	dir := fmt.Sprintf("/proc/%d/fd", h.command.Process.Pid)
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		h.T.Skipf("file descriptors cannot be counted here: %v", err)
+		h.T.Skipf("cannot count file descriptors on this system: %v", err)
 	}
 	for _, e := range entries {
 		if at, err := os.Readlink(filepath.Join(dir, e.Name())); err == nil { // skip descriptors that were just closed
@@ -277,7 +278,7 @@ func (h *Process) Metric(name string) float64 {
 func (h *Process) Metrics() map[string]float64 {
 	h.T.Helper()
 	var text string
-	testkit.Eventually(h.T, "/metrics answers", func() bool { // a request may time out on a busy machine
+	testkit.Eventually(h.T, "/metrics responds", func() bool { // a request may time out on a busy machine
 		status, body, err := Get("http://" + h.Admin + "/metrics")
 		text = body
 		return err == nil && status == http.StatusOK
@@ -309,12 +310,12 @@ func (h *Process) CheckAccounts() {
 	}
 	opened, up := all["hawser_actors_opened_total"], all["hawser_actors_connections"]
 	if opened != closed+up {
-		h.T.Errorf("opened %v connections: want closed %v plus connected %v", opened, closed, up)
+		h.T.Errorf("opened %v connections, want the sum of %v closed and %v connected", opened, closed, up)
 	}
 }
 
-// Web is an HTTP client without keep-alives. An idle connection would add to the node's
-// goroutine and descriptor counts.
+// Web is an HTTP client with keep-alives disabled, because an idle connection would
+// increase the node's goroutine and file descriptor counts.
 var Web = &http.Client{Timeout: testkit.Patience, Transport: &http.Transport{DisableKeepAlives: true}}
 
 // Get sends a GET request to url and closes the connection afterward.
@@ -383,7 +384,7 @@ func (j *Log) Count(message string) (n int) {
 }
 
 // Complaints returns the log lines that should fail a test: race reports, runtime crashes,
-// and ERROR records whose message is not in allowed.
+// and ERROR records whose message is not in the allowed list.
 func (j *Log) Complaints(allowed []string) (all []string) {
 	for _, line := range j.lines() {
 		var fields map[string]any

@@ -8,8 +8,8 @@ import (
 	"syscall"
 )
 
-// Tie arranges for a child process to be killed when the test process exits, so that a
-// timed-out test leaves no processes behind.
+// Tie arranges for a child process to be killed when the test process exits, so that a test
+// that times out does not leave processes behind.
 func Tie(command *exec.Cmd) {
 	command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 }

@@ -69,12 +69,13 @@ func (p *Publisher) run(ctx context.Context, js nats.JetStreamContext, nc *nats.
 		}
 		p.publish(js, i)
 		n := p.fires[i].Add(1)
-		_ = nc.Publish("hw.fire.demo.fire."+p.channels[i], strconv.AppendUint(nil, n, 10)) // without history there is no acknowledgment
+		_ = nc.Publish("hw.fire.demo.fire."+p.channels[i], strconv.AppendUint(nil, n, 10)) // publications without history are not acknowledged
 	}
 }
 
-// publish publishes a channel's next number and waits until it is stored. It retries until
-// the test ends, because clients would count a skipped number as lost.
+// publish publishes a channel's next numbered message and waits until the message is
+// stored. It retries until the test ends, because clients would count a skipped number as a
+// lost message.
 func (p *Publisher) publish(js nats.JetStreamContext, i int) {
 	channel, n := p.channels[i], p.numbers[i].Load()+1
 	m := nats.NewMsg("hw.pub.demo." + channel)

@@ -71,7 +71,7 @@ type Reply struct {
 		Reason string `json:"reason"`
 	} `json:"degraded"`
 
-	Text string // as received
+	Text string // the message exactly as it was received
 }
 
 // commandError is the error in a response to a command.
@@ -81,13 +81,13 @@ type commandError struct {
 	Temporary bool   `json:"temporary"`
 }
 
-// RawClient implements hawser.v1.json without an SDK. It has no goroutine, so it reads only
-// when the test calls a method.
+// RawClient implements hawser.v1.json without an SDK. It does not start a goroutine, so it
+// reads only when the test calls a method.
 type RawClient struct {
 	t        *testing.T
 	Conn     net.Conn
 	in       []byte   // unparsed input
-	degraded []string // degraded notifications that Next skipped
+	degraded []string // "degraded" notifications that the Next method skipped
 	waiting  []Reply  // remaining messages from a batched frame
 }
 
@@ -100,7 +100,7 @@ func dialWebSocket(t *testing.T, h *Process, path string, headers ...string) (ne
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	_ = conn.SetDeadline(time.Now().Add(testkit.Patience)) // if this fails, so does the next write
+	_ = conn.SetDeadline(time.Now().Add(testkit.Patience)) // if this call fails, the next write also fails
 	lines := append([]string{"GET " + path + " HTTP/1.1", "Host: " + h.Edge, "Connection: Upgrade", "Upgrade: websocket",
 		"Sec-WebSocket-Version: 13", "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==", "Sec-WebSocket-Protocol: hawser.v1.json"}, headers...)
 	if _, err := io.WriteString(conn, strings.Join(lines, "\r\n")+"\r\n\r\n"); err != nil {
@@ -162,7 +162,7 @@ func (c *RawClient) Write(op frame.Opcode, payload []byte) {
 	}
 }
 
-// Next returns the next message. It responds to pings and skips degraded notifications.
+// Next returns the next message. It responds to pings and skips "degraded" notifications.
 func (c *RawClient) Next() Reply {
 	c.t.Helper()
 	for {
@@ -171,7 +171,7 @@ func (c *RawClient) Next() Reply {
 			c.t.Fatalf("read: %v", err)
 		}
 		if code != 0 {
-			c.t.Fatalf("closed with %d, want a message", code)
+			c.t.Fatalf("connection closed with code %d, want a message", code)
 		}
 		if r.Degraded == nil {
 			return r
@@ -205,7 +205,7 @@ func (c *RawClient) Ended() {
 		if _, _, err := c.Read(); err != nil {
 			var timeout net.Error
 			if errors.As(err, &timeout) && timeout.Timeout() {
-				c.t.Fatal("the connection is still up")
+				c.t.Fatal("the connection is still open")
 			}
 			return
 		}
@@ -287,7 +287,7 @@ func (c *RawClient) readFrame() (frame.Opcode, []byte, error) {
 			}
 			return h.Op, payload, nil
 		}
-		_ = c.Conn.SetReadDeadline(time.Now().Add(testkit.Patience)) // if this fails, so does the next read
+		_ = c.Conn.SetReadDeadline(time.Now().Add(testkit.Patience)) // if this call fails, the next read also fails
 		b := make([]byte, 16<<10)
 		n, err := c.Conn.Read(b)
 		if err != nil {

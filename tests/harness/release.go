@@ -18,7 +18,7 @@ type Release struct {
 	// HasBackend reports whether the release has the HTTP API and webhooks.
 	HasBackend bool
 
-	tree, binary func() (string, error) // each runs once
+	tree, binary func() (string, error) // each function does its work only once
 }
 
 // Releases lists the released versions, oldest first. .ci/apidiff lists the same commits.
@@ -28,9 +28,9 @@ var Releases = []*Release{
 }
 
 // releaseFlags disables debug information and inlining for a release's own packages, which
-// cuts the build time by a third. Dependencies keep the default flags and come from the
-// build cache. -trimpath is left to GOFLAGS, because setting it only here would recompile
-// all dependencies.
+// reduces the build time by a third. Dependencies use the default flags and come from the
+// build cache. The -trimpath flag is left to GOFLAGS, because setting it only here would
+// recompile all dependencies.
 var releaseFlags = []string{"-gcflags=" + Module + "/...=-dwarf=false -l"}
 
 func newRelease(commit string, hasBackend bool) *Release {
@@ -71,12 +71,12 @@ func (r *Release) checkOut() (string, error) {
 func (r *Release) Build(t *testing.T) (tree, binary string) {
 	t.Helper()
 	if testkit.Sampled() {
-		t.Skip("builds an earlier release")
+		t.Skip("skipped because the test builds an earlier release")
 	}
 	git := exec.Command("git", "cat-file", "-e", r.Commit+"^{commit}")
 	git.Dir = FromRoot(".")
 	if output, err := git.CombinedOutput(); err != nil {
-		t.Skipf("the release commit is not available; in a shallow clone, run git fetch --unshallow: %v %s", err, output)
+		t.Skipf("the release commit is not available: %v %s (in a shallow clone, run git fetch --unshallow)", err, output)
 	}
 	return compiled(t, r.tree), compiled(t, r.binary)
 }

@@ -16,7 +16,7 @@ const FrontAddress = "balancer:80"
 // RoundRobin is an in-process load balancer. It sends each connection to the next node in
 // service and skips nodes that it cannot reach.
 type RoundRobin struct {
-	// Through, if set, dials an external load balancer instead.
+	// Through, if set, is used to dial an external load balancer instead of the nodes.
 	Through func(context.Context) (net.Conn, error)
 
 	mu    sync.Mutex
@@ -59,7 +59,7 @@ func (r *RoundRobin) Dial(ctx context.Context, network, address string) (net.Con
 	if r.Through != nil {
 		return r.Through(ctx)
 	}
-	err := errors.New("the balancer has no node in service")
+	err := errors.New("no nodes are in service behind the load balancer")
 	for _, edge := range r.inService() {
 		var conn net.Conn
 		if conn, err = dialer.DialContext(ctx, network, edge); err == nil {

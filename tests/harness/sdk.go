@@ -77,7 +77,8 @@ func (s *Sink) All() [][]byte {
 	return slices.Clone(s.got)
 }
 
-// Want waits for exactly these publications, in this order.
+// Want waits for the given publications and checks that no others arrived and that the
+// order matches.
 func (s *Sink) Want(t *testing.T, want ...[]byte) {
 	t.Helper()
 	testkit.Poll(func() bool { return len(s.All()) >= len(want) })
@@ -124,7 +125,7 @@ func (b *Balancer) Dial(ctx context.Context, network, _ string) (net.Conn, error
 	edge := b.edge
 	b.mu.Unlock()
 	if edge == "" {
-		return nil, errors.New("the balancer has no node")
+		return nil, errors.New("no node is in service behind the load balancer")
 	}
 	return new(net.Dialer).DialContext(ctx, network, edge)
 }

@@ -17,8 +17,8 @@ import (
 	"time"
 )
 
-// SDKApp is a running program from testdata/release that holds two SDK clients. Its finish
-// method waits for the exec.Cmd goroutines.
+// SDKApp is a running program from testdata/release that contains two SDK clients. Its
+// finish method waits for the exec.Cmd goroutines.
 type SDKApp struct {
 	t       *testing.T
 	Name    string
@@ -30,9 +30,9 @@ type SDKApp struct {
 	mu       sync.Mutex
 	rest     []byte               // guarded by mu; incomplete line of output
 	Sessions [2]string            // guarded by mu; set when a client has subscribed to all channels
-	received [2]map[string]*Tally // guarded by mu; by channel
+	received [2]map[string]*Tally // guarded by mu; keyed by channel
 	troubles []string             // guarded by mu
-	refused  []uint64             // guarded by mu; numbers whose publication failed
+	refused  []uint64             // guarded by mu; numbers of the messages that could not be published
 	last     uint64               // guarded by mu; last number published; 0 until Input is closed
 }
 
@@ -66,7 +66,7 @@ func (a *SDKApp) finish() {
 	_ = a.command.Process.Kill()
 	_ = a.command.Wait() // the process was killed on purpose
 	if a.t.Failed() {
-		last := make(map[string][2]uint64) // by channel and client
+		last := make(map[string][2]uint64) // keyed by channel and indexed by client
 		for i, heard := range a.received {
 			for channel, tally := range heard {
 				numbers := last[channel]
@@ -123,7 +123,8 @@ func (a *SDKApp) Connected() bool {
 	return !slices.Contains(a.Sessions[:], "")
 }
 
-// Least returns the highest number that both clients have received on the given channel.
+// Least returns the highest message number that both clients have received on the given
+// channel.
 func (a *SDKApp) Least(channel string) uint64 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -137,21 +138,22 @@ func (a *SDKApp) Least(channel string) uint64 {
 	return n
 }
 
-// LastPublished returns the last number that the program published, or 0 if it is still publishing.
+// LastPublished returns the number of the last message that the program published, or 0 if
+// the program is still publishing.
 func (a *SDKApp) LastPublished() uint64 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.last
 }
 
-// Refusals returns the numbers that the program failed to publish.
+// Refusals returns the numbers of the messages that the program failed to publish.
 func (a *SDKApp) Refusals() []uint64 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return slices.Clone(a.refused)
 }
 
-// IgnoreMissing excludes the given numbers from the loss check.
+// IgnoreMissing excludes the given message numbers from the check for lost messages.
 func (a *SDKApp) IgnoreMissing(channel string, numbers []uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -162,8 +164,8 @@ func (a *SDKApp) IgnoreMissing(channel string, numbers []uint64) {
 	}
 }
 
-// Check verifies that both clients received each number exactly once and in order, and
-// reported no errors.
+// Check verifies that both clients received each numbered message exactly once and in
+// order, and that neither client reported an error.
 func (a *SDKApp) Check() {
 	a.t.Helper()
 	a.mu.Lock()
@@ -171,7 +173,7 @@ func (a *SDKApp) Check() {
 	few := FirstErrors{T: a.t}
 	defer few.Done()
 	for _, trouble := range a.troubles {
-		few.Errorf("%s saw: %s", a.Name, trouble)
+		few.Errorf("%s reported: %s", a.Name, trouble)
 	}
 	for i, heard := range a.received {
 		for channel, h := range heard {
@@ -209,8 +211,8 @@ func AppCommands(t *testing.T, tree string) map[string][]string {
 	return commands
 }
 
-// nodeCommand returns the command that runs Node.js with WebSocket support, which needs a
-// flag in version 20. It returns nil if Node.js is not installed.
+// nodeCommand returns the command that runs Node.js with WebSocket support, which requires
+// a flag in version 20. It returns nil if Node.js is not installed.
 func nodeCommand(t *testing.T) []string {
 	t.Helper()
 	version, err := exec.Command("node", "--version").Output()

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// OnSocket calls the set function with the node's end of a client connection, so that a
-// test can change its socket options. It skips the test if the node's file descriptors are
+// OnSocket calls the given function with the node's end of a client connection, so that a
+// test can change the socket options. It skips the test if the node's file descriptors are
 // not accessible.
 func (h *Process) OnSocket(t testing.TB, client net.Conn, set func(fd int) error) {
 	t.Helper()
@@ -50,5 +50,5 @@ func (h *Process) OnSocket(t testing.TB, client net.Conn, set func(fd int) error
 		}
 		unix.Close(fd)
 	}
-	t.Fatalf("the node has no connection from port %d", port)
+	t.Fatalf("the node does not have a connection from port %d", port)
 }

@@ -30,13 +30,13 @@ type Swarm struct {
 	got int   // guarded by mu; total publications received
 }
 
-// SwarmPeer is one connection in a Swarm. After it connects, its fields are guarded by
-// Swarm.mu.
+// SwarmPeer is one connection in a Swarm. After the peer connects, its fields are guarded
+// by Swarm.mu.
 type SwarmPeer struct {
 	Conn     *net.TCPConn
 	Channels []string
 	In       []byte              // an incomplete frame
-	up       bool                // the reader goroutine is active
+	up       bool                // true while the reader goroutine is running
 	got      map[string][]string // payloads received, by channel
 }
 
@@ -99,7 +99,7 @@ func (p *SwarmPeer) Dial(h *Process) error {
 	if err != nil {
 		return err
 	}
-	_ = conn.SetDeadline(time.Now().Add(testkit.Patience)) // if this fails, so does the next write
+	_ = conn.SetDeadline(time.Now().Add(testkit.Patience)) // if this call fails, the next write also fails
 	p.Conn, p.In = conn.(*net.TCPConn), nil
 	if _, err := fmt.Fprintf(conn, "GET /ws/demo HTTP/1.1\r\nHost: %s\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"+
 		"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Protocol: hawser.v1.json\r\n\r\n", h.Edge); err != nil {
@@ -225,7 +225,7 @@ func (p *SwarmPeer) close() {
 // connection closes or the count exceeds n.
 func (s *Swarm) Await(n int) {
 	s.t.Helper()
-	testkit.Eventually(s.t, fmt.Sprintf("the swarm has %d publications", n), func() bool {
+	testkit.Eventually(s.t, fmt.Sprintf("the swarm receives %d publications", n), func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		return s.got >= n || s.err != nil
@@ -233,10 +233,10 @@ func (s *Swarm) Await(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.err != nil {
-		s.t.Fatalf("a connection of the swarm ended: %v", s.err)
+		s.t.Fatalf("a connection in the swarm closed: %v", s.err)
 	}
 	if s.got != n {
-		s.t.Errorf("the swarm got %d publications, want %d", s.got, n)
+		s.t.Errorf("the swarm received %d publications, want %d", s.got, n)
 	}
 }
 
@@ -247,14 +247,14 @@ func (s *Swarm) Check(channel string, want []string) {
 	defer s.mu.Unlock()
 	for i, p := range s.peers {
 		if slices.Contains(p.Channels, channel) && !slices.Equal(p.got[channel], want) {
-			s.t.Fatalf("peer %d got %d publications of %s, want %d: %v", i, len(p.got[channel]), channel, len(want), clipList(p.got[channel]))
+			s.t.Fatalf("peer %d received %d publications on %s, want %d: %v", i, len(p.got[channel]), channel, len(want), clipList(p.got[channel]))
 		}
 	}
 }
 
 func clipList(list []string) []string { return list[:min(len(list), 20)] }
 
-// CloseAll calls the how function for each connected peer and then closes the peer's
+// CloseAll calls the given function for each connected peer and then closes the peer's
 // socket.
 func (s *Swarm) CloseAll(how func(i int, p *SwarmPeer)) {
 	s.mu.Lock()
@@ -269,7 +269,7 @@ func (s *Swarm) CloseAll(how func(i int, p *SwarmPeer)) {
 
 // SayGoodbye sends a close frame.
 func (p *SwarmPeer) SayGoodbye() {
-	_ = p.Write(frame.Close, frame.AppendClosePayload(nil, cause.ClientClosed, "")) // a failure shows up in the node's close metrics
+	_ = p.Write(frame.Close, frame.AppendClosePayload(nil, cause.ClientClosed, "")) // a failure would appear in the node's metrics for closed connections
 }
 
 // Reset causes the next close to send a TCP reset.

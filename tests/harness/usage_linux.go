@@ -25,7 +25,8 @@ func (h *Process) Footprint() Footprint {
 	return Footprint{int(h.Metric("go_goroutines")), h.fds()}
 }
 
-// AwaitFootprint waits until the node has no more goroutines and descriptors than want.
+// AwaitFootprint waits until the node's goroutine and file descriptor counts do not exceed
+// the counts in want.
 func (h *Process) AwaitFootprint(want Footprint) {
 	h.T.Helper()
 	var got Footprint
@@ -91,13 +92,14 @@ func (h *Process) CPU() time.Duration {
 }
 
 // SettledHeap waits for the node's live heap to stop shrinking and returns its size. The
-// heap must be stable for longer than the node retains any connection state.
+// heap must remain stable for longer than the node retains the state of a closed
+// connection.
 func (h *Process) SettledHeap() float64 {
 	h.T.Helper()
 	const (
 		every = 100 * time.Millisecond
-		quiet = 55       // samples; must span edge.header_timeout (5 s)
-		noise = 16 << 10 // bytes
+		quiet = 55       // number of stable samples; must span edge.header_timeout (5 s)
+		noise = 16 << 10 // changes smaller than this many bytes are ignored
 	)
 	ticker := time.NewTicker(every)
 	defer ticker.Stop()
@@ -115,7 +117,8 @@ func (h *Process) SettledHeap() float64 {
 }
 
 // heap returns the node's live heap size in bytes. It requires admin.pprof. It runs two
-// garbage collections, because the first only moves pooled objects to the victim cache.
+// garbage collections, because the first collection only moves pooled objects to the
+// sync.Pool victim cache.
 func (h *Process) heap() float64 {
 	h.T.Helper()
 	for range 2 {

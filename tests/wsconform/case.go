@@ -41,7 +41,7 @@ type Result struct {
 type script struct {
 	steps   []step
 	want    []event // exact events expected before the close frame
-	lax     bool    // receiving no events is NON-STRICT instead of FAILED
+	lax     bool    // if true, receiving no events is rated NON-STRICT instead of FAILED
 	ending  ending
 	codes   []int // acceptable close codes
 	reduced bool
@@ -51,7 +51,7 @@ type script struct {
 type ending uint8
 
 const (
-	weClose   ending = iota // the client closes after the expected events; the server must reply with 1000
+	weClose   ending = iota // the client closes the connection after the expected events; the server must reply with code 1000
 	closeSent               // the steps send a close frame; the server must reply with an acceptable code
 	mustFail                // the server must fail the connection with an acceptable code
 	undefined               // the connection may close in any way
@@ -64,7 +64,7 @@ type step func(*attempt)
 type attempt struct {
 	p       *peer
 	waits   waits
-	late    bool   // the server failed the connection later than it should have
+	late    bool   // true if the server failed the connection later than it should have
 	failure string // reason for an early failure
 }
 
@@ -72,7 +72,7 @@ type attempt struct {
 type waits struct {
 	patience time.Duration // timeout for a required response
 	failFast time.Duration // timeout for a failure that should be immediate
-	quiet    time.Duration // period in which the server must send nothing
+	quiet    time.Duration // period during which the server must not send anything
 }
 
 // send writes all parts in a single write.
@@ -109,10 +109,11 @@ func await(n int) step {
 	}
 }
 
-// stillOpen checks that the connection stays open and the server sends nothing.
+// stillOpen checks that the connection stays open and that the server does not send
+// anything.
 func stillOpen(a *attempt) {
 	if a.p.wait(a.waits.quiet, func(got []event, ended bool) bool { return len(got) > 0 || ended }) {
-		a.failure = "rejected a prefix that could still become valid"
+		a.failure = "the server rejected a prefix that could still become valid"
 	}
 }
 
@@ -173,7 +174,7 @@ func (s script) evaluate(got []event, ended, late bool) (Behaviour, string) {
 	}
 	if s.ending == undefined {
 		if !ended {
-			return Failed, "the connection did not end"
+			return Failed, "the connection did not close"
 		}
 		return Informational, fmt.Sprintf("%d messages, then %v", len(got), end)
 	}
@@ -186,16 +187,17 @@ func (s script) evaluate(got []event, ended, late bool) (Behaviour, string) {
 	}
 	switch {
 	case !ended:
-		return NonStrict, "the server did not close TCP, RFC 6455 §7.1.1"
+		return NonStrict, "the server did not close the TCP connection (RFC 6455 §7.1.1)"
 	case nothing:
 		return NonStrict, "valid messages before the invalid frame were not echoed"
 	case late:
-		return NonStrict, "failed at the end of the message instead of at the first invalid byte"
+		return NonStrict, "the server failed the connection at the end of the message instead of at the first invalid byte"
 	}
 	return OK, ""
 }
 
-// evaluateClose checks the server's close frame. A zero event means that none was received.
+// evaluateClose checks the server's close frame. A zero event indicates that no close frame
+// was received.
 func (s script) evaluateClose(end event) (Behaviour, string) {
 	codes := s.codes
 	if s.ending == weClose {
@@ -204,11 +206,11 @@ func (s script) evaluateClose(end event) (Behaviour, string) {
 	clean := s.ending != mustFail
 	switch {
 	case end.op != clos && clean:
-		return Failed, "no close frame: the close handshake must be clean"
+		return Failed, "the server did not send the close frame that a clean closing handshake requires"
 	case end.op != clos:
-		return NonStrict, "dropped without a close frame, RFC 6455 §7.1.7"
+		return NonStrict, "the server dropped the connection without a close frame (RFC 6455 §7.1.7)"
 	case end.code == noCode && !clean:
-		return NonStrict, "a close frame without a code"
+		return NonStrict, "the server sent a close frame without a code"
 	case end.code != noCode && !slices.Contains(codes, end.code):
 		return Failed, fmt.Sprintf("got %v, want one of the codes %v", end, codes)
 	}

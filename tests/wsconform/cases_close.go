@@ -42,7 +42,7 @@ func afterCloseCases() []Case {
 		closed("ping after close", normal, bye, whole(ping, "")),
 		closed("text after close", normal, bye, whole(text, "Hello World!")),
 		closed("close inside a message, then its last fragment", normal, part(text, "fragment1"), bye, whole(cont, "fragment2")),
-		{What: "big message, message, close, ping at once", script: func(l Limits) script {
+		{What: "large message, small message, close and ping in one write", script: func(l Limits) script {
 			const size = 256 << 10
 			n := min(size, l.MaxMessageBytes)
 			return script{

@@ -15,9 +15,9 @@ const (
 	// of up to 128 KiB would take an hour.
 	deflateTrips = 20
 	deflateBytes = 64 << 10
-	// deflateRoom is the allowance, in bytes, for incompressible data to grow. Each stored
-	// block of up to 64 KiB adds 5 bytes (RFC 1951 §3.2.4), and the encoder may use smaller
-	// blocks.
+	// deflateRoom is the number of bytes by which incompressible data may grow when it is
+	// compressed. Each stored block of up to 64 KiB adds 5 bytes (RFC 1951 §3.2.4), and the
+	// encoder may use smaller blocks.
 	deflateRoom = 64
 )
 
@@ -49,7 +49,7 @@ var corpora = []corpus{
 	{"a bitmap", bin, bitmapCorpus},
 	{"prose with umlauts", text, proseCorpus},
 	{"HTML", text, htmlCorpus},
-	{"bytes that do not compress", bin, noiseCorpus},
+	{"incompressible bytes", bin, noiseCorpus},
 }
 
 // deflateCases returns cases 12.*, with one group per corpus, and 13.*, with one group per
@@ -87,8 +87,8 @@ func (c corpus) cases(offer string) []Case {
 	return list
 }
 
-// script sends messages of n bytes and waits for each echo. The wanted parameter is the
-// size that Autobahn would use.
+// script returns a script that sends messages of n bytes and waits for each echo. The
+// parameter named "wanted" is the size that Autobahn would use.
 func (c corpus) script(n, fragment, wanted int) script {
 	data := c.make()
 	s := script{reduced: n < wanted}

@@ -74,7 +74,7 @@ func pingCases() []Case {
 		{What: "unsolicited pong with payload", script: fixed(script{steps: []step{send(whole(pong, "unsolicited pong payload"))}})},
 		{What: "unsolicited pong, then a ping", script: fixed(script{
 			steps: []step{send(whole(pong, "unsolicited pong payload"), whole(ping, "ping payload"))}, want: []event{{op: pong, data: "ping payload"}}})},
-		{What: "ten pings at once", script: fixed(script{steps: []step{send(frames...)}, want: pongs})},
+		{What: "ten pings in one write", script: fixed(script{steps: []step{send(frames...)}, want: pongs})},
 		{What: "ten pings, byte by byte", script: fixed(script{steps: []step{chop(1, frames...)}, want: pongs})},
 	})
 }
@@ -85,8 +85,8 @@ func refused(what string, code int, steps ...step) Case {
 	return Case{What: what, script: fixed(script{steps: steps, ending: mustFail, codes: []int{code}})}
 }
 
-// refusedAfterEcho returns a case with a valid message before the invalid frame. The result
-// is NON-STRICT if that message is not echoed.
+// refusedAfterEcho returns a case that sends a valid message before the invalid frame. The
+// result is NON-STRICT if the valid message is not echoed.
 func refusedAfterEcho(what, echoed string, steps ...step) Case {
 	return Case{What: what, script: fixed(script{
 		steps: steps, want: []event{{op: text, data: echoed}}, lax: true, ending: mustFail, codes: protocolError})}

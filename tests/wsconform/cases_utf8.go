@@ -80,9 +80,9 @@ func splitTextCases() []Case {
 	cut := strings.Index(umlauts, "ö")
 	return number("6.2", []Case{
 		textCase("valid text", umlauts),
-		textCase("valid text, cut between characters", umlauts[:cut], umlauts[cut:]),
-		textCase("valid text, a fragment for each byte", octets(umlauts)...),
-		textCase("another valid text, a fragment for each byte", octets(kosme)...),
+		textCase("valid text, split between characters", umlauts[:cut], umlauts[cut:]),
+		textCase("valid text, one fragment per byte", octets(umlauts)...),
+		textCase("different valid text, one fragment per byte", octets(kosme)...),
 	})
 }
 
@@ -90,8 +90,8 @@ func splitTextCases() []Case {
 func badTextCases() []Case {
 	bad := kosme + surrogate + edited
 	return number("6.3", []Case{
-		textCase("surrogate in a text", bad),
-		textCase("surrogate in a text, a fragment for each byte", octets(bad)...),
+		textCase("surrogate in a text message", bad),
+		textCase("surrogate in a text message, one fragment per byte", octets(bad)...),
 	})
 }
 
@@ -141,9 +141,9 @@ func stressTexts() [][]string {
 	return [][]string{
 		{"hello$world", "hello¢world", "hello€world", "hello\U00024b62world", kosme},
 		prefixes(kosme),
-		{"\x00", "\u0080", "\u0800", "\U00010000"}, // first of each length
+		{"\x00", "\u0080", "\u0800", "\U00010000"}, // first code point of each encoded length
 		{"\xf8\x88\x80\x80\x80", "\xfc\x84\x80\x80\x80\x80"},
-		{"\x7f", "\u07ff", "\uffff", "\U0010ffff"}, // last of each length
+		{"\x7f", "\u07ff", "\uffff", "\U0010ffff"}, // last code point of each encoded length
 		{"\xf7\xbf\xbf\xbf", "\xfb\xbf\xbf\xbf\xbf", "\xfd\xbf\xbf\xbf\xbf\xbf"},
 		{"\ud7ff", "\ue000", "\ufffd", "\U0010ffff", above},
 		{"\x80", "\xbf", "\x80\xbf", "\x80\xbf\x80", "\x80\xbf\x80\xbf", "\x80\xbf\x80\xbf\x80", "\x80\xbf\x80\xbf\x80\xbf", span(0x80, 0xbf, "")},
@@ -152,7 +152,7 @@ func stressTexts() [][]string {
 		{strings.Join(missing, "")},
 		{"\xfe", "\xff", "\xfe\xfe\xff\xff"},
 		{"\xc0\xaf", "\xe0\x80\xaf", "\xf0\x80\x80\xaf", "\xf8\x80\x80\x80\xaf", "\xfc\x80\x80\x80\x80\xaf"},                    // overlong slash
-		{"\xc1\xbf", "\xe0\x9f\xbf", "\xf0\x8f\xbf\xbf", "\xf8\x87\xbf\xbf\xbf", "\xfc\x83\xbf\xbf\xbf\xbf"},                    // longest overlong
+		{"\xc1\xbf", "\xe0\x9f\xbf", "\xf0\x8f\xbf\xbf", "\xf8\x87\xbf\xbf\xbf", "\xfc\x83\xbf\xbf\xbf\xbf"},                    // largest overlong sequences
 		{"\xc0\x80", "\xe0\x80\x80", "\xf0\x80\x80\x80", "\xf8\x80\x80\x80\x80", "\xfc\x80\x80\x80\x80\x80"},                    // overlong NUL
 		{surrogate, "\xed\xad\xbf", "\xed\xae\x80", "\xed\xaf\xbf", "\xed\xb0\x80", "\xed\xbe\x80", "\xed\xbf\xbf"},             // single surrogates
 		products([]string{surrogate, "\xed\xad\xbf", "\xed\xae\x80", "\xed\xaf\xbf"}, []string{"\xed\xb0\x80", "\xed\xbf\xbf"}), // surrogate pairs

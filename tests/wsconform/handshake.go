@@ -11,8 +11,8 @@ import (
 // Dial opens a connection and completes the opening handshake.
 type Dial func() (net.Conn, error)
 
-// Offer is like Dial, but sends extensions as the Sec-WebSocket-Extensions header. The
-// agreed result is the value of that header in the response.
+// Offer is like Dial, but it sends the given extensions in the Sec-WebSocket-Extensions
+// header. It also returns the value of that header in the response.
 type Offer func(extensions string) (conn net.Conn, agreed string, err error)
 
 // The example key and accept value from RFC 6455 §1.3.
@@ -22,16 +22,16 @@ const (
 )
 
 // Handshake performs the opening handshake on conn. Use the returned connection afterward,
-// because it holds any bytes buffered after the response. The target parameter is the path
-// and query, and extra holds complete header lines such as "Sec-WebSocket-Protocol: x".
-// Handshake closes conn on error.
+// because it contains any bytes that were buffered after the response. The target parameter
+// is the path and query, and the extra parameter contains complete header lines such as
+// "Sec-WebSocket-Protocol: x". Handshake closes conn on error.
 func Handshake(conn net.Conn, target string, extra ...string) (net.Conn, error) {
 	conn, _, err := HandshakeOffer(conn, target, "", extra...)
 	return conn, err
 }
 
-// HandshakeOffer is like Handshake, but also offers the given extensions, if any. The
-// agreed result lists the extensions that the server accepted.
+// HandshakeOffer is like Handshake, but it also offers the given extensions, if any, and
+// returns the extensions that the server accepted.
 func HandshakeOffer(conn net.Conn, target, extensions string, extra ...string) (_ net.Conn, agreed string, err error) {
 	if extensions != "" {
 		extra = append(extra, "Sec-WebSocket-Extensions: "+extensions)

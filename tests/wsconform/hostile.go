@@ -29,10 +29,10 @@ type Stream struct {
 }
 
 // Hostile returns malformed inputs for a server with the given limits. Short inputs are
-// listed a second time with Split set. Every input's defect comes before its first complete
-// message, so the subprotocol does not matter. The inputs do not cover slow handshakes or
-// clients that never read, because testing those requires access to the server's clocks and
-// counters.
+// listed a second time with Split set. In every input, the defect comes before the first
+// complete message, so the subprotocol does not matter. The inputs do not cover slow
+// handshakes or clients that never read, because those tests require access to the server's
+// clocks and counters.
 func Hostile(l Limits) []Stream {
 	l = l.withDefaults()
 	list := slices.Concat(badHeaders(), badLengths(l), badControls(), badMessages(l), badTexts(), noise())
@@ -91,14 +91,14 @@ func (s Stream) evaluate(p *peer, patience time.Duration) error {
 		if s.Survives && slices.Contains(got, event{op: pong, data: stillThere}) {
 			return nil
 		}
-		return fmt.Errorf("%s: dropped without a close frame, want one of %d", s.Name, s.Codes)
+		return fmt.Errorf("%s: connection dropped without a close frame, want one of the codes %d", s.Name, s.Codes)
 	}
 	if code := cause.Code(got[i].code); !slices.Contains(s.Codes, code) {
-		return fmt.Errorf("%s: got %v, want one of %d", s.Name, got[i], s.Codes)
+		return fmt.Errorf("%s: got %v, want one of the codes %d", s.Name, got[i], s.Codes)
 	}
 	p.write(closing(1000, ""), patience)
 	if !p.wait(patience, func(_ []event, ended bool) bool { return ended }) {
-		return fmt.Errorf("%s: TCP still open %v after the close frames", s.Name, patience)
+		return fmt.Errorf("%s: the TCP connection is still open %v after the closing handshake", s.Name, patience)
 	}
 	return nil
 }
@@ -144,8 +144,8 @@ func badLengths(l Limits) []Stream {
 		refuse("64-bit length for 65535 bytes", cause.ProtocolError, header(fin|bin, 65535)),
 		refuse("64-bit length for 0 bytes", cause.ProtocolError, header(fin|bin, 0)),
 		refuse("ping with a 64-bit length", cause.ProtocolError, header(fin|ping, 1<<63)),
-		refuse("top bit in a continuation", cause.ProtocolError, part(bin, "x"), header(fin|cont, 1<<63)),
-		refuse("top bit, unmasked", cause.ProtocolError, []byte{fin | bin, 127, 0x80, 0, 0, 0, 0, 0, 0, 0}),
+		refuse("continuation frame with the top bit of the length set", cause.ProtocolError, part(bin, "x"), header(fin|cont, 1<<63)),
+		refuse("unmasked frame with the top bit of the length set", cause.ProtocolError, []byte{fin | bin, 127, 0x80, 0, 0, 0, 0, 0, 0, 0}),
 	}
 	for _, n := range []uint64{1 << 63, 1<<63 + 1, 1<<64 - 1, 1<<64 - 4, 1<<64 - 10} {
 		list = append(list, refuse(fmt.Sprintf("length %#x with the top bit set", n), cause.ProtocolError, header(fin|bin, n)))
@@ -163,7 +163,7 @@ func badControls() []Stream {
 		refuse("close of 126 bytes", cause.ProtocolError, closing(1000, strings.Repeat("x", 124))),
 		refuse("close with a truncated code", cause.ProtocolError, whole(clos, "\x03")),
 		refuse("close with invalid UTF-8 in the reason", cause.BadUTF8, closing(1000, "\xff")),
-		refuse("close with a reason cut in a character", cause.BadUTF8, closing(1000, "\xe2\x82")),
+		refuse("close with a reason truncated in the middle of a character", cause.BadUTF8, closing(1000, "\xe2\x82")),
 	}
 	for _, code := range []int{0, 999, 1004, 1005, 1006, 1015, 1016, 2999, 5000, 65535} {
 		list = append(list, refuse(fmt.Sprintf("close %d", code), cause.ProtocolError, closing(code, "")))
@@ -179,8 +179,8 @@ func badMessages(l Limits) []Stream {
 	return []Stream{
 		refuse("stray continuation", cause.ProtocolError, whole(cont, "x")),
 		refuse("stray continuation without FIN", cause.ProtocolError, part(cont, "x")),
-		refuse("text inside a text", cause.ProtocolError, part(text, "x"), whole(text, "y")),
-		refuse("binary inside a text", cause.ProtocolError, part(text, "x"), part(bin, "y")),
+		refuse("text frame inside a fragmented text message", cause.ProtocolError, part(text, "x"), whole(text, "y")),
+		refuse("binary frame inside a fragmented text message", cause.ProtocolError, part(text, "x"), part(bin, "y")),
 		refuse("fragments whose total exceeds the limit", cause.TooBig, half, frame(cont, strings.Repeat("x", l.MaxMessageBytes/2+1))),
 		refuse("endless empty fragments", cause.TooBig, part(bin, ""), empty),
 		refuse("endless one-byte fragments", cause.TooBig, part(bin, "x"), single),
@@ -190,8 +190,8 @@ func badMessages(l Limits) []Stream {
 // badTexts returns text messages with invalid UTF-8.
 func badTexts() []Stream {
 	list := []Stream{
-		refuse("text cut in a character", cause.BadUTF8, whole(text, "abc\xe2\x82")),
-		refuse("fragments cut in a character", cause.BadUTF8, part(text, "\xe2\x82"), whole(cont, "")),
+		refuse("text truncated in the middle of a character", cause.BadUTF8, whole(text, "abc\xe2\x82")),
+		refuse("fragmented text truncated in the middle of a character", cause.BadUTF8, part(text, "\xe2\x82"), whole(cont, "")),
 		refuse("surrogate over three fragments", cause.BadUTF8, part(text, "\xed"), part(cont, "\xa0"), whole(cont, "\x80")),
 		refuse("invalid byte in an incomplete frame", cause.BadUTF8, whole(text, "ok\xff"+strings.Repeat("x", 100))[:9]),
 	}
@@ -234,9 +234,9 @@ func vanishing() []Stream {
 	message := whole(bin, strings.Repeat("x", 1000))
 	var list []Stream
 	for _, cut := range []int{0, 1, 2, 3, 6, 8, 500, len(message) - 1} {
-		list = append(list, Stream{Name: fmt.Sprintf("gone after %d bytes of a frame", cut), Bytes: message[:cut], Vanish: true})
+		list = append(list, Stream{Name: fmt.Sprintf("disconnect after %d bytes of a frame", cut), Bytes: message[:cut], Vanish: true})
 	}
 	return append(list,
-		Stream{Name: "gone inside a message", Bytes: part(bin, "x"), Vanish: true},
-		Stream{Name: "gone after a close frame", Bytes: closing(1001, ""), Vanish: true})
+		Stream{Name: "disconnect in the middle of a message", Bytes: part(bin, "x"), Vanish: true},
+		Stream{Name: "disconnect after a close frame", Bytes: closing(1001, ""), Vanish: true})
 }

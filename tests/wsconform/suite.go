@@ -18,8 +18,8 @@ const (
 	DefaultMaxFragments    = 1024
 )
 
-// Limits describes the server's limits. Conformance cases stay within them, and hostile
-// inputs just exceed them.
+// Limits describes the server's limits. Conformance cases stay within these limits, and
+// hostile inputs slightly exceed them.
 type Limits struct {
 	MaxMessageBytes int // default DefaultMaxMessageBytes; Autobahn's list goes up to 16 MiB
 	MaxFragments    int // frames per message; default DefaultMaxFragments
@@ -48,8 +48,9 @@ type Suite struct {
 	// FailFast is the timeout for a failure that should be immediate. If it expires, the
 	// case continues and is rated NON-STRICT. The default is 5s.
 	FailFast time.Duration
-	// Quiet is how long to wait when checking that the server sends nothing. The default is
-	// 50ms. A longer period catches slower false rejections.
+	// Quiet is how long to wait when checking that the server does not send anything. The
+	// default is 50ms. A longer period also detects servers that are slow to reject valid
+	// input.
 	Quiet time.Duration
 }
 
@@ -111,7 +112,7 @@ func (s Suite) PlayAll(cases []Case) Report {
 // Play runs one case on a new connection.
 func (s Suite) Play(c Case) Result {
 	if c.offer != "" && s.Offer == nil {
-		c.Skip = "12.* and 13.*: no compression in this run"
+		c.Skip = "12.* and 13.*: compression is not enabled for this run"
 	}
 	if c.Skip != "" {
 		return Result{Case: c, Behaviour: Skipped, Reason: c.Skip}
@@ -190,7 +191,7 @@ func (r Report) Summary() string {
 	for _, behaviour := range []Behaviour{OK, NonStrict, Failed, Informational, Skipped} {
 		fmt.Fprintf(&b, " %d %s,", r.Count(behaviour), behaviour)
 	}
-	fmt.Fprintf(&b, " %d cut to the server's limits", reduced)
+	fmt.Fprintf(&b, " %d reduced to fit the server's limits", reduced)
 	for _, why := range skips {
 		fmt.Fprintf(&b, "\nskipped: %s", why)
 	}

@@ -68,10 +68,10 @@ func closing(code int, reason string) []byte {
 type event struct {
 	op   byte // text, bin, ping, pong or clos; 0 for a protocol violation
 	data string
-	code int // close code, or noCode if the frame has none
+	code int // close code, or noCode if the frame does not include a code
 }
 
-// noCode stands for a close frame without a code, RFC 6455 §7.1.5.
+// noCode represents a close frame without a code (RFC 6455 §7.1.5).
 const noCode = 1005
 
 // String formats the event for reports, truncating long payloads.
@@ -91,8 +91,8 @@ func (e event) String() string {
 // close method waits for.
 type peer struct {
 	conn     net.Conn
-	deflated bool          // the server may compress
-	news     chan struct{} // signaled when got or ended changes; never closed
+	deflated bool          // true if the server may compress messages
+	news     chan struct{} // signaled when an event arrives or the connection closes; never closed
 	done     chan struct{} // closed when readLoop exits
 
 	// Owned by the goroutine that runs the case.
@@ -181,7 +181,7 @@ func (p *peer) add(e event, err error) {
 // messageReader reads frames from the server and reassembles messages.
 type messageReader struct {
 	br       *bufio.Reader
-	deflated bool // RSV1 may be set
+	deflated bool // true if compression was negotiated, so RSV1 may be set
 	open     byte // opcode of the incomplete message, or 0
 	packed   bool // the incomplete message is compressed
 	data     []byte
@@ -222,7 +222,7 @@ func (r *messageReader) message() event {
 		data, err := inflate(e.data)
 		e.data = data
 		if err != nil {
-			e = event{data: fmt.Sprintf("%d bytes that do not inflate: %v", len(r.data), err)}
+			e = event{data: fmt.Sprintf("%d bytes that cannot be decompressed: %v", len(r.data), err)}
 		}
 	}
 	r.open, r.data = 0, nil

@@ -1,8 +1,8 @@
 // Package bare provides the minimal servers that bench compares with hawser. They implement
-// only the connect, subscribe and publish commands, and make one write for each message to
-// each subscriber.
+// only the connect, subscribe and publish commands, and they write each message to each
+// subscriber separately.
 //
-// ServeGWS represents a typical server built on a WebSocket library. ServeEpoll uses no
-// library and provides a lower bound on cost. Both trust their clients, so they listen only
-// on loopback.
+// ServeGWS represents a typical server built on a WebSocket library. ServeEpoll does not
+// use a library and provides a lower bound on resource usage. Both servers trust their
+// clients, so they listen only on loopback.
 package bare

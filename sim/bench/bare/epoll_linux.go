@@ -21,12 +21,12 @@ import (
 	"hawser/proto/codec"
 )
 
-// epollServer implements connect, subscribe and publish on a single epoll loop. It makes
-// one write for each message to each subscriber. It does not buffer output, so it
-// disconnects a subscriber whose socket buffer is full.
+// epollServer implements the connect, subscribe and publish commands on a single epoll
+// loop. It writes each message to each subscriber separately. It does not buffer output, so
+// it disconnects a subscriber whose socket buffer is full.
 //
-// It accepts only the benchmark's fixed handshake key and does not validate frames, so it
-// listens only on loopback.
+// The server accepts only the benchmark's fixed handshake key and does not validate frames,
+// so it listens only on loopback.
 type epollServer struct {
 	// Immutable after newEpollServer.
 	listener int
@@ -35,7 +35,7 @@ type epollServer struct {
 	wake     int // eventfd that stops the run method
 
 	// Owned by the run method.
-	conns    map[int]*epollConn // by descriptor
+	conns    map[int]*epollConn // indexed by file descriptor
 	channels map[string][]*epollConn
 	buf      []byte
 }
@@ -121,7 +121,7 @@ func (s *epollServer) run() error {
 			case s.listener:
 				s.accept()
 			default:
-				if c := s.conns[fd]; c != nil { // nil if an earlier event closed it
+				if c := s.conns[fd]; c != nil { // nil if an earlier event closed the connection
 					s.readable(c)
 				}
 			}
@@ -252,7 +252,7 @@ func (s *epollServer) publish(from *epollConn, m *clientv1.Publish) bool {
 	for _, c := range full {
 		// Reset the connection, because a FIN would be queued behind the unread data.
 		_ = unix.SetsockoptLinger(c.fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1})
-		if c != from { // the caller closes the publisher
+		if c != from { // the caller closes the publisher's connection
 			s.end(c)
 		}
 	}
@@ -294,7 +294,7 @@ func ServeEpoll(ctx context.Context, out io.Writer) error {
 		return fmt.Errorf("bench: %w", err)
 	}
 	admin := &http.Server{Handler: adminHandler(), ReadHeaderTimeout: 5 * time.Second}
-	failed := make(chan error, 2) // one slot per goroutine
+	failed := make(chan error, 2) // room for one error from each goroutine
 	var serving sync.WaitGroup
 	serving.Go(func() { failed <- admin.Serve(listener) })
 	serving.Go(func() { failed <- s.run() })

@@ -24,8 +24,8 @@ import (
 )
 
 // Key is the only Sec-WebSocket-Key that ServeEpoll accepts, and Accept is the matching
-// response value. Both come from the example in RFC 6455 §1.3. A fixed key is sufficient
-// because no cache sits between the benchmark and the server.
+// response value. Both are taken from the example in RFC 6455 §1.3. A fixed key is
+// sufficient because there is no caching proxy between the benchmark and the server.
 const (
 	Key    = "dGhlIHNhbXBsZSBub25jZQ=="
 	Accept = "s3pPLMBiTxaQ9kYGzzhZRbK+xOo="
@@ -33,12 +33,12 @@ const (
 
 const (
 	maxRequest = 16 << 10 // size limit of the upgrade request, in bytes
-	maxFrame   = 8 << 20  // bytes
+	maxFrame   = 8 << 20  // size limit of a frame, in bytes
 )
 
-// gwsServer implements connect, subscribe and publish in the way that the gws documentation
+// gwsServer implements the connect, subscribe and publish commands as the gws documentation
 // recommends. Each connection has a goroutine and a read buffer, and a Broadcaster handles
-// fan-out. Unlike hawser, it has no NATS, actors, tokens or limits.
+// fan-out. Unlike hawser, the server does not use NATS, actors, tokens or limits.
 //
 // The server listens only on loopback, because it crashes on a frame whose 64-bit length
 // has the top bit set.

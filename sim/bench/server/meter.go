@@ -24,8 +24,8 @@ type Usage struct {
 	Go      bool          // whether Heap, Stack and Runtime are valid
 }
 
-// User returns the memory held by the Go runtime. It excludes program code and kernel
-// caches.
+// User returns the amount of memory held by the Go runtime, excluding program code and
+// kernel caches.
 func (u Usage) User() int64 { return u.Heap + u.Stack + u.Runtime }
 
 // add adds the usage in other to u and copies other.Go.
@@ -105,8 +105,8 @@ func (m metricsMeter) Read(ctx context.Context) (Usage, error) {
 	return parseMetrics(response.Body)
 }
 
-// Collect implements Meter by requesting a heap profile, which requires admin.pprof.
-// Without that setting, measurements include garbage.
+// Collect implements Meter by requesting a heap profile, which requires admin.pprof. If
+// that setting is disabled, measurements include uncollected garbage.
 func (m metricsMeter) Collect(ctx context.Context) {
 	for range 2 { // the second cycle frees objects held by finalizers and pools
 		response, err := get(ctx, m.admin+"/debug/pprof/heap?gc=1")
@@ -124,7 +124,7 @@ func get(ctx context.Context, url string) (*http.Response, error) {
 	if err != nil {
 		return nil, fmt.Errorf("bench: %w", err)
 	}
-	request.Close = true // an idle connection would add to the server's usage
+	request.Close = true // an idle connection would increase the server's memory usage
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return nil, fmt.Errorf("bench: %w", err)
@@ -217,7 +217,7 @@ func parseStat(stat string) (Usage, error) {
 
 // Memory holds values from /proc/meminfo, in bytes. See proc_meminfo(5).
 type Memory struct {
-	Available int64 // available to new processes without swapping
+	Available int64 // memory available to new processes without swapping
 	Slab      int64 // kernel data structures, such as sockets and epoll items
 }
 

@@ -24,10 +24,11 @@ const StartTimeout = 30 * time.Second
 const (
 	stopTimeout  = 15 * time.Second      // time allowed to exit after a signal
 	pollInterval = 50 * time.Millisecond // interval between readiness checks
-	keptLines    = 20                    // lines of output kept for error messages
+	keptLines    = 20                    // number of output lines retained for error messages
 )
 
-// Process is a child process. A server's listen addresses are parsed from its output.
+// Process is a child process. If the process is a server, its listen addresses are parsed
+// from its output.
 type Process struct {
 	// Immutable after Start.
 	Name    string
@@ -147,7 +148,7 @@ func (p *Process) wait() {
 	close(p.Exited)
 }
 
-// read passes each line of output to onLine and keeps the most recent lines.
+// read passes each line of output to onLine and retains the most recent lines.
 func (p *Process) read(r io.Reader, onLine func(string)) {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, 1<<20)

@@ -22,7 +22,7 @@ const (
 	serverDrain = 3 * time.Minute
 )
 
-// Server is one node of a cluster under test. It keeps its addresses and data across
+// Server is one node of a cluster under test. Its addresses and data are preserved across
 // restarts.
 type Server struct {
 	// Immutable.

@@ -2,6 +2,6 @@
 
 package suspend
 
-// allThreadsStopped assumes that SIGSTOP takes effect immediately, because other systems
-// have no /proc to check.
+// allThreadsStopped assumes that SIGSTOP takes effect immediately, because systems other
+// than Linux do not provide /proc.
 func allThreadsStopped(int) bool { return true }

@@ -13,12 +13,13 @@ import (
 )
 
 // ErrUnavailable indicates that a prerequisite of Build is missing. The error that wraps it
-// names the prerequisite.
+// identifies the prerequisite.
 var ErrUnavailable = errors.New("exact replay is not available here")
 
 // Build compiles the main package pkg, such as "hawser/edge/cmd/hawser", with the patched
-// runtime. It writes the binary to the path out and leaves the overlay files next to the
-// binary. The dir parameter is a directory in the module, or "" for the working directory.
+// runtime. It writes the binary to the path given by the out parameter and leaves the
+// overlay files next to the binary. The dir parameter is a directory in the module, or ""
+// for the working directory.
 //
 // The first build also compiles the standard library, which takes about 2 minutes of CPU
 // time. Later builds use the build cache. Use the binary only for simulations, because its
@@ -58,9 +59,10 @@ func Build(ctx context.Context, dir, pkg, out string) error {
 	}
 	if strings.HasPrefix(env.GOROOT, env.GOMODCACHE+string(filepath.Separator)) {
 		// This toolchain is in the module cache, where the go command does not allow
-		// overlays. A symbolic link gives it another path without modifying the cache.
+		// overlays. A symbolic link provides another path to the toolchain without
+		// modifying the cache.
 		link := out + ".goroot"
-		_ = os.Remove(link) // left by an earlier build; Symlink fails if it remains
+		_ = os.Remove(link) // Symlink would fail if a link from an earlier build remained
 		if err := os.Symlink(env.GOROOT, link); err != nil {
 			return fmt.Errorf("det: %w", err)
 		}

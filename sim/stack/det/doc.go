@@ -33,10 +33,10 @@
 //
 // # Usage rules
 //
-// The package starts no goroutines. Call Seed, Record, Schedule and WriteTurns from the
-// goroutine that starts the bubble, before or after the bubble runs.
+// The package does not start any goroutines. Call Seed, Record, Schedule and WriteTurns
+// from the goroutine that starts the bubble, before or after the bubble runs.
 //
-// Build fails if the text for an edit is missing or ambiguous. The repository contains no
-// copy of Go's sources. Use the resulting binary only for simulations, because its random
-// numbers are predictable.
+// Build fails if the text for an edit is missing or ambiguous. The repository does not
+// contain a copy of Go's sources. Use the resulting binary only for simulations, because
+// its random numbers are predictable.
 package det

@@ -14,9 +14,9 @@ var added []byte
 
 const addedName = "src/runtime/hawser_det.go"
 
-// edit is a text replacement in a standard library file. The text in the find field must
-// occur exactly once in the file and is replaced by the put field. A "$" in the replacement
-// expands to the original text.
+// edit is a text replacement in a standard library file. The text in edit.find must occur
+// exactly once in the file and is replaced by edit.put. A "$" in the replacement expands to
+// the original text.
 type edit struct{ file, find, put string }
 
 var edits = []edit{
@@ -51,7 +51,7 @@ var edits = []edit{
 	// random numbers, because the number of maps created can depend on garbage collection.
 	{"src/runtime/rand.go", "func maps_rand() uint64 {\n", "$\tif detOurs(getg()) {\n\t\treturn det.maps\n\t}\n"},
 
-	// Keep real time from affecting mutex starvation and the contents of pools.
+	// Prevent real time from affecting mutex starvation and the contents of pools.
 	{"src/runtime/sema.go", "func internal_sync_nanotime() int64 {\n", "$\tif b := getg().bubble; b != nil {\n\t\treturn b.now\n\t}\n"},
 	{"src/sync/pool.go", "runtime_registerPoolCleanup(poolCleanup)\n", "_ = poolCleanup\n"},
 }

@@ -25,9 +25,9 @@ var hash uint64
 var record [][12]uint64
 
 // Seed makes the next synctest bubble deterministic, so that a new process with the same
-// seed repeats it exactly. It reports whether this is supported, which is true only in
-// binaries produced by Build. It sets GOMAXPROCS to 1 and must not be called inside a
-// bubble.
+// seed repeats the run exactly. It reports whether deterministic runs are supported, which
+// is true only in binaries produced by Build. It sets GOMAXPROCS to 1 and must not be
+// called inside a bubble.
 func Seed(seed uint64) bool {
 	seedOf = seed
 	runtime.GOMAXPROCS(1)
@@ -35,12 +35,12 @@ func Seed(seed uint64) bool {
 	return true
 }
 
-// Schedule returns the number of turns in the last bubble and a hash of their order and
-// times. Both are 0 in binaries not produced by Build.
+// Schedule returns the number of scheduling turns in the last synctest bubble and a hash of
+// their order and times. Both results are 0 in binaries not produced by Build.
 func Schedule() (count, digest uint64) { return turns, hash }
 
-// Record enables recording of the first n turns of the next bubble, for WriteTurns. Each
-// turn uses 96 bytes.
+// Record enables recording of the first n scheduling turns of the next synctest bubble, so
+// that WriteTurns can print them. Each turn uses 96 bytes.
 func Record(n int) { record = make([][12]uint64, n) }
 
 // WriteTurns writes the recorded scheduling turns of the last bubble, one per line. Each

@@ -8,8 +8,8 @@ import "io"
 // build, it does nothing and returns false.
 func Seed(uint64) bool { return false }
 
-// Schedule returns the number of turns in the last bubble and a hash of their order and
-// times. Both are 0 in binaries not produced by Build.
+// Schedule returns the number of scheduling turns in the last synctest bubble and a hash of
+// their order and times. Both results are 0 in binaries not produced by Build.
 func Schedule() (count, digest uint64) { return 0, 0 }
 
 // Record does nothing in binaries not produced by Build.

@@ -3,7 +3,7 @@ package network
 import "sync"
 
 // segmentBuffer holds the unread bytes of a stream. Buffers are pooled, and an idle stream
-// has none.
+// does not hold a buffer.
 type segmentBuffer struct {
 	bytes  []byte
 	read   int // offset of the first unread byte
@@ -77,8 +77,8 @@ func (q *segmentBuffer) next() int64 {
 	return never
 }
 
-// postpone reschedules all segments still in flight to arrive at the given time. It reports
-// whether there were any.
+// postpone reschedules all segments that are still in flight to arrive at the given time.
+// It reports whether any segments were in flight.
 func (q *segmentBuffer) postpone(now, at int64) bool {
 	q.advance(now)
 	late := q.marks[q.passed:]

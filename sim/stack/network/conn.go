@@ -17,7 +17,7 @@ type circuit struct {
 	prev, next *circuit
 	up         bool
 
-	mu   sync.Mutex // never held across a wait
+	mu   sync.Mutex // never held while blocking
 	ends [2]Conn    // the dialing end, then the accepting end
 }
 
@@ -35,8 +35,8 @@ type Conn struct {
 	reader        waiter
 	writer        waiter
 	expiry        int64 // time at which the connection times out; 0 unless the peer is unreachable
-	unacked       bool  // expiry is a retransmission timeout, not a keepalive timeout
-	errorReported bool  // the reset or timeout has been reported, which happens only once
+	unacked       bool  // true if expiry is a retransmission timeout rather than a keepalive timeout
+	errorReported bool  // true once the reset or timeout has been reported; it is reported only once
 	closed        bool
 	finished      bool // CloseWrite was called
 	readClosed    bool // CloseRead was called
@@ -46,8 +46,8 @@ type Conn struct {
 
 var _ net.Conn = (*Conn)(nil)
 
-// Limits on the number of bytes that the peer has not read. At the limit, Write blocks if
-// SetBlocking is enabled and fails otherwise.
+// Limits on the number of bytes that the peer has not read. When the limit is reached,
+// Write blocks if SetBlocking is enabled and fails otherwise.
 const (
 	maxBlockingBytes = 256 << 10
 	maxUnreadBytes   = 16 << 20
@@ -95,8 +95,8 @@ func (c *Conn) tryRead(p []byte, now int64) (n int, done bool, err error) {
 	return 0, false, nil
 }
 
-// broken returns the error that has terminated this end, or 0. A reset that follows the
-// peer's FIN is reported only as EPIPE, as on Linux.
+// broken returns the error that terminated this end of the connection, or 0 if there is no
+// error. A reset that follows the peer's FIN is reported only as EPIPE, as on Linux.
 func (c *Conn) broken(now int64) syscall.Errno {
 	switch {
 	case c.in.rst > 0 && c.in.rst <= now:
@@ -185,7 +185,7 @@ func (c *Conn) unwritable(now int64) error {
 
 // writable returns the time at which a blocked Write must retry.
 func (c *Conn) writable() int64 {
-	if c.closed || c.peer.in.unread() <= maxBlockingBytes/2 { // wait for half the buffer, to limit wakeups
+	if c.closed || c.peer.in.unread() <= maxBlockingBytes/2 { // wait until the buffer is half empty, to limit wakeups
 		return 0
 	}
 	return soonest(never, c.in.rst, c.writer.deadline, c.expiry)
@@ -303,8 +303,8 @@ func (c *Conn) SetBlocking(on bool) {
 	c.blocking = on
 }
 
-// SetLinger with a value of 0 causes Close to send a reset. Any other value selects a
-// normal close.
+// SetLinger controls how Close ends the connection. If seconds is 0, Close sends a reset.
+// Any other value selects a normal close.
 func (c *Conn) SetLinger(seconds int) error {
 	c.circuit.mu.Lock()
 	defer c.circuit.mu.Unlock()

@@ -56,8 +56,8 @@
 //
 // # Goroutines and queues
 //
-// The package starts no goroutines. Each segment wakes its reader once, through the
-// reader's timer.
+// The package does not start any goroutines. Each segment wakes its reader once, through
+// the reader's timer.
 //
 //	queue                       limit    when full
 //	unread bytes, blocking      256 KiB  Write blocks

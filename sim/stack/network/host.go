@@ -58,9 +58,9 @@ func (h *Host) Name() string { return h.name }
 func (h *Host) IP() string { return h.ip.String() }
 
 // SetPrompt makes dials to this host succeed or fail instantly. Data sent at the instant of
-// connecting also arrives without delay. After that, the link behaves normally.
+// connecting also arrives without delay. After that instant, the link behaves normally.
 //
-// Use it for servers whose clients hold a lock while they connect, as nats.go does.
+// Use SetPrompt for servers whose clients hold a lock while they connect, as nats.go does.
 // Otherwise, a goroutine waiting for that lock would stop virtual time, and the dial would
 // never complete.
 func (h *Host) SetPrompt(on bool) { h.prompt.Store(on) }
@@ -113,7 +113,8 @@ func (h *Host) die(off bool) {
 	}
 }
 
-// die closes the circuit's ends on h and reports whether both ends are now closed.
+// die closes the ends of the connection that are on host h. It reports whether both ends
+// are now closed.
 func (k *circuit) die(h *Host, silent bool, now int64) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -125,7 +126,7 @@ func (k *circuit) die(h *Host, silent bool, now int64) bool {
 			c.vanish(now)
 		default:
 			if silent {
-				c.peer.in.lose(now) // discard data written while paused
+				c.peer.in.lose(now) // discard data written while the process was paused
 			}
 			c.abort(now)
 		}
@@ -134,8 +135,8 @@ func (k *circuit) die(h *Host, silent bool, now int64) bool {
 	return k.ends[0].closed && k.ends[1].closed
 }
 
-// Restart starts a new process with no sockets. The name and address stay the same. It does
-// nothing if the host is up.
+// Restart starts a new process without any sockets. The host's name and address do not
+// change. Restart does nothing if the host is already running.
 func (h *Host) Restart() {
 	n := h.network
 	n.mu.Lock()

@@ -71,7 +71,8 @@ func (c *Conn) finish(now int64) {
 	}
 }
 
-// end closes this end normally. Any data still in flight toward it triggers a reset.
+// end closes this end of the connection normally. Any inbound data that is still in flight
+// triggers a reset.
 func (c *Conn) end(now int64) {
 	c.finish(now)
 	if c.in.buffer != nil {
@@ -82,7 +83,7 @@ func (c *Conn) end(now int64) {
 	c.close(now)
 }
 
-// abort closes this end with a reset and discards its stalled output.
+// abort closes this end of the connection with a reset and discards its stalled output.
 func (c *Conn) abort(now int64) {
 	if out := &c.peer.in; out.stalled > 0 {
 		out.lose(now)
@@ -91,8 +92,8 @@ func (c *Conn) abort(now int64) {
 	c.close(now)
 }
 
-// vanish closes this end without notifying the peer. The peer keeps retransmitting any data
-// that had not arrived.
+// vanish closes this end of the connection without notifying the peer. The peer keeps
+// retransmitting any data that has not arrived.
 func (c *Conn) vanish(now int64) {
 	c.in.hold(now)
 	c.in.unbuffered = c.in.unread()
@@ -126,7 +127,7 @@ func (c *Conn) resume(now int64, retransmit bool) {
 }
 
 // updateTimeouts starts the timeouts at both ends if either direction is down. It cancels
-// them when connectivity returns.
+// the timeouts when connectivity is restored.
 func (k *circuit) updateTimeouts(now int64) {
 	deaf := false
 	for i := range k.ends {

@@ -31,7 +31,7 @@ type Link struct {
 }
 
 // minLatency approximates the latency of a loopback device. With zero latency, code that
-// exchanges messages until a deadline would keep virtual time from advancing.
+// exchanges messages until a deadline would prevent virtual time from advancing.
 const minLatency = 20 * time.Microsecond
 
 // path is the state of one direction between two hosts.
@@ -41,9 +41,9 @@ type path struct {
 	cut      atomic.Bool
 
 	// Guarded by Network.mu.
-	explicit bool    // link was set by SetLink
+	explicit bool    // true if the conditions were set by SetLink
 	dials    uint64  // dial count, used to seed each connection's random streams
-	ends     []*Conn // receiving ends on this path, oldest first
+	ends     []*Conn // connection ends that receive over this path, oldest first
 
 	mu   sync.Mutex
 	busy int64 // guarded by mu; time at which queued data finishes transmitting
@@ -52,12 +52,12 @@ type path struct {
 // silent reports whether the path blocks all traffic.
 func (p *path) silent() bool { return p.dead() || p.from.paused.Load() }
 
-// dead is like the silent method, but ignores a paused sender, because that sender's kernel
-// still responds.
+// dead is like the silent method, but it ignores a paused sender, because the kernel of a
+// paused sender still responds.
 func (p *path) dead() bool { return p.cut.Load() || p.from.off.Load() || p.to.off.Load() }
 
 // Segment size limits. Larger writes are split. On a link with limited bandwidth, a segment
-// holds 10 ms of data, but no less than one Ethernet frame.
+// contains 10 ms of data, but at least one Ethernet frame.
 const (
 	maxSegmentBytes = 64 << 10
 	minSegmentBytes = 1460

@@ -16,7 +16,7 @@ type Listener struct {
 	process *Process
 	addr    *net.TCPAddr
 
-	mu       sync.Mutex // never held across a wait
+	mu       sync.Mutex // never held while blocking
 	accepter waiter
 	backlog  int
 	blocking bool
@@ -127,7 +127,7 @@ func (l *Listener) SetBlocking(on bool) {
 }
 
 // SetBacklog sets the size of the accept queue. The default is 4096. When the queue is
-// full, dials get no response and retry after 1 s, 3 s, 7 s and so on.
+// full, dials do not receive a response and are retried after 1 s, 3 s, 7 s and so on.
 func (l *Listener) SetBacklog(conns int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -44,9 +44,9 @@ func (n *Network) Silence(match func(from, to string) bool) int {
 	})
 }
 
-// Rebind simulates an expired NAT mapping. The accepting side receives nothing more. The
-// dialing side receives a reset when it next sends data, because its source address has
-// changed.
+// Rebind simulates an expired NAT mapping. The accepting side does not receive any more
+// data. The dialing side receives a reset when it next sends data, because its source
+// address has changed.
 func (n *Network) Rebind(match func(from, to string) bool) int {
 	return n.forEachMatch(match, func(k *circuit, now int64) {
 		k.ends[0].in.fate, k.ends[1].in.fate = lost, refused

@@ -9,13 +9,14 @@ import (
 )
 
 // Network is a set of hosts and the links between them. Its methods are safe for concurrent
-// use and never wait for time to pass. Create it inside the bubble that uses it.
+// use and never wait for time to pass. Create the Network inside the synctest bubble that
+// uses it.
 type Network struct {
 	// Immutable.
 	seed  uint64
 	epoch time.Time // origin of all internal timestamps
 
-	mu     sync.Mutex // never held across a wait; acquired before any circuit.mu
+	mu     sync.Mutex // never held while blocking; acquired before any circuit.mu
 	hosts  []*Host    // guarded by mu; in creation order
 	byName map[string]*Host
 	byIP   map[string]*Host
@@ -24,19 +25,19 @@ type Network struct {
 	rule   func(from, to string) Link
 	first  *circuit // guarded by mu; list of open circuits, oldest first
 	last   *circuit
-	past   Stats // guarded by mu; totals of closed circuits
+	past   Stats // guarded by mu; traffic totals of closed connections
 }
 
 // Stats holds the traffic totals of a Network.
 type Stats struct {
-	Segments uint64 // written, not necessarily read
+	Segments uint64 // number of segments written, including unread segments
 	Bytes    uint64
-	Conns    int // not yet closed at both ends
+	Conns    int // number of connections that are still open at one or both ends
 }
 
-// New returns a network with no hosts. The same seed and sequence of calls produce the same
-// latencies and losses. Each connection has its own random streams, so adding a host, link
-// or connection does not affect the others.
+// New returns an empty network. The same seed and sequence of calls produce the same
+// latencies and losses. Each connection uses its own random number streams, so adding a
+// host, link or connection does not affect existing connections.
 func New(seed uint64) *Network {
 	return &Network{
 		seed:   seed,
@@ -113,8 +114,8 @@ func (n *Network) path(from, to *Host) *path {
 	return p
 }
 
-// stream creates a stream with its own random source, which is seeded from the hosts, dial
-// and side. The caller must hold mu.
+// stream creates a stream with its own random source. The seed is derived from the two
+// hosts, the dial number and the side of the connection. The caller must hold mu.
 func (n *Network) stream(from, to *Host, dial, side uint64) stream {
 	h := fnv.New64a()
 	h.Write([]byte(from.name + "\x00" + to.name))
@@ -131,14 +132,14 @@ func (n *Network) Cut(from, to string) {
 }
 
 // Join undoes Cut. Lost data arrives after the next TCP retransmission, so recovery takes
-// longer after a long cut.
+// longer after a long outage.
 func (n *Network) Join(from, to string) {
 	if p := n.between(from, to); p.cut.Swap(false) {
 		n.along(p, func(c *Conn, now int64) { c.resume(now, true) })
 	}
 }
 
-// along calls f for each receiving end on path p.
+// along calls f for each connection end that receives over path p.
 func (n *Network) along(p *path, f func(c *Conn, now int64)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

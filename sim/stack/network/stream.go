@@ -23,14 +23,15 @@ type stream struct {
 	segments, bytes uint64
 }
 
-// fate is the permanent effect of a middlebox on a stream.
+// fate describes how a middlebox, such as a firewall or NAT, has permanently affected a
+// stream.
 type fate uint8
 
 const (
 	through fate = iota
 	halved       // half of the next write arrives, followed by a FIN
 	refused      // any write triggers a reset
-	lost         // nothing arrives
+	lost         // all data is dropped
 )
 
 // retryAfter is the initial retransmission timeout, which doubles on each retry. RFC 6298
@@ -157,7 +158,7 @@ func (s *stream) next() int64 {
 	return at
 }
 
-// hold stalls everything in flight because the path is blocked. Data and FINs will be
+// hold stalls all traffic in flight because the path is blocked. Data and FINs will be
 // retransmitted, but a reset is lost.
 func (s *stream) hold(now int64) {
 	held := s.buffer != nil && s.buffer.postpone(now, never)

@@ -11,9 +11,9 @@ import (
 const never = math.MaxInt64
 
 // waiter blocks one kind of call (Read, Write or Accept) on one socket. It uses a single
-// timer, which is reset whenever the time of the next event changes. A segment therefore
-// costs one wakeup and no goroutine. All fields are guarded by the mutex passed to the
-// methods.
+// timer, which is reset whenever the time of the next event changes. Each segment therefore
+// causes one wakeup and does not require a goroutine. All fields are guarded by the mutex
+// passed to the methods.
 type waiter struct {
 	timer    *time.Timer
 	now      chan struct{} // signals immediate wakeups, because a timer would not fire until after synctest.Wait; never closed
@@ -23,8 +23,8 @@ type waiter struct {
 	deadline int64      // 0 if there is no deadline
 }
 
-// enter waits for any call in progress. Calls of the same kind are serialized, as in
-// package net.
+// enter waits for any call in progress to finish. Calls of the same kind are serialized, as
+// in package net.
 func (w *waiter) enter(mu *sync.Mutex) {
 	for w.busy {
 		if w.turn == nil {
