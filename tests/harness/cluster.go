@@ -33,7 +33,7 @@ channels:
 var EvictionErrors = []string{
 	"cluster event",
 	"evicted while running; the node keeps its connections and registers again",
-	"other nodes recorded the connections of this node as lost; the journal is corrected after the node has rejoined",
+	"other nodes recorded this node's connections as lost; the journal will be corrected after this node rejoins the cluster",
 	// Released versions log the last two messages with this wording.
 	"evicted while running; clients are told to reconnect",
 	"others hold this incarnation of the node for dead; its connections are not accounted for any more",
