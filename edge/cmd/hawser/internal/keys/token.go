@@ -282,7 +282,7 @@ func inspectionTable(w io.Writer, in auth.Inspection) {
 	for _, c := range in.Checks {
 		command.Row(w, "check "+c.Name, checkText(c))
 	}
-	command.Row(w, "verdict", strings.Replace(in.Message, auth.ReasonOK.Description(), "the token is valid", 1))
+	command.Row(w, "verdict", in.Message)
 }
 
 func timeText(t *time.Time) string {

@@ -21,7 +21,7 @@ func TestTokenApp(t *testing.T) {
 	for want, args := range map[string][]string{
 		"--tenant is required":  {"shop"},
 		`--scope "write"`:       {"shop", "--tenant", "demo", "--scope", "write"},
-		"the name must consist": {"a:b", "--tenant", "demo"},
+		"the name may contain only": {"a:b", "--tenant", "demo"},
 	} {
 		if r := run(append([]string{"token", "app"}, args...)...); r.Code != command.ExitUsage || !strings.Contains(r.Stderr, want) {
 			t.Errorf("%q: got %d, %s, want %q", args, r.Code, r.Stderr, want)
