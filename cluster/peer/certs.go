@@ -20,9 +20,9 @@ const reloadInterval = time.Second
 // certStore holds this node's certificate and the trusted CAs, and reloads them when their
 // files change.
 type certStore struct {
-	// Immutable after newCertStore.
+	// These fields do not change after newCertStore returns.
 	files Files
-	want  Identity // the identity that the certificate must have
+	want  Identity // the identity that the certificate must contain
 	now   func() time.Time
 	log   *conditions.Log
 	stale *conditions.Condition
@@ -53,8 +53,8 @@ func newCertStore(f Files, want Identity, now func() time.Time, log *conditions.
 }
 
 // get returns the credentials for a new connection, reloading them if the files have
-// changed. If the files are invalid, it keeps the previous credentials, because the files
-// may be only partly replaced.
+// changed. If the files are invalid, it continues to use the previous credentials, because
+// the files may have been only partly replaced.
 func (v *certStore) get() *credentials {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -94,7 +94,7 @@ func (f Files) modTimes() (times [3]time.Time, err error) {
 	return times, nil
 }
 
-// read loads the files and checks that the certificate has the given identity.
+// read loads the files and checks that the certificate contains the given identity.
 func (f Files) read(want Identity) (*credentials, error) {
 	text, err := textfile.Read(f.CA)
 	if err != nil {
@@ -102,7 +102,7 @@ func (f Files) read(want Identity) (*credentials, error) {
 	}
 	m := &credentials{roots: x509.NewCertPool()}
 	if !m.roots.AppendCertsFromPEM([]byte(text)) {
-		return nil, fmt.Errorf("%s contains no PEM certificate", f.CA)
+		return nil, fmt.Errorf("%s does not contain a PEM certificate", f.CA)
 	}
 	if m.pair, err = textfile.KeyPair(f.Cert, f.Key); err != nil {
 		return nil, fmt.Errorf("%s, %s: %w", f.Cert, f.Key, err)
@@ -128,7 +128,7 @@ func (v *certStore) serverConfig() *tls.Config {
 	}
 }
 
-// clientConfig returns the TLS configuration for a connection to node.
+// clientConfig returns the TLS configuration for a connection to the given node.
 func (v *certStore) clientConfig(node, protocol string) *tls.Config {
 	m := v.get()
 	return &tls.Config{
@@ -162,7 +162,7 @@ func (v *certStore) verify(m *credentials, s tls.ConnectionState, node string) e
 		return err
 	}
 	if want := (Identity{v.want.Cluster, node}); got != want {
-		return fmt.Errorf("the server's certificate is for %v, expected %v", got, want)
+		return fmt.Errorf("the server's certificate is for %v instead of %v", got, want)
 	}
 	return nil
 }

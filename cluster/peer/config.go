@@ -9,7 +9,7 @@ import (
 	"hawser/proto/names"
 )
 
-// Defaults of Config.
+// Default values for the fields of Config.
 const (
 	DefaultHandshakeTimeout = 5 * time.Second
 	DefaultMaxGreetings     = 128
@@ -25,24 +25,26 @@ type Config struct {
 	// NodeID identifies this node. With TLS, it must match the certificate.
 	NodeID string
 	// ClusterID is the cluster name used in certificates and hello messages. The operator
-	// chooses the name, so it is known before the node joins. Nodes with a different name
-	// are rejected. The name consists of 1 to 64 characters from [A-Za-z0-9_-].
+	// chooses the name, so it is known before the node joins. Nodes with a different
+	// cluster name are rejected. The name consists of 1 to 64 characters from
+	// [A-Za-z0-9_-].
 	ClusterID string
-	// Incarnation is the initial incarnation that probes report. See SetIncarnation.
+	// Incarnation is the initial incarnation number reported in probe responses. See
+	// SetIncarnation.
 	Incarnation uint64
 	// Listen is the host:port address to listen on. Port 0 selects a free port.
 	Listen string
-	// TLS names this node's certificate files. If it is nil, the Port uses plaintext.
+	// TLS specifies this node's certificate files. If it is nil, the Port uses plaintext.
 	TLS *Files
 	// Plaintext allows plaintext mode on a non-loopback address. Any machine that can reach
 	// the address can then impersonate any node. The default is false.
 	Plaintext bool
 	// HandshakeTimeout limits the duration of the handshake on an incoming connection. A
-	// real node needs only a few milliseconds. The default is 5s.
+	// legitimate node completes it in a few milliseconds. The default is 5s.
 	HandshakeTimeout time.Duration
-	// MaxGreetings limits the number of concurrent incoming handshakes. At the limit, the
-	// connection with the oldest handshake is closed, so that idle connections cannot lock
-	// nodes out. The default is 128.
+	// MaxGreetings limits the number of concurrent incoming handshakes. When the limit is
+	// reached, the connection with the oldest handshake is closed, so that idle connections
+	// cannot prevent nodes from connecting. The default is 128.
 	MaxGreetings int
 	// MaxWaiting limits the number of connections per Layer that are waiting for Accept.
 	// The default is 256.
@@ -51,7 +53,8 @@ type Config struct {
 	MaxProbers int
 }
 
-// DefaultConfig returns the default limits. The caller must set the IDs and the address.
+// DefaultConfig returns a Config with the default limits. The caller must set the IDs and
+// the listen address.
 func DefaultConfig() Config {
 	return Config{HandshakeTimeout: DefaultHandshakeTimeout, MaxGreetings: DefaultMaxGreetings,
 		MaxWaiting: DefaultMaxWaiting, MaxProbers: DefaultMaxProbers}
@@ -86,7 +89,7 @@ func (c Config) Validate() error {
 
 func isID(s string) bool { return len(s) <= maxNodeIDBytes && names.IsToken(s) }
 
-// isLoopback reports whether address is reachable only from this machine.
+// isLoopback reports whether the given address is reachable only from this machine.
 func isLoopback(address string) bool {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {

@@ -18,11 +18,11 @@ type Conn struct {
 func (c *Conn) PeerNode() string { return c.node }
 
 // PeerIncarnation returns the remote node's incarnation. It returns 0 for an accepted TLS
-// connection, because certificates contain no incarnation.
+// connection, because certificates do not include the incarnation.
 func (c *Conn) PeerIncarnation() uint64 { return c.incarnation }
 
 // PlainTCP returns the underlying TCP connection in plaintext mode, so that the caller can
-// use splice or epoll on it directly. It returns nil with TLS.
+// use splice or epoll on it directly. It returns nil if the connection uses TLS.
 func (c *Conn) PlainTCP() *net.TCPConn {
 	tcp, _ := c.Conn.(*net.TCPConn)
 	return tcp
@@ -39,9 +39,9 @@ func (c *Conn) CloseWrite() error {
 
 var _ interface{ CloseWrite() error } = (*tls.Conn)(nil)
 
-// Socket returns the underlying TCP socket for setting socket options. With TLS, the caller
-// must not read from or write to it. The result is nil if a test uses another kind of
-// connection.
+// Socket returns the underlying TCP socket for setting socket options. If the connection
+// uses TLS, the caller must not read from or write to the socket. The result is nil if a
+// test uses a non-TCP connection.
 func (c *Conn) Socket() *net.TCPConn {
 	under := c.Conn
 	if secure, ok := under.(*tls.Conn); ok {

@@ -36,7 +36,7 @@ func (p *Port) tryOpen(ctx context.Context, node, addr, protocol string) (*Conn,
 	stop := context.AfterFunc(ctx, func() { raw.SetDeadline(time.Unix(1, 0)) })
 	c, err := p.clientHandshake(ctx, raw, node, protocol)
 	if !stop() && err == nil {
-		err = context.Cause(ctx) // the callback has started and may still expire the deadline
+		err = context.Cause(ctx) // the AfterFunc callback has started and may still interrupt the connection
 	}
 	if err != nil {
 		raw.Close()
@@ -45,8 +45,8 @@ func (p *Port) tryOpen(ctx context.Context, node, addr, protocol string) (*Conn,
 	return c, nil
 }
 
-// causeOr returns the cause of ctx if ctx is done, because err is then only a consequence.
-// Otherwise it returns err.
+// causeOr returns context.Cause(ctx) if ctx is done, because err is then only a consequence
+// of the cancellation. Otherwise, it returns err.
 func causeOr(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)

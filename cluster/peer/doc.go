@@ -40,7 +40,8 @@
 // until the prober disconnects or is idle for probeIdle. Close waits for all of these
 // goroutines.
 //
-// Layers have no goroutines. Certificates are reloaded on demand when a connection is made.
+// Layers do not start any goroutines. Certificates are reloaded on demand when a connection
+// is made.
 //
 // # Limits
 //

@@ -50,13 +50,13 @@ func (p *Port) greet(raw net.Conn) {
 		writeMessage(conn, p.welcomeMessage(bad))
 	}
 	raw.Close()
-	if wasOpen { // if not, the rejection was counted when the connection was closed
+	if wasOpen { // otherwise, the rejection was already counted when the connection was closed
 		p.recordRefusal(raw, from, bad)
 	}
 }
 
-// identify performs the TLS handshake or reads the hello message. conn is nil if no
-// response can be sent to the caller.
+// identify performs the TLS handshake or reads the hello message. The returned connection
+// is nil if a response cannot be sent to the remote node.
 func (p *Port) identify(raw net.Conn) (conn net.Conn, from caller, bad *refusal) {
 	if p.certs == nil {
 		var hello clusterv1.PeerHello
@@ -79,7 +79,7 @@ func (p *Port) identify(raw net.Conn) (conn net.Conn, from caller, bad *refusal)
 	return secure, caller{cluster: id.Cluster, node: id.Node, protocol: protocolFromALPN(state.NegotiatedProtocol)}, nil
 }
 
-// checkCaller checks whether the caller may connect.
+// checkCaller checks whether the remote node is allowed to connect.
 func (p *Port) checkCaller(from caller) *refusal {
 	switch {
 	case from.cluster != p.config.ClusterID:
@@ -87,7 +87,7 @@ func (p *Port) checkCaller(from caller) *refusal {
 	case !isID(from.node):
 		return refuse(RefusedHello, "invalid node ID %q", from.node)
 	case p.certs == nil && from.to != p.config.NodeID:
-		return refuse(RefusedNode, "the connection is for node %q, but this is node %q; check the peer address", from.to, p.config.NodeID)
+		return refuse(RefusedNode, "the connection was intended for node %q, but it reached node %q; check the peer address", from.to, p.config.NodeID)
 	case !isKnownProtocol(from.protocol):
 		return refuse(RefusedProtocol, "unknown protocol %q", from.protocol)
 	}

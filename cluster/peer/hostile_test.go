@@ -280,7 +280,7 @@ func TestOpenRefusesBadFiles(t *testing.T) {
 	ca := peertest.NewCA(t)
 	good := ca.Files(t, "n1")
 	for want, files := range map[string]peer.Files{
-		"no PEM certificate": {CA: good.Key, Cert: good.Cert, Key: good.Key},
+		"does not contain a PEM certificate": {CA: good.Key, Cert: good.Cert, Key: good.Key},
 		"no such file":       {CA: good.CA, Cert: good.Cert + "x", Key: good.Key},
 		"this node is":       *ca.Files(t, "n2"),
 		"URI SAN":            {CA: good.CA, Cert: ca.File, Key: strings.TrimSuffix(ca.File, ".crt") + ".key"},

@@ -12,7 +12,7 @@ import (
 // identityScheme is the scheme of the URI SAN in a node's certificate.
 const identityScheme = "hawser"
 
-// Identity is the cluster and node that a certificate identifies.
+// Identity holds the cluster name and node ID from a certificate.
 type Identity struct{ Cluster, Node string }
 
 // URI returns the URI that the certificate must contain as a subject alternative name.
@@ -23,8 +23,8 @@ func (i Identity) URI() *url.URL {
 // String implements fmt.Stringer.
 func (i Identity) String() string { return i.URI().String() }
 
-// NamesNode reports whether c has a hawser:// URI SAN, even one that is malformed or
-// belongs to another cluster.
+// NamesNode reports whether c contains a hawser:// URI SAN, even if the URI is malformed or
+// refers to another cluster.
 func NamesNode(c *x509.Certificate) bool {
 	return slices.ContainsFunc(c.URIs, func(u *url.URL) bool { return u.Scheme == identityScheme })
 }

@@ -1,8 +1,8 @@
 package peer
 
-// SetIncarnation sets the incarnation that probe responses report. It is needed because an
-// evicted node registers again without restarting, and the node's responses must match its
-// new record. A value lower than the current incarnation is ignored.
+// SetIncarnation sets the incarnation reported in probe responses. An evicted node
+// registers again without restarting, and its responses must then match its new record. A
+// value lower than the current incarnation is ignored.
 func (p *Port) SetIncarnation(n uint64) {
 	for {
 		before := p.incarnation.Load()
@@ -12,5 +12,5 @@ func (p *Port) SetIncarnation(n uint64) {
 	}
 }
 
-// Incarnation returns the incarnation that probes report.
+// Incarnation returns the incarnation reported in probe responses.
 func (p *Port) Incarnation() uint64 { return p.incarnation.Load() }

@@ -22,14 +22,14 @@ import (
 // between machines.
 const clockSkew = 5 * time.Minute
 
-// CA issues node certificates for operators who have no PKI. Its key is needed only to
-// issue certificates and should not be stored on the nodes.
+// CA issues node certificates for operators who do not have their own PKI. Its key is
+// needed only to issue certificates and should not be stored on the nodes.
 type CA struct {
 	cert *x509.Certificate
 	key  crypto.Signer
 }
 
-// NewCA creates a CA that is valid for the given duration, starting at now.
+// NewCA creates a CA that is valid from the given time for the given duration.
 func NewCA(name string, now time.Time, valid time.Duration) (*CA, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -44,7 +44,7 @@ func NewCA(name string, now time.Time, valid time.Duration) (*CA, error) {
 	return &CA{cert, key}, nil
 }
 
-// LoadCA loads a CA from the files that Pair.WriteFiles wrote.
+// LoadCA loads a CA from files written by Pair.WriteFiles.
 func LoadCA(certFile, keyFile string) (*CA, error) {
 	certText, err := os.ReadFile(certFile)
 	if err != nil {
@@ -57,7 +57,7 @@ func LoadCA(certFile, keyFile string) (*CA, error) {
 	certBlock, _ := pem.Decode(certText)
 	keyBlock, _ := pem.Decode(keyText)
 	if certBlock == nil || keyBlock == nil {
-		return nil, fmt.Errorf("peer: load CA: %s and %s must be PEM files, as written by hawser cert ca", certFile, keyFile)
+		return nil, fmt.Errorf("peer: load CA: %s and %s must be PEM files, such as those created by \"hawser cert ca\"", certFile, keyFile)
 	}
 	cert, err := x509.ParseCertificate(certBlock.Bytes)
 	if err != nil {
@@ -70,7 +70,7 @@ func LoadCA(certFile, keyFile string) (*CA, error) {
 	key, ok := parsed.(crypto.Signer)
 	switch {
 	case !ok || !key.Public().(interface{ Equal(crypto.PublicKey) bool }).Equal(cert.PublicKey):
-		return nil, fmt.Errorf("peer: load CA: %s is not the key of %s", keyFile, certFile)
+		return nil, fmt.Errorf("peer: load CA: the key in %s does not match the certificate in %s", keyFile, certFile)
 	case !cert.IsCA:
 		return nil, fmt.Errorf("peer: load CA: %s is not a CA certificate", certFile)
 	}
@@ -84,9 +84,9 @@ type Pair struct{ Cert, Key []byte }
 func (a *CA) Pair() (Pair, error) { return encode(a.cert, a.key) }
 
 // IssueNode issues a node certificate that is valid for the given duration, or until the CA
-// expires if that is sooner. hosts lists the DNS names and IP addresses to include. Nodes
-// ignore these, but other clients verify them, such as a browser that connects to the admin
-// endpoint.
+// expires if that is sooner. The hosts parameter lists the DNS names and IP addresses to
+// include. Nodes ignore these names and addresses, but other clients verify them, such as a
+// browser that connects to the admin endpoint.
 func (a *CA) IssueNode(id Identity, hosts []string, now time.Time, valid time.Duration) (Pair, error) {
 	if !isID(id.Cluster) || !isID(id.Node) {
 		return Pair{}, fmt.Errorf("peer: cannot issue a certificate for %q: the cluster name and node ID must be 1 to 64 letters, digits, underscores or hyphens", id)
@@ -104,8 +104,8 @@ func (a *CA) IssueNode(id Identity, hosts []string, now time.Time, valid time.Du
 }
 
 // IssueClient issues a client certificate for a person or program that manages the cluster.
-// The certificate has the given common name and no node identity, so it cannot be used by a
-// node. Its validity is limited as in IssueNode.
+// The certificate contains the given common name but not a node identity, so it cannot be
+// used by a node. Its validity period is limited in the same way as for IssueNode.
 func (a *CA) IssueClient(name string, now time.Time, valid time.Duration) (Pair, error) {
 	if !isID(name) {
 		return Pair{}, fmt.Errorf("peer: cannot issue a certificate for %q: the name must be 1 to 64 letters, digits, underscores or hyphens", name)
@@ -114,7 +114,7 @@ func (a *CA) IssueClient(name string, now time.Time, valid time.Duration) (Pair,
 	return a.issue(template, now, valid)
 }
 
-// issue generates a new key and signs a certificate for it from template.
+// issue generates a new key and signs a certificate for it, based on the given template.
 func (a *CA) issue(template *x509.Certificate, now time.Time, valid time.Duration) (Pair, error) {
 	name := template.Subject.CommonName
 	if !now.Before(a.cert.NotAfter) {

@@ -10,7 +10,7 @@ import (
 // Layer is a listener and dialer for one protocol of a Port. It resembles raft.StreamLayer,
 // except that Dial takes a node ID and an address. A Layer is safe for concurrent use.
 type Layer struct {
-	// Immutable after newLayer.
+	// These fields do not change after newLayer returns.
 	port     *Port
 	protocol string
 	slots    chan struct{} // semaphore with one slot per queued connection; never closed
@@ -43,8 +43,8 @@ func (l *Layer) Accept() (net.Conn, error) {
 // Addr returns the address of the Port.
 func (l *Layer) Addr() net.Addr { return l.port.listener.Addr() }
 
-// Close unblocks Accept, closes the queued connections and rejects new ones. Other layers
-// are not affected.
+// Close unblocks Accept, closes the queued connections and rejects new connections. Other
+// layers are not affected.
 func (l *Layer) Close() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

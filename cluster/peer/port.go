@@ -30,11 +30,11 @@ type Deps struct {
 // Port is a node's peer port. It accepts connections from other nodes and opens connections
 // to them. A Port is safe for concurrent use.
 type Port struct {
-	// Immutable after Open.
+	// These fields do not change after Open returns.
 	config    Config
 	log       *conditions.Log
 	endLog    func()
-	transient *conditions.Condition // transient rejections; see refusal.isTransient
+	transient *conditions.Condition // logs transient rejections if they persist; see refusal.isTransient
 	now       func() time.Time
 	dial      func(ctx context.Context, network, address string) (net.Conn, error)
 	listener  net.Listener
@@ -45,12 +45,12 @@ type Port struct {
 	incarnation atomic.Uint64 // reported in probe responses
 
 	number atomic.Uint64  // sequence number of the last probe
-	tasks  sync.WaitGroup // acceptLoop and the handshake goroutines
+	tasks  sync.WaitGroup // tracks acceptLoop and the handshake goroutines
 
 	mu         sync.Mutex
 	closed     bool                    // guarded by mu
 	layers     map[string]*Layer       // guarded by mu; keyed by protocol
-	greetings  []net.Conn              // guarded by mu; oldest first
+	greetings  []net.Conn              // guarded by mu; connections with a handshake in progress, oldest first
 	probers    map[net.Conn]struct{}   // guarded by mu; incoming probe connections
 	idleProbes map[target][]*probeConn // guarded by mu; idle outgoing probe connections
 }
@@ -111,9 +111,9 @@ func (p *Port) Stats() Stats {
 	return s
 }
 
-// Layer returns the layer for a protocol, creating it on the first call. The Port accepts
-// connections for the protocol from then on. Layer panics unless protocol is Raft, Relay or
-// Admin.
+// Layer returns the layer for the given protocol, creating it on the first call. The Port
+// accepts connections for the protocol from then on. Layer panics if the protocol is not
+// Raft, Relay or Admin.
 func (p *Port) Layer(protocol string) *Layer {
 	if !isKnownProtocol(protocol) || protocol == probe {
 		panic(fmt.Sprintf("peer: invalid layer protocol %q", protocol))
@@ -194,7 +194,7 @@ func (p *Port) acceptLoop() {
 			return
 		default: // most likely out of file descriptors; wait for some to be released
 			delay = min(max(2*delay, 5*time.Millisecond), time.Second)
-			p.log.Warn("cannot accept connections on the peer port; if the error is about too many open files, raise the open-file limit", "err", err)
+			p.log.Warn("cannot accept connections on the peer port; if the error is \"too many open files\", raise the open-file limit", "err", err)
 			if !p.backOff(delay) {
 				return
 			}
@@ -202,7 +202,8 @@ func (p *Port) acceptLoop() {
 	}
 }
 
-// backOff waits for delay. It returns false if the Port is closed in the meantime.
+// backOff waits for the given delay. It returns false if the Port is closed in the
+// meantime.
 func (p *Port) backOff(delay time.Duration) bool {
 	timer := time.NewTimer(delay)
 	defer timer.Stop()
@@ -214,8 +215,8 @@ func (p *Port) backOff(delay time.Duration) bool {
 	}
 }
 
-// startGreeting starts the handshake of a new connection. If too many handshakes are in
-// progress, it closes the connection with the oldest one.
+// startGreeting starts the handshake on a new connection. If too many handshakes are in
+// progress, it closes the connection whose handshake started first.
 func (p *Port) startGreeting(c net.Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

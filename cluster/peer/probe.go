@@ -13,8 +13,8 @@ import (
 const (
 	// probeIdle is how long an incoming probe connection may be idle before it is closed.
 	probeIdle = 2 * time.Minute
-	// maxIdleProbes is the number of idle probe connections that are kept per node. More
-	// than one is needed only if probes overlap.
+	// maxIdleProbes is the maximum number of idle probe connections retained per node.
+	// Multiple connections are needed only if probes overlap.
 	maxIdleProbes = 2
 	// maxProbedNodes limits the number of nodes for which idle probe connections are kept.
 	maxProbedNodes = 256
@@ -28,7 +28,8 @@ type probeConn struct{ conn *Conn }
 
 // Probe checks whether the node at addr is alive. It gives up when ctx is done. The remote
 // Port responds without involving the rest of the node, so a response shows only that the
-// process is running, not that it is healthy. rtt excludes the time for any handshake.
+// process is running, not that it is healthy. The returned round-trip time does not include
+// the handshake.
 func (p *Port) Probe(ctx context.Context, node, addr string) (answer *clusterv1.Probe, rtt time.Duration, err error) {
 	if line := p.getIdleConn(target{node, addr}); line != nil {
 		if answer, rtt, err = p.sendProbe(ctx, line, target{node, addr}); err == nil || ctx.Err() != nil {
@@ -59,7 +60,7 @@ func (p *Port) sendProbe(ctx context.Context, l *probeConn, to target) (*cluster
 		err = errors.New("the response does not match the probe")
 	}
 	if !stop() && err == nil {
-		l.conn.Close() // the callback may still expire the deadline, so do not reuse the connection
+		l.conn.Close() // the cancellation callback may still interrupt the connection, so do not reuse it
 		return answer, rtt, nil
 	}
 	if err != nil {
@@ -88,8 +89,7 @@ func (p *Port) getIdleConn(to target) *probeConn {
 	return l
 }
 
-// putIdleConn keeps a probe connection for reuse, or closes it if there are enough idle
-// connections.
+// putIdleConn retains a probe connection for reuse, or closes it if the idle pool is full.
 func (p *Port) putIdleConn(to target, l *probeConn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

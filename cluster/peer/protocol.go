@@ -2,7 +2,7 @@ package peer
 
 import "slices"
 
-// The protocols of a Port.
+// The protocols that a Port supports.
 const (
 	Raft  = "raft"  // Raft traffic between voters
 	Relay = "relay" // client connections relayed to their home node

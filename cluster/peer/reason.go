@@ -12,7 +12,7 @@ type Reason string
 // The reasons for rejecting a connection.
 const (
 	RefusedTimeout  Reason = "timeout"       // the handshake timed out
-	RefusedCrowded  Reason = "crowded"       // evicted as the oldest of too many concurrent handshakes
+	RefusedCrowded  Reason = "crowded"       // closed to make room, because too many handshakes were in progress
 	RefusedTLS      Reason = "tls"           // the caller did not use TLS, or its certificate or ALPN protocol was not accepted
 	RefusedHello    Reason = "hello"         // the hello message is invalid
 	RefusedIdentity Reason = "identity"      // the certificate does not identify a node
@@ -40,12 +40,12 @@ func (e *RefusedError) Error() string {
 
 // Stats holds the statistics of a Port. Counters are cumulative since Open.
 type Stats struct {
-	Accepted  map[string]uint64 // by protocol
+	Accepted  map[string]uint64 // number of accepted connections, by protocol
 	Refused   map[Reason]uint64
-	Dialed    uint64 // outgoing connections that completed the handshake
+	Dialed    uint64 // number of outgoing connections that completed the handshake
 	DialFails uint64
-	Greetings int // handshakes in progress
-	Probers   int // open incoming probe connections
+	Greetings int // number of handshakes in progress
+	Probers   int // number of open incoming probe connections
 }
 
 // counters holds the values that Stats reports. The maps are read-only after init.

@@ -18,14 +18,14 @@
 // every node can decrypt the tickets of every other node.
 //
 // A revocation replaces all keys with one new key, which invalidates all existing tickets.
-// A node that receives no updates keeps using its current keys and never waits for other
-// nodes.
+// A node that does not receive updates continues to use its current keys and never waits
+// for other nodes.
 //
 // At most ring.MaxTicketKeys keys are retained. If there are more, the oldest key is
 // discarded. Clients with tickets from that key must then do a full handshake.
 //
 // # Concurrency
 //
-// The package starts no goroutines. Keeper.Run runs on the caller's goroutine, and the
-// other methods may be called from any goroutine.
+// The package does not start any goroutines. Keeper.Run runs on the caller's goroutine, and
+// the other methods may be called from any goroutine.
 package tickets

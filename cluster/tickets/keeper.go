@@ -26,8 +26,8 @@ var ErrRotationInProgress = errors.New("a key rotation is already in progress; t
 type Deps struct {
 	// Secret is used to wrap the keys, and must be the same on every node.
 	Secret string
-	// View returns this node's current ring. Changed returns a channel that is closed on
-	// the next change.
+	// View returns this node's current view of the ring. Changed returns a channel that is
+	// closed when the ring next changes.
 	View    func() *ring.View
 	Changed func() <-chan struct{}
 	// Leads reports whether this node is the leader.
@@ -45,18 +45,18 @@ type Deps struct {
 // Keeper installs the cluster's ticket keys on this node, and rotates them while this node
 // is the leader.
 type Keeper struct {
-	// Immutable after New.
+	// These fields do not change after New returns.
 	deps          Deps
 	vault         vault
-	unwrapFailure *conditions.Condition // some keys cannot be unwrapped on this node
-	upgradeNeeded *conditions.Condition // some nodes must be upgraded before keys can be shared
+	unwrapFailure *conditions.Condition // reported if this node cannot decrypt some of the ticket keys
+	upgradeNeeded *conditions.Condition // reported if some nodes must be upgraded before keys can be shared
 
-	generation atomic.Uint64 // generation of the keys last passed to Use
+	generation atomic.Uint64 // generation of the keys last passed to Deps.Use
 
-	used *clusterv1.TicketKeys // owned by Run; the keys seen at the last check
+	used *clusterv1.TicketKeys // the keys seen at the last check; accessed only by the Run method
 }
 
-// New returns a Keeper. It does nothing until Run is called.
+// New returns a Keeper, which is inactive until Run is called.
 func New(d Deps) (*Keeper, error) {
 	v, err := newVault(d.Secret)
 	if err != nil {
@@ -68,8 +68,8 @@ func New(d Deps) (*Keeper, error) {
 	}, nil
 }
 
-// Generation returns the generation of the keys that this node uses. It returns 0 if the
-// node has none of the cluster's keys or k is nil.
+// Generation returns the generation of the keys that this node uses. It returns 0 if k is
+// nil or the node has not installed any of the cluster's keys.
 func (k *Keeper) Generation() uint64 {
 	if k == nil {
 		return 0
@@ -97,8 +97,8 @@ func (k *Keeper) Run(ctx context.Context) {
 	}
 }
 
-// installKeys installs each cluster key that this node can unwrap. If it cannot unwrap any,
-// the current keys stay in use.
+// installKeys installs each cluster key that this node can decrypt. If none of the keys can
+// be decrypted, the current keys remain in use.
 func (k *Keeper) installKeys() {
 	state := k.deps.View().State
 	if state.GetTicketKeys() == k.used {
@@ -146,7 +146,7 @@ func (k *Keeper) proposeDue(ctx context.Context, now time.Time) {
 func (k *Keeper) raiseCommandSet(ctx context.Context, state *clusterv1.State) {
 	for _, n := range state.GetNodes() {
 		if ring.IsUp(n) && n.GetCommandSet() < ring.TicketSet {
-			k.upgradeNeeded.Report(fmt.Errorf("tickets: %s runs %s", n.GetId(), n.GetProgram()))
+			k.upgradeNeeded.Report(fmt.Errorf("tickets: node %s is running %s", n.GetId(), n.GetProgram()))
 			return
 		}
 	}
@@ -168,7 +168,7 @@ func (k *Keeper) propose(ctx context.Context, c *clusterv1.Command) bool {
 	return true
 }
 
-// Behind returns the running nodes whose heartbeats do not yet report the key generation of
+// Behind returns the running nodes whose heartbeats do not yet report the key generation in
 // the given state.
 func (k *Keeper) Behind(state *clusterv1.State) []string {
 	reached := map[string]uint64{}
@@ -202,7 +202,7 @@ func (k *Keeper) RevokeCommand(state *clusterv1.State) *clusterv1.Command {
 	return setKeysCommand(k.vault.replaceAll(state, time.Now()))
 }
 
-// setKeysCommand returns the command that stores keys in the cluster state.
+// setKeysCommand returns the command that stores the given keys in the cluster state.
 func setKeysCommand(keys *clusterv1.TicketKeys) *clusterv1.Command {
 	return &clusterv1.Command{CommandSet: ring.TicketSet, Body: &clusterv1.Command_SetTicketKeys{SetTicketKeys: &clusterv1.SetTicketKeys{TicketKeys: keys}}}
 }

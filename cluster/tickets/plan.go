@@ -22,7 +22,7 @@ const (
 )
 
 // nextKeySet returns the new set of keys if a change is due, and nil otherwise. The
-// followed parameter is true if every running node uses the current set.
+// parameter "followed" is true if every running node uses the current set.
 func (v vault) nextKeySet(s *clusterv1.State, now time.Time, followed bool) *clusterv1.TicketKeys {
 	keys := s.GetTicketKeys().GetKeys()
 	if len(keys) == 0 {
@@ -30,7 +30,7 @@ func (v vault) nextKeySet(s *clusterv1.State, now time.Time, followed bool) *clu
 	}
 	next := pendingKey(keys)
 	if next != nil && !v.canUnwrap(s, next) {
-		next = nil // created by a leader with a different secret
+		next = nil // discard a pending key created by a leader with a different secret
 	}
 	switch first := keys[0]; {
 	case next != nil && (followed || hasElapsed(next.GetMadeMs(), now, FollowWait)):
@@ -70,7 +70,8 @@ func (v vault) promote(s *clusterv1.State, next *clusterv1.TicketKey, now time.T
 	return nextGeneration(s, keys)
 }
 
-// replaceAll returns a key set that consists of one new sealing key.
+// replaceAll returns a key set that consists of a single new key, which is immediately used
+// to encrypt tickets.
 func (v vault) replaceAll(s *clusterv1.State, now time.Time) *clusterv1.TicketKeys {
 	one := v.generate(s.GetClusterId(), now)
 	one.SealingMs = one.GetMadeMs()
@@ -86,7 +87,8 @@ func (v vault) canUnwrap(s *clusterv1.State, k *clusterv1.TicketKey) bool {
 	return err == nil
 }
 
-// pendingKey returns the key that will become the sealing key next, or nil.
+// pendingKey returns the key that will be used to encrypt tickets after the next rotation,
+// or nil if there is no such key.
 func pendingKey(keys []*clusterv1.TicketKey) *clusterv1.TicketKey {
 	if i := slices.IndexFunc(keys, isPending); i >= 0 {
 		return keys[i]

@@ -15,8 +15,8 @@ import (
 // keyBytes is the size of a crypto/tls session ticket key.
 const keyBytes = 32
 
-// vault wraps and unwraps ticket keys, so that the keys in the Raft log are useless without
-// the nodes' secret.
+// vault encrypts (wraps) and decrypts (unwraps) ticket keys, so that the keys in the Raft
+// log are useless without the nodes' shared secret.
 type vault struct{ wrapping cipher.AEAD }
 
 // errWrapped is returned for a key that this node cannot unwrap.
@@ -37,10 +37,11 @@ func newVault(secret string) (vault, error) {
 	return vault{wrapping}, err
 }
 
-// generate creates a wrapped key for a cluster. The key is not yet the sealing key.
+// generate creates a wrapped key for the given cluster. The key is not yet used to encrypt
+// tickets.
 func (v vault) generate(cluster string, now time.Time) *clusterv1.TicketKey {
 	key := make([]byte, keyBytes)
-	rand.Read(key) // never fails
+	rand.Read(key) // crypto/rand.Read never fails
 	one := &clusterv1.TicketKey{Id: rand.Text()[:8], MadeMs: now.UnixMilli()}
 	one.Wrapped = v.wrapping.Seal(nil, nil, key, label(cluster, one))
 	return one

@@ -4,9 +4,10 @@
 // A node's zone is the value of cluster.zone that it registered in the ring. [Assess] is a
 // pure function that predicts the effect of losing each zone. A [Spreader] moves replicas
 // between the embedded NATS servers, one replica at a time. Every node calls
-// [Spreader.Run], but only the leader moves replicas. The package starts no goroutines.
+// [Spreader.Run], but only the leader moves replicas. The package does not start any
+// goroutines.
 //
-// The package never changes the number of replicas, and does not move streams that belong
-// to applications. It cannot move replicas in an external NATS cluster, because the zones
-// of those servers are unknown.
+// The package never changes the number of replicas, and it does not move streams that
+// belong to applications. It cannot move replicas in an external NATS cluster, because the
+// zones of those servers are unknown.
 package zones

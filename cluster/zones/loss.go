@@ -11,9 +11,10 @@ import (
 	"hawser/cluster/ring"
 )
 
-// Assess predicts the effect of losing each zone now, taking into account the nodes that
-// are already down. members is the leader's view of the Raft group. nats may be nil. The
-// result is sorted by zone. It is empty if no node has a zone.
+// Assess predicts the effect of losing each zone, taking into account the nodes that are
+// already down. The members parameter is the leader's view of the Raft group. The nats
+// parameter may be nil. The result is sorted by zone, and it is empty if none of the nodes
+// has a zone.
 func Assess(view *ring.View, members []placement.MemberHealth, nats *api.NATS) []api.Zone {
 	zoneOf, nodesIn := zonesByNode(view), map[string][]string{}
 	for node, zone := range zoneOf {
@@ -47,7 +48,7 @@ func zonesByNode(view *ring.View) map[string]string {
 	return zoneOf
 }
 
-// quorumGroup is a group of nodes that remains available as long as a majority of them are
+// quorumGroup is a group that remains available as long as a majority of its nodes are
 // healthy.
 type quorumGroup struct {
 	name, unit string

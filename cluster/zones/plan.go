@@ -6,20 +6,20 @@ import (
 	"slices"
 )
 
-// move describes moving one replica of a stream to another node.
+// move describes the transfer of one stream replica to another node.
 type move struct{ stream, from, to string }
 
-// layout describes where the replicas of one stream are.
+// layout describes the placement of one stream's replicas.
 type layout struct {
 	stream   string
 	leader   string
-	replicas []string // nodes, including the leader
+	replicas []string // nodes that store a replica, including the stream's leader
 }
 
 // crowding returns a score for how unevenly replicas are spread. Lower is better. The score
 // is the sum of the squared replica counts of all zones. As in voter placement, all nodes
-// without a zone count as a single zone. Each replica on such a node adds 1 to the score,
-// so that known zones are preferred.
+// without a zone are treated as a single zone. Each replica on such a node adds 1 to the
+// score, so that known zones are preferred.
 func crowding(replicas []string, zoneOf map[string]string) int {
 	inZone := map[string]int{}
 	for _, node := range replicas {
@@ -32,10 +32,11 @@ func crowding(replicas []string, zoneOf map[string]string) int {
 	return sum
 }
 
-// planMove returns the allowed move that most reduces a stream's crowding score, or false
-// if no move reduces it. Because every move lowers the score, repeated planning always
-// terminates. Among equally good moves, planMove prefers to keep the stream's leader in
-// place. After that, it prefers the target node with the fewest replicas.
+// planMove returns the permitted replica move that most reduces a stream's crowding score,
+// or false if the score cannot be reduced. Because every move lowers the score, repeated
+// planning always terminates. Among equally good moves, planMove prefers to leave the
+// stream's leader in place. Any remaining tie goes to the target node with the fewest
+// replicas.
 func planMove(l layout, zoneOf map[string]string, load map[string]int, allowed func(move) bool) (move, bool) {
 	if len(l.replicas) < 2 {
 		return move{}, false

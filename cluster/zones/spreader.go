@@ -25,8 +25,9 @@ const (
 	stableFor = 10 * time.Second
 	// moveTimeout is long enough to copy 10 GiB (the default nats.max_store) at 6 MB/s.
 	moveTimeout = 30 * time.Minute
-	// After a failed move, the stream is not moved to the same node again for firstBackoff.
-	// The delay doubles with each failure, up to maxBackoff.
+	// If moving a replica fails, the Spreader waits for firstBackoff before it tries to
+	// move that stream to the same node again. The delay doubles with each failure, up to
+	// maxBackoff.
 	firstBackoff = 30 * time.Second
 	maxBackoff   = time.Hour
 )
@@ -35,9 +36,10 @@ const (
 type Replicas interface {
 	// Placement returns a stream's replicas as reported by the stream's leader.
 	Placement(ctx context.Context, stream string) (embedded.Placement, error)
-	// MoveReplica starts a move, which NATS completes in the background.
+	// MoveReplica starts moving a replica. NATS completes the move in the background.
 	MoveReplica(ctx context.Context, stream, from, to string) error
-	// CancelMove cancels a stream's current move and restores its previous replicas.
+	// CancelMove cancels the replica move in progress for a stream and restores the
+	// stream's previous replicas.
 	CancelMove(ctx context.Context, stream string) error
 }
 
@@ -53,7 +55,7 @@ type Spreader struct {
 
 	moved, failed atomic.Uint64
 
-	// Owned by Run.
+	// These fields are accessed only by the Run method.
 	nodes       map[string]nodeState // node states at the last check
 	stableSince time.Time
 	current     *activeMove // nil if this leader is not moving a replica
@@ -80,10 +82,11 @@ type backoff struct {
 	rejected bool
 }
 
-// Stats counts the moves that this node has started as the leader.
+// Stats counts the completed and failed replica moves that this node started as the leader.
 type Stats struct{ Moved, Failed uint64 }
 
-// Stats returns the move counters. It may be called from any goroutine.
+// Stats returns the numbers of completed and failed replica moves. It may be called from
+// any goroutine.
 func (s *Spreader) Stats() Stats { return Stats{Moved: s.moved.Load(), Failed: s.failed.Load()} }
 
 // Run moves replicas whenever this node is the leader. It returns when ctx is done.
@@ -95,7 +98,7 @@ func (s *Spreader) Run(ctx context.Context) {
 
 func (s *Spreader) step(ctx context.Context, now time.Time) {
 	if !s.Leads() {
-		s.current, s.nodes = nil, nil // NATS completes any current move, and the next leader waits for it
+		s.current, s.nodes = nil, nil // NATS completes any move in progress, and the next leader waits for it to finish
 		return
 	}
 	view := s.View()
@@ -128,8 +131,9 @@ func (s *Spreader) trackStability(view *ring.View, nats *api.NATS, now time.Time
 	s.nodes = nodes
 }
 
-// isHealthy reports whether every node is active and has a running embedded NATS server. It
-// is false during a rolling restart, during a node removal, and while the ring is frozen.
+// isHealthy reports whether every node is active and is running an embedded NATS server. It
+// returns false during a rolling restart, during a node removal, and while the ring is
+// frozen.
 func isHealthy(view *ring.View, nats *api.NATS) bool {
 	nodes := view.State.GetNodes()
 	return nats != nil && nats.Leader != "" && len(nats.Servers) == len(nodes) && !view.State.GetFrozen() &&
@@ -137,8 +141,8 @@ func isHealthy(view *ring.View, nats *api.NATS) bool {
 		!slices.ContainsFunc(nodes, func(n *clusterv1.Node) bool { return n.GetState() != clusterv1.NodeState_NODE_STATE_ACTIVE })
 }
 
-// startMove starts the next move, if one is needed. The cached state is used only to decide
-// whether to query NATS for the current state.
+// startMove starts moving the next replica, if necessary. The cached state is used only to
+// decide whether to query NATS for the current state.
 func (s *Spreader) startMove(ctx context.Context, zoneOf map[string]string, nats *api.NATS, now time.Time) {
 	if _, needed := s.nextMove(cachedLayouts(nats), zoneOf, now); !needed {
 		return
@@ -194,8 +198,8 @@ func (s *Spreader) nextMove(layouts []layout, zoneOf map[string]string, now time
 	return move{}, false
 }
 
-// followMove checks whether the current move has finished, and cancels it if it cannot
-// complete.
+// followMove checks whether the current replica move has finished, and cancels the move if
+// it cannot complete.
 func (s *Spreader) followMove(ctx context.Context, nats *api.NATS, now time.Time) {
 	m := s.current
 	p, err := s.Replicas.Placement(ctx, m.stream)
@@ -205,12 +209,12 @@ func (s *Spreader) followMove(ctx context.Context, nats *api.NATS, now time.Time
 		s.moved.Add(1)
 		delete(s.backoffs, target{m.stream, m.to})
 		s.Log.Info("stream replica moved", "stream", m.stream, "from", m.from, "to", m.to, "took", now.Sub(m.began).Round(time.Second).String())
-	case settled && now.Sub(m.began) >= stableFor: // before stableFor, the move request may not have reached the stream's leader
-		s.recordFailure(m.move, errors.New("NATS did not complete the move"), now)
+	case settled && now.Sub(m.began) >= stableFor: // wait for stableFor, because the request may not have reached the stream's leader yet
+		s.recordFailure(m.move, errors.New("NATS did not finish moving the replica"), now)
 	case nats != nil && slices.ContainsFunc(nats.Servers, func(server api.NATSServer) bool { return server.Node == m.to && !server.Up }):
 		s.recordFailure(m.move, errors.Join(errors.New("the target node is down"), s.Replicas.CancelMove(ctx, m.stream)), now)
 	case now.Sub(m.began) >= moveTimeout:
-		s.recordFailure(m.move, errors.Join(fmt.Errorf("the move did not complete within %v", moveTimeout), s.Replicas.CancelMove(ctx, m.stream)), now)
+		s.recordFailure(m.move, errors.Join(fmt.Errorf("the replica was not moved within %v", moveTimeout), s.Replicas.CancelMove(ctx, m.stream)), now)
 	default:
 		return
 	}

@@ -80,8 +80,8 @@ func moduleRoot(ctx context.Context) (string, error) {
 	return root, nil
 }
 
-// compile builds a reproducible binary. It disables cgo, so the binary needs no shared
-// libraries. The explicit flags override GOFLAGS.
+// compile builds a reproducible binary. It disables cgo, so the binary does not depend on
+// shared libraries. The explicit flags override GOFLAGS.
 func compile(ctx context.Context, root string, p platform, path string) error {
 	c := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=auto", "-ldflags=-s", "-o", path, "./edge/cmd/hawser")
 	c.Dir = root
@@ -135,7 +135,7 @@ func newBuild(root string, p platform, path string) (*build, error) {
 var tagged = regexp.MustCompile(`^v[0-9]+\.[0-9]+\.[0-9]+$`)
 
 // checkVersion returns an error if the release tag differs from the JavaScript SDK's
-// version. They must match because every node serves the SDK as an npm package.
+// version. The two versions must match because every node serves the SDK as an npm package.
 func (b *build) checkVersion() error {
 	text, err := os.ReadFile(filepath.Join(b.root, "edge/client/js/package.json"))
 	if err != nil {
@@ -146,13 +146,13 @@ func (b *build) checkVersion() error {
 		return fmt.Errorf("edge/client/js/package.json: %w", err)
 	}
 	if tagged.MatchString(b.version) && b.version != "v"+sdk.Version {
-		return fmt.Errorf("the tag is %s, but edge/client/js/package.json has version %s; the versions must match", b.version, sdk.Version)
+		return fmt.Errorf("the release tag is %s, but edge/client/js/package.json specifies version %s; the versions must match", b.version, sdk.Version)
 	}
 	return nil
 }
 
-// files returns the contents of the release archive. The file
-// deploy/cloud-init/user-data.yml depends on their paths.
+// files returns the contents of the release archive. The paths in the archive must match
+// those used in deploy/cloud-init/user-data.yml.
 func (b *build) files() ([]file, error) {
 	all := append([]file{{name: "hawser", mode: 0o755, body: b.binary}}, b.licences...)
 	for _, name := range []string{"README.md", "CHANGELOG.md"} {

@@ -22,7 +22,7 @@ const (
 	imageUser   = 65532 // the distroless nonroot user; Kubernetes' runAsNonRoot needs a numeric ID
 )
 
-// image is the container image of one platform, with a single layer.
+// image is a single-layer container image for one platform.
 type image struct {
 	platform
 	name   string // such as hawser:0.1.0
@@ -31,9 +31,11 @@ type image struct {
 	config []byte // imageSpec as JSON
 }
 
-// imageSpec is the OCI image configuration, with Docker's Healthcheck.
-// https://github.com/opencontainers/image-spec/blob/v1.1.1/config.md
-// https://github.com/moby/docker-image-spec/blob/v1.3.1/spec.md
+// imageSpec is the OCI image configuration, extended with Docker's Healthcheck field. See
+// these specifications:
+//
+//   - https://github.com/opencontainers/image-spec/blob/v1.1.1/config.md
+//   - https://github.com/moby/docker-image-spec/blob/v1.3.1/spec.md
 type imageSpec struct {
 	Architecture string        `json:"architecture"`
 	OS           string        `json:"os"`
@@ -110,7 +112,7 @@ func newImage(b *build) (*image, error) {
 			Volumes:      map[string]struct{}{imageData: {}},
 			WorkingDir:   imageData, // the default node.data_dir is relative to this directory
 			Labels:       labels,
-			StopSignal:   "SIGTERM", // starts a drain
+			StopSignal:   "SIGTERM", // makes the node drain before it exits
 			Healthcheck: healthcheck{Test: []string{"CMD", imageBinary, "ready", "--config", imageConfig},
 				Interval: 10 * time.Second, Timeout: 10 * time.Second, StartPeriod: time.Minute, Retries: 3},
 		},
@@ -149,9 +151,9 @@ func (b *build) imageFiles() ([]file, error) {
 	return withParents(all), nil
 }
 
-// withParents inserts an entry for each parent directory before the files in it. Otherwise
-// Docker would create the missing directories so that only root can access them, and the
-// image's user could not run the binary.
+// withParents inserts an entry for each parent directory before the files in it. Otherwise,
+// Docker would create the missing directories with access for root only, and the image's
+// user would be unable to run the binary.
 func withParents(files []file) []file {
 	var all []file
 	made := map[string]bool{}

@@ -76,7 +76,7 @@ func (m module) addLicences(w *bytes.Buffer) error {
 	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool { return e.IsDir() || !licenceName.MatchString(e.Name()) })
 	title := m.Path + " " + m.Version
 	if len(entries) == 0 {
-		return fmt.Errorf("%s: no license file in %s; check that the module may be redistributed, and update licenceName to match its license file", title, m.Dir)
+		return fmt.Errorf("%s: cannot find a license file in %s; check that the module may be redistributed, and update the licenceName pattern to match its license file", title, m.Dir)
 	}
 	fmt.Fprintf(w, "\n%s\n%s\n", title, bytes.Repeat([]byte("="), len(title)))
 	for _, e := range entries {

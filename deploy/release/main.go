@@ -43,7 +43,7 @@ func main() {
 type options struct {
 	out       string // output directory
 	platforms []platform
-	binary    string // path of a prebuilt binary; "" builds one per platform
+	binary    string // path of a prebuilt binary; if empty, a binary is built for each platform
 	images    bool
 }
 
@@ -63,7 +63,7 @@ func parse(args []string) (options, error) {
 	for name := range strings.SplitSeq(*list, ",") {
 		system, arch, ok := strings.Cut(name, "/")
 		if !ok || system == "" || arch == "" {
-			return o, fmt.Errorf("-platforms %q: must be OS/ARCH, such as linux/amd64", name)
+			return o, fmt.Errorf("invalid -platforms value %q: must have the form OS/ARCH, such as linux/amd64", name)
 		}
 		if p := (platform{system, arch}); !slices.Contains(o.platforms, p) {
 			o.platforms = append(o.platforms, p)
@@ -122,7 +122,7 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 // dist writes files to the release directory. After an error, it ignores further writes.
 type dist struct {
 	dir  string
-	sums strings.Builder // in sha256sum format
+	sums strings.Builder // checksums of the written files, in sha256sum format
 	err  error
 }
 

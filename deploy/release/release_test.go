@@ -128,7 +128,7 @@ func TestImageFiles(t *testing.T) {
 
 func TestFlags(t *testing.T) {
 	for line, want := range map[string]string{
-		"-platforms linux":                       "must be OS/ARCH",
+		"-platforms linux":                       "must have the form OS/ARCH",
 		"-binary x":                              "requires exactly one platform",
 		"dist":                                   "accepts only flags",
 		"-binary main.go -platforms linux/amd64": "main.go: ",

@@ -13,11 +13,11 @@ import (
 type HistoryResult struct {
 	// Requested is the value of SubscriptionConfig.History.
 	Requested int
-	// Delivered is the number of past publications that the handler receives before the
-	// live ones.
+	// Delivered is the number of past publications that the handler receives before any
+	// live publication.
 	Delivered int
 	// Exhausted is true if Delivered is less than Requested because the channel's history
-	// has no more matching publications.
+	// does not contain any more matching publications.
 	Exhausted bool
 }
 
@@ -65,21 +65,24 @@ func (s *Subscription) backfillOn(on *socket) *backfill {
 	return s.past
 }
 
-// needsPage reports whether the next command reads a page. b may be nil.
+// needsPage reports whether the next command should read a history page. The receiver may
+// be nil.
 func (b *backfill) needsPage() bool { return b != nil && !b.complete && b.forbidden == b.subscribed }
 
-// needsToggle reports whether the next command starts or ends the temporary subscription. b may be nil.
+// needsToggle reports whether the next command should start or end the temporary
+// subscription. The receiver may be nil.
 func (b *backfill) needsToggle() bool { return b != nil && b.forbidden && b.complete == b.subscribed }
 
 // isSubscribedOn reports whether the temporary subscription exists on the given connection.
-// b may be nil.
+// The receiver may be nil.
 func (b *backfill) isSubscribedOn(on *socket) bool { return b != nil && b.socket == on && b.subscribed }
 
 // isLongOn reports whether b has read a page on the given connection and needs more pages.
-// b may be nil.
+// The receiver may be nil.
 func (b *backfill) isLongOn(on *socket) bool { return b != nil && b.socket == on && b.before != nil }
 
-// add records the next page. want is the total number of publications to collect.
+// add records the next page. The want parameter is the total number of publications to
+// collect.
 func (b *backfill) add(page Page, want int) {
 	if b.before != nil && page.Gap { // the history epoch changed
 		b.pages, b.count, b.head, b.before = nil, 0, nil, nil
@@ -102,7 +105,7 @@ func (c *Client) requestPage(on *socket, sub *Subscription) request {
 	b := sub.past
 	limit := min(sub.history-b.count, MaxPage)
 	if b.before != nil && len(sub.filter) > 0 {
-		limit = MaxPage // the server applies the limit before the filter
+		limit = MaxPage // request a full page, because the server applies the limit before the filter
 	}
 	c.claim(on, sub, paging)
 	m := &clientv1.ClientMessage{Body: &clientv1.ClientMessage_History{History: &clientv1.GetHistory{
@@ -157,7 +160,7 @@ func (c *Client) advanceBackfill(sub *Subscription, b *backfill, err error, appl
 	advanced := current && apply(refused)
 	if advanced {
 		delete(b.socket.phases, sub)
-		sub.requestedAt = time.Now() // CommandTimeout applies to each step
+		sub.requestedAt = time.Now() // restart CommandTimeout for each step of the backfill
 	}
 	c.mu.Unlock()
 	if !advanced && refused != nil {
@@ -166,7 +169,7 @@ func (c *Client) advanceBackfill(sub *Subscription, b *backfill, err error, appl
 }
 
 // deliverBackfill returns a callback that delivers the past publications and then calls the
-// next callback, which may be nil. The caller must hold client.mu.
+// function passed as "next", which may be nil. The caller must hold client.mu.
 func (s *Subscription) deliverBackfill(next func()) func() {
 	b := s.past
 	s.past = nil

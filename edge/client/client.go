@@ -48,16 +48,16 @@ type Session struct {
 	ID      string // session ID, which survives reconnects
 	User    string // user ID; empty for an anonymous client
 	Node    string // name of the node that serves the connection
-	Resumed bool   // the previous connection's session was resumed
+	Resumed bool   // true if the previous connection's session was resumed
 }
 
 // Stats holds counters that start at zero when the client is created.
 type Stats struct {
-	Attempts   uint64 // sockets dialed
-	Received   uint64 // publications and direct messages received
-	Duplicates uint64 // publications dropped as duplicates
+	Attempts   uint64 // number of sockets dialed
+	Received   uint64 // number of publications and direct messages received
+	Duplicates uint64 // number of publications dropped as duplicates
 	Gaps       uint64 // number of times publications may have been missed
-	Moves      uint64 // completed moves to another node
+	Moves      uint64 // number of times the client has moved to another node
 	Stalls     uint64 // number of times reading paused for a slow handler (backpressure)
 }
 
@@ -68,34 +68,34 @@ type Stats struct {
 // messages. If Config.QueueLen messages accumulate, the client stops reading and cannot
 // receive the response. The call then fails when its context ends.
 type Client struct {
-	// Immutable after New.
+	// These fields do not change after New returns.
 	cfg           Config
 	hasLogger     bool   // Config.Logger was set
 	hasOnState    bool   // Config.OnState was set
-	queue         *queue // callbacks for dispatch; blocks readers when full
+	queue         *queue // callbacks waiting for the dispatch goroutine; readers block when it is full
 	events        chan posted
 	tokenSlot     chan struct{} // semaphore held while Config.Token runs; never closed
 	life          context.Context
-	end           context.CancelCauseFunc // cancels the life context, which is passed to handlers
+	end           context.CancelCauseFunc // cancels the context that is passed to handlers
 	kill          context.Context
-	cancelSockets context.CancelFunc // cancels the kill context, which closes sockets without a close frame
+	cancelSockets context.CancelFunc // cancels the sockets' context, which closes them without a close frame
 
-	reportedState State // last state passed to OnState; owned by dispatch
+	reportedState State // last state passed to OnState; owned by the dispatch goroutine
 
-	closing      chan struct{} // closed by run when the state becomes Closed
-	runDone      chan struct{} // closed when run exits
-	dispatchDone chan struct{} // closed when dispatch exits
+	closing      chan struct{} // closed by the run goroutine when the state becomes Closed
+	runDone      chan struct{} // closed when the run goroutine exits
+	dispatchDone chan struct{} // closed when the dispatch goroutine exits
 	sessions     sync.WaitGroup
 
-	// Owned by run.
+	// These fields are accessed only by the run goroutine.
 	retry  *time.Timer
 	stable *time.Timer
-	first  *running // the current attempt; nil before the first one
-	second *running // the most recent move attempt
+	first  *running // the current connection attempt; nil before the first attempt
+	second *running // the most recent attempt to move to another node
 
 	moveRound *round // URLs of the most recent move; contents guarded by mu
 
-	// Owned by dispatch.
+	// Accessed only by the dispatch goroutine.
 	reportedHealth Degraded // last value passed to OnDegraded
 
 	mu                sync.Mutex
@@ -104,20 +104,20 @@ type Client struct {
 	tokenExpires      time.Time      // guarded by mu; zero if the token has no known expiry
 	resumeToken       string         // guarded by mu; the most recent resume token
 	route             route          // guarded by mu
-	forgiving         bool           // guarded by mu; the state machine would reconnect after cause.Replaced
+	forgiving         bool           // guarded by mu; true if the client would reconnect after a cause.Replaced close
 	placeFailed       bool           // guarded by mu; the last attempt to reach the home node failed
 	upgraded          bool           // guarded by mu; at least one handshake has succeeded
 	way               httpstream.Way // guarded by mu
 	step              string         // guarded by mu; current step of the latest attempt, for error messages
 	pendingConnects   int            // guarded by mu; number of pending Connect calls
 	openEndedConnects int            // guarded by mu; number of pending Connect calls without a deadline
-	warned            bool           // guarded by mu; the warning about a stalled Connect was logged
+	warned            bool           // guarded by mu; true once the warning about a stalled Connect call has been logged
 
-	assumed limits // guarded by mu; limits to use if the server does not send any
+	assumed limits // guarded by mu; limits to assume if the server does not report its limits
 
 	rand        *rand.Rand               // guarded by mu
 	closeCalled bool                     // guarded by mu
-	started     bool                     // guarded by mu; run and dispatch have been started
+	started     bool                     // guarded by mu; the run and dispatch goroutines have been started
 	state       State                    // guarded by mu
 	err         *DisconnectError         // guarded by mu; reason the last connection ended
 	changed     chan struct{}            // guarded by mu; closed and replaced on every state change
@@ -126,12 +126,11 @@ type Client struct {
 	held        bool                     // guarded by mu; commands are waiting for a new connection
 	session     Session                  // guarded by mu
 	subs        map[string]*Subscription // guarded by mu
-	leaving     []*Subscription          // guarded by mu; subscriptions that need an unsubscribe command
-	stats       Stats                    // guarded by mu; Stalls is counted by the queue
+	leaving     []*Subscription          // guarded by mu; ended subscriptions whose unsubscribe command is still to be sent
+	stats       Stats                    // guarded by mu; the Stalls counter is maintained separately by the queue
 }
 
-// New returns a client that is not yet connected. It returns an error if cfg.Validate
-// fails.
+// New returns a client that is not yet connected. It returns an error if cfg is invalid.
 func New(cfg Config) (*Client, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -198,7 +197,7 @@ func (c *Client) Close(ctx context.Context) error {
 		c.state = Closed
 	}
 	c.mu.Unlock()
-	c.post(machine.CloseCalled{}) // must come first; otherwise the cancellation would count as a lost connection
+	c.post(machine.CloseCalled{}) // post this first, or the cancellation would be treated as a lost connection
 	c.end(ErrClosed)
 	defer c.cancelSockets()
 	stop := context.AfterFunc(ctx, c.cancelSockets)
@@ -263,8 +262,8 @@ func (c *Client) PublishTagged(ctx context.Context, channel string, data []byte,
 	return err
 }
 
-// RPC calls a backend method, named "service.method", and returns its response. It returns
-// the same kinds of errors as Publish.
+// RPC calls a backend method and returns its response. The method name has the form
+// "service.method". RPC returns the same kinds of errors as Publish.
 func (c *Client) RPC(ctx context.Context, method string, data []byte) ([]byte, error) {
 	if err := names.CheckMethod(method); err != nil {
 		return nil, fmt.Errorf("client: rpc: %w", err)
@@ -277,8 +276,9 @@ func (c *Client) RPC(ctx context.Context, method string, data []byte) ([]byte, e
 	return m.GetRpc().GetData(), err
 }
 
-// call waits for a connection, sends m and returns the response. If a move prevented the
-// command from being executed, call resends it on the new connection.
+// call waits for a connection, sends m and returns the response. If the command was not
+// executed because the client moved to another node, call resends the command on the new
+// connection.
 func (c *Client) call(ctx context.Context, m *clientv1.ClientMessage) (*clientv1.ServerMessage, error) {
 	m.Traceparent, m.Tracestate = trace.Split(trace.CarrierOf(ctx))
 	ctx, cancel := c.withCommandTimeout(ctx)
@@ -304,8 +304,8 @@ func (c *Client) withCommandTimeout(ctx context.Context) (context.Context, conte
 	return context.WithTimeoutCause(ctx, c.cfg.CommandTimeout, ErrNoAnswer)
 }
 
-// connection returns the current socket. If there is none, it waits until the client
-// connects or ctx ends.
+// connection returns the current socket. If the client is disconnected, it waits until the
+// client connects or ctx ends.
 func (c *Client) connection(ctx context.Context) (*socket, error) {
 	for {
 		s, changed, err := c.currentSocket()

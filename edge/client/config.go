@@ -31,8 +31,8 @@ const (
 // Protocol is a WebSocket subprotocol, which determines how messages are encoded.
 type Protocol string
 
-// The supported subprotocols. Both deliver the same publication data, with one exception:
-// the JSON subprotocol wraps non-JSON data in a JSON string.
+// The supported subprotocols. Both deliver the same publication data, except that the JSON
+// subprotocol wraps non-JSON data in a JSON string.
 const (
 	Proto Protocol = "hawser.v1.proto"
 	JSON  Protocol = "hawser.v1.json"
@@ -43,7 +43,7 @@ type TokenReason string
 
 // The reasons passed to Config.Token.
 const (
-	TokenConnect  TokenReason = "connect"  // the client has no token yet
+	TokenConnect  TokenReason = "connect"  // the client does not have a token yet
 	TokenRefresh  TokenReason = "refresh"  // the current token expires soon
 	TokenExpired  TokenReason = "expired"  // the current token has expired
 	TokenRejected TokenReason = "rejected" // the server rejected the current token
@@ -56,9 +56,10 @@ type Config struct {
 	// wss://host[:port]/ws/<tenant>.
 	URL string
 	// MoreURLs lists the same tenant's endpoints on other nodes, for clusters without a
-	// load balancer. If a URL fails or its handshake takes more than 1s, the client dials
-	// the next one. It backs off only after all URLs have failed, and it keeps using a URL
-	// that works. Shuffle the URLs so that clients spread across the nodes.
+	// load balancer. If a connection fails or its handshake takes more than 1s, the client
+	// dials the next URL. The client backs off only after all URLs have failed, and it
+	// keeps using a URL that works. Shuffle the URLs so that clients spread across the
+	// nodes.
 	MoreURLs []string
 	// Token returns the JWT that authenticates the client. If Token is nil, the client
 	// connects without a token.
@@ -69,8 +70,8 @@ type Config struct {
 	// client retries with backoff.
 	Token func(ctx context.Context, reason TokenReason) (string, error)
 	// Login, if not nil, is an RPC that runs before any other command on every new
-	// connection, including after a move. A permanent error is treated like a rejected
-	// token.
+	// connection, including after a move to another node. If the RPC fails with a permanent
+	// error, the client behaves as if its token had been rejected.
 	Login *Login
 	// Protocol is Proto or JSON. The default is Proto, which is more compact and faster to
 	// decode.
@@ -88,12 +89,14 @@ type Config struct {
 	OnDirect func(ctx context.Context, data []byte)
 	// Accept is called when the backend subscribes this client to a channel, before the
 	// first publication is delivered. It returns the handler for the channel, or nil to
-	// unsubscribe. The subscription behaves like one created by Subscribe and lasts as long
-	// as the session. If Accept is nil, publications on such channels are discarded.
+	// unsubscribe. The subscription behaves as if it had been created by Subscribe, and it
+	// lasts as long as the session. If Accept is nil, publications on such channels are
+	// discarded.
 	Accept func(ctx context.Context, s *Subscription) Handler
 	// OnResubscribed is called when a subscription is restored after an interruption. It
-	// runs after all publications from before the interruption and before any later ones. A
-	// move to another node does not count as an interruption.
+	// runs after the publications received before the interruption have been delivered, and
+	// before any later publication. A move to another node is not considered an
+	// interruption.
 	OnResubscribed func(ctx context.Context, r Resubscribed)
 	// OnMove is called after the session has moved to another node. A move does not
 	// interrupt the client, so this callback is mainly useful for logs and metrics.
@@ -119,12 +122,12 @@ type Config struct {
 	// TLS configures wss connections. By default, the client verifies the URL's host name
 	// against the system's root certificates.
 	TLS *tls.Config
-	// Header holds extra headers for the handshake request, such as those required by a
-	// proxy.
+	// Header contains additional headers for the handshake request, such as those required
+	// by a proxy.
 	Header http.Header
 
-	// ConnectTimeout limits the time from dialing a URL until the client is connected. It
-	// does not include the call to Token. The default is 10s.
+	// ConnectTimeout is the maximum time allowed between dialing a URL and being connected.
+	// It does not include the time spent in the Token callback. The default is 10s.
 	ConnectTimeout time.Duration
 	// CommandTimeout is the timeout for calls whose context has no deadline. To allow a
 	// call more time, give its context a deadline. The default is 10s.
@@ -149,8 +152,8 @@ type Config struct {
 
 	// Logger receives an Info record for each state change and a Warn record for each
 	// subscription that is rejected or terminated. If Logger is nil, the client uses
-	// slog.Default and logs only the errors that no callback reports. To disable logging,
-	// use a Logger with slog.DiscardHandler.
+	// slog.Default and logs only errors that are not reported to a callback. To disable
+	// logging, use a Logger with slog.DiscardHandler.
 	Logger *slog.Logger
 	// Rand is the source of randomness for jitter. It must not be used elsewhere after it
 	// is passed to New. The default source is seeded from crypto/rand.
@@ -170,7 +173,7 @@ func (c Config) Validate() error {
 		case err != nil:
 			return err
 		case other != scheme: // never send a token in plain text after sending it over TLS
-			return fmt.Errorf("client: %s uses %s://, but must use %s:// to match URL", name, other, scheme)
+			return fmt.Errorf("client: %s uses %s://, but it must use %s:// to match Config.URL", name, other, scheme)
 		}
 	}
 	if c.Login != nil {
@@ -183,7 +186,7 @@ func (c Config) Validate() error {
 	}
 	// The codec replaces each byte of invalid UTF-8 with the three bytes of U+FFFD.
 	if name, version := len(string([]rune(c.Name))), len(string([]rune(c.Version))); name > 64 || version > 64 {
-		return fmt.Errorf("client: Name and Version are %d and %d bytes long: each must be at most 64 bytes", name, version)
+		return fmt.Errorf("client: Config.Name (%d bytes) and Config.Version (%d bytes) must each be at most 64 bytes long", name, version)
 	}
 	for _, d := range []struct {
 		name  string
@@ -204,7 +207,8 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// checkURL validates the URL in the named field and returns its scheme.
+// checkURL validates the URL from the given configuration field and returns the URL's
+// scheme.
 func checkURL(field, raw string) (scheme string, err error) {
 	u, err := url.Parse(raw)
 	if err != nil {

@@ -87,7 +87,7 @@ func deepValues(frame []byte) (deep []span) {
 	return deep
 }
 
-// payloads returns pointers to the application data in messages.
+// payloads returns pointers to the application data in the given messages.
 func payloads(messages []*clientv1.ServerMessage) (all []*[]byte) {
 	for _, m := range messages {
 		switch body := m.Body.(type) {

@@ -9,8 +9,8 @@ import (
 // Degraded describes whether the current node is able to deliver publications.
 type Degraded struct {
 	// On is true while the node is degraded. Publications may not arrive, and commands may
-	// fail with code 503. The connection stays open, and channels with history lose no
-	// publications.
+	// fail with code 503. The connection stays open, and channels with history do not lose
+	// any publications.
 	On bool
 	// Reason is a machine-readable cause. It is "nats" if the node cannot reach NATS,
 	// "evicted" if the node was evicted from the cluster, or "history" if history is
@@ -19,7 +19,8 @@ type Degraded struct {
 }
 
 // Degraded returns the status that the current node last reported. It returns the zero
-// value if the client is disconnected or the node has reported nothing on this connection.
+// value if the client is disconnected or the node has not reported a status on this
+// connection.
 func (c *Client) Degraded() Degraded {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -48,7 +49,7 @@ func (c *Client) handleDegraded(s *socket, m *clientv1.Degraded) func() {
 		s.health = Degraded{On: true, Reason: m.Reason}
 	}
 	if s != c.socket {
-		return nil // reported later, when s becomes the current socket
+		return nil // the status is reported later, when s becomes the current socket
 	}
 	return c.healthCallback(c.health())
 }

@@ -38,10 +38,12 @@
 //
 // # Subscriptions
 //
-// A client can have one [Subscription] per channel. A second attempt fails with [ErrSubscribed] and
-// does not affect the first. [Client.SubscribeWith] accepts these options, among others:
+// A client can have one [Subscription] per channel. Subscribing again fails with [ErrSubscribed] and
+// does not affect the existing subscription.
 //
-//   - History delivers the most recent publications first, however many pages they fill. Older
+// [Client.SubscribeWith] accepts these options, among others:
+//
+//   - History delivers the most recent publications first, even if they span several pages. Older
 //     nodes cannot page backward, so they provide at most one page.
 //   - Since resumes from a stored [Position].
 //   - Latest skips to the newest publication after an interruption.
@@ -78,14 +80,14 @@
 //
 // [Config.OnDegraded] reports when the node cannot deliver publications, for example because NATS
 // is unreachable. Commands may then fail with error 503, but the connection stays open and channels
-// with history lose nothing.
+// with history do not lose any publications.
 //
 // Errors that are not reported to any callback are logged to [Config.Logger] or slog.Default.
 //
 // # Moving between nodes
 //
 // A draining node asks its clients to move. The client opens a second connection, resumes its
-// session and subscriptions there, and closes the first connection once its pending commands have
+// session and subscriptions on it, and closes the first connection once its pending commands have
 // completed. The state remains Connected, and [Config.OnMove] reports the new node. New commands
 // wait briefly during the switch. A channel without history may miss or repeat a publication that
 // is sent at that moment.
@@ -102,6 +104,6 @@
 //
 // # Security
 //
-// The client never follows a redirect from wss to ws, and never puts a token in a URL. It reads no
-// configuration from files or environment variables.
+// The client never follows a redirect from wss to ws, and never puts a token in a URL. It does not
+// read configuration from files or environment variables.
 package client

@@ -20,11 +20,12 @@ var (
 	// ErrSubscribed is returned by Subscribe if the client is already subscribed to the
 	// channel. Share the existing Subscription, or unsubscribe first.
 	ErrSubscribed = errors.New("client: already subscribed to the channel")
-	// ErrNoAnswer is returned if a call without a deadline gets no response within
-	// Config.CommandTimeout. The command may or may not have been executed.
+	// ErrNoAnswer is returned if a call without a deadline does not receive a response
+	// within Config.CommandTimeout. The command may or may not have been executed.
 	ErrNoAnswer = errors.New("client: timed out waiting for a response from the server")
 	// ErrUnauthorized can be returned or wrapped by Config.Token to indicate that the user
-	// cannot get a token. The client then enters the Failed state instead of retrying.
+	// is not allowed to obtain a token. The client then enters the Failed state instead of
+	// retrying.
 	ErrUnauthorized = errors.New("client: user is not authorized")
 
 	// errUnsent is returned for a command on a socket that has closed or been replaced. The
@@ -68,8 +69,8 @@ type DisconnectError struct {
 	Code cause.Code
 	// Reason is the close reason sent by the server. It may be empty.
 	Reason string
-	// Advice determines whether the client reconnects. It comes from the server's
-	// disconnect message if there was one, and from Cause otherwise.
+	// Advice determines whether the client reconnects. It is taken from the server's
+	// disconnect message or, if the server did not send that message, from the Cause field.
 	Advice cause.Advice
 	// RetryAfter is the minimum delay that the server requested before the next attempt.
 	RetryAfter time.Duration
@@ -79,7 +80,7 @@ type DisconnectError struct {
 	// Err is the underlying local error, if any.
 	Err error
 
-	unanswered         bool // connect was sent but got no response
+	unanswered         bool // the server did not respond to the connect command
 	blocked            bool // the server is reachable, but the WebSocket upgrade failed
 	blockedPermanently bool // the response shows that WebSockets are permanently blocked
 
@@ -128,16 +129,16 @@ func disconnected(code cause.Code, reason string, err error) *DisconnectError {
 func lostPeer(err error) *DisconnectError { return disconnected(cause.PeerLost, "", err) }
 
 // violated returns the error for a protocol violation by the server. The advice in
-// cause.Table is meant for the side that broke the protocol. The client ignores that advice
-// and retries, because the likely cause is a faulty proxy.
+// cause.Table is meant for the side that violated the protocol. The client ignores that
+// advice and retries, because the likely cause is a faulty proxy.
 func violated(code cause.Code, err error) *DisconnectError {
 	d := disconnected(code, "", err)
 	d.Advice = cause.Retry
 	return d
 }
 
-// announced returns the error for the server's disconnect message, which has more detail
-// than the close frame that follows it.
+// announced converts the server's disconnect message to an error. That message contains
+// more detail than the close frame that follows it.
 func announced(m *clientv1.Disconnect) *DisconnectError {
 	d, end := disconnected(cause.Code(m.Code), m.Reason, nil), machine.Announced(m)
 	d.Advice, d.RetryAfter, d.URL = end.Advice, end.RetryAfter, end.URL

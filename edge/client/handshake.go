@@ -21,7 +21,7 @@ import (
 const (
 	// refusalTimeout limits the wait for the response body of a rejected handshake.
 	refusalTimeout = time.Second
-	// maxRefusalBytes limits the size of that body.
+	// maxRefusalBytes limits the size of the response body of a rejected handshake.
 	maxRefusalBytes = 4 << 10
 )
 
@@ -72,7 +72,7 @@ func (c *Client) upgrade(ctx context.Context, s *socket, t target) *DisconnectEr
 		HandshakeTimeout: 2 * min(c.cfg.ConnectTimeout, longest),
 	}, handshaking{s.wire})
 	if err == nil && response.Header.Get("Sec-WebSocket-Extensions") != "" { // RFC 6455 §4.1
-		err = errors.New("the response has Sec-WebSocket-Extensions, but no extension was requested")
+		err = errors.New("the response includes a Sec-WebSocket-Extensions header, but the client did not request an extension")
 	}
 	if err != nil {
 		defer s.cut()
@@ -138,7 +138,7 @@ func parseRetryAfter(value string) time.Duration {
 		return min(time.Duration(seconds)*time.Second, longest)
 	}
 	if date, err := http.ParseTime(value); err == nil {
-		return min(max(time.Until(date), 0), time.Hour) // the server's clock may differ from ours
+		return min(max(time.Until(date), 0), time.Hour) // capped, because the server's clock may differ from the client's
 	}
 	return 0
 }
@@ -152,7 +152,7 @@ func readRefusal(w *wire, response *http.Response) []byte {
 	return body
 }
 
-// refusalOf parses a handshake rejection from hawser or another server. The temporary
+// refusalOf parses a handshake rejection from hawser or another server. The "temporary"
 // result is true only if hawser marked the error as temporary.
 func refusalOf(response *http.Response, body []byte) (refusal *HandshakeError, temporary bool) {
 	refusal = &HandshakeError{Status: response.StatusCode}
@@ -181,15 +181,16 @@ func usualCauses(t target, status int, body []byte) string {
 	case t.url.Scheme == "ws" && bytes.Contains(body, []byte("HTTPS")): // the error pages of Go, nginx and Apache contain this word
 		return "the port requires TLS; use wss:// instead of ws://"
 	case status == http.StatusForbidden:
-		return "the response is not from hawser; check whether a proxy or firewall is blocking this client"
+		return "the response did not come from hawser; check whether a proxy or firewall is blocking this client"
 	case status >= http.StatusInternalServerError:
-		return "the response is not from hawser; check that the proxy can reach a node"
+		return "the response did not come from hawser; check that the proxy can reach a node"
 	}
-	return fmt.Sprintf("the response is not from hawser; check that the path %q has the form /ws/<tenant> and that any proxy forwards the Upgrade header", t.url.Path)
+	return fmt.Sprintf("the response did not come from hawser; check that the path %q has the form /ws/<tenant> and that any proxy forwards the Upgrade header", t.url.Path)
 }
 
-// addHint adds the likely cause to an error that occurred before any HTTP response. It adds
-// nothing if the client has connected before, because the URL is then known to be correct.
+// addHint adds the likely cause to an error that occurred before an HTTP response was
+// received. It returns the error unchanged if the client has connected before, because the
+// URL is then known to be correct.
 func (c *Client) addHint(t target, err error) error {
 	var record tls.RecordHeaderError
 	switch {

@@ -3,8 +3,8 @@ package client
 import "time"
 
 const (
-	// soonPing and soonPong are the lower bounds for the shortened ping interval and pong
-	// timeout that the watch method uses.
+	// soonPing and soonPong are the minimum values to which socket.watch shortens the
+	// server's ping interval and pong timeout.
 	soonPing = 10 * time.Second
 	soonPong = 5 * time.Second
 
@@ -12,8 +12,8 @@ const (
 )
 
 // watch starts monitoring the connection for an unresponsive server. The server's heartbeat
-// settings are chosen to save battery on phones, and with them it would take about 30
-// seconds to detect a dead host. The client therefore uses shorter intervals.
+// settings are chosen to save battery on phones, so they take about 30 seconds to detect a
+// dead host. The client therefore uses shorter intervals.
 func (s *socket) watch(ping, pong time.Duration) {
 	s.wire.setReadTimeout(ping + pong)
 	if ping <= 0 || pong <= 0 {
@@ -24,7 +24,7 @@ func (s *socket) watch(ping, pong time.Duration) {
 	s.pingTimer.Reset(sooner(ping, soonPing))
 }
 
-// sooner returns 40% of d or least, whichever is greater. The result never exceeds d.
+// sooner returns 40% of d, but not less than the given minimum. The result never exceeds d.
 func sooner(d, least time.Duration) time.Duration { return min(d, max(least, d*2/5)) }
 
 // probe pings the server if nothing has been received for the ping interval. It runs on

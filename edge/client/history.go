@@ -17,22 +17,23 @@ const MaxPage = 1000
 // HistoryQuery selects part of a channel's history. The zero value selects the oldest 100
 // retained publications.
 type HistoryQuery struct {
-	// Since selects the publications after a position, which may come from a Page, a
-	// Subscription or a Gap. If Since is nil, the page starts at the oldest retained
+	// Since selects the publications after the given position, which may come from a Page,
+	// a Subscription or a Gap. If Since is nil, the page starts at the oldest retained
 	// publication.
 	Since *Position
 	// Newest selects the newest publications instead of the oldest. It cannot be combined
-	// with Since.
+	// with the Since field.
 	Newest bool
 	// Limit is the maximum number of publications in a page, from 1 to MaxPage. The default
 	// is 100. The server also limits a page to about 128 KiB.
 	Limit int
-	// Filter removes publications whose tags do not match. It is applied after Limit, so a
-	// page may hold fewer than Limit publications.
+	// Filter removes publications whose tags do not match. The filter is applied after
+	// Limit, so a page may contain fewer than Limit publications.
 	Filter Filter
-	// Before selects the newest publications before a position, usually the Earlier field
-	// of another page. It implies Newest and cannot be combined with Since. If the node is
-	// too old to support Before, History returns an *Error with code 501.
+	// Before selects the newest publications that precede the given position, which is
+	// usually Page.Earlier from another page. Setting this field implies Newest, and it
+	// cannot be combined with the Since field. If the node's version does not support this
+	// field, History returns an *Error with code 501.
 	Before *Position
 }
 
@@ -46,12 +47,12 @@ type Page struct {
 	// More reports whether there are more publications after Position.
 	More bool
 	// Gap is true if publications between HistoryQuery.Since and the start of the page may
-	// have been lost. The page then starts at the oldest publication still retained. If the
-	// query set Before, Gap means that the history's epoch has changed.
+	// have been lost. The page then starts at the oldest publication still retained. If
+	// HistoryQuery.Before was set, Gap indicates that the history's epoch has changed.
 	Gap bool
-	// Earlier is set if the query used Newest or Before and older publications may exist.
-	// Use it as HistoryQuery.Before to read the previous page. A filtered page can be empty
-	// and still have Earlier set.
+	// Earlier is set if the query used HistoryQuery.Newest or HistoryQuery.Before and older
+	// publications may exist. Use it as HistoryQuery.Before to read the previous page. This
+	// field can be set even if a filter left the page empty.
 	Earlier *Position
 }
 
@@ -69,10 +70,10 @@ func (c *Client) History(ctx context.Context, channel string, q HistoryQuery) (P
 		return Page{}, fmt.Errorf("client: history: invalid Limit %d: must be between 1 and %d, or 0 for the default of 100", q.Limit, MaxPage)
 	}
 	if q.Newest && q.Since != nil {
-		return Page{}, fmt.Errorf("client: history: Newest and Since cannot be combined")
+		return Page{}, fmt.Errorf("client: history: HistoryQuery.Newest and HistoryQuery.Since cannot both be set")
 	}
 	if q.Before != nil && q.Since != nil {
-		return Page{}, errors.New("client: history: Before and Since cannot be combined")
+		return Page{}, errors.New("client: history: HistoryQuery.Before and HistoryQuery.Since cannot both be set")
 	}
 	filter, err := q.Filter.compile()
 	if err != nil {
@@ -86,7 +87,7 @@ func (c *Client) History(ctx context.Context, channel string, q HistoryQuery) (P
 	}
 	page := pageOf(m.GetHistory())
 	if n := len(page.Publications); q.Before != nil && !page.Gap && n > 0 && page.Publications[n-1].Seq >= q.Before.Seq {
-		return Page{}, &Error{Code: http.StatusNotImplemented, Message: "the node ignored Before; it is too old to read history backwards"}
+		return Page{}, &Error{Code: http.StatusNotImplemented, Message: "the node ignored HistoryQuery.Before because its version does not support reading history backward"}
 	}
 	return page, nil
 }

@@ -18,8 +18,9 @@ import (
 const (
 	// maxOwnRequests is the number of commands that fit in one frame.
 	maxOwnRequests = codec.MaxMessagesPerFrame
-	// maxLookups applies separately to history and presence requests. It is half of the
-	// default edge.max_rpc_in_flight, which leaves the other half for the application.
+	// maxLookups is the limit for history requests and, separately, for presence requests.
+	// It is half of the default edge.max_rpc_in_flight, which leaves the other half for the
+	// application.
 	maxLookups = 8
 )
 
@@ -33,27 +34,29 @@ type limits struct {
 // usualLimits holds the limits that the client assumes if the server does not report any.
 var usualLimits = limits{perSecond: 100, burst: 200}
 
-// tooLong returns the error for an oversized command. The most parameter is the server's
-// limit, or 0 if the limit is unknown.
+// tooLong returns the error for an oversized command. The parameter "most" is the server's
+// size limit, or 0 if the limit is unknown.
 func tooLong(size, most int) *Error {
 	limit := "which exceeds the server's limit"
 	if most > 0 {
-		limit = fmt.Sprintf("which exceeds the server's limit of %d", most)
+		limit = fmt.Sprintf("which exceeds the server's limit of %d bytes", most)
 	}
 	return &Error{Code: http.StatusRequestEntityTooLarge,
 		Message: fmt.Sprintf("the message is %d bytes long, %s (edge.max_message_bytes); send less data or raise the limit", size, limit)}
 }
 
-// checkData rejects JSON that is nested too deeply. With the binary subprotocol, the server
-// would reject such data, but the JSON subprotocol would silently send it as a string.
+// checkData rejects JSON that is nested too deeply. Without this check, the server would
+// reject such data under the binary subprotocol, whereas the JSON subprotocol would
+// silently send it as a string.
 func checkData(data []byte) error {
 	if codec.IsTooDeep(data) {
-		return badRequest(fmt.Errorf("data is nested deeper than %d levels", codec.MaxDataDepth))
+		return badRequest(fmt.Errorf("data is nested more than %d levels deep", codec.MaxDataDepth))
 	}
 	return nil
 }
 
-// checkTags rejects invalid tags. The codec would silently replace invalid UTF-8.
+// checkTags rejects invalid tags. Without this check, the codec would silently replace
+// invalid UTF-8.
 func checkTags(all map[string]string) error {
 	if err := tags.Check(all); err != nil {
 		return badRequest(err)
@@ -64,7 +67,7 @@ func checkTags(all map[string]string) error {
 // limitsOf returns the limits for a connection, and whether the server reported them.
 func (c *Client) limitsOf(answer *clientv1.Connected) (l limits, told bool) {
 	if m := answer.GetLimits(); m != nil {
-		const most = 1_000_000 // larger values would overflow the calculations in pace
+		const most = 1_000_000 // larger limits would overflow the rate limit calculations
 		return limits{messageBytes: int(min(m.MessageBytes, math.MaxInt32)), perSecond: int(min(m.CommandsPerSecond, most)),
 			burst: int(min(m.CommandBurst, most))}, true
 	}
@@ -90,7 +93,7 @@ func (c *Client) learnLimits(s *socket, err *DisconnectError) *DisconnectError {
 		c.skipOversized()
 	}
 	if err.Cause.Code == cause.TokenExpired && c.cfg.Token == nil {
-		return err.retrying() // a copy, because s may still read the original
+		return err.retrying() // return a copy, because the socket may still read the original error
 	}
 	if told {
 		return err

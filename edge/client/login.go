@@ -16,7 +16,7 @@ type Login struct {
 	Method string
 	// Data returns the request payload. It is called for each connection, with a context
 	// that is canceled when the attempt ends. If it returns an error other than
-	// ErrUnauthorized, the client retries with backoff. If Data is nil, the request is
+	// ErrUnauthorized, the client retries with backoff. If Data is nil, the payload is
 	// empty.
 	Data func(ctx context.Context) ([]byte, error)
 }

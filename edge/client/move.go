@@ -18,13 +18,14 @@ import (
 // is mandatory.
 func (c *Client) handleMove(s *socket, m *clientv1.Move) {
 	if _, err := c.defaultTarget().at(m.Url); err != nil {
-		c.cfg.Logger.Info("client ignored a move request with an invalid URL", "err", err)
+		c.cfg.Logger.Info("client ignored a request to move to another node because the URL is invalid", "err", err)
 		return
 	}
 	c.post(machine.MoveRequested{Attempt: s.attempt, To: machine.Destination{URL: m.Url, Node: m.Node, Within: millis(uint64(m.WithinMs))}})
 }
 
-// planMove returns the URLs to try for a new move. It must be called on the run goroutine.
+// planMove returns the URLs to try when moving to another node. It must be called on the
+// run goroutine.
 func (c *Client) planMove(to machine.Destination) *round {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -39,17 +40,17 @@ func (c *Client) planMove(to machine.Destination) *round {
 	return c.route.planMove(from, named, to.Node, c.rand)
 }
 
-// arrival describes the move for which a socket was opened.
+// arrival describes the move request that caused a socket to be opened.
 type arrival struct {
 	round *round
 	goal  machine.Destination
-	until time.Time // when the move expires
+	until time.Time // when the move request expires
 }
 
-// continueMove tries the remaining URLs of the move that opened s. It is called if s
-// reached a degraded node or the node that the client was asked to leave. The old
-// connection no longer accepts commands at this point, so s takes over before the next
-// attempt.
+// continueMove tries the remaining URLs of the move for which s was opened. It is called if
+// s reached a degraded node or the node that the client was asked to leave. The old
+// connection no longer accepts commands at this point, so s becomes the current socket
+// before the next attempt.
 func (c *Client) continueMove(s *socket) {
 	a := s.arrival
 	c.mu.Lock()
@@ -61,8 +62,8 @@ func (c *Client) continueMove(s *socket) {
 	}
 }
 
-// runMove opens and serves a connection that replaces the current one. If the new
-// connection ends before it takes over, the move has failed.
+// runMove opens and serves a connection that replaces the current connection. The move
+// fails if the new connection ends before the client has switched to it.
 func (c *Client) runMove(ctx context.Context, d machine.StartMove, r *round, retired <-chan time.Duration) *DisconnectError {
 	if err := c.renewToken(ctx, ""); err != nil {
 		return tokenFailure(err)
@@ -97,12 +98,12 @@ func (c *Client) runMove(ctx context.Context, d machine.StartMove, r *round, ret
 	return c.learnLimits(s, c.serve(ctx, s, c.recordExpiry(answer.ExpiresMs), retired))
 }
 
-// holdCommands makes new commands wait. The server rejects commands on the old connection
-// as soon as it accepts the new one.
+// holdCommands delays new commands during a move. The server rejects commands on the old
+// connection as soon as it accepts the new connection.
 func (c *Client) holdCommands(ctx context.Context) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if ctx.Err() == nil { // otherwise run has already canceled this move
+	if ctx.Err() == nil { // otherwise, the run goroutine has already canceled this move
 		c.held = true
 	}
 }
@@ -136,9 +137,9 @@ func (c *Client) setJoining(s *socket, answer *clientv1.Connected) bool {
 	return true
 }
 
-// catchUp restores all subscriptions on s. It returns when every subscription has received
-// a response, when the old connection ends or when CommandTimeout expires. Any remaining
-// subscriptions are then restored the same way as after a reconnect.
+// catchUp restores all subscriptions on s. It returns when the server has responded to
+// every subscribe command, when the old connection ends, or when CommandTimeout expires.
+// Any remaining subscriptions are then restored the same way as after a reconnect.
 func (c *Client) catchUp(ctx context.Context, s *socket) *DisconnectError {
 	most := time.NewTimer(c.cfg.CommandTimeout)
 	defer most.Stop()
@@ -180,12 +181,12 @@ func (c *Client) inUse() *socket {
 	return c.socket
 }
 
-// caughtUp reports whether every subscription has received a response on s.
+// caughtUp reports whether the server has responded to every subscribe command on s.
 func (c *Client) caughtUp(s *socket) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, sub := range c.subs {
-		if p := s.phases[sub]; (p == idle || p.pending()) && !sub.past.isLongOn(s) { // do not hold commands during a long backfill
+		if p := s.phases[sub]; (p == idle || p.pending()) && !sub.past.isLongOn(s) { // do not delay commands for a backfill that spans several pages
 			return false
 		}
 	}
@@ -204,7 +205,7 @@ func (c *Client) takeOver(s *socket, answer *clientv1.Connected) {
 }
 
 // retireSocket closes a replaced socket once its pending commands have completed. It waits
-// for at most the given duration, after which the server would close the socket anyway.
+// no longer than the given duration, after which the server would close the socket anyway.
 func (c *Client) retireSocket(ctx context.Context, s *socket, within time.Duration) *DisconnectError {
 	most := time.NewTimer(within)
 	defer most.Stop()
@@ -242,8 +243,9 @@ func (c *Client) explainEnd(s *socket) *DisconnectError {
 }
 
 // superseded reports whether err guarantees that a command was not executed because its
-// connection was closed or replaced. Such a command can be resent on the next connection. A
-// 409 error from a backend service is never temporary, so it does not match.
+// connection was closed or replaced. Such a command can be resent on the next connection.
+// The result is false for a 409 error from a backend service, because such an error is
+// never marked as temporary.
 func superseded(err error) bool {
 	var refused *Error
 	switch {
@@ -255,9 +257,9 @@ func superseded(err error) bool {
 	return refused.Temporary
 }
 
-// abandonSocket makes commands wait for a new connection, because s no longer accepts them.
-// If a move is in progress, that move provides the connection. Otherwise the server
-// accepted a move that the client considers failed, so s is useless and is closed.
+// abandonSocket makes commands wait for a new connection, because s no longer accepts
+// commands. If a move is in progress, that move provides the new connection. Otherwise, the
+// server has completed a move that the client gave up on, so s is unusable and is closed.
 func (c *Client) abandonSocket(s *socket) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -16,15 +16,15 @@ import (
 )
 
 // longest caps durations received from the server so that they cannot overflow
-// time.Duration. The cap is harmless: at worst, it causes a token refresh every 41 days.
+// time.Duration. At worst, the cap causes an unnecessary token refresh every 41 days.
 const longest = 1000 * time.Hour
 
-// errSlowAnswer ends an attempt if the connect command gets no response and other URLs
-// remain.
-var errSlowAnswer = errors.New("no response to connect; trying the next URL")
+// errSlowAnswer ends an attempt if the server does not respond to the connect command in
+// time and there are other URLs to try.
+var errSlowAnswer = errors.New("no response to the connect command; trying the next URL")
 
-// open makes one connection attempt with the URLs of r. If the attempt fails, it records
-// the failure in the route. The before callback, if not nil, is called just before the
+// open makes one connection attempt using the URLs in r. If the attempt fails, it records
+// the failure in c.route. The callback "before", if not nil, is called just before the
 // connect command is sent.
 func (c *Client) open(ctx context.Context, r *round, attempt int, before func(*socket)) (*socket, *clientv1.Connected, *DisconnectError) {
 	begun := time.Now()
@@ -35,11 +35,11 @@ func (c *Client) open(ctx context.Context, r *round, attempt int, before func(*s
 	return nil, nil, c.endAttempt(ctx, r, err, time.Since(begun))
 }
 
-// endAttempt records a failed attempt. It returns a copy of err that includes the status of
-// the round for the state machine.
+// endAttempt records a failed attempt. It returns a copy of err that indicates to the state
+// machine whether there are more URLs to try.
 func (c *Client) endAttempt(ctx context.Context, r *round, err *DisconnectError, spent time.Duration) *DisconnectError {
 	if ctx.Err() != nil {
-		return err // a canceled attempt is not the URL's fault
+		return err // a canceled attempt does not indicate a problem with the URL
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -88,7 +88,7 @@ func (c *Client) openBy(ctx context.Context, r *round, attempt int, before func(
 	if o = c.race(ctx, r, attempt, streams); o.err == nil {
 		if answer, o.err = c.sendConnect(ctx, r, o, before); o.err != nil {
 			o.socket = nil
-			if ctx.Err() == nil && !errors.Is(o.err, errSlowAnswer) { // a slow URL stays pending
+			if ctx.Err() == nil && !errors.Is(o.err, errSlowAnswer) { // a URL that is merely slow is not marked as failed
 				c.recordFailure(r, o.target, o.err)
 			}
 		}
@@ -118,7 +118,7 @@ func (c *Client) sendConnect(ctx context.Context, r *round, o opening, before fu
 		before(s)
 	}
 	s.start()
-	c.setStep("while waiting for %s to respond to connect", o.target.addr())
+	c.setStep("while waiting for %s to respond to the connect command", o.target.addr())
 	m, err := s.call(ctx, c.connectCommand())
 	answer := m.GetConnected()
 	if err == nil && answer == nil {

@@ -21,8 +21,8 @@ func newPace(l limits) pace { return pace{perSecond: l.perSecond, burst: max(l.b
 // cost returns the time that the bucket takes to regain one token.
 func (p *pace) cost() time.Duration { return time.Second / time.Duration(p.perSecond) }
 
-// spend takes a token for one command. If the bucket is empty, the server rejects the
-// command and no token is taken.
+// spend consumes a token for one command. If the bucket is empty, the server rejects the
+// command without consuming a token.
 func (p *pace) spend(now time.Time) {
 	if p.perSecond == 0 {
 		return
@@ -40,8 +40,8 @@ func (p *pace) exhaust(now time.Time) {
 	}
 }
 
-// share returns the maximum number of internal commands in flight. The bucket can absorb
-// this many even if a network delay makes them all arrive together.
+// share returns the maximum number of internal commands in flight. The bucket has enough
+// tokens for that many commands, even if a network delay causes them to arrive together.
 func (p *pace) share() int {
 	if p.perSecond == 0 {
 		return maxOwnRequests
@@ -71,14 +71,14 @@ func (p *pace) leastAfter(now time.Time) time.Duration {
 	return p.own.Add(tenth * p.cost()).Sub(now)
 }
 
-// wait returns the delay until there is room for a batch. A batch is the number of commands
-// that the rate limit allows in 100 ms.
+// wait returns the delay until a batch of internal commands may be sent. A batch is the
+// number of commands that the rate limit allows in 100 ms.
 func (p *pace) wait(now time.Time) time.Duration {
 	if p.perSecond == 0 {
 		return 0
 	}
 	batch := min(max(p.perSecond/10, 1), p.share())
-	free := time.Duration(p.burst-p.burst/2-batch) * p.cost() // refill time that may still be outstanding
+	free := time.Duration(p.burst-p.burst/2-batch) * p.cost() // a batch can be sent now if the bucket will be full within this time
 	return max(min(p.full.Sub(now)-free, p.leastAfter(now)), 0)
 }
 

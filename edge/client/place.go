@@ -30,9 +30,10 @@ func (c *Client) defaultTarget() target {
 	return c.route.order[0]
 }
 
-// planAttempt returns the round of URLs for an attempt. The round starts with the server's
-// redirect URL, if there is one. Otherwise, if Config.AskPlace is set, it starts with the
-// session's home node. The placed result reports whether it starts with the home node.
+// planAttempt returns the list of URLs for a connection attempt. The list starts with the
+// server's redirect URL, if the server sent one. Otherwise, if Config.AskPlace is set, it
+// starts with the session's home node. The "placed" result reports whether the home node
+// comes first.
 func (c *Client) planAttempt(ctx context.Context, d machine.Dial) (r *round, placed bool) {
 	named, placed := c.findNamed(ctx, d)
 	c.mu.Lock()
@@ -50,7 +51,7 @@ func (c *Client) findNamed(ctx context.Context, d machine.Dial) (named *target, 
 	}
 	c.mu.Lock()
 	resume, ask := c.resumeToken, c.cfg.AskPlace && !c.placeFailed
-	c.placeFailed = false // skip only one lookup; the next may return a better node
+	c.placeFailed = false // skip only one lookup, because a later lookup may return a different node
 	c.mu.Unlock()
 	if !ask || resume == "" {
 		return nil, false
@@ -126,8 +127,8 @@ func splitTenantPath(p string) (prefix, tenant string) {
 }
 
 // recordSilence makes the next attempt prefer another node after the current socket has
-// timed out. It does nothing if s is not the current socket. The home node lookup is
-// skipped for the next attempt, because it could return the unresponsive node.
+// timed out. It does nothing if s is not the current socket. The next attempt skips the
+// home node lookup, because the lookup could return the unresponsive node.
 func (c *Client) recordSilence(s *socket, err *DisconnectError) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

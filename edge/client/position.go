@@ -56,8 +56,8 @@ type Gap struct {
 }
 
 // applyPosition sets a subscription's position from a "subscribed" message. It returns a
-// callback that reports the gap, or nil if there is no gap. The asked parameter is true if
-// there was anything to recover. The caller must hold c.mu.
+// callback that reports the gap, or nil if there is no gap. The parameter "asked" is true
+// if there was anything to recover. The caller must hold c.mu.
 func (c *Client) applyPosition(sub *Subscription, m *clientv1.Subscribed, recovered, asked, live bool) func() {
 	from := positionOf(m.GetPosition())
 	if recovered && sub.read != nil && (from == nil || from.Incarnation == sub.read.Incarnation) {
@@ -116,12 +116,12 @@ func (c *Client) handleSkip(s *socket, m *clientv1.Subscribed) func() {
 		return nil
 	}
 	from := positionOf(m.Position)
-	return c.applyPosition(sub, m, m.Recovered || sub.hasRead(from, from), true, true) // another node may have delivered them already
+	return c.applyPosition(sub, m, m.Recovered || sub.hasRead(from, from), true, true) // another node may already have delivered the skipped publications
 }
 
-// publication counts a publication and returns a callback that delivers it. It returns nil
-// if the publication is a duplicate, the subscription has ended, or s is no longer the
-// subscription's source.
+// publication updates the statistics for a publication and returns a callback that delivers
+// it. It returns nil if the publication is a duplicate, the subscription has ended, or the
+// subscription no longer receives its publications from s.
 func (c *Client) publication(s *socket, p *clientv1.Publication) func() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

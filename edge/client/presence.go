@@ -58,9 +58,9 @@ func memberOf(m *clientv1.Member) Member {
 func (s *Subscription) wantsPresence() bool { return s.onJoin != nil || s.onLeave != nil }
 
 // handleMemberList handles the response to an internal presence request. It runs on
-// readLoop. The server sends the response in order with the join and leave events, so later
-// events can be applied to the list. After a permanent error, the subscription continues
-// without join and leave events.
+// readLoop. The server preserves the order of this response relative to join and leave
+// events, so later events can be applied to the list. After a permanent error, the
+// subscription continues without join and leave events.
 func (c *Client) handleMemberList(s *socket, sub *Subscription, p *clientv1.Presence, err error) {
 	if err == nil {
 		c.queue.push(func() func() { return c.diffMembers(s, sub, p) }, s.quit)
@@ -78,7 +78,7 @@ func (c *Client) handleMemberList(s *socket, sub *Subscription, p *clientv1.Pres
 	sub.presenceDisabled = sub.presenceDisabled || report
 	c.mu.Unlock()
 	if report {
-		c.warningLogger().Warn("client presence request rejected; joins and leaves will not be reported", "channel", sub.channel, "err", refused)
+		c.warningLogger().Warn("client presence request was rejected; join and leave events will not be reported", "channel", sub.channel, "err", refused)
 	}
 }
 
@@ -110,7 +110,7 @@ func (c *Client) diffMembers(s *socket, sub *Subscription, p *clientv1.Presence)
 }
 
 // handleJoinLeave handles a join or leave event. Events that arrive before the member list
-// are ignored, because the list reflects them.
+// are ignored, because the list already reflects those changes.
 func (c *Client) handleJoinLeave(s *socket, channel string, m *clientv1.Member, joined bool) func() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 )
 
-// item is a queued callback. The change field is true if the callback reports a state
+// item is a queued callback. Its "change" field is true if the callback reports a state
 // change.
 type item struct {
 	run    func()
@@ -24,7 +24,7 @@ type queue struct {
 	stalls atomic.Uint64 // number of pushes that had to wait
 
 	work chan struct{} // capacity 1; signals that an item was added; never closed
-	room chan struct{} // capacity 1; signals that there may be room; never closed
+	room chan struct{} // capacity 1; signals that the queue may have space; never closed
 
 	mu       sync.Mutex
 	items    []item // guarded by mu; a ring buffer that grows on demand
@@ -37,9 +37,10 @@ func newQueue(limit int) *queue {
 	return &queue{limit: limit, work: make(chan struct{}, 1), room: make(chan struct{}, 1)}
 }
 
-// push waits for room, calls the decide function and enqueues the resulting callback unless
-// it is nil. If the cut channel is closed first, push returns false without calling decide.
-// The decide function runs with q.mu held, so it must not block or push.
+// push waits until the queue has space, calls the decide function and enqueues the
+// resulting callback unless it is nil. If the channel "cut" is closed first, push returns
+// false without calling the function. The decide function runs with q.mu held, so it must
+// not block or call push.
 func (q *queue) push(decide func() func(), cut <-chan struct{}) bool {
 	if q.offer(decide) {
 		return true
@@ -68,14 +69,14 @@ func (q *queue) offer(decide func() func()) bool {
 		q.add(item{run: run})
 	}
 	if q.messages < q.limit {
-		signal(q.room) // we may have consumed a signal meant for the other socket
+		signal(q.room) // this call may have consumed a signal intended for the other socket
 	}
 	return true
 }
 
-// pushChange enqueues the state change callback that the decide function returns. It never
-// waits for room. The decide function runs with q.mu held, so messages received in the new
-// state are delivered after the state change.
+// pushChange enqueues the state change callback that the decide function returns. It does
+// not block, even if the queue is full. The decide function runs with q.mu held, so
+// messages received in the new state are delivered after the state change.
 func (q *queue) pushChange(decide func() func()) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -135,7 +136,7 @@ func (q *queue) empty() bool {
 	return q.count == 0
 }
 
-// signal sends on a channel of capacity 1 without blocking.
+// signal performs a non-blocking send on a channel of capacity 1.
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

@@ -10,20 +10,21 @@ import (
 )
 
 // errNoURL ends a move attempt that has no URLs left to try.
-var errNoURL = errors.New("no other URL to try")
+var errNoURL = errors.New("no more URLs to try")
 
 // opening is the outcome of the handshake with one URL.
 type opening struct {
 	target   target
 	deadline time.Time        // when ConnectTimeout expires for this URL
-	socket   *socket          // nil if the handshake failed; not yet started
+	socket   *socket          // the socket, not yet started; nil if the handshake failed
 	err      *DisconnectError // nil if the handshake succeeded
 }
 
-// race dials the next URL of r. While handshakes are pending, it dials another URL after
-// each stagger interval or failure. It returns the first successful handshake, the first
-// rejection with Retry-After, or the last failure. The connect command is sent only on the
-// winning socket, so the sockets cannot replace each other's session.
+// race dials the next URL in r. While handshakes are pending, it dials an additional URL
+// whenever a handshake fails or the stagger interval elapses. It returns the first
+// successful handshake, the first rejection with Retry-After, or the last failure. The
+// connect command is sent only on the winning socket, so the sockets cannot take the
+// session over from each other.
 func (c *Client) race(ctx context.Context, r *round, attempt int, streams bool) opening {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -39,7 +40,7 @@ func (c *Client) race(ctx context.Context, r *round, attempt int, streams bool) 
 		}
 		running++
 		c.stats.Attempts++
-		c.sessions.Go(func() { // run waits for this goroutine
+		c.sessions.Go(func() { // the run goroutine waits for this goroutine to exit
 			o := c.shakeHands(ctx, t, attempt, streams)
 			select {
 			case outcomes <- o:
@@ -96,8 +97,8 @@ func (c *Client) shakeHands(ctx context.Context, t target, attempt int, streams 
 	return o
 }
 
-// limitAttempt returns a context that expires at deadline, with an error that names
-// ConnectTimeout.
+// limitAttempt returns a context that expires at the given deadline, with an error that
+// mentions ConnectTimeout.
 func (c *Client) limitAttempt(ctx context.Context, deadline time.Time) (context.Context, context.CancelFunc) {
 	return context.WithDeadlineCause(ctx, deadline, fmt.Errorf("connection not established within ConnectTimeout (%v)", c.cfg.ConnectTimeout))
 }

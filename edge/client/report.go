@@ -27,8 +27,8 @@ func (c *Client) reportEnd(sub *Subscription, err error) {
 	}
 }
 
-// logState logs a state change. If unreported is true, no callback or pending call reports
-// the failure, so it is also logged as a warning.
+// logState logs a state change. If the failure will not be reported by a callback or a
+// pending call (unreported is true), it is also logged as a warning.
 func (c *Client) logState(state State, err *DisconnectError, unreported bool) {
 	if err == nil {
 		c.cfg.Logger.Info("client state changed", "state", state.String())
@@ -59,8 +59,8 @@ func (c *Client) needsWarning(state State) bool {
 	return false
 }
 
-// trackConnect counts a pending Connect call until the returned function is called. The
-// patient parameter is true if the call has no deadline.
+// trackConnect registers a Connect call as pending until the returned function is called.
+// The parameter "patient" is true if the call does not have a deadline.
 func (c *Client) trackConnect(patient bool) (done func()) {
 	count := func(n int) {
 		c.mu.Lock()

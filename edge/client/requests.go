@@ -26,12 +26,12 @@ type request struct {
 	done    answer
 }
 
-// sync sends pending subscription changes on s, as far as the server's rate limit allows.
+// sync sends as many pending subscription changes on s as the server's rate limit allows.
 // It must be called from the session goroutine.
 //
-// The pause result is the delay before the remaining changes can be sent, or 0 if none
-// remain. The resting result reports whether any subscription is waiting to be retried. An
-// error means that the socket or ctx has ended.
+// The "pause" result is the delay before the remaining changes can be sent, or 0 if all
+// changes were sent. The "resting" result reports whether any subscription is waiting to be
+// retried. An error indicates that the socket or ctx has ended.
 func (c *Client) sync(ctx context.Context, s *socket, wake bool) (pause time.Duration, resting bool, err error) {
 	due, pause, resting := c.nextRequests(s, wake, time.Now())
 	for _, r := range due {
@@ -75,14 +75,14 @@ func (c *Client) nextRequests(s *socket, wake bool, now time.Time) (due []reques
 	}
 	more := s.recordSent(len(due), now)
 	if left || len(c.leaving) > 0 {
-		const least = 20 * time.Millisecond // also applies while waiting for responses, which wake the session anyway
+		const least = 20 * time.Millisecond // minimum pause; a response wakes the session goroutine sooner
 		pause = max(more, least)
 	}
 	return due, pause, resting
 }
 
-// pendingSubscriptions returns the subscriptions that need a command. New subscriptions
-// come first, because a caller is waiting for them. The caller must hold c.mu.
+// pendingSubscriptions returns the subscriptions for which a command must be sent. New
+// subscriptions come first, because their callers are waiting. The caller must hold c.mu.
 func (c *Client) pendingSubscriptions(s *socket, wake bool) (subs []*Subscription, resting bool) {
 	for _, sub := range c.subs {
 		if wake && s.phases[sub] == rests {
@@ -157,7 +157,7 @@ func (c *Client) unsubscribe(s *socket, sub *Subscription) request {
 	return c.request(s, ownChannel, m, func(*clientv1.ServerMessage, error) { close(sub.left) })
 }
 
-// request wraps an internal command so that it counts as in flight until its response
+// request wraps an internal command so that it is tracked as in flight until its response
 // arrives. The caller must hold c.mu.
 func (c *Client) request(s *socket, kind ownKind, m *clientv1.ClientMessage, done answer) request {
 	s.own[kind]++

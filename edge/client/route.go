@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// stagger is how long a handshake may be pending before the next URL is dialed as well.
+	// stagger is how long the client waits for a handshake before it dials the next URL in
+	// parallel.
 	stagger = time.Second
 	// answerTimeout limits the wait for the response to the connect command while other
 	// URLs remain to be tried. It exceeds the round-trip time of any network that can
@@ -25,15 +26,16 @@ const (
 	spareHandshakes = 2
 )
 
-// route determines the order in which URLs are tried. It performs no I/O. Client.mu guards
-// the route and its rounds. The JavaScript and Python SDKs implement the same rules.
+// route determines the order in which URLs are tried. It does not perform any I/O.
+// Client.mu guards the route and its rounds. The JavaScript and Python SDKs implement the
+// same rules.
 type route struct {
 	order     []target          // configured URLs, in order of preference
-	nodes     map[target]string // node that each configured URL last led to
-	round     *round            // the reconnect round in progress, or nil
-	doublings int               // attempts that abandoned a slow URL since the last connection
-	silent    bool              // the last connection timed out, and no round has started since
-	stuck     bool              // a move from the current connection failed on every URL
+	nodes     map[target]string // the node most recently reached through each configured URL
+	round     *round            // the current pass over the URLs during a reconnect, or nil
+	doublings int               // number of attempts since the last connection that gave up on a slow URL
+	silent    bool              // the last connection timed out, and reconnecting has not started yet
+	stuck     bool              // an attempt to move away from the current connection failed on every URL
 }
 
 // round is one pass over the URLs during a reconnect or a move. It consists of one or more
@@ -41,7 +43,7 @@ type route struct {
 type round struct {
 	queue   []target // URLs not yet dialed
 	pending []target // URLs that the current attempt is still waiting for
-	spares  int      // extra handshakes allowed if there is only one URL
+	spares  int      // number of extra handshakes allowed if there is only one URL
 	move    bool
 	from    string // the node that the client is moving away from
 }
@@ -50,8 +52,8 @@ func newRoute(urls []target) route {
 	return route{order: urls, nodes: make(map[target]string)}
 }
 
-// reconnect returns the round for the next attempt. The named parameter, if not nil, is a
-// URL provided by the server and is tried first.
+// reconnect returns the round of URLs for the next attempt. The parameter "named", if not
+// nil, is a URL provided by the server and is tried first.
 func (rt *route) reconnect(named *target) *round {
 	if rt.round == nil {
 		rt.round = &round{queue: slices.Clone(rt.order)}
@@ -73,9 +75,9 @@ type departure struct {
 	degraded bool
 }
 
-// planMove returns the round for a move to the given node, whose name may be empty. The
-// named URL, if not nil, is tried first. URLs of equal rank are shuffled so that a node's
-// clients spread across the other nodes.
+// planMove returns the round of URLs for a move to the given node, whose name may be empty.
+// The parameter "named", if not nil, is the URL to try first. URLs of equal rank are
+// shuffled so that a node's clients spread across the other nodes.
 func (rt *route) planMove(from departure, named *target, node string, random *rand.Rand) *round {
 	queue := remove(slices.Clone(rt.order), from.url)
 	random.Shuffle(len(queue), func(i, j int) { queue[i], queue[j] = queue[j], queue[i] })
@@ -127,8 +129,8 @@ func (r *round) nextURL() (target, bool) {
 	return t, true
 }
 
-// recordFailure records that t failed and moves it to the end of the order. A URL that
-// redirected the client is working, so it keeps its position.
+// recordFailure records that t failed and gives it the lowest preference. A URL that
+// redirected the client is known to work, so its preference does not change.
 func (rt *route) recordFailure(r *round, t target, err *DisconnectError) {
 	if i := slices.Index(r.pending, t); i >= 0 {
 		r.pending = slices.Delete(r.pending, i, i+1)
@@ -138,9 +140,9 @@ func (rt *route) recordFailure(r *round, t target, err *DisconnectError) {
 	}
 }
 
-// endAttempt records a failed attempt and reports whether the round continues. If the
-// server asks the client to wait, a reconnect round ends, so that the full backoff protects
-// a busy cluster.
+// endAttempt records a failed attempt and reports whether the remaining URLs should be
+// tried. If the server asks a reconnecting client to wait, the remaining URLs are skipped,
+// so that the client backs off fully and does not add load to a busy cluster.
 func (rt *route) endAttempt(r *round, err *DisconnectError) bool {
 	if len(r.pending) > 0 { // a slow URL may be the only one that works
 		rt.doublings = min(rt.doublings+1, maxDoublings)
@@ -157,7 +159,7 @@ func (rt *route) endAttempt(r *round, err *DisconnectError) bool {
 	return more
 }
 
-// recordConnection records that the client connected to node through t.
+// recordConnection records that the client connected to the given node through t.
 func (rt *route) recordConnection(r *round, t target, node string) {
 	rt.demotePending(r)
 	rt.round, rt.doublings, rt.stuck = nil, 0, false
@@ -166,8 +168,8 @@ func (rt *route) recordConnection(r *round, t target, node string) {
 	}
 }
 
-// recordSilence records that the connection to node through t timed out. All URLs of that
-// node move to the end of the order.
+// recordSilence records that the connection to the given node through t timed out. All URLs
+// of that node are given the lowest preference.
 func (rt *route) recordSilence(t target, node string) {
 	rt.silent = true
 	for _, other := range slices.Clone(rt.order) {
@@ -178,8 +180,8 @@ func (rt *route) recordSilence(t target, node string) {
 	rt.demote(t)
 }
 
-// demotePending moves the abandoned URLs to the end of the order. The URL that was pending
-// longest goes last.
+// demotePending moves the URLs whose handshakes were abandoned to the end of the preference
+// list. The URL that was pending the longest goes last.
 func (rt *route) demotePending(r *round) {
 	for _, t := range slices.Backward(r.pending) {
 		rt.demote(t)

@@ -9,20 +9,21 @@ import (
 	"hawser/proto/cause"
 )
 
-// posted is an event sent to the run goroutine, together with the data that its effects
-// need.
+// posted is an event sent to the run goroutine, together with the data required to apply
+// the event's effects.
 type posted struct {
 	event machine.Event
 	err   *DisconnectError // set for machine.Lost
 	take  func()           // set for machine.MoveReady; switches to the new socket
-	done  chan struct{}    // closed by run after it has applied the effects
+	done  chan struct{}    // closed by the run goroutine after it has applied the effects
 }
 
 // post sends an event to the run goroutine and waits until the event's effects have been
-// applied. Effects never block. It returns false if the goroutine no longer accepts events.
+// applied, which never involves a blocking operation. It returns false if the goroutine no
+// longer accepts events.
 func (c *Client) post(ev machine.Event) bool { return c.postEvent(posted{event: ev}) }
 
-// postEvent is like post for an event with additional data.
+// postEvent is like post, but takes an event with additional data.
 func (c *Client) postEvent(p posted) bool {
 	p.done = make(chan struct{})
 	select {
@@ -110,11 +111,11 @@ func (c *Client) applyEffect(e machine.Effect, p *posted) {
 // running holds the handles that the run goroutine uses to end an attempt.
 type running struct {
 	end     context.CancelFunc // closes the connection immediately, with a close frame
-	retired chan time.Duration // capacity 1; a value closes the connection once pending calls finish or that timeout expires
+	retired chan time.Duration // capacity 1; send a timeout to close the connection once pending calls finish or time out
 }
 
-// startAttempt starts the session goroutine for an attempt. The run goroutine waits for it
-// before exiting.
+// startAttempt starts the session goroutine for a connection attempt. The run goroutine
+// does not exit until the session goroutine has finished.
 func (c *Client) startAttempt(attempt int, session func(context.Context, <-chan time.Duration) *DisconnectError) *running {
 	ctx, cancel := context.WithCancel(c.kill)
 	t := &running{cancel, make(chan time.Duration, 1)}
@@ -126,8 +127,8 @@ func (c *Client) startAttempt(attempt int, session func(context.Context, <-chan 
 	return t
 }
 
-// enter publishes a new state to waiting callers, OnState and the log. err is the reason
-// for the change and may be nil.
+// enter reports a new state to waiting callers, OnState and the log. The err parameter is
+// the reason for the change and may be nil.
 func (c *Client) enter(state State, err *DisconnectError) {
 	unreported := false
 	c.queue.pushChange(func() func() {
@@ -179,7 +180,7 @@ func (c *Client) dispatch() {
 	}
 }
 
-// jitter returns a random duration less than ceiling.
+// jitter returns a random duration less than the given ceiling.
 func (c *Client) jitter(ceiling time.Duration) time.Duration {
 	if ceiling <= 0 {
 		return 0

@@ -36,7 +36,7 @@ func (s *socket) send(ctx context.Context, m *clientv1.ClientMessage, done answe
 	var command []byte
 	for registered := false; !registered; {
 		if m.Id = s.lastID.Add(1); m.Id == 0 {
-			continue // ID 0 means that no response is expected
+			continue // ID 0 is reserved for commands that do not expect a response
 		}
 		command = codec.AppendClient(nil, s.codec, m)
 		var err error
@@ -48,7 +48,7 @@ func (s *socket) send(ctx context.Context, m *clientv1.ClientMessage, done answe
 	case s.out <- command:
 		return m.Id, nil
 	case <-s.ended:
-		return m.Id, nil // readLoop is responsible for calling done
+		return m.Id, nil // readLoop is responsible for calling the done callback
 	case <-ctx.Done():
 		if s.forget(m.Id) {
 			return 0, context.Cause(ctx)
@@ -105,7 +105,8 @@ func (s *socket) writeLoop() {
 }
 
 // batch builds a frame payload from the given command and any other queued commands. If it
-// dequeues a command that does not fit, it returns that command in the next result.
+// dequeues a command that does not fit in the frame, it returns that command as its second
+// result.
 func (s *socket) batch(buf, command []byte) (frame, next []byte) {
 	buf = append(buf, command...)
 	most, n := s.batchBytes(), 1
@@ -137,7 +138,7 @@ func (s *socket) batchBytes() int {
 	return min(batchBytes, s.messageBytes-codec.MaxMessagesPerFrame-1)
 }
 
-// bracket wraps buf in a JSON array if it holds more than one JSON command.
+// bracket wraps buf in a JSON array if buf contains more than one JSON command.
 func (s *socket) bracket(buf []byte, n int) []byte {
 	if s.codec != codec.JSON || n == 1 {
 		return buf

@@ -20,18 +20,18 @@ type Filter map[string]Match
 // Match holds the conditions for one tag. Empty fields are ignored.
 type Match struct {
 	In     []string // the tag equals one of these values
-	Not    []string // the tag is absent or equals none of these values
+	Not    []string // the tag is absent or does not equal any of these values
 	Prefix []string // the tag starts with one of these values
 	// Less, AtMost, Greater and AtLeast are decimal bounds on the tag's numeric value.
 	Less, AtMost, Greater, AtLeast string
-	// InNumbers and NotNumbers are like In and Not, but hold JSON numbers, which are
-	// compared by their exact numeric value. For example, "1" matches the tag values "1",
-	// "1.0" and "1e0".
+	// InNumbers and NotNumbers are like the In and Not fields, but contain JSON numbers,
+	// which are compared by their exact numeric value. For example, "1" matches the tag
+	// values "1", "1.0" and "1e0".
 	InNumbers, NotNumbers []string
 }
 
-// compile converts f to protocol conditions that share no memory with f. It returns an
-// *Error with code 400 if the server would reject them.
+// compile converts f to protocol conditions that do not share memory with f. It returns an
+// *Error with code 400 if the server would reject the conditions.
 func (f Filter) compile() (all []*clientv1.Condition, err error) {
 	for _, tag := range slices.Sorted(maps.Keys(f)) {
 		m := f[tag]
@@ -57,13 +57,13 @@ func (f Filter) compile() (all []*clientv1.Condition, err error) {
 }
 
 // isNotNumber reports whether text is not a valid JSON number. The JSON subprotocol would
-// send other spellings, such as "+1", as strings, which are not compared numerically.
+// send other number formats, such as "+1", as strings, which are not compared numerically.
 func isNotNumber(text string) bool {
 	_, err := json.Marshal(json.Number(text))
 	return err != nil || text == ""
 }
 
-// bound returns number as a list of one value, or nil if number is empty.
+// bound returns a slice containing only the given number, or nil if the number is empty.
 func bound(number string) []string {
 	if number == "" {
 		return nil

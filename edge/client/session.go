@@ -20,8 +20,8 @@ const (
 	tokenTimeout = 30 * time.Second
 )
 
-// attempt gets a token, connects and serves the connection until it ends. It returns the
-// reason why the connection ended, which is never nil. During a move, runMove runs
+// attempt obtains a token, connects and serves the connection until it ends. It returns a
+// non-nil error that describes why the connection ended. During a move, runMove runs
 // concurrently to open the replacement connection.
 func (c *Client) attempt(ctx context.Context, d machine.Dial, retired <-chan time.Duration) *DisconnectError {
 	if err := c.renewToken(ctx, TokenReason(d.Token)); err != nil {
@@ -109,7 +109,7 @@ func (c *Client) serve(ctx context.Context, s *socket, life time.Duration, retir
 		}
 		pause, rests, err := c.sync(ctx, s, wake)
 		if err != nil {
-			continue // s or ctx has ended, which the select detects
+			continue // s or ctx has ended; the select statement handles both cases
 		}
 		if pause > 0 {
 			rate.Reset(pause)
@@ -153,13 +153,14 @@ func (c *Client) handlePush(s *socket, m *clientv1.ServerMessage) {
 			c.continueMove(s)
 		}
 	case *clientv1.ServerMessage_Error:
-		c.cfg.Logger.Info("client received an error that matches no command", "code", body.Error.Code, "err", body.Error.Message)
+		c.cfg.Logger.Info("client received an error that does not correspond to any command", "code", body.Error.Code, "err", body.Error.Message)
 	}
 	// The protocol requires clients to ignore unknown message types, which newer servers
 	// may send.
 }
 
-// direct counts a direct message and returns a callback that delivers it.
+// direct updates the statistics for a direct message and returns a callback that delivers
+// it.
 func (c *Client) direct(m *clientv1.Direct) func() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -178,7 +179,7 @@ func (c *Client) handleUnsubscribed(s *socket, u *clientv1.Unsubscribed) {
 	switch {
 	case sub == nil || sub.source != s:
 	case c.joining != nil && c.joining != s && c.joining.phases[sub] != idle:
-		sub.source, sub.broken = nil, true // the new node decides independently
+		sub.source, sub.broken = nil, true // the new node authorizes the subscription independently
 	default:
 		ended = c.refuse(s, sub, err)
 	}

@@ -27,10 +27,10 @@ type answer func(*clientv1.ServerMessage, error)
 type socket struct {
 	gws.BuiltinEventHandler
 
-	// Immutable after open.
+	// These fields do not change after the socket is opened.
 	attempt   int // number of the attempt that opened the socket
 	place     target
-	arrival   arrival // zero unless a move opened it
+	arrival   arrival // zero unless the socket was opened to move to another node
 	streams   bool    // uses HTTP streaming instead of a real WebSocket
 	ws        *gws.Conn
 	wire      *wire
@@ -39,13 +39,13 @@ type socket struct {
 	explain   func(*socket) *DisconnectError // called on readLoop to get the error for pending commands
 	out       chan []byte                    // encoded commands for writeLoop; never closed
 	pingTimer *time.Timer                    // fires when writeLoop should check whether to ping the server
-	ended     chan struct{}                  // closed by readLoop after err is set
-	quit      chan struct{}                  // closed by abandon to unblock onPush
+	ended     chan struct{}                  // closed by readLoop after it sets the err field
+	quit      chan struct{}                  // closed by the abandon method to unblock onPush
 	nudge     chan struct{}                  // capacity 1; wakes the session goroutine; never closed
-	drained   chan struct{}                  // closed after drain is called, once no commands are pending
+	drained   chan struct{}                  // closed once the socket is draining and has no pending commands
 	loops     sync.WaitGroup
 	quitOnce  sync.Once
-	dryOnce   sync.Once // closes drained
+	dryOnce   sync.Once // ensures that the drained channel is closed only once
 
 	// Owned by readLoop.
 	disconnect *clientv1.Disconnect // the server's disconnect message, if any
@@ -53,22 +53,22 @@ type socket struct {
 	greeted    bool                 // the server has accepted the connect command
 	tooLong    bool                 // the server closed the socket because a message was too large
 
-	hungUp atomic.Bool // finish was called
+	hungUp atomic.Bool // the finish method has been called
 	lastID atomic.Uint32
 	ping   atomic.Int64 // idle time before a ping, in nanoseconds; 0 disables pings
 	pong   atomic.Int64 // pong timeout, in nanoseconds
 
 	mu             sync.Mutex
 	waiting        map[uint32]sent  // guarded by mu; pending commands; nil after the socket ends
-	leaving        bool             // guarded by mu; drain was called, so new commands are rejected
+	leaving        bool             // guarded by mu; the socket is draining and rejects new commands
 	messageBytes   int              // guarded by mu; the server's message size limit; 0 if unknown
 	pace           pace             // guarded by mu
 	limitsReported bool             // guarded by mu; the server reported its limits
 	refusedBytes   int              // guarded by mu; size of the message that the server rejected as too large
-	err            *DisconnectError // set by readLoop before it closes ended
+	err            *DisconnectError // set by readLoop before it closes the "ended" channel
 
 	own            [ownKinds]int           // guarded by Client.mu; number of internal commands in flight, by kind
-	phases         map[*Subscription]phase // guarded by Client.mu; a missing entry means idle
+	phases         map[*Subscription]phase // guarded by Client.mu; a subscription without an entry is in the idle phase
 	presencePhases map[*Subscription]phase // guarded by Client.mu; status of each member list request
 	health         Degraded                // guarded by Client.mu; the node's last reported status
 }
@@ -92,8 +92,8 @@ func (s *socket) forget(id uint32) bool {
 	return ok
 }
 
-// removePending removes a command from the pending set, and completes a drain if it was the
-// last one. The caller must hold s.mu.
+// removePending removes a command from the pending set. If the socket is draining and that
+// was the last pending command, the drain completes. The caller must hold s.mu.
 func (s *socket) removePending(id uint32) {
 	delete(s.waiting, id)
 	if s.leaving && len(s.waiting) == 0 {
@@ -131,8 +131,8 @@ func (s *socket) call(ctx context.Context, m *clientv1.ClientMessage) (*clientv1
 	}
 }
 
-// finish sends a close frame and waits up to timeout for the server's close frame. It
-// returns after the socket has ended.
+// finish sends a close frame and waits for the server's close frame until the timeout
+// expires. It returns after the socket has been closed.
 func (s *socket) finish(code cause.Code, reason string, timeout time.Duration) {
 	timer := time.AfterFunc(timeout, s.cut)
 	defer timer.Stop()
@@ -148,7 +148,7 @@ func (s *socket) cut() {
 	_ = s.wire.Close()
 }
 
-// abandon unblocks readLoop if it is waiting for room in the callback queue.
+// abandon unblocks readLoop if it is waiting for space in the callback queue.
 func (s *socket) abandon() { s.quitOnce.Do(func() { close(s.quit) }) }
 
 // readLoop dispatches incoming messages until the connection ends, and then fails all
@@ -172,11 +172,11 @@ func (s *socket) readLoop() {
 	}
 }
 
-// findOversized returns the ID of the command that made the server close the connection
-// with too_big, and records the command's size. This can happen if the server does not
-// report its limits. Each large command is sent in a separate frame, so the largest pending
-// command is the cause. It returns 0 if there is no such command. The caller must hold
-// s.mu.
+// findOversized returns the ID of the command that caused the server to close the
+// connection with too_big, and records the command's size. An oversized command can be sent
+// if the server does not report its limits. Each large command is sent in a separate frame,
+// so the largest pending command must be the cause. The result is 0 if there is no such
+// command. The caller must hold s.mu.
 func (s *socket) findOversized(waiting map[uint32]sent) (culprit uint32) {
 	if !s.tooLong {
 		return 0
@@ -254,7 +254,7 @@ func (s *socket) OnClose(_ *gws.Conn, err error) {
 	if s.greeted && s.err.Cause.Code == cause.TooBig && s.err.Advice == cause.Stop {
 		// The standard advice is to stop, because a client might resend the oversized
 		// message. This client fails only the oversized call, so it can safely reconnect
-		// and serve the other calls.
+		// and continue with the other calls.
 		s.tooLong, s.err.Advice = true, cause.Retry
 	}
 }

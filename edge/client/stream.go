@@ -16,8 +16,8 @@ import (
 	"hawser/proto/trace"
 )
 
-// streamWindow is the flow control window of a streaming RPC. The service blocks once this
-// many responses are unread.
+// streamWindow is the flow control window of a streaming RPC. The backend service blocks
+// when the number of unread responses reaches this value.
 const streamWindow = 64
 
 // Stream calls a streaming RPC method and returns an iterator over its responses. Breaking
@@ -65,8 +65,8 @@ func (a *answers) add(m *clientv1.ServerMessage, err error) {
 	}
 }
 
-// follow runs a streaming RPC and passes each response to the take callback. It returns nil
-// when the RPC completes or the callback returns false.
+// follow runs a streaming RPC and passes each response to the given callback. It returns
+// nil when the RPC completes or the callback returns false.
 func (c *Client) follow(ctx context.Context, rpc *clientv1.Rpc, take func([]byte) bool) error {
 	for {
 		answers := newAnswers()
@@ -83,8 +83,8 @@ func (c *Client) follow(ctx context.Context, rpc *clientv1.Rpc, take func([]byte
 	}
 }
 
-// beginStream sends the request for a streaming RPC. The wait for a connection has the same
-// timeout as any other command.
+// beginStream sends the request for a streaming RPC. It waits for a connection with the
+// same timeout as any other command.
 func (c *Client) beginStream(ctx context.Context, rpc *clientv1.Rpc, done answer) (*socket, uint32, error) {
 	m := &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Rpc{Rpc: rpc}}
 	m.Traceparent, m.Tracestate = trace.Split(trace.CarrierOf(ctx))

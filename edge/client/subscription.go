@@ -10,10 +10,10 @@ import (
 	"hawser/proto/names"
 )
 
-// Publication is a message published to a channel. The handler may keep or modify Data.
+// Publication is a message published to a channel. The handler may retain or modify Data.
 type Publication struct {
 	Channel string
-	Seq     uint64 // offset in the channel's history; 0 if the channel has none
+	Seq     uint64 // offset in the channel's history; 0 for a channel without history
 	Data    []byte
 	// Sender identifies the publishing client, based on its verified token. It is nil if
 	// the backend published the message, or if the channel rule does not enable the sender
@@ -22,8 +22,8 @@ type Publication struct {
 	// Traceparent identifies the publisher's span if the trace is sampled. To continue the
 	// trace, use trace.With(ctx, Traceparent) from package hawser/proto/trace.
 	Traceparent string
-	// Tags holds the tags that the publisher set for filtering. It is nil if there are
-	// none.
+	// Tags contains the tags that the publisher set for filtering. It is nil if the
+	// publication does not have tags.
 	Tags map[string]string
 	// Tracestate is the W3C tracestate that accompanies Traceparent. To continue the trace
 	// with both, use trace.With(ctx, trace.Join(Traceparent, Tracestate)).
@@ -45,15 +45,15 @@ type Handler func(ctx context.Context, p Publication)
 // Subscription is a subscription to one channel. It survives reconnects, and lasts until
 // Unsubscribe is called, the server ends it or the client is closed.
 type Subscription struct {
-	// Immutable after Subscribe.
+	// These fields do not change after Subscribe returns.
 	client  *Client
 	channel string
-	handler Handler                                  // owned by dispatch if Config.Accept provides it
+	handler Handler                                  // accessed only by the dispatch goroutine if it comes from Config.Accept
 	recover func(ctx context.Context, gap Gap) error // may be nil
 	onJoin  func(ctx context.Context, m Member)      // onJoin and onLeave may be nil
 	onLeave func(ctx context.Context, m Member)
-	history int                   // SubscriptionConfig.History
-	latest  bool                  // SubscriptionConfig.Latest
+	history int                   // value of SubscriptionConfig.History
+	latest  bool                  // value of SubscriptionConfig.Latest
 	filter  []*clientv1.Condition // compiled from SubscriptionConfig.Filter
 	ready   chan struct{}         // closed when the server first accepts the subscription
 	done    chan struct{}         // closed when the subscription ends
@@ -63,19 +63,19 @@ type Subscription struct {
 	grant            string            // grant for a server-side subscription; otherwise empty
 	source           *socket           // socket that delivers the publications, or nil
 	broken           bool              // delivery was interrupted, so publications may be missing
-	read             *Position         // position of the last queued publication; nil without history
+	read             *Position         // position of the last queued publication; nil for a channel without history
 	past             *backfill         // past publications that have not been delivered yet; may be nil
 	found            int               // number of past publications delivered
 	handled          *Position         // position of the last publication passed to handler
-	stuck            *Position         // value of the read field when an oversized message last arrived
+	stuck            *Position         // position at which an oversized message last arrived
 	skip             bool              // the oversized message recurred, so resume without a position
-	granted          bool              // the ready channel is closed
+	granted          bool              // the server has accepted the subscription, and the "ready" channel is closed
 	requestedAt      time.Time         // when the subscription was first requested
 	refusal          *Error            // the most recent temporary rejection
 	members          map[string]Member // members reported to the application, by session ID
 	presenceDisabled bool              // presence is disabled, and a warning has been logged
 	watched          bool              // Done was called, so the application will notice when the subscription ends
-	ended            bool              // the done channel is closed
+	ended            bool              // the subscription has ended, and the "done" channel is closed
 	err              error             // reason the subscription ended; nil after Unsubscribe
 }
 
@@ -85,7 +85,7 @@ type phase uint8
 const (
 	idle   phase = iota // not requested yet
 	paging              // waiting for a history page for the backfill
-	asked               // waiting for the response to subscribe
+	asked               // waiting for the response to the subscribe command
 	live                // accepted by the server
 	rests               // rejected temporarily; will be retried after a backoff
 )
@@ -111,8 +111,8 @@ func (c *Client) Subscribe(ctx context.Context, channel string, handler Handler)
 type SubscriptionConfig struct {
 	Channel string
 	Handler Handler
-	// Since starts the subscription immediately after a position, such as one returned by
-	// Subscription.Position. If Since is nil, only new publications are delivered.
+	// Since starts the subscription immediately after the given position, which may come
+	// from Subscription.Position. If Since is nil, only new publications are delivered.
 	Since *Position
 	// History is the number of past publications to deliver first. These are the newest
 	// publications that match Filter, and live publications follow them without gaps or
@@ -136,13 +136,13 @@ type SubscriptionConfig struct {
 	// ends. The default is Config.OnGap.
 	Recover func(ctx context.Context, gap Gap) error
 	// OnJoin and OnLeave report changes to the channel's members. They run on the dispatch
-	// goroutine. OnJoin is first called for each existing member, including this client. A
-	// session's leave is always preceded by exactly one join. After an interruption, only
-	// the differences are reported.
+	// goroutine. OnJoin is first called for each existing member, including this client.
+	// Each OnLeave call for a session is preceded by exactly one OnJoin call. After an
+	// interruption, only the differences are reported.
 	//
-	// The initial list is limited to 1000 members, but later joins are still reported. The
-	// callbacks are never called if the channel rule disables presence. If both callbacks
-	// are nil, the client does not request presence.
+	// The initial list is limited to 1000 members, but members that join later are still
+	// reported. The callbacks are never called if the channel rule disables presence. If
+	// both callbacks are nil, the client does not request presence.
 	OnJoin, OnLeave func(ctx context.Context, m Member)
 }
 
@@ -158,7 +158,7 @@ func (c *Client) SubscribeWith(ctx context.Context, cfg SubscriptionConfig) (*Su
 		return nil, fmt.Errorf("client: subscribe: invalid History %d: must not be negative", cfg.History)
 	}
 	if cfg.History > 0 && cfg.Since != nil {
-		return nil, errors.New("client: subscribe: History and Since cannot be combined")
+		return nil, errors.New("client: subscribe: SubscriptionConfig.History and SubscriptionConfig.Since cannot both be set")
 	}
 	filter, err := cfg.Filter.compile()
 	if err != nil {
@@ -221,8 +221,8 @@ func (s *Subscription) Err() error {
 }
 
 // Unsubscribe ends the subscription and waits for the server to confirm. If the client is
-// disconnected, it returns immediately. No new handler call starts after Unsubscribe
-// returns.
+// disconnected, it returns immediately. The handler is not called again after Unsubscribe
+// returns, although a call may still be in progress.
 func (s *Subscription) Unsubscribe(ctx context.Context) error {
 	s.client.leave(s, nil)
 	ctx, cancel := s.client.withCommandTimeout(ctx)

@@ -29,8 +29,9 @@ func (c *Client) wakeSession() {
 	}
 }
 
-// leave ends a subscription locally. The session goroutine sends the unsubscribe command,
-// which keeps it in order with any later subscribe command for the same channel.
+// leave ends a subscription locally. The unsubscribe command is sent by the session
+// goroutine, which guarantees that it precedes any later subscribe command for the same
+// channel.
 func (c *Client) leave(s *Subscription, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -80,7 +81,7 @@ func (c *Client) handleSubscribed(s *socket, sub *Subscription, since *Position,
 	switch {
 	case err == nil:
 		if sub.latest && !m.GetRecoverable() {
-			c.cfg.Logger.Warn("client subscription option Latest has no effect because the channel has no history", "channel", sub.channel)
+			c.cfg.Logger.Warn("client ignored SubscriptionConfig.Latest because the channel has no history", "channel", sub.channel)
 		}
 		c.queue.push(func() func() { return c.grant(s, sub, since, m) }, s.quit)
 	case errors.As(err, &refused):
@@ -145,7 +146,7 @@ func (c *Client) acceptSubscription(s *socket, m *clientv1.Subscribed) func() {
 }
 
 // refuseAnswer handles an error response to a subscribe command. A 409 error caused by a
-// move is ignored, because the request is repeated on the new connection.
+// move to another node is ignored, because the request is repeated on the new connection.
 func (c *Client) refuseAnswer(s *socket, sub *Subscription, err *Error) {
 	c.mu.Lock()
 	ended := false
@@ -164,8 +165,8 @@ func (c *Client) refuseAnswer(s *socket, sub *Subscription, err *Error) {
 
 // refuse schedules a retry after a temporary error, and ends the subscription after any
 // other error. It reports whether the subscription ended. A subscription that has never
-// been active is retried only after a rate limit error, so that the waiting caller sees all
-// other errors. The caller must hold c.mu.
+// been active is retried only after a rate limit error, so that all other errors are
+// returned to the waiting caller. The caller must hold c.mu.
 func (c *Client) refuse(s *socket, sub *Subscription, err *Error) (ended bool) {
 	overRate := err.Temporary && err.Code == http.StatusTooManyRequests
 	if overRate {

@@ -20,19 +20,19 @@ func targets(cfg Config) []target {
 	return all
 }
 
-// at returns t with the scheme, host and port of a URL provided by the server. If raw is
-// empty, it returns t unchanged.
+// at returns a copy of t that uses the scheme, host and port of raw, a URL provided by the
+// server. If raw is empty, it returns t unchanged.
 func (t target) at(raw string) (target, error) {
 	if raw == "" {
 		return t, nil
 	}
 	u, err := url.Parse(raw)
 	if err != nil {
-		return target{}, fmt.Errorf("invalid URL from the server: %w", err)
+		return target{}, fmt.Errorf("the server sent an invalid URL: %w", err)
 	}
 	// Never downgrade from wss to ws, which would expose the token.
 	if u.Host == "" || u.Scheme != "wss" && (u.Scheme != "ws" || t.url.Scheme != "ws") {
-		return target{}, fmt.Errorf("invalid URL from the server %q: must have the form %s://host:port", u.Redacted(), t.url.Scheme)
+		return target{}, fmt.Errorf("the server sent an invalid URL %q: must have the form %s://host:port", u.Redacted(), t.url.Scheme)
 	}
 	t.url.Scheme, t.url.Host = u.Scheme, u.Host
 	return t, nil

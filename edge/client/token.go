@@ -13,13 +13,13 @@ import (
 	"hawser/proto/cause"
 )
 
-// expiryMargin is the minimum remaining lifetime for a token to be reused on a new
-// connection.
+// expiryMargin is the minimum remaining lifetime that a token must have to be reused on a
+// new connection.
 const expiryMargin = 5 * time.Second
 
-// renewToken fetches a token if the client has none, if the current token has expired, or
-// if reason is not empty. Otherwise the current token is reused, so that reconnect attempts
-// do not overload the token issuer.
+// renewToken fetches a token if the client does not have one, if the current token has
+// expired, or if the reason parameter is not empty. Otherwise, the current token is reused,
+// so that reconnect attempts do not overload the token issuer.
 func (c *Client) renewToken(ctx context.Context, reason TokenReason) error {
 	if c.cfg.Token == nil {
 		return nil
@@ -94,7 +94,8 @@ func (c *Client) recordExpiry(expiresMs uint64) time.Duration {
 }
 
 // refreshAfter returns a random delay between 3/4 and 7/8 of a token's lifetime. The jitter
-// spreads out the refreshes of clients that got their tokens at the same time.
+// prevents clients that received their tokens at the same time from refreshing them
+// simultaneously.
 func (c *Client) refreshAfter(life time.Duration) time.Duration {
 	return life*3/4 + c.jitter(life/8)
 }

@@ -26,9 +26,9 @@ var errHandshakeTooLong = fmt.Errorf("handshake response exceeds %d bytes", maxH
 type wire struct {
 	net.Conn     // Close closes both directions
 	writeTimeout time.Duration
-	silence      atomic.Int64 // read timeout in nanoseconds; 0 means none
+	silence      atomic.Int64 // read timeout in nanoseconds; 0 disables the timeout
 	begun        time.Time
-	readStart    atomic.Int64 // start of the current read, in nanoseconds since begun
+	readStart    atomic.Int64 // start of the current read, in nanoseconds relative to w.begun
 
 	// Set by the session goroutine before readLoop and writeLoop start.
 	opened bool // the handshake is complete, so only frames follow
@@ -36,9 +36,9 @@ type wire struct {
 	// Owned by the session goroutine during the handshake, and by readLoop afterward.
 	handshook int    // number of handshake bytes read
 	ahead     []byte // bytes read from the socket but not yet returned
-	buffer    []byte // backing array of the ahead field during the handshake
+	buffer    []byte // backing array of w.ahead during the handshake
 	guard     frame.Guard
-	ended     error // error to return once the valid bytes have been read
+	ended     error // error to return after all valid bytes have been read
 
 	writeMu  sync.Mutex
 	finished bool  // guarded by writeMu; the close frame was written, or a write failed
@@ -141,7 +141,7 @@ func (w *wire) silentFor() time.Duration {
 
 // shortenRead makes the current read time out after d.
 func (w *wire) shortenRead(d time.Duration) {
-	_ = w.SetReadDeadline(time.Now().Add(d)) // a broken connection also fails the read
+	_ = w.SetReadDeadline(time.Now().Add(d)) // if this fails, the connection is broken and the read also fails
 }
 
 // setReadTimeout sets the timeout for the current read and all later reads. Zero means no
@@ -163,13 +163,14 @@ func (w *wire) violation() *frame.Violation {
 	return v
 }
 
-// Write writes complete frames. After the close frame, it silently discards all writes. RFC
-// 6455 §5.5.1 forbids further frames, but gws sends a second close frame.
+// Write writes complete frames. After the close frame, it silently discards all writes,
+// because gws sends a second close frame even though RFC 6455 §5.5.1 forbids further
+// frames.
 //
-// After the handshake, Write also hides errors from gws. Otherwise gws would close the
+// After the handshake, Write does not report errors to gws. Otherwise, gws would close the
 // connection and discard unread messages, such as a disconnect message with a retry delay.
-// The kernel, the server or the read timeout soon ends a broken connection anyway. Write
-// closes the connection itself only if the write times out.
+// A broken connection is soon closed anyway by the kernel, the server or the read timeout.
+// Write closes the connection itself only if the write times out.
 func (w *wire) Write(p []byte) (int, error) {
 	w.writeMu.Lock()
 	defer w.writeMu.Unlock()

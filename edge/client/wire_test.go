@@ -133,7 +133,7 @@ func TestHostileServer(t *testing.T) {
 func TestInterimResponsesAndExtensions(t *testing.T) {
 	for want, edit := range map[string]func(string) string{
 		"overload": func(head string) string { return "HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n" + head },
-		"no extension was requested": func(head string) string {
+		"the client did not request an extension": func(head string) string {
 			return strings.Replace(head, "\r\n", "\r\nSec-WebSocket-Extensions: permessage-deflate\r\n", 1)
 		},
 	} {
@@ -171,7 +171,7 @@ func TestHandshakeStatus(t *testing.T) {
 		{"401 Unauthorized", "", Failed, cause.BadToken, "401 Unauthorized"}, // no token callback
 		{"403 Forbidden", origin, Failed, cause.Forbidden, "403 Forbidden, origin: pages of this origin may not connect: see edge.origins"},
 		{"403 Forbidden", "<html>", Failed, cause.Forbidden, "proxy or firewall"},
-		{"404 Not Found", "404 page not found\n", Failed, cause.BadRequest, `"404 page not found" (the response is not from hawser; check that the path "/ws/demo" has the form /ws/<tenant>`},
+		{"404 Not Found", "404 page not found\n", Failed, cause.BadRequest, `"404 page not found" (the response did not come from hawser; check that the path "/ws/demo" has the form /ws/<tenant>`},
 		{"400 Bad Request", "Client sent an HTTP request to an HTTPS server.\n", Failed, cause.BadRequest, "wss:// instead of ws://"},
 		{"429 Too Many Requests", "", Suspended, cause.RateLimited, "429 Too Many Requests"},
 		{"503 Service Unavailable", "", Suspended, cause.Overload, "check that the proxy can reach a node"},

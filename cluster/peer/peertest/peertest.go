@@ -46,8 +46,8 @@ func NewCA(t testing.TB) *CA {
 	return &CA{ca, file, dir, make(map[string]*peer.Files)}
 }
 
-// Files returns the certificate files for a node in Cluster. Repeated calls return the same
-// files.
+// Files returns the certificate files for a node in the default test cluster. Repeated
+// calls return the same files.
 func (a *CA) Files(t testing.TB, node string) *peer.Files {
 	t.Helper()
 	if a.issued[node] == nil {
@@ -56,8 +56,8 @@ func (a *CA) Files(t testing.TB, node string) *peer.Files {
 	return a.issued[node]
 }
 
-// Issue issues a certificate for the given identity. name is the base name of the files
-// that it writes.
+// Issue issues a certificate for the given identity. The name parameter is the base name of
+// the files that are written.
 func (a *CA) Issue(t testing.TB, id peer.Identity, name string, valid time.Duration) *peer.Files {
 	t.Helper()
 	pair, err := a.IssueNode(id, nil, time.Now(), valid)
@@ -71,8 +71,8 @@ func (a *CA) Issue(t testing.TB, id peer.Identity, name string, valid time.Durat
 	return &peer.Files{CA: a.File, Cert: cert, Key: key}
 }
 
-// Config returns the configuration for a node in Cluster that listens on a free loopback
-// port. If files is nil, the node uses plaintext.
+// Config returns the configuration for a node in the default test cluster that listens on a
+// free loopback port. If the files parameter is nil, the node uses plaintext.
 func Config(node string, files *peer.Files) peer.Config {
 	c := peer.DefaultConfig()
 	c.NodeID, c.ClusterID, c.Incarnation = node, Cluster, 1

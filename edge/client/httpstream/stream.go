@@ -37,7 +37,7 @@ type Config struct {
 	// TLS selects https instead of http.
 	TLS bool
 	// MaxMessageBytes is the client's message size limit. A longer message is truncated to
-	// just over the limit, so that the client still rejects it.
+	// slightly more than the limit, so that the client still rejects it as too large.
 	MaxMessageBytes int
 }
 
@@ -46,14 +46,14 @@ type Config struct {
 type stream struct {
 	net.Conn // the client's end
 
-	// Immutable after Dial.
+	// These fields do not change after Dial returns.
 	cfg    Config
 	far    net.Conn
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	work   sync.WaitGroup
 
-	url    string      // URL for commands; set by serve before sendCommands starts
+	url    string      // URL to which commands are posted; set before sendCommands starts
 	secret []byte      // first line of each command request; empty if the node did not send a secret
 	header http.Header // headers for every request
 }
@@ -75,8 +75,8 @@ func Dial(cfg Config) net.Conn {
 	return s
 }
 
-// Read implements net.Conn. If the HTTP stream failed, Read returns that error instead of
-// io.EOF.
+// Read implements net.Conn. If the HTTP stream failed, Read returns the stream's error
+// instead of io.EOF.
 func (s *stream) Read(p []byte) (int, error) {
 	n, err := s.Conn.Read(p)
 	if why := context.Cause(s.ctx); errors.Is(err, io.EOF) && why != nil && !errors.Is(why, io.EOF) {
@@ -160,8 +160,7 @@ func separator(url string) string {
 	return "?"
 }
 
-// line reads one line and strips the newline. If the line is too long, it returns only the
-// first part.
+// line reads one line and strips the newline. A line that is too long is truncated.
 func (s *stream) line(in *bufio.Reader) (line []byte, err error) {
 	for {
 		part, err := in.ReadSlice('\n')
@@ -202,9 +201,9 @@ func (s *stream) forwardLine(line []byte) (ended bool, err error) {
 	return ended, err
 }
 
-// sendCommands sends each of the client's messages as an HTTP request. It sends one request
-// at a time to preserve their order, so the client's next write blocks until the response
-// arrives.
+// sendCommands sends each of the client's messages as an HTTP request. To preserve the
+// order of the messages, it sends one request at a time, so the client's next write blocks
+// until the response arrives.
 func (s *stream) sendCommands(in *bufio.Reader) error {
 	var message []byte
 	for {

@@ -32,8 +32,8 @@ type Way struct {
 func (w *Way) Streams() bool { return w.streams }
 
 // Blocked records that a WebSocket handshake failed even though the server was reachable.
-// It reports whether to try HTTP streaming. Pass true for sure if the response shows that
-// WebSockets are permanently blocked.
+// It reports whether the client should try HTTP streaming. Set the parameter "sure" to true
+// if the response shows that WebSockets are permanently blocked.
 func (w *Way) Blocked(sure bool) bool {
 	if w.failed++; w.failed < maxFailed && !sure {
 		return false
@@ -48,8 +48,8 @@ func (w *Way) Opened() { w.failed, w.streams = 0, false }
 // Stream records whether an HTTP streaming attempt succeeded.
 func (w *Way) Stream(works bool) { w.streams = works }
 
-// NextLook returns the interval before the next WebSocket check, given the previous
-// interval d.
+// NextLook returns how long to wait before checking again whether WebSockets work, given
+// the previous interval d.
 func NextLook(d time.Duration) time.Duration { return min(10*d, lastLook) }
 
 // healthPath returns the path of the health endpoint, normally /ws/health. If a load
@@ -83,7 +83,7 @@ func Passes(conn net.Conn, tenant url.URL, header http.Header, timeout time.Dura
 	if request.Write(conn) != nil {
 		return false
 	}
-	for in := bufio.NewReader(conn); ; { // the deadline ends an endless series of interim responses
+	for in := bufio.NewReader(conn); ; { // the deadline stops this loop if interim responses never end
 		answer, err := http.ReadResponse(in, request)
 		if err != nil || answer.StatusCode >= http.StatusOK {
 			return false

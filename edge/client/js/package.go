@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// files holds the files that npm would include in the published package.
+// files contains the files that npm would include in the published package.
 //
 //go:embed package.json README.md LICENSE dist
 var files embed.FS
@@ -26,7 +26,7 @@ var Version = sync.OnceValue(func() string {
 		err = json.Unmarshal(text, &manifest)
 	}
 	if err != nil {
-		panic(fmt.Sprintf("js: embedded package.json: %v", err)) // covered by a test
+		panic(fmt.Sprintf("js: embedded package.json: %v", err)) // a test verifies that this cannot happen
 	}
 	return manifest.Version
 })
@@ -39,11 +39,11 @@ var Package = sync.OnceValue(func() []byte {
 	// nodes of a cluster may be built with different releases.
 	z, err := gzip.NewWriterLevel(&archive, gzip.NoCompression)
 	if err != nil {
-		panic(fmt.Sprintf("js: %v", err)) // the level is valid
+		panic(fmt.Sprintf("js: %v", err)) // unreachable, because the compression level is valid
 	}
 	w := tar.NewWriter(z)
 	if err := errors.Join(fs.WalkDir(files, ".", addTo(w)), w.Close(), z.Close()); err != nil {
-		panic(fmt.Sprintf("js: cannot archive the embedded files: %v", err)) // covered by a test
+		panic(fmt.Sprintf("js: cannot archive the embedded files: %v", err)) // a test verifies that this cannot happen
 	}
 	return archive.Bytes()
 })

@@ -7,14 +7,14 @@ type Effect interface{ isEffect() }
 
 // The effects that Step can return.
 type (
-	// Enter reports a state change. Suspended and Failed are entered only in response to a
-	// Lost event, whose End field holds the reason.
+	// Enter reports a state change. The Suspended and Failed states are entered only in
+	// response to a Lost event, whose End field contains the reason.
 	Enter struct{ State State }
 	// Dial starts a connection attempt.
 	Dial struct {
 		Attempt int
 		Token   TokenReason
-		URL     string // redirect from the server; empty to use the configured URLs
+		URL     string // redirect URL from the server; empty to use the configured URLs
 	}
 	// StartMove starts an attempt that will replace the current connection.
 	StartMove struct {
@@ -27,14 +27,14 @@ type (
 	// move.
 	ReleaseCommands struct{}
 	// FinishMove switches to the connection opened by the last StartMove. The old
-	// connection must be closed once its pending commands complete. Within is the time
-	// after which the server would close the old connection.
+	// connection must be closed once its pending commands complete. The Within field is the
+	// time remaining until the server closes the old connection.
 	FinishMove struct{ Within time.Duration }
-	// StartRetryTimer schedules RetryDue after Floor + rand(0, Jitter). The jitter is added
-	// to the floor because many clients may be given the same floor.
+	// StartRetryTimer schedules a RetryDue event after Floor + rand(0, Jitter). The jitter
+	// is added to the minimum delay because many clients may receive the same minimum.
 	StartRetryTimer struct{ Floor, Jitter time.Duration }
-	// StartStableTimer schedules StableDue for the time at which the connection is
-	// considered stable. It restarts the timer if it is already running.
+	// StartStableTimer schedules a StableDue event for when the connection has lasted long
+	// enough to be considered stable. If the timer is already running, it is restarted.
 	StartStableTimer struct{}
 	// StopStableTimer cancels the pending StableDue event.
 	StopStableTimer struct{}

@@ -12,12 +12,12 @@ type End struct {
 	Code       cause.Code    // a code listed in cause.Table
 	Advice     cause.Advice  // whether and how to reconnect
 	RetryAfter time.Duration // minimum delay requested by the server
-	URL        string        // redirect from the server; empty to use the configured URLs
-	Unanswered bool          // connect was sent, but its outcome is unknown
+	URL        string        // redirect URL from the server; empty to use the configured URLs
+	Unanswered bool          // the connect command was sent, but its outcome is unknown
 
 	// These fields apply when an attempt fails and the client has several URLs.
-	MoreURLs bool          // the round continues, so the next attempt needs no backoff
-	Spent    time.Duration // duration of the attempt, which counts toward the backoff
+	MoreURLs bool          // more URLs remain, so the next attempt starts without a backoff delay
+	Spent    time.Duration // duration of the attempt, which counts toward the backoff delay
 }
 
 // EndOf returns the End for a close code, based on cause.Table. An unknown code may come
@@ -31,8 +31,8 @@ func EndOf(code cause.Code) End {
 	return End{Code: row.Code, Advice: row.Advice}
 }
 
-// Announced returns the End for the server's disconnect message, which has more detail than
-// the close code that follows it.
+// Announced converts the server's disconnect message to an End. That message contains more
+// detail than the close code that follows it.
 func Announced(m *clientv1.Disconnect) End {
 	e := EndOf(cause.Code(m.Code))
 	e.RetryAfter, e.URL = time.Duration(m.RetryAfterMs)*time.Millisecond, m.Url

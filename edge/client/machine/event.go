@@ -18,12 +18,14 @@ type (
 		Attempt int
 		End     End
 	}
-	// MoveRequested reports a move request on the connection of the given attempt.
+	// MoveRequested reports that the server asked the client to move to another node. The
+	// request arrived on the connection of the given attempt.
 	MoveRequested struct {
 		Attempt int
 		To      Destination
 	}
-	// MoveReady reports that a move's new connection has restored all subscriptions.
+	// MoveReady reports that all subscriptions have been restored on the new connection
+	// during a move.
 	MoveReady struct{ Attempt int }
 	// RetryDue reports that the retry timer has fired.
 	RetryDue struct{}
@@ -31,13 +33,13 @@ type (
 	StableDue struct{}
 )
 
-// Destination describes the target of a move.
+// Destination describes where the client should connect when it moves to another node.
 type Destination struct {
 	URL    string        // empty to use the configured URLs
 	Within time.Duration // time until the server closes the old connection
 	Node   string        // the server's preferred node; may be empty
 
-	// Continued is true if the client tries the remaining URLs of the previous move.
+	// Continued is true if the client is trying the remaining URLs of the previous move.
 	Continued bool
 }
 

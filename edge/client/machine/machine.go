@@ -24,25 +24,25 @@ func (s State) String() string {
 // Machine holds the state of a client's connection. To create one, set the exported fields.
 // The initial state is Initialized.
 type Machine struct {
-	CanRenew      bool // the client can get a new token
-	MaxRejections int  // consecutive token rejections after which the client fails
+	CanRenew      bool // true if the client can obtain a new token
+	MaxRejections int  // number of consecutive token rejections after which the client fails
 
 	state    State
 	newest   int         // number of the most recent attempt
-	attempt  int         // number of the current attempt; events from older ones are ignored
-	failures int         // consecutive failed rounds and unstable connections
-	planned  int         // planned closes since the last stable connection
-	rejected int         // consecutive token rejections
-	reason   TokenReason // why the next attempt needs a new token, if it does
-	url      string      // the server's redirect for the next attempt, if any
-	strays   int         // abandoned attempts whose connect command a node may still process
+	attempt  int         // number of the current attempt; events from older attempts are ignored
+	failures int         // number of consecutive failed reconnect rounds and unstable connections
+	planned  int         // number of planned disconnects since the last stable connection
+	rejected int         // number of consecutive token rejections
+	reason   TokenReason // why the next attempt requires a new token; empty if it does not
+	url      string      // redirect URL from the server for the next attempt, if any
+	strays   int         // number of abandoned attempts whose connect command a node may still process
 
 	// These fields describe a move in progress. They are zero at other times.
-	moving int         // number of the move's attempt
+	moving int         // number of the attempt that opens the new connection
 	goal   Destination // destination of the move
-	fenced bool        // the new connection was accepted, so the old one can only receive
+	fenced bool        // the server accepted the new connection, so the old connection can only receive
 	orphan bool        // the old connection ended during the move
-	after  Destination // next move, requested on the new connection; zero if there is none
+	after  Destination // destination of a further move requested on the new connection, if any
 }
 
 // State returns the current state.
@@ -97,7 +97,7 @@ func (m Machine) dial() (Machine, []Effect) {
 	m.newest++
 	m.attempt = m.newest
 	start := Dial{m.attempt, m.reason, m.url}
-	m.reason, m.url = "", "" // the caller tracks the reason from here on, and a redirect is used only once
+	m.reason, m.url = "", "" // the caller now tracks the token reason, and a redirect URL is used only once
 	return m, []Effect{Enter{Connecting}, start}
 }
 
@@ -129,10 +129,10 @@ func (m Machine) end(ev Lost) (Machine, []Effect) {
 		m, rest := m.lose(ev.End)
 		return m, append(effects, rest...)
 	}
-	// The move in progress is the fastest way to get a connection again, so let it
-	// continue. A Replaced close is expected once the move's new connection has been
-	// accepted, because that connection causes it. If the client continued the move without
-	// a request from the node, Replaced can arrive before Established.
+	// The move in progress is the fastest way to reconnect, so let it continue. The server
+	// is expected to close the old connection with Replaced once it has accepted the new
+	// connection. If the client continued the move without a request from the node, that
+	// close can arrive before the Established event.
 	m.orphan = true
 	return m, nil
 }
@@ -142,9 +142,9 @@ func (m Machine) end(ev Lost) (Machine, []Effect) {
 const maxStrays = 3
 
 // stray handles an abandoned attempt whose connect command a node may still process. Even a
-// very late connect command would replace the current connection. The attempt is therefore
-// counted until the connection has been stable for another full period. A canceled move can
-// report its end late and in any state.
+// very late connect command would replace the current connection, so the attempt is
+// remembered until the connection has been stable for another full period. The Lost event
+// for a canceled move can arrive late and in any state.
 func (m Machine) stray(ev Lost) (Machine, []Effect) {
 	m.strays = min(m.strays+1, maxStrays)
 	m, effects := m.end(ev)
@@ -156,10 +156,11 @@ func (m Machine) stray(ev Lost) (Machine, []Effect) {
 
 // lose applies the reconnect advice for a lost connection or failed attempt.
 //
-// Replaced normally stops the client, but the client's own abandoned attempt can also cause
-// it. A frozen or partitioned node may process a connect command long after the client has
-// connected elsewhere. Each abandoned attempt therefore allows one reconnect. If another
-// client really is using the session, it replaces this client again.
+// A Replaced close normally stops the client, but it can also be caused by an attempt that
+// this client abandoned. A frozen or partitioned node may process a connect command long
+// after the client has connected elsewhere. The client therefore reconnects once for each
+// abandoned attempt. If another client really is using the session, that client will
+// replace this connection again.
 func (m Machine) lose(end End) (Machine, []Effect) {
 	stop := end.Advice == cause.Stop
 	if stop && m.strays > 0 && end.Code == cause.Replaced {
@@ -183,11 +184,12 @@ func (m Machine) lose(end End) (Machine, []Effect) {
 	return m, []Effect{StopStableTimer{}, Enter{Suspended}, retry}
 }
 
-// freePlannedCloses is the number of consecutive planned closes that reset the backoff. If
-// there are more without a stable connection in between, the server is probably flapping.
+// freePlannedCloses is the number of consecutive planned disconnects that reset the
+// backoff. If more occur without a stable connection in between, the server is probably
+// flapping.
 const freePlannedCloses = 3
 
-// backOff counts a failure and returns the delay before the next attempt.
+// backOff records a failure and returns the delay before the next attempt.
 func (m Machine) backOff(end End) (Machine, StartRetryTimer) {
 	if m.state == Connecting && end.MoreURLs {
 		return m, StartRetryTimer{end.RetryAfter, AtOnce}

@@ -14,9 +14,9 @@ package machine
 // fails after fencing, the client also closes the old connection, which can no longer send
 // commands. If the old connection ends during a move, the move continues.
 
-// requestMove starts a move. It replaces any move whose new connection has not been
-// accepted yet. A request that arrives on a move's new connection is deferred until that
-// move finishes.
+// requestMove starts a move to another node. It supersedes an earlier move if the server
+// has not yet accepted that move's new connection. A request that arrives on a new
+// connection is deferred until the client has switched to that connection.
 func (m Machine) requestMove(ev MoveRequested) (Machine, []Effect) {
 	switch {
 	case m.state != Connected || ev.Attempt != m.attempt && ev.Attempt != m.moving:
@@ -52,7 +52,7 @@ func (m Machine) finishMove() (Machine, []Effect) {
 	return m, append(effects, rest...)
 }
 
-// failMove handles the loss of a move's new connection.
+// failMove handles the loss of the new connection during a move.
 func (m Machine) failMove(end End) (Machine, []Effect) {
 	orphan, fenced, goal := m.orphan, m.fenced, m.goal
 	m = m.forgetMove()

@@ -71,6 +71,6 @@ export function unreached({ kind, code, message, temporary }: HawserError, url: 
   const { origin, protocol } = globalThis.location ?? {};
   const place = url.replace(/\?.*/, "");
   const page = origin ? ` Also check that edge.origins includes this page's origin ${origin}, and that any Content-Security-Policy allows the connection.` : "";
-  const secure = protocol === "https:" && place.startsWith("ws:") ? " A page served over https: must use wss:." : "";
+  const secure = !place.startsWith("ws:") ? "" : protocol === "https:" ? " A page served over HTTPS must use wss://." : " If the port uses TLS, use wss://.";
   return new HawserError(kind, code, `${message}. Check that hawser is running at ${place} and that the path is /ws/TENANT.${page}${secure}`, temporary);
 }

@@ -50,7 +50,7 @@ test("Node has no origin, and says why", async () => {
   void client.connect();
   await settled();
   await socket().fail(2, "Unexpected server response: 404");
-  assert.match(world.warnings[0]!, /Unexpected server response: 404\. Check that hawser is running at ws:\/\/host\/ws\/demo and that the path is \/ws\/TENANT\.$/);
+  assert.match(world.warnings[0]!, /Unexpected server response: 404\. Check that hawser is running at ws:\/\/host\/ws\/demo and that the path is \/ws\/TENANT\. If the port uses TLS, use wss:\/\/\.$/);
 });
 
 test("whoever listens reads it there, and not in the console", async () => {
