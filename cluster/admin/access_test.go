@@ -18,6 +18,7 @@ import (
 	"hawser/cluster/admin/access"
 	"hawser/cluster/admin/admintest"
 	"hawser/cluster/admin/api"
+	"hawser/tests/testkit"
 )
 
 func bearer(token string) []string { return []string{"Authorization", "Bearer " + token} }
@@ -210,6 +211,7 @@ func TestOrigin(t *testing.T) {
 }
 
 func TestBadRequests(t *testing.T) {
+	testkit.SkipIfShort(t)
 	g := newRig(t, func(c *admin.Config, _ *admin.Deps) { c.MaxBodyBytes = 2048 }, "n1", "n2")
 	for _, body := range []string{`{"weight":50,"wieght":1}`, `{"weight":`, `[]`, `{"weight":"heavy"}`, `{"weight":-1}`, `{"weight":1}{}`, `{"weight":5000000000}`} {
 		wantReason(t, g.ask("n1", "PUT", "/v1/nodes/n2/weight", body), api.ReasonBadRequest)

@@ -243,6 +243,7 @@ func TestOwnNATSLost(t *testing.T) {
 // TestNATSLostForAll verifies that the ring does not change while NATS is unavailable to
 // all nodes, however long the outage lasts.
 func TestNATSLostForAll(t *testing.T) {
+	testkit.SkipIfShort(t)
 	inWorld(t, 5, 3, func(w *world) {
 		version := w.view().State.GetVersion()
 		for _, m := range w.nodes {

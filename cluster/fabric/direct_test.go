@@ -11,6 +11,7 @@ import (
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/natstest"
 	"hawser/proto/names"
+	"hawser/tests/testkit"
 )
 
 const answerOne = `{"status":"delivered","sessions":1}`
@@ -125,6 +126,7 @@ func TestDirectToOneOfTwoNodes(t *testing.T) {
 }
 
 func TestDirectToNoneOfTwoNodes(t *testing.T) {
+	testkit.SkipIfShort(t)
 	a, b := twoAtOneServer(t, 50*time.Millisecond, newRecorder(), newRecorder())
 	nc := natstest.Connect(t, a.URL())
 	const lost = 10

@@ -62,6 +62,7 @@ func TestLoneClusterNodeIsForming(t *testing.T) {
 // TestLoneReturnIsForming verifies that a clustered node is not ready if it restarts with
 // its old streams but without its peers.
 func TestLoneReturnIsForming(t *testing.T) {
+	testkit.SkipIfShort(t)
 	name, listen, routes := clusterName(), make([]string, 3), make([]string, 3)
 	for i := range listen {
 		listen[i] = freeAddress(t)

@@ -235,6 +235,7 @@ func TestHistoryPagesAreShared(t *testing.T) {
 // TestHistoryPagesBackwards verifies paging backward from the newest page to the oldest.
 // The publications vary widely in size, and another channel shares the stream.
 func TestHistoryPagesBackwards(t *testing.T) {
+	testkit.SkipIfShort(t)
 	cfg := storedConfig(t)
 	cfg.Classes[0].MaxMessages = 150
 	f := openFabric(t, cfg, newStory(t))

@@ -67,6 +67,7 @@ func TestEchoesCalm(t *testing.T) {
 // TestEchoesFault verifies that jitter is detected as quickly as it would be at the full
 // sampling rate.
 func TestEchoesFault(t *testing.T) {
+	testkit.SkipIfShort(t)
 	for range 30 {
 		l := normal(t)
 		n := newNode(l)

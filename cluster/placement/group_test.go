@@ -40,6 +40,7 @@ func TestGroupOfOne(t *testing.T) {
 }
 
 func TestGroupOfThree(t *testing.T) {
+	testkit.SkipIfShort(t)
 	c := newTestCluster(t, nil)
 	leader := c.bootstrap("n1", "n2", "n3")
 	c.register("n1", "n2", "n3")
@@ -63,6 +64,7 @@ func TestGroupOfThree(t *testing.T) {
 // TestNoPipeline verifies that pipelined replication is disabled, because it can stall (see
 // cluster/DESIGN.md).
 func TestNoPipeline(t *testing.T) {
+	testkit.SkipIfShort(t)
 	c := newTestCluster(t, nil)
 	leader := c.bootstrap("n1", "n2", "n3")
 	if _, err := leader.transport.AppendEntriesPipeline("n2", "n2"); !errors.Is(err, raft.ErrPipelineReplicationNotSupported) {

@@ -101,6 +101,7 @@ func TestOfflineEmpty(t *testing.T) {
 // TestUnknownCommand verifies that an unsupported command is rejected before it enters the
 // log, and that a node halts if it finds such a command in the log.
 func TestUnknownCommand(t *testing.T) {
+	testkit.SkipIfShort(t)
 	c := newTestCluster(t, nil)
 	g := c.bootstrap("n1")
 	newer := setWeight("n1", 1)

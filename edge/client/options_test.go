@@ -119,6 +119,7 @@ var filterCases = []struct {
 // TestSubscriptionOptions combines History, Since, Latest and Filter with concurrent publications,
 // moves, lost connections and rate limit errors.
 func TestSubscriptionOptions(t *testing.T) {
+	testkit.SkipIfShort(t)
 	for seed := range uint64(120) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			testkit.Bubble(t, func(t *testing.T) { checkOptions(t, seed) })

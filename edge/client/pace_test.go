@@ -92,6 +92,7 @@ func TestPaceLeavesTheApplicationItsHalf(t *testing.T) {
 // exceeding the rate limit, and that the application can publish in the meantime. This must
 // work whether or not the server reports its limits.
 func TestManyChannelsWithinTheRate(t *testing.T) {
+	testkit.SkipIfShort(t)
 	const channels, publications = 600, 60
 	bubble(t, func(t *testing.T, p Protocol) {
 		f := newFake(t)

@@ -9,6 +9,7 @@ import (
 	"hawser/cluster/admin/api"
 	"hawser/edge/client"
 	"hawser/edge/node/config"
+	"hawser/tests/testkit"
 )
 
 // happenings collects the events from a stream of the admin API.
@@ -32,6 +33,7 @@ func (h *happenings) has(text string) bool {
 // TestFollowed traces a channel on a real node, publishes to the channel as an operator,
 // and then queries the publication's delivery outcome.
 func TestFollowed(t *testing.T) {
+	testkit.SkipIfShort(t)
 	n := startNode(t, func(c *config.Config) {
 		c.Channels = []config.ChannelRule{{Pattern: "live", Subscribe: config.Allow}, {Pattern: "news", Subscribe: config.Allow, Class: config.History}}
 	})

@@ -90,6 +90,7 @@ func TestProxiedClientKeepsURL(t *testing.T) {
 }
 
 func TestPlaceBehindProxy(t *testing.T) {
+	testkit.SkipIfShort(t)
 	const request, home = "GET /v1/place?tenant=demo&session=s1 HTTP/1.1\nHost: x\n", "ws://home.example.org"
 	for name, tt := range map[string]struct {
 		config        func(*Config)

@@ -15,6 +15,7 @@ import (
 	"hawser/edge/transport/sse"
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/tests/testkit"
 )
 
 // listener reads an event stream.
@@ -178,6 +179,7 @@ func TestEventStreamEnds(t *testing.T) {
 // TestEventStreamPings verifies that an idle event stream stays open and sends heartbeats
 // for load balancers.
 func TestEventStreamPings(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachEngine(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{actors: func(c *actors.Config) { c.PingInterval, c.PongTimeout = 50e6, 20e6 }})
 		l := r.listen(t, "POST", "/ws/demo", admission.TypeEvents, `{"id":1,"connect":{}}`)

@@ -42,6 +42,7 @@ func masked(op frame.Opcode, payload string) []byte {
 // TestPeek verifies that the first message determines where a connection is served,
 // regardless of how the message arrives. No bytes may be lost in the process.
 func TestPeek(t *testing.T) {
+	testkit.SkipIfShort(t)
 	ping := masked(frame.Text, `{"id":2,"ping":{}}`)
 	fragmented := append([]byte(nil), masked(frame.Text, resuming[:5])...)
 	fragmented[0] &^= 0x80

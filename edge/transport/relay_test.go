@@ -157,6 +157,7 @@ func (p *pair) relayed(t *testing.T) *testClient {
 }
 
 func TestRelay_Serves(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
 		p := newPair(t, engine, files, rigOptions{})
 		c := p.relayed(t)
@@ -195,6 +196,7 @@ func TestRelay_Serves(t *testing.T) {
 // TestRelay_Upgrade verifies that each client gets a dedicated connection if the home node
 // runs release 0.1.0.
 func TestRelay_Upgrade(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
 		p := newPair(t, engine, files, rigOptions{older: true, edge: quickClose})
 		var clients []*testClient

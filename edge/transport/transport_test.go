@@ -108,6 +108,7 @@ func TestHandshake_Accepts(t *testing.T) {
 // TestHandshake_Slowloris verifies that a client that never finishes its request headers is
 // disconnected and does not block other clients.
 func TestHandshake_Slowloris(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachEngine(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{edge: func(c *Config) { c.HeaderTimeout = 150 * time.Millisecond }})
 		conn, err := net.Dial("tcp", r.addr)
@@ -157,6 +158,7 @@ func TestAdmission_Limits(t *testing.T) {
 }
 
 func TestHealthSocket(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachWay(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{})
 		conn, err := net.Dial("tcp", r.addr)
@@ -250,6 +252,7 @@ func TestHostile(t *testing.T) {
 }
 
 func TestMessages_BadInput(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachWay(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{})
 		for _, test := range []struct {
@@ -286,6 +289,7 @@ func TestMessages_BadInput(t *testing.T) {
 // TestClose_Causes verifies that the correct cause is recorded for each way in which a
 // client can disconnect.
 func TestClose_Causes(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachWay(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{})
 		closeWith := func(payload []byte) func(*testClient) {
@@ -425,6 +429,7 @@ func TestSlowConsumer_DropsOldest(t *testing.T) {
 // TestFanOut_Coalesces verifies that messages published in quick succession are sent in
 // only a few writes.
 func TestFanOut_Coalesces(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachWay(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{actors: func(c *actors.Config) { c.Shards = 1 }})
 		c := r.connected(t)
@@ -520,6 +525,7 @@ func TestStop_RefusesAndKeeps(t *testing.T) {
 // TestDrain verifies that a drain sends each client a reconnect delay, closes its
 // connection with code 1012, and leaks nothing. Queued frames must be sent first.
 func TestDrain(t *testing.T) {
+	testkit.SkipIfShort(t)
 	eachWay(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{})
 		clients := make([]*testClient, 60)

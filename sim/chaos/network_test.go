@@ -110,6 +110,7 @@ func TestLatency(t *testing.T) {
 }
 
 func TestBandwidth(t *testing.T) {
+	testkit.SkipIfShort(t)
 	bothWays(t, func(t *testing.T, n *Network, c net.Conn) {
 		n.Break("f1", clientEnds, nodeEnds, Toxic{Bandwidth: 100_000})
 		if got := trip(t, c, make([]byte, 30_000)); got < 290*time.Millisecond {

@@ -15,6 +15,7 @@ import (
 	"hawser/edge/node"
 	"hawser/edge/node/config"
 	"hawser/sim/scenario"
+	"hawser/tests/testkit"
 )
 
 // limit is a timeout for detecting hangs.
@@ -69,6 +70,7 @@ func counted(n *node.Node, name string) bool {
 // TestHostile verifies that the node increments the right counter for each kind of hostile
 // client, and that the clients stop when ctx is done.
 func TestHostile(t *testing.T) {
+	testkit.SkipIfShort(t)
 	n := serve(t)
 	for kind, counter := range map[string]string{
 		"never-pong":     `hawser_actors_closed_total{cause="pong_timeout"}`,

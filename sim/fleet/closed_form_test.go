@@ -48,6 +48,7 @@ func TestPathHazard(t *testing.T) {
 // TestCrashHazard verifies that crashes cause 1/MTBF closes per connection-hour, regardless
 // of the number of nodes.
 func TestCrashHazard(t *testing.T) {
+	testkit.SkipIfShort(t)
 	c := calm(64_000, 32, 2*24*time.Hour)
 	c.Faults.CrashMTBF, c.Faults.MachineShare = 24*time.Hour, 0
 	c.Operations.Detector = false // with this many crashes, the detector would run continuously

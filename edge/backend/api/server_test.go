@@ -23,6 +23,7 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/tags"
 	"hawser/proto/trace"
+	"hawser/tests/testkit"
 )
 
 // cluster is a fake Broker and Cluster. The channel "news" has history and presence, and
@@ -315,6 +316,7 @@ func TestBatchOrder(t *testing.T) {
 }
 
 func TestRefusals(t *testing.T) {
+	testkit.SkipIfShort(t)
 	c := &cluster{}
 	url, key, reader := serve(t, Config{}, c)
 	publish := url + "/v1/publish"

@@ -53,6 +53,7 @@ func TestStandardDescriptors(t *testing.T) {
 // TestHealth verifies the gRPC health service. It uses wrapper messages, which have the
 // same encoding as the messages of grpc.health.v1.
 func TestHealth(t *testing.T) {
+	testkit.SkipIfShort(t)
 	c := &cluster{}
 	s, url := serveKeys(t, Config{}, c)
 	web := newHTTP2Client(t)

@@ -136,6 +136,7 @@ func TestClientThatBlocksTheApplicationIsNotApproved(t *testing.T) {
 }
 
 func TestOverloadIsNoOutage(t *testing.T) {
+	testkit.SkipIfShort(t)
 	for _, shape := range [][3]int{{1, 1, 330}, {1, 60, 16}, {200, 1, 8}} {
 		withModel(t, func(t *testing.T, start func(modelApp) *Client) {
 			var mu sync.Mutex

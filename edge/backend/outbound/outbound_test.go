@@ -63,6 +63,7 @@ func TestTimeoutAndCloseSpareOtherStreams(t *testing.T) {
 }
 
 func TestChecksEndStreamsOnADeadConnection(t *testing.T) {
+	testkit.SkipIfShort(t)
 	s := startServer(t, "grpc", "127.0.0.1:0")
 	transport := newTransport(t, "grpc", s, "127.0.0.1")
 	transport.deadAfter = short

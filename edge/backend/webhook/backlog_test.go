@@ -37,6 +37,7 @@ func rejectBad(x *target) (repaired *atomic.Bool) {
 // repeating the delivered events. It delivers the failing events in order once the receiver
 // accepts them.
 func TestFullQueue(t *testing.T) {
+	testkit.SkipIfShort(t)
 	const connections = 300
 	for name, c := range map[string]struct {
 		bad      func(i uint64) (tenant, user, session string)

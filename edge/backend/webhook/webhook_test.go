@@ -86,6 +86,7 @@ func TestSign(t *testing.T) {
 // TestFaults verifies that every event is eventually delivered after a temporary receiver
 // fault, and that each session's events arrive in order.
 func TestFaults(t *testing.T) {
+	testkit.SkipIfShort(t)
 	elsewhere := newTarget(t)
 	for name, fault := range map[string]func(http.ResponseWriter, *http.Request){
 		"refuses": func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusInternalServerError) },

@@ -132,6 +132,7 @@ func unittest(t *testing.T, modules []string, environ ...string) {
 // TestSDK runs the SDK tests that need no hawser server, including the vectors in
 // proto/vectors.
 func TestSDK(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for _, module := range []string{"client", "moves", "readers", "values", "vectors", "websocket"} {
 		t.Run(module, func(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 // TestOf ends real connections in various ways and verifies how each is classified on the
 // node's side.
 func TestOf(t *testing.T) {
+	testkit.SkipIfShort(t)
 	for _, c := range []struct {
 		name  string
 		want  cause.End

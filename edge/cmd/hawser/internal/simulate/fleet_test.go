@@ -35,6 +35,7 @@ func TestSimFleet(t *testing.T) {
 // TestSimFleet_Config verifies that the model uses the node configuration and that flags
 // override it.
 func TestSimFleet_Config(t *testing.T) {
+	testkit.SkipIfShort(t)
 	dir := t.TempDir()
 	file, weights := filepath.Join(dir, "hawser.yml"), filepath.Join(dir, "weights")
 	for name, text := range map[string]string{

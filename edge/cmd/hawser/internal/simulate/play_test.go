@@ -21,6 +21,7 @@ import (
 	"hawser/sim/event"
 	"hawser/sim/fault"
 	"hawser/sim/scenario"
+	"hawser/tests/testkit"
 )
 
 // toy is a fake simulation tier without a cluster. A "crash" fault on n2 reports a
@@ -121,6 +122,7 @@ const (
 )
 
 func TestSimRun(t *testing.T) {
+	testkit.SkipIfShort(t)
 	files := map[string]string{"calm.sim": calm, "grim.sim": grim, "stuck.sim": stuck, "dear.sim": dear, "fickle.sim": fickle}
 	for _, test := range []struct {
 		words string
