@@ -135,9 +135,9 @@ func limitTable() string {
 	}{
 		{"edge.connect_timeout", c.Edge.ConnectTimeout, "Time from the handshake to a verified `connect`. On timeout, the connection closes with 4440."},
 		{"edge.max_message_bytes", c.Edge.MaxMessageBytes, "Size of a client message, including all fragments. A larger message closes the connection with 1009."},
-		{"edge.rate_messages", c.Edge.RateMessages, "Messages, pings and pongs per second. Excess commands fail with error 429. If the client continues, the connection closes with 4429."},
+		{"edge.rate_messages", c.Edge.RateMessages, "Messages, pings and pongs per second. Excess commands fail with error 429. If the client keeps exceeding the limit, the connection closes with 4429."},
 		{"edge.rate_burst", c.Edge.RateBurst, "Messages that a client may send in a burst before the rate limit applies."},
-		{"edge.rate_bytes", c.Edge.RateBytes, "Message bytes per second, with a burst of twice that amount. It is enforced like the message rate."},
+		{"edge.rate_bytes", c.Edge.RateBytes, "Message bytes per second, with a burst of twice that amount. This limit is enforced in the same way as `edge.rate_messages`."},
 		{"edge.max_channels", c.Edge.MaxChannels, "Subscriptions per connection. Additional subscriptions fail with error 429."},
 		{"edge.max_rpc_in_flight", c.Edge.MaxRPCInFlight, "Pending RPC and history requests per connection, combined. Additional requests fail with error 429."},
 		{"edge.outbox_bytes", c.Edge.OutboxBytes, "Data queued for one slow client. At the limit, the channel's `slow` policy applies. By default, the connection closes with 4413."},
@@ -145,7 +145,7 @@ func limitTable() string {
 		{"edge.recovery_bytes", c.Edge.RecoveryBytes, "Missed publications queued for one connection during recovery. Beyond the limit, `recovered` is false."},
 		{"edge.ping_interval", c.Edge.PingInterval, "Heartbeat interval, reported as `ping_ms`."},
 		{"edge.pong_timeout", c.Edge.PongTimeout, "Heartbeat timeout, reported as `pong_ms`. On timeout, the connection closes with 4408."},
-		{"auth.resume_window", c.Auth.ResumeWindow, "Time in which a disconnected session can be resumed, reported as `resume_ms`."},
+		{"auth.resume_window", c.Auth.ResumeWindow, "How long a disconnected session can be resumed, reported as `resume_ms`."},
 		{"nats.rpc_timeout", c.NATS.RPCTimeout, "Time for a service to respond to an RPC. On timeout, the call fails with error 504."},
 	}
 	var b strings.Builder
