@@ -50,7 +50,7 @@ func Algorithms() []string {
 	return all
 }
 
-// KeyAlgorithms returns the algorithms for which GenerateKey can generate a key.
+// KeyAlgorithms returns the algorithms that GenerateKey supports.
 func KeyAlgorithms() []string { return []string{HS256, ES256, RS256, EdDSA} }
 
 func algorithmsOf(methods []jwt.SigningMethod) []string {

@@ -34,7 +34,7 @@ type claims struct {
 	issuedAt           time.Time
 	subscribe, publish []string
 	ignored            error  // why an invalid pattern was dropped from subscribe or publish, or nil
-	unknownField       string // the first field of the permissions claim, by name, that is neither "sub" nor "pub"
+	unknownField       string // first unknown field of the permissions claim, in name order; only "sub" and "pub" are known
 }
 
 // claimNames holds the names of the custom claims that a provider uses for the tenant and

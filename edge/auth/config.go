@@ -45,8 +45,8 @@ type Config struct {
 	// key verifies the algorithm for its curve, and an Ed25519 key verifies EdDSA.
 	PublicKeys []PublicKey
 
-	// JWKSURL is the URL at which the issuer publishes its key set (RFC 7517). It must use
-	// https, or http with a loopback address. If it is empty, no key set is fetched.
+	// JWKSURL is the URL of the issuer's key set (RFC 7517). It must use https, or http
+	// with a loopback address. If it is empty, no key set is fetched.
 	JWKSURL string
 	// JWKSRefresh is how often the key set is fetched. The default is 15m and the minimum
 	// is 1s. With a shorter interval, revoked keys stop working sooner. The interval does
@@ -76,8 +76,7 @@ type Config struct {
 	// tenant. See the package documentation.
 	Audiences []string
 	// Tenant assigns all tokens to a single tenant. If it is empty, each token specifies
-	// its own tenant. If JWKSURL is set, Audiences must be set in order to use Tenant or
-	// TenantClaim.
+	// its own tenant. If JWKSURL is set, both Tenant and TenantClaim require Audiences.
 	Tenant string
 	// TenantClaim identifies the claim that contains the tenant. The claim's value may be a
 	// string or a list. TenantClaim is either a claim name (possibly a URL) or a dotted

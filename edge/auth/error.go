@@ -13,7 +13,7 @@ import (
 // used as a metric label.
 type Reason uint8
 
-// The possible results, in the order in which the checks run.
+// The possible results, listed in the same order as the checks.
 const (
 	ReasonOK Reason = iota
 	ReasonMissing
@@ -122,7 +122,7 @@ func permanentError(reason Reason, format string, args ...any) *Error {
 	return &Error{Reason: reason, Message: fmt.Sprintf(format, args...)}
 }
 
-// temporaryError returns an Error after which the client can retry with the same token.
+// temporaryError returns a temporary Error. The client can retry with the same token.
 func temporaryError(reason Reason, format string, args ...any) *Error {
 	return &Error{Reason: reason, Temporary: true, Message: fmt.Sprintf(format, args...)}
 }

@@ -11,7 +11,7 @@ import (
 const grantPrefix = 'g'
 
 // Grant returns signed proof that the backend has subscribed a session to a channel. The
-// grant is not valid for any other session. The since parameter is a number chosen by the
+// grant is not valid for any other session. The "since" parameter is a number chosen by the
 // caller, such as a timestamp. If the number is nonzero, it is stored in the grant after
 // the authentication tag.
 func (r *Resumer) Grant(tenant, session, channel string, since int64) string {
@@ -23,9 +23,9 @@ func (r *Resumer) Grant(tenant, session, channel string, since int64) string {
 	return base64url.EncodeToString(b)
 }
 
-// VerifyGrant verifies a grant and returns the value that was passed to Grant as the since
-// parameter. The ok result is false if the grant was not issued for the given tenant,
-// session and channel.
+// VerifyGrant verifies a grant and returns the value that was passed to Grant as the
+// "since" parameter. The ok result is false if the grant was not issued for the given
+// tenant, session and channel.
 func (r *Resumer) VerifyGrant(tenant, session, channel, grant string) (since int64, ok bool) {
 	b, err := base64url.DecodeString(grant)
 	if err != nil || len(b) < resumeTagBytes {

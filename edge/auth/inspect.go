@@ -47,7 +47,7 @@ type Check struct {
 	Detail string `json:"detail,omitempty"` // why the step failed
 }
 
-// steps lists the verification steps in order, each with the reasons for which it can fail.
+// steps lists the verification steps in order, along with each step's failure reasons.
 var steps = []struct {
 	name  string
 	fails []Reason

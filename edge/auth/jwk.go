@@ -52,9 +52,8 @@ type jwk struct {
 }
 
 // parseKeySet parses a key set. In addition to the keys, it returns an error for each key
-// that was skipped. A set without any usable keys is treated as an error, because it is far
-// more likely that the endpoint is broken than that the issuer intends to reject all
-// clients.
+// that was skipped. A set without any usable keys is an error. Such a set almost always
+// indicates a broken endpoint, not an issuer that intends to reject all clients.
 func parseKeySet(body []byte) (keyring, []error, error) {
 	text, err := textfile.Decode(body) // RFC 8259 §8.1: a parser may ignore a byte order mark
 	if err != nil {
@@ -90,8 +89,8 @@ func parseKeySet(body []byte) (keyring, []error, error) {
 	return ring, skipped, nil
 }
 
-// addCertificates reads the alternative format in which Google publishes Firebase keys. The
-// format is a JSON object that maps key IDs to PEM certificates.
+// addCertificates reads Google's alternative format for Firebase keys. This format is a
+// JSON object that maps key IDs to PEM certificates.
 func (r keyring) addCertificates(body []byte) (skipped []error) {
 	var certificates map[string]string
 	if json.Unmarshal(body, &certificates) != nil || len(certificates) > maxSetKeys {

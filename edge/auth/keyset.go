@@ -81,18 +81,17 @@ type remoteKeys struct {
 // keyRequest identifies the key that a verification is waiting for.
 type keyRequest struct {
 	keyID string
-	// guess is true if the ID does not select a specific key, because either the token or
-	// some of the keys lack a key ID. The keys from the next fetch must then be tried one
-	// by one.
+	// guess is true if the ID does not select a specific key. This happens if the token
+	// lacks a key ID, or if some of the keys do. The keys from the next fetch must then be
+	// tried one by one.
 	guess bool
 }
 
 // waiter is a verification that is waiting for a fetch.
 type waiter struct {
 	keyRequest
-	// late is true if the fetch was already in progress when the token arrived. If that
-	// fetch does not return the key, the key may still exist, because it may have been
-	// published after the fetch started.
+	// late is true if the fetch was already in progress when the token arrived. That fetch
+	// may miss a key that was published after the fetch started.
 	late bool
 	then func(settled bool, err error)
 }
@@ -179,8 +178,8 @@ func (r *remoteKeys) snapshot() KeySetStats {
 
 // await waits for a key and invokes the callback exactly once. If the callback receives a
 // nil error, the caller should look up the key again. Any other error is the reason for
-// rejecting the token. The callback's settled parameter is false if the key might have been
-// published after the set was fetched, so the key may exist even if it is not in the set.
+// rejecting the token. The callback's "settled" parameter is false if the fetched set might
+// be too old to contain the key.
 //
 // If a fetch is not needed or is not allowed yet, await invokes the callback before
 // returning. Otherwise, refreshLoop invokes the callback after the fetch.
@@ -336,9 +335,9 @@ func missingFrom(ring keyring, waiting []waiter) map[string]struct{} {
 }
 
 // complete passes the result of a fetch to a waiter. An issuer publishes a key before
-// signing with it, so a fetch that started after the token arrived must include the token's
-// key, if that key exists. A fetch that was already in progress may have missed the key. In
-// that case, the verification waits for one more fetch if the rate limit allows it.
+// signing with it. If the fetch started after the token arrived, a missing key therefore
+// does not exist. A fetch that was already in progress may have missed the key. In that
+// case, the verification waits for one more fetch if the rate limit allows it.
 func (r *remoteKeys) complete(w waiter, ring keyring, err error) {
 	switch {
 	case err != nil:

@@ -44,7 +44,7 @@ type MintOptions struct {
 	// as in KeyPair.ID. For a secret, the header is omitted by default.
 	KeyID string
 
-	// Now is the time at which the token is issued. The default is the current time.
+	// Now is the token's issue time. The default is the current time.
 	Now time.Time
 }
 

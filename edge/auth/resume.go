@@ -117,14 +117,14 @@ func deriveKey(secret string) []byte {
 	return mac.Sum(nil)
 }
 
-// issueBuffers holds the buffers in which Issue builds a token before encoding it in
-// base64url.
+// issueBuffers holds scratch buffers for Issue, which builds each token in a buffer before
+// encoding it in base64url.
 var issueBuffers = sync.Pool{New: func() any { return new([maxResumeBody + sha256.Size]byte) }}
 
 // Issue returns a signed resume token for c. Expires is truncated to milliseconds. Issue
 // panics if a string field exceeds its length limit or if Expires is before 1970. The
-// lengths should always be valid, because the session, tenant and user are validated when
-// the client connects, and the node ID is validated as part of the configuration.
+// lengths should always be valid. The session, tenant and user are validated when the
+// client connects. The node ID is validated as part of the configuration.
 func (r *Resumer) Issue(c ResumeClaims) string {
 	if len(c.Session) > MaxSessionBytes || len(c.Tenant) > names.MaxTenantBytes || len(c.User) > names.MaxUserBytes ||
 		len(c.Node) > MaxNodeBytes || c.Expires.UnixMilli() < 0 {

@@ -133,8 +133,8 @@ func (v *Verifier) Close() {
 }
 
 // Reload applies the secrets, public keys and rules of cfg to future verifications. It does
-// not affect open connections. It returns an error if cfg is invalid, or if cfg changes
-// JWKSURL or any of the key set's intervals or timeouts.
+// not affect open connections. It returns an error if cfg is invalid. Changing JWKSURL or
+// the key set's intervals or timeouts is also an error.
 func (v *Verifier) Reload(cfg Config) error {
 	r, err := newRules(cfg)
 	if err != nil {
@@ -232,8 +232,8 @@ func (r *rules) checkAnonymous() error {
 }
 
 // findKeys returns the candidate keys for a token. An empty result with a nil error
-// indicates that the key is not known yet. The guess result is true if the token does not
-// identify a specific key, in which case a newer key set might contain the right key.
+// indicates that the key is not known yet. The "guess" result is true if the token does not
+// identify a specific key. A newer key set might then contain the right key.
 func (v *Verifier) findKeys(r *rules, h header) (keys []key, guess bool, err error) {
 	if !slices.Contains(r.algorithms, h.alg) {
 		return nil, false, r.algorithmError(h.alg)
@@ -307,8 +307,8 @@ func (v *Verifier) checkToken(r *rules, t token, keys []key, tenant string, now 
 	return ports.Identity{User: c.user, Expires: r.sessionExpiry(c), Subscribe: c.subscribe, Publish: c.publish}, nil
 }
 
-// sessionExpiry returns the time by which the session must present a new token. It includes
-// the leeway, because a token that is accepted during the leeway would otherwise expire
+// sessionExpiry returns the session's deadline for presenting a new token. It includes the
+// leeway, because a token that is accepted during the leeway would otherwise expire
 // immediately.
 func (r *rules) sessionExpiry(c claims) time.Time {
 	if c.expires.IsZero() {

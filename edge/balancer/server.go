@@ -21,7 +21,7 @@ const (
 	writeTimeout = 5 * time.Second
 )
 
-// Node holds the callbacks through which a Server queries the node. They must be safe for
+// Node holds the callbacks that a Server uses to query the node. They must be safe for
 // concurrent use.
 type Node struct {
 	// Status returns the node's current status. It is called for each health check and must
@@ -33,8 +33,8 @@ type Node struct {
 	// Refused is called with an error when xDS clients reject an update. It is called with
 	// nil when they accept updates again. It may block.
 	Refused func(error)
-	// Dropped is called when a connection is closed or an xDS stream is rejected because of
-	// a limit. It may be nil. It must not block.
+	// Dropped is called when a limit causes the server to close a connection or reject an
+	// xDS stream. It may be nil. It must not block.
 	Dropped func(limit Limit, cause error)
 }
 

@@ -101,8 +101,9 @@ type Config struct {
 	// OnMove is called after the session has moved to another node. A move does not
 	// interrupt the client, so this callback is mainly useful for logs and metrics.
 	OnMove func(ctx context.Context, now Session)
-	// OnDegraded is called when the current node becomes degraded, and again when the node
-	// recovers or the connection ends. Use it to warn the user that updates may be delayed.
+	// OnDegraded is called when the current node becomes degraded. It is called again when
+	// the node recovers or the connection ends. Use it to warn the user that updates may be
+	// delayed.
 	OnDegraded func(ctx context.Context, d Degraded)
 	// OnGap is the default for SubscriptionConfig.Recover. If both are nil, a gap is only
 	// counted in Stats, and the subscription continues.
@@ -138,8 +139,8 @@ type Config struct {
 	// StableAfter is how long a connection must last before the backoff is reset. A shorter
 	// value makes the client reconnect sooner to an unstable server. The default is 1m.
 	StableAfter time.Duration
-	// MaxRejections is the number of consecutive rejected tokens after which the client
-	// enters the Failed state. The default is 3.
+	// MaxRejections limits consecutive token rejections. When the limit is reached, the
+	// client enters the Failed state. The default is 3.
 	MaxRejections int
 	// QueueLen is the number of messages that may wait for handlers before the client stops
 	// reading. A longer queue tolerates slower handlers but uses more memory. The default
@@ -220,7 +221,7 @@ func checkURL(field, raw string) (scheme string, err error) {
 	return u.Scheme, nil
 }
 
-// withDefaults returns a copy of c in which zero fields have their default values.
+// withDefaults returns a copy of c with default values in place of zero fields.
 func (c Config) withDefaults() Config {
 	orDefault(&c.Protocol, Proto)
 	orDefault(&c.Name, "hawser-go")

@@ -55,7 +55,7 @@
 // # Delivery
 //
 // Except for Token, Login.Data and Dial, all callbacks run on a single goroutine. They run one at
-// a time, in the order in which the server sent the messages.
+// a time, in the same order as the server's messages.
 //
 // On a channel with history, each publication is delivered once and in order, even across
 // reconnects and moves. If that is not possible, the client reports a [Gap] to
@@ -93,8 +93,7 @@
 // is sent at that moment.
 //
 // Running calls and streaming RPCs continue on the first connection for as long as its node allows.
-// After that, they fail with a [*DisconnectError] whose Code is cause.Moved and whose Advice is
-// cause.Retry.
+// After that, they fail with a [*DisconnectError] that has Code cause.Moved and Advice cause.Retry.
 //
 // # Networks that block WebSockets
 //

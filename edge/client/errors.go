@@ -40,7 +40,7 @@ type Error struct {
 	Code uint32
 	// Message is a human-readable description.
 	Message string
-	// Temporary reports whether the same command may succeed later.
+	// Temporary reports whether the same command might succeed if retried later.
 	Temporary bool
 }
 
@@ -74,8 +74,8 @@ type DisconnectError struct {
 	Advice cause.Advice
 	// RetryAfter is the minimum delay that the server requested before the next attempt.
 	RetryAfter time.Duration
-	// URL is the address to which the server redirects the next attempt. If it is empty or
-	// invalid, the client uses its configured URLs.
+	// URL is the server's redirect address for the next attempt. If it is empty or invalid,
+	// the client uses its configured URLs.
 	URL string
 	// Err is the underlying local error, if any.
 	Err error

@@ -66,8 +66,8 @@ func (c *Client) upgrade(ctx context.Context, s *socket, t target) *DisconnectEr
 		Addr:               t.url.String(),
 		RequestHeader:      header,
 		ReadMaxPayloadSize: c.cfg.MaxMessageBytes,
-		// The handshake is limited by ctx. The gws timeout must not fire first, because gws
-		// would then leak a goroutine that blocks on a channel send (see the request method
+		// The handshake is limited by ctx. The gws timeout must not fire first. Otherwise,
+		// gws would leak a goroutine that blocks on a channel send (see the request method
 		// in gws's client.go).
 		HandshakeTimeout: 2 * min(c.cfg.ConnectTimeout, longest),
 	}, handshaking{s.wire})

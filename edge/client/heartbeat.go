@@ -3,8 +3,8 @@ package client
 import "time"
 
 const (
-	// soonPing and soonPong are the minimum values to which socket.watch shortens the
-	// server's ping interval and pong timeout.
+	// socket.watch shortens the server's ping interval and pong timeout, but not below
+	// soonPing and soonPong, respectively.
 	soonPing = 10 * time.Second
 	soonPong = 5 * time.Second
 

@@ -59,9 +59,9 @@ type Page struct {
 // History reads one page of a channel's history. The client must be allowed to subscribe to
 // the channel. It needs an active subscription only if a hook authorizes the channel.
 //
-// History returns an *Error with code 404 if the channel has no history, or 503 if the
-// history is temporarily unavailable. Other errors are the same as for Publish. A failed
-// read is safe to retry.
+// History returns an *Error with code 404 if the channel has no history. The code is 503 if
+// the history is temporarily unavailable. Other errors are the same as for Publish. A
+// failed read is safe to retry.
 func (c *Client) History(ctx context.Context, channel string, q HistoryQuery) (Page, error) {
 	if err := names.CheckChannel(channel); err != nil {
 		return Page{}, fmt.Errorf("client: history: %w", err)

@@ -40,17 +40,17 @@ func (c *Client) planMove(to machine.Destination) *round {
 	return c.route.planMove(from, named, to.Node, c.rand)
 }
 
-// arrival describes the move request that caused a socket to be opened.
+// arrival describes the move request that led to a new socket.
 type arrival struct {
 	round *round
 	goal  machine.Destination
 	until time.Time // when the move request expires
 }
 
-// continueMove tries the remaining URLs of the move for which s was opened. It is called if
-// s reached a degraded node or the node that the client was asked to leave. The old
-// connection no longer accepts commands at this point, so s becomes the current socket
-// before the next attempt.
+// continueMove tries a move's remaining URLs. The socket s comes from the move's previous
+// attempt. continueMove is called if that attempt reached a degraded node, or reached the
+// node that the client was asked to leave. The old connection no longer accepts commands,
+// so s becomes the current socket before the next attempt.
 func (c *Client) continueMove(s *socket) {
 	a := s.arrival
 	c.mu.Lock()
@@ -137,8 +137,8 @@ func (c *Client) setJoining(s *socket, answer *clientv1.Connected) bool {
 	return true
 }
 
-// catchUp restores all subscriptions on s. It returns when the server has responded to
-// every subscribe command, when the old connection ends, or when CommandTimeout expires.
+// catchUp restores all subscriptions on s. It waits until the server has responded to every
+// subscribe command. It stops early if the old connection ends or CommandTimeout expires.
 // Any remaining subscriptions are then restored the same way as after a reconnect.
 func (c *Client) catchUp(ctx context.Context, s *socket) *DisconnectError {
 	most := time.NewTimer(c.cfg.CommandTimeout)
@@ -205,7 +205,7 @@ func (c *Client) takeOver(s *socket, answer *clientv1.Connected) {
 }
 
 // retireSocket closes a replaced socket once its pending commands have completed. It waits
-// no longer than the given duration, after which the server would close the socket anyway.
+// for at most the given duration, because the server would then close the socket anyway.
 func (c *Client) retireSocket(ctx context.Context, s *socket, within time.Duration) *DisconnectError {
 	most := time.NewTimer(within)
 	defer most.Stop()

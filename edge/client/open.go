@@ -140,7 +140,7 @@ func (c *Client) sendConnect(ctx context.Context, r *round, o opening, before fu
 	return nil, d
 }
 
-// dialBy opens the underlying connection for a WebSocket. If streams is true, it opens an
+// dialBy opens the underlying connection for a WebSocket. If "streams" is true, it opens an
 // HTTP streaming connection instead.
 func (c *Client) dialBy(ctx context.Context, t target, streams bool) (net.Conn, error) {
 	if !streams {

@@ -12,7 +12,7 @@ import "time"
 type pace struct {
 	perSecond int       // commands per second; 0 means unlimited
 	burst     int       // capacity of the bucket
-	full      time.Time // time at which the bucket will be full again
+	full      time.Time // when the bucket will be full again
 	own       time.Time // time of the last internal command
 }
 
@@ -78,7 +78,7 @@ func (p *pace) wait(now time.Time) time.Duration {
 		return 0
 	}
 	batch := min(max(p.perSecond/10, 1), p.share())
-	free := time.Duration(p.burst-p.burst/2-batch) * p.cost() // a batch can be sent now if the bucket will be full within this time
+	free := time.Duration(p.burst-p.burst/2-batch) * p.cost() // a batch can be sent now if refilling the bucket takes no longer than "free"
 	return max(min(p.full.Sub(now)-free, p.leastAfter(now)), 0)
 }
 

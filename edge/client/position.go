@@ -10,8 +10,8 @@ import (
 // Position identifies a point in a channel's history. It can be stored and used later by
 // any client of the same tenant.
 type Position struct {
-	// Incarnation is the epoch of the history to which Seq refers. It is opaque and can
-	// only be compared for equality.
+	// Incarnation is the epoch of the history that contains Seq. It is opaque and can only
+	// be compared for equality.
 	Incarnation string
 	// Seq is the offset of the last publication before this point, or 0 at the start of the
 	// history.
@@ -47,8 +47,8 @@ type Gap struct {
 	// Since is the subscription's position before the gap. It is nil if the channel has no
 	// history.
 	Since *Position
-	// From is the position after which delivery continues. It is nil if the channel has no
-	// history.
+	// From is the position after the gap. Delivery continues with the next publication.
+	// From is nil if the channel has no history.
 	From *Position
 	// Live is true if the gap occurred while the client was connected, because the node
 	// lost publications.

@@ -28,9 +28,9 @@ type Presence struct {
 // Presence returns the members of a channel. The client must be allowed to subscribe to the
 // channel. It needs an active subscription only if a hook authorizes the channel.
 //
-// Presence returns an *Error with code 403 if presence is disabled for the channel, or 503
-// if it is temporarily unavailable. Other errors are the same as for Publish. A failed
-// request is safe to retry.
+// Presence returns an *Error with code 403 if presence is disabled for the channel. The
+// code is 503 if presence is temporarily unavailable. Other errors are the same as for
+// Publish. A failed request is safe to retry.
 func (c *Client) Presence(ctx context.Context, channel string) (Presence, error) {
 	if err := names.CheckChannel(channel); err != nil {
 		return Presence{}, fmt.Errorf("client: presence: %w", err)

@@ -37,9 +37,9 @@ func newQueue(limit int) *queue {
 	return &queue{limit: limit, work: make(chan struct{}, 1), room: make(chan struct{}, 1)}
 }
 
-// push waits until the queue has space, calls the decide function and enqueues the
+// push waits until the queue has space, calls the "decide" function and enqueues the
 // resulting callback unless it is nil. If the channel "cut" is closed first, push returns
-// false without calling the function. The decide function runs with q.mu held, so it must
+// false without calling the function. The "decide" function runs with q.mu held, so it must
 // not block or call push.
 func (q *queue) push(decide func() func(), cut <-chan struct{}) bool {
 	if q.offer(decide) {
@@ -74,8 +74,8 @@ func (q *queue) offer(decide func() func()) bool {
 	return true
 }
 
-// pushChange enqueues the state change callback that the decide function returns. It does
-// not block, even if the queue is full. The decide function runs with q.mu held, so
+// pushChange enqueues the state change callback that the "decide" function returns. It does
+// not block, even if the queue is full. The "decide" function runs with q.mu held, so
 // messages received in the new state are delivered after the state change.
 func (q *queue) pushChange(decide func() func()) {
 	q.mu.Lock()

@@ -50,7 +50,7 @@ func (c *Client) sync(ctx context.Context, s *socket, wake bool) (pause time.Dur
 	return pause, resting, err
 }
 
-// nextRequests returns the internal commands to send on s now. If wake is true,
+// nextRequests returns the internal commands to send on s now. If "wake" is true,
 // subscriptions that are backing off are retried.
 func (c *Client) nextRequests(s *socket, wake bool, now time.Time) (due []request, pause time.Duration, resting bool) {
 	c.mu.Lock()
@@ -81,7 +81,7 @@ func (c *Client) nextRequests(s *socket, wake bool, now time.Time) (due []reques
 	return due, pause, resting
 }
 
-// pendingSubscriptions returns the subscriptions for which a command must be sent. New
+// pendingSubscriptions returns the subscriptions that need a command to be sent. New
 // subscriptions come first, because their callers are waiting. The caller must hold c.mu.
 func (c *Client) pendingSubscriptions(s *socket, wake bool) (subs []*Subscription, resting bool) {
 	for _, sub := range c.subs {

@@ -26,14 +26,13 @@ const (
 	spareHandshakes = 2
 )
 
-// route determines the order in which URLs are tried. It does not perform any I/O.
-// Client.mu guards the route and its rounds. The JavaScript and Python SDKs implement the
-// same rules.
+// route chooses which URL to try next. It does not perform any I/O. Client.mu guards the
+// route and its rounds. The JavaScript and Python SDKs implement the same rules.
 type route struct {
 	order     []target          // configured URLs, in order of preference
 	nodes     map[target]string // the node most recently reached through each configured URL
 	round     *round            // the current pass over the URLs during a reconnect, or nil
-	doublings int               // number of attempts since the last connection that gave up on a slow URL
+	doublings int               // number of attempts that gave up on a slow URL; reset when the client connects
 	silent    bool              // the last connection timed out, and reconnecting has not started yet
 	stuck     bool              // an attempt to move away from the current connection failed on every URL
 }
@@ -141,8 +140,8 @@ func (rt *route) recordFailure(r *round, t target, err *DisconnectError) {
 }
 
 // endAttempt records a failed attempt and reports whether the remaining URLs should be
-// tried. If the server asks a reconnecting client to wait, the remaining URLs are skipped,
-// so that the client backs off fully and does not add load to a busy cluster.
+// tried. If the server asks a reconnecting client to wait, the remaining URLs are skipped.
+// The client then backs off fully and does not add load to a busy cluster.
 func (rt *route) endAttempt(r *round, err *DisconnectError) bool {
 	if len(r.pending) > 0 { // a slow URL may be the only one that works
 		rt.doublings = min(rt.doublings+1, maxDoublings)

@@ -29,9 +29,9 @@ type sent struct {
 	stream bool // a streaming RPC, which may have several responses
 }
 
-// send queues a command and returns its ID, which can be passed to the forget method. It
-// blocks while the queue is full. It returns an error without calling the done callback if
-// the command is too large, the socket no longer accepts commands, or ctx ends first.
+// send queues a command and returns its ID, which can be passed to socket.forget. It blocks
+// while the queue is full. It returns an error without calling the done callback if the
+// command is too large, the socket no longer accepts commands, or ctx ends first.
 func (s *socket) send(ctx context.Context, m *clientv1.ClientMessage, done answer) (uint32, error) {
 	var command []byte
 	for registered := false; !registered; {

@@ -11,8 +11,8 @@ import (
 	"hawser/proto/tags"
 )
 
-// Filter selects publications by their tags. It maps tag names to conditions, all of which
-// must be met.
+// Filter selects publications by their tags. It maps tag names to conditions. A publication
+// must meet every condition.
 //
 //	client.Filter{"region": {In: []string{"eu"}}, "price": {AtLeast: "100", Less: "200"}}
 type Filter map[string]Match

@@ -259,9 +259,15 @@ func (s *socket) OnClose(_ *gws.Conn, err error) {
 	}
 }
 
-// endOf determines why the connection ended. In order of preference, it uses an invalid
-// message from the server, the disconnect message, a framing violation, the close frame, a
-// write error or the read error.
+// endOf determines why the connection ended. It uses the first of these sources that is
+// available:
+//
+//   - an invalid message from the server
+//   - the disconnect message
+//   - a framing violation
+//   - the close frame
+//   - a write error
+//   - the read error
 func (s *socket) endOf(err error) *DisconnectError {
 	if s.refused != nil {
 		return s.refused

@@ -83,8 +83,8 @@ func (c *Client) follow(ctx context.Context, rpc *clientv1.Rpc, take func([]byte
 	}
 }
 
-// beginStream sends the request for a streaming RPC. It waits for a connection with the
-// same timeout as any other command.
+// beginStream sends the request for a streaming RPC. Like any other command, it waits for a
+// connection until the command times out.
 func (c *Client) beginStream(ctx context.Context, rpc *clientv1.Rpc, done answer) (*socket, uint32, error) {
 	m := &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Rpc{Rpc: rpc}}
 	m.Traceparent, m.Tracestate = trace.Split(trace.CarrierOf(ctx))

@@ -16,8 +16,8 @@ type Publication struct {
 	Seq     uint64 // offset in the channel's history; 0 for a channel without history
 	Data    []byte
 	// Sender identifies the publishing client, based on its verified token. It is nil if
-	// the backend published the message, or if the channel rule does not enable the sender
-	// option.
+	// the backend published the message. It is also nil unless the channel rule enables the
+	// "sender" option.
 	Sender *Sender
 	// Traceparent identifies the publisher's span if the trace is sampled. To continue the
 	// trace, use trace.With(ctx, Traceparent) from package hawser/proto/trace.
@@ -67,7 +67,7 @@ type Subscription struct {
 	past             *backfill         // past publications that have not been delivered yet; may be nil
 	found            int               // number of past publications delivered
 	handled          *Position         // position of the last publication passed to handler
-	stuck            *Position         // position at which an oversized message last arrived
+	stuck            *Position         // the subscription's position when the last oversized message arrived
 	skip             bool              // the oversized message recurred, so resume without a position
 	granted          bool              // the server has accepted the subscription, and the "ready" channel is closed
 	requestedAt      time.Time         // when the subscription was first requested
@@ -122,7 +122,7 @@ type SubscriptionConfig struct {
 	// History cannot be combined with Since. If the channel has no history, SubscribeWith
 	// returns an *Error with code 404.
 	History int
-	// Latest is for channels on which only the most recent value matters. The subscription
+	// Latest is for channels where only the most recent value matters. The subscription
 	// starts with the newest retained publication. After an interruption, it resumes with
 	// the newest publication and skips the others. Latest has no effect on a channel
 	// without history.

@@ -8,9 +8,9 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// subscriptionSocket returns the socket on which to send subscribe and unsubscribe
-// commands. During a move, this is the new socket, or nil while that socket is still
-// connecting. The caller must hold c.mu.
+// subscriptionSocket returns the socket to use for subscribe and unsubscribe commands.
+// During a move, this is the new socket, or nil while that socket is still connecting. The
+// caller must hold c.mu.
 func (c *Client) subscriptionSocket() *socket {
 	if c.joining != nil {
 		return c.joining

@@ -17,9 +17,9 @@ import (
 // new connection.
 const expiryMargin = 5 * time.Second
 
-// renewToken fetches a token if the client does not have one, if the current token has
-// expired, or if the reason parameter is not empty. Otherwise, the current token is reused,
-// so that reconnect attempts do not overload the token issuer.
+// renewToken fetches a token if the current token is missing or has expired. A non-empty
+// reason forces a fetch. Otherwise, the current token is reused, so that reconnect attempts
+// do not overload the token issuer.
 func (c *Client) renewToken(ctx context.Context, reason TokenReason) error {
 	if c.cfg.Token == nil {
 		return nil

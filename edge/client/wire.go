@@ -206,8 +206,8 @@ func isTimeout(err error) bool {
 	return errors.As(err, &timeout) && timeout.Timeout()
 }
 
-// finish writes the close frame, after which no more data is sent. It may wait up to the
-// write timeout for a write in progress.
+// finish writes the close frame and prevents further writes. If another write is in
+// progress, it waits for that write, which is limited by the write timeout.
 func (w *wire) finish(code cause.Code, reason string) {
 	w.writeMu.Lock()
 	defer w.writeMu.Unlock()

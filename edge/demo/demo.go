@@ -55,12 +55,12 @@ func serve(w http.ResponseWriter, r *http.Request, f page.File) {
 	f.Serve(w, r, policy)
 }
 
-// sdkPath is the path at which every node serves the JavaScript SDK.
+// sdkPath is the URL path of the JavaScript SDK on every node.
 const sdkPath = "/hawser.js"
 
 // SDK returns a handler for nodes that do not serve the demo page. It serves the JavaScript
 // SDK at /hawser.js for browsers, and at /hawser.tgz and /hawser-VERSION.tgz for npm
-// install. It passes all other requests to next.
+// install. It passes all other requests to the "next" handler.
 func SDK(next http.Handler) http.Handler {
 	files := loadSDK()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -87,13 +87,13 @@ type Subjects struct {
 	// ID.
 	Session string `json:"session"`
 	// Server is the NATS URL to include in the example commands. It is empty if NATS uses
-	// the default URL or if the URL must be hidden from visitors.
+	// the default URL. It is also empty if the URL must be hidden from visitors.
 	Server string `json:"server,omitempty"`
 	// API is the base URL of the HTTP API. It is empty if the API is disabled or if the URL
 	// must be hidden from visitors.
 	API string `json:"api,omitempty"`
-	// Key is the default API key of hawser dev. It is empty if the API does not accept that
-	// key.
+	// Key is the default API key of "hawser dev". It is empty if the API does not accept
+	// that key.
 	Key string `json:"key,omitempty"`
 }
 

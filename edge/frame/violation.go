@@ -18,7 +18,7 @@ func (v *Violation) Error() string { return "frame: " + v.Reason }
 // garbage collector does not have to scan the Guard.
 type rule uint8
 
-// The rules, in the order in which they are checked.
+// The rules, listed in the same order as the checks.
 const (
 	noViolation rule = iota
 	reservedBit

@@ -128,8 +128,8 @@ func (e *core) init(c Config, a *admission.Admission, d Deps, g *relay.Guests) {
 }
 
 // enter applies the admission limits to a new socket. If ok is false, the caller must
-// refuse the socket immediately. Otherwise, when the socket closes, the caller must call
-// e.leave if in.Counted is true, or e.release if it is false.
+// refuse the socket immediately. Otherwise, the caller must free the slot when the socket
+// closes. Use e.leave if in.Counted is true, and e.release if it is false.
 func (e *core) enter(from netip.Addr, descriptor int) (in admission.Entry, ok bool) {
 	if in, ok = e.admission.Enter(from, descriptor); ok {
 		e.conns.Add(1)

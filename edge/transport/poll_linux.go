@@ -23,7 +23,7 @@ import (
 // a goroutine, a buffer or a gws.Conn. See "The poll engine" in DESIGN.md.
 type pollEngine struct {
 	core
-	start   time.Time      // immutable; deadlines are measured from this time
+	start   time.Time      // immutable; the reference point for all deadlines
 	loops   []*pollLoop    // immutable after newPollEngine
 	running sync.WaitGroup // one goroutine per loop
 

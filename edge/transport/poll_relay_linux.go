@@ -22,7 +22,7 @@ const tunnelBufferBytes = relay.MaxFrame
 type relayAttempt struct {
 	to    Placement
 	key   relay.TrunkKey
-	trunk *relay.Trunk // owned by the loop; the trunk on which the request was sent
+	trunk *relay.Trunk // owned by the loop; the trunk that carried the request
 
 	update    *relayUpdate // guarded by pollLoop.mu; nil if no update is pending
 	abandoned bool         // guarded by pollLoop.mu; further updates are discarded
@@ -84,7 +84,7 @@ func (s *pollSocket) startRelay(to Placement) {
 }
 
 // dialHomeAsync connects to the client's home node on a new goroutine and posts the result
-// to the loop. If the shared argument is true, it tries a trunk before falling back to a
+// to the loop. If the "shared" argument is true, it tries a trunk before falling back to a
 // dedicated connection.
 func (s *pollSocket) dialHomeAsync(shared bool) {
 	e, h, st := s.loop.engine, s.state.attempt, *s.state.pending

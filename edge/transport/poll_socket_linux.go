@@ -171,7 +171,7 @@ func (s *pollSocket) cookie() uint64 {
 	return tcp.Cookie(int(s.fd))
 }
 
-// read reads from the socket and processes the data. The turns argument limits the number
+// read reads from the socket and processes the data. The "turns" argument limits the number
 // of reads. The result reports whether more data may be available.
 func (s *pollSocket) read(turns int) (more bool) {
 	defer s.recoverPanic()

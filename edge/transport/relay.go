@@ -33,7 +33,7 @@ func (s *Server) ServeRelay(ln net.Listener) error { return s.relayHome.Serve(ln
 // Tunnels returns the number of clients that this node relays to other nodes.
 func (s *Server) Tunnels() int { return s.engine.common().relays.Tunnels() }
 
-// RelayHomes returns the IDs of the nodes to which this node has an open relay trunk.
+// RelayHomes returns the IDs of the home nodes of this node's open relay trunks.
 func (s *Server) RelayHomes() []string { return s.engine.common().relays.Homes() }
 
 // CloseRelays disconnects the clients that are relayed to the given node over trunks.

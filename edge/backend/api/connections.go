@@ -20,8 +20,8 @@ const (
 
 	// An HTTP/2 connection can carry many requests that do not occupy a call slot, such as
 	// rejected calls, health checks and reflection requests. Every connection may have up
-	// to streamsPerConnection such requests in progress. A connection may exceed that limit
-	// as long as the total across all connections is below sharedStreams.
+	// to streamsPerConnection such requests in progress. A connection may have more than
+	// that while the total across all connections is below sharedStreams.
 	streamsPerConnection = 4
 	sharedStreams        = 1024
 )
@@ -72,7 +72,7 @@ func newConnections(limit int, evicted func(Eviction, net.Addr)) *connections {
 	return &connections{limit: limit, evicted: evicted, open: make(map[net.Conn]*connection)}
 }
 
-// connectionOf returns the connection on which a request arrived.
+// connectionOf returns the connection that carried a request.
 func connectionOf(ctx context.Context) *connection { return ctx.Value(connectionKey{}).(*connection) }
 
 // accept adds a new connection to the unauthenticated pool. It is the HTTP server's
@@ -142,7 +142,7 @@ func (cs *connections) beginCall(c *connection) (end func()) {
 }
 
 // beginStream registers a request that does not occupy a call slot. The request counts
-// toward the stream limit until the returned function is called. The allowed result is
+// toward the stream limit until the returned function is called. The "allowed" result is
 // false if too many such requests are already in progress.
 func (cs *connections) beginStream(c *connection) (end func(), allowed bool) {
 	cs.mu.Lock()

@@ -133,9 +133,8 @@ func hasStringData(q proto.Message) bool {
 	return false
 }
 
-// unmarshal decodes raw into the empty message m. An empty body is treated as a request in
-// which all fields are unset. In JSON, an unknown field is an error. The status of the
-// returned error is 400.
+// unmarshal decodes raw into the empty message m. An empty body leaves all fields unset. In
+// JSON, an unknown field is an error. The status of the returned error is 400.
 func (e encoding) unmarshal(raw []byte, m proto.Message) error {
 	var err error
 	switch {
@@ -182,8 +181,8 @@ type payload struct {
 	encoding encoding
 }
 
-// payloadCodec is the connect.Codec for payload values. The string is the name under which
-// the codec is registered.
+// payloadCodec is the connect.Codec for payload values. The string is the codec's
+// registered name.
 type payloadCodec string
 
 var _ connect.Codec = payloadCodec("")

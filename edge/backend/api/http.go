@@ -190,7 +190,7 @@ func (s *Server) admit(x *exchange, r *http.Request, typeErr error) (err error) 
 	}
 	scheme, bearer, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if !strings.EqualFold(scheme, "Bearer") {
-		return newError(401, "missing API key; send the header \"Authorization: Bearer KEY\" (to create a key, run hawser token app)")
+		return newError(401, "missing API key; send the header \"Authorization: Bearer KEY\" (to create a key, run \"hawser token app\")")
 	}
 	if x.key = findKey(s.access.Load().Keys, strings.TrimSpace(bearer)); x.key == nil {
 		return unknownKeyError(strings.TrimSpace(bearer))

@@ -135,7 +135,7 @@ func unknownKeyError(bearer string) error {
 		return newError(401, "no such key: the value looks like an entry from applications.keys; send the key itself, which starts with hwk_")
 	}
 	if strings.HasPrefix(bearer, "hwa_") {
-		return newError(401, "no such key: the value looks like an admin token; to create an API key, run hawser token app")
+		return newError(401, "no such key: the value looks like an admin token; to create an API key, run \"hawser token app\"")
 	}
 	return newError(401, "no such key; check that the API key is correct and is listed in applications.keys on this node")
 }

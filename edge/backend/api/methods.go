@@ -45,7 +45,7 @@ type result[T any] struct {
 	err   error
 }
 
-// await returns the result from the done channel, or errTimeout if ctx is done first.
+// await returns the result from the "done" channel, or errTimeout if ctx is done first.
 func await[T any](ctx context.Context, done <-chan result[T]) (T, error) {
 	select {
 	case r := <-done:

@@ -22,7 +22,7 @@ type pendingBudget struct {
 	mu      sync.Mutex
 	used    int
 	tenants map[string]*tenantBudget // tenants that are using part of the budget or are waiting for a reservation
-	turns   []*tenantBudget          // waiting tenants, in the order in which they will be served
+	turns   []*tenantBudget          // waiting tenants; the first is served next
 }
 
 // tenantBudget holds one tenant's usage and wait queue. It is guarded by pendingBudget.mu.

@@ -29,8 +29,8 @@ type Broker interface {
 
 // Cluster queries and modifies sessions across all nodes.
 type Cluster interface {
-	// Members lists the sessions in a channel for which presence is enabled. It calls the
-	// done callback in the same way as the Broker methods do.
+	// Members lists the sessions in a channel that has presence enabled. It calls the done
+	// callback in the same way as the Broker methods do.
 	Members(tenant, channel string, done func(members []*clientv1.Member, total int, err error))
 	// Sessions returns up to 1000 sessions of a user, sorted by ID, starting after the
 	// given ID. It queries all nodes and returns an error if any node does not respond.

@@ -32,8 +32,8 @@ const MaxRequestBytes = 2 << 20
 // maximum size are in progress, they occupy a total of 1 GiB.
 const DefaultMaxCalls = 512
 
-// callTimeout is the timeout for a single call. The operations within a call use shorter
-// timeouts: a publication waits up to 5 seconds for JetStream, and a request to all nodes
+// callTimeout is the timeout for a single call. The operations within a call have shorter
+// timeouts. A publication waits up to 5 seconds for JetStream, and a request to all nodes
 // times out even sooner.
 const callTimeout = 30 * time.Second
 

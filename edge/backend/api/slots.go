@@ -19,9 +19,9 @@ const (
 var Rejections = []Rejection{RejectedNodeLimit, RejectedShare, RejectedStreamLimit}
 
 // callSlots limits the number of calls in progress and prevents one caller from using all
-// slots. The number of slots that an account may use is limited to a fixed multiple of the
-// number of slots that are still free. A busy caller therefore always leaves slots for
-// other callers. An account without any calls in progress may always take a free slot.
+// slots. Each account is limited to a fixed multiple of the free slots. A busy caller
+// therefore always leaves slots for other callers. An account without any calls in progress
+// may always take a free slot.
 type callSlots struct {
 	limit int // immutable
 

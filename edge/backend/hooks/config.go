@@ -24,9 +24,9 @@ const hookPlaceholder = "{hook}"
 
 // Config holds the backend's address and the limits on hook requests.
 type Config struct {
-	// URL is the address of the backend. The scheme is http or https for JSON, grpc or
-	// grpcs for gRPC, or nats for requests over the node's NATS connection. The hook's name
-	// is appended to an HTTP URL, unless the path contains {hook}.
+	// URL is the address of the backend. The schemes http and https send JSON, and grpc and
+	// grpcs use gRPC. The scheme "nats" sends requests over the node's NATS connection. The
+	// hook's name is appended to an HTTP URL, unless the path contains {hook}.
 	URL string
 	// RequestNATS is used to send the requests if the scheme of URL is nats.
 	RequestNATS NATSRequestFunc

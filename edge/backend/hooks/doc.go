@@ -9,11 +9,11 @@
 //   - A decision is a valid response. It either approves or denies the request.
 //   - A failure is a request that ends without a decision. The client receives a temporary
 //     error and can retry.
-//   - An outage is a period in which the backend is unreachable or unavailable. If
+//   - An outage is a period when the backend is unreachable or unavailable. If
 //     Config.AllowOutage is set, a request that fails during an outage is approved. See
 //     outageDetector for the exact conditions.
-//   - The requester is the party that a request is charged to when limits are applied. It is a user, the
-//     IP address of a client that connects without a token, or all anonymous sessions of a
+//   - The requester identifies whose limits a request counts against. It is a user, the IP
+//     address of a client that connects without a token, or all anonymous sessions of a
 //     tenant.
 //
 // # Goroutines

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// A hook is considered failing if its latest request failed, or if at least
-	// troubleFailures of its last 32 requests failed.
+	// A hook is considered failing if its latest request failed. It is also considered
+	// failing if at least troubleFailures of its last 32 requests failed.
 	troubleFailures = 3
 	// A failure continues to be reported for troubleTime. If a later request succeeds, this
 	// period is shortened to recoveryTime.

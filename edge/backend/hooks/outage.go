@@ -16,8 +16,8 @@ const (
 	// floodRequests per floodTime. A request that overlaps another request from the same
 	// requester counts as parallelWeight requests.
 	floodRequests, floodTime, parallelWeight = 50, time.Minute, 3
-	// overloadRequests is the number of requests in flight at which slow responses are
-	// treated as a sign of overload.
+	// Slow responses are treated as a sign of overload if at least overloadRequests
+	// requests are in flight.
 	overloadRequests = 16
 	// confirmedTime is how long an outage is considered confirmed after a probe has failed.
 	confirmedTime = time.Minute
@@ -64,7 +64,7 @@ type outageDetector struct {
 	overloadedUntil              time.Time
 	records                      map[requester]*record
 	pruneAt                      int       // expired entries are removed when the records map reaches this size
-	untrackedUntil               time.Time // if the records map overflows, outage approval is suspended until this time
+	untrackedUntil               time.Time // end of the suspension of outage approval after the records map overflows
 }
 
 // attempt is a request that has been sent.
@@ -94,7 +94,7 @@ type record struct {
 	inFlight      int
 	lastSentAt    uint64
 	lostAt        uint64    // clock value when a request last failed outside a confirmed outage
-	loadedUntil   time.Time // time at which the leaky bucket that detects flooding will be empty
+	loadedUntil   time.Time // when the leaky bucket for flood detection will be empty
 	slowUntil     time.Time
 	excludedUntil time.Time
 }
@@ -174,8 +174,8 @@ func (o *outageDetector) recordOverload(now time.Time) {
 	}
 }
 
-// recordLoss records a failed request that may have caused the backend to fail. The
-// parameter named first is true if no other request is known to have failed earlier.
+// recordLoss records a failed request that may have caused the backend to fail. The "first"
+// parameter is true if no other request is known to have failed earlier.
 func (o *outageDetector) recordLoss(a *attempt, first bool) {
 	o.clock++
 	a.record.lostAt = o.clock

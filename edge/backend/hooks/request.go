@@ -13,10 +13,9 @@ import (
 	"hawser/proto/trace"
 )
 
-// requester is the party that a request is charged to when limits are applied. For a user,
-// the tenant and user fields are set. For the anonymous sessions of a tenant, only the
-// tenant field is set. For a client that connects without a token, only the address field
-// is set.
+// requester identifies whose limits a request counts against. For a user, the tenant and
+// user fields are set. For the anonymous sessions of a tenant, only the tenant field is
+// set. For a client that connects without a token, only the address field is set.
 type requester struct {
 	tenant, user string
 	address      netip.Prefix
@@ -125,7 +124,7 @@ func (c *Client) send(r *request, slot cacheSlot) {
 }
 
 // await waits until the result arrives or the request times out. Halfway through the
-// timeout, it requests a probe. The ended result is false if the call is still running.
+// timeout, it requests a probe. The "ended" result is false if the call is still running.
 func (c *Client) await(a *attempt, results <-chan result) (res result, ended bool) {
 	timer := time.NewTimer(c.cfg.Timeout / 2)
 	defer timer.Stop()

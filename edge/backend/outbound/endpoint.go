@@ -10,15 +10,16 @@ import (
 
 const (
 	maxEndpoints = 64
-	// refreshAfter is the age at which resolved addresses are refreshed in the background.
+	// Resolved addresses are refreshed in the background once they are older than
+	// refreshAfter.
 	refreshAfter = 5 * time.Second
-	// staleAfter is the age at which resolved addresses are considered stale. A request
-	// then waits up to staleWait for new addresses.
+	// Resolved addresses are stale once they are older than staleAfter. A request then
+	// waits up to staleWait for new addresses.
 	staleAfter    = 30 * time.Second
 	staleWait     = 500 * time.Millisecond
 	lookupTimeout = 10 * time.Second
-	// avoidFor is how long an unreachable or unresponsive endpoint is tried only after all
-	// other endpoints.
+	// avoidFor is how long an unreachable or unresponsive endpoint stays at the end of the
+	// list of endpoints to try.
 	avoidFor = 10 * time.Second
 )
 
@@ -117,9 +118,8 @@ func isASCII(host string) bool {
 	return !slices.ContainsFunc([]byte(host), func(c byte) bool { return c >= 0x80 })
 }
 
-// orderEndpoints returns the endpoints in the order in which a request should try them. The
-// order is round-robin, with recently failed endpoints last. Unhealthy endpoints are
-// omitted.
+// orderEndpoints returns the endpoints for a request to try, in order. The order is
+// round-robin, with recently failed endpoints last. Unhealthy endpoints are omitted.
 func (t *Transport) orderEndpoints() []*endpoint {
 	t.mu.Lock()
 	defer t.mu.Unlock()

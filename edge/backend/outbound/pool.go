@@ -12,7 +12,7 @@ import (
 
 const (
 	// pingAfter is how long an HTTP/2 connection may be silent before it is pinged. By
-	// default, a gRPC server allows one ping every 5 minutes while a call is open, and does
+	// default, a gRPC server allows one ping every 5 minutes while a call is open. It does
 	// not allow pings at other times (gRPC proposal A8).
 	pingAfter   = 5*time.Minute + 5*time.Second
 	pingTimeout = 20 * time.Second
@@ -72,7 +72,7 @@ func (t *Transport) newPool(e *endpoint) *pool {
 }
 
 // acquire returns the pool that a request should use, and increments that pool's request
-// count. It returns nil if t is closed, or if the destination is a retired pool whose last
+// count. It returns nil if t is closed. It also returns nil for a retired pool whose last
 // request has ended.
 func (t *Transport) acquire(to destination) *pool {
 	t.mu.Lock()

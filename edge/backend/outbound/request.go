@@ -90,7 +90,7 @@ func (a *attempt) setAvoided(avoided bool) {
 	a.pool.endpoint.avoidUntil = until
 }
 
-// finish ends the attempt. The complete parameter is true if the whole response was
+// finish ends the attempt. The "complete" parameter is true if the whole response was
 // received.
 func (a *attempt) finish(complete bool) {
 	a.finishOnce.Do(func() {

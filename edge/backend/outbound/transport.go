@@ -42,8 +42,8 @@ type Config struct {
 }
 
 // UnreachableError reports that a request failed because a connection could not be
-// established. Either the host name lookup failed, the dial or TLS handshake failed or
-// timed out, or none of the endpoints is healthy.
+// established. The cause may be a failed host name lookup, or a dial or TLS handshake that
+// failed or timed out. The error is also returned if none of the endpoints is healthy.
 type UnreachableError struct{ Err error }
 
 // Error returns the message of the underlying error.

@@ -174,7 +174,7 @@ type reflectionResult struct {
 //
 //   - A new connection has been opened, so the server may be running a different version of
 //     the service.
-//   - The cached schema equals the outdated parameter. Callers set that parameter when a
+//   - The cached schema equals the "outdated" parameter. Callers set that parameter when a
 //     schema lacks a method or field that a client used.
 func (b *backend) schema(ctx context.Context, service protoreflect.FullName, outdated *schema) (*schema, error) {
 	if s := b.file.Load(); s != nil {

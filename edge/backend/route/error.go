@@ -68,7 +68,8 @@ func failureOf(err error) ports.StatusError {
 	return errUnavailable
 }
 
-// isTemporary reports whether a call that failed with a gRPC code may succeed later.
+// isTemporary reports whether a call that failed with a gRPC code might succeed if retried
+// later.
 func isTemporary(code connect.Code) bool {
 	return code == connect.CodeResourceExhausted || code == connect.CodeUnavailable || code == connect.CodeDeadlineExceeded
 }

@@ -70,8 +70,8 @@ const (
 )
 
 // checkHealth runs a gRPC health check against one server. A server that does not implement
-// grpc.health.v1, or that denies the node access to that service, is considered healthy as
-// long as it responds.
+// grpc.health.v1 is considered healthy as long as it responds. The same applies to a server
+// that denies the node access to the health service.
 func checkHealth(ctx context.Context, health *client, token bearer) error {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()

@@ -25,8 +25,8 @@ type dataError struct{ error }
 func badData(format string, args ...any) error { return dataError{fmt.Errorf(format, args...)} }
 
 // encode converts a client's data to the protobuf request message of method m. The data is
-// either JSON or an Any that contains the request type. The packed result is true if the
-// data was a binary Any, in which case the response must also be packed in an Any.
+// either JSON or an Any that contains the request type. The "packed" result is true if the
+// data was a binary Any. The response must then also be packed in an Any.
 func (s *schema) encode(data []byte, m protoreflect.MethodDescriptor) (message []byte, packed bool, err error) {
 	in := m.Input()
 	switch {

@@ -57,8 +57,8 @@ func headerText(text string) string {
 	return b.String()
 }
 
-// readUser returns the user ID from the hw-user header or trailer of a service's response,
-// or "" if the response does not include hw-user.
+// readUser returns the user ID from the hw-user header or trailer of a service's response.
+// It returns "" if neither is present.
 func readUser(metadata []http.Header) (string, error) {
 	var values []string
 	for _, h := range metadata {

@@ -79,7 +79,8 @@ func (c *call) awaitRoom(bytes int) error {
 // prefixBytes is the size of the flag and length prefix of a gRPC message.
 const prefixBytes = 5
 
-// pacerKey is the context key under which backend.Do finds the pacer of a streaming RPC.
+// pacerKey is the context key for the pacer of a streaming RPC. backend.Do uses the key to
+// find the pacer.
 type pacerKey struct{}
 
 // pacer wraps the response body of a streaming RPC. After reading the prefix of a message,

@@ -32,23 +32,22 @@ const (
 	noScope
 )
 
-// idOf returns the ID under which a checkpoint stores the origin's tenant, user or lane, as
-// selected by s. The ID is a hash, so its length is fixed.
+// idOf returns the ID of the origin's tenant, user or lane, depending on s. Checkpoints
+// store this ID. It is a hash, so its length is fixed.
 func (o origin) idOf(s scope) string {
 	sum := sha256.Sum256([]byte([...]string{"t" + o.tenant, "u" + o.tenant + "/" + o.user, "l" + o.lane}[s]))
 	return base64.RawURLEncoding.EncodeToString(sum[:12])
 }
 
 // checkRoom reports whether the queue can accept the next event from the given origin. If
-// fits is false and overflowing is noScope, the caller should wait for deliveries to free
-// up room. Any other value of overflowing identifies a scope that is failing and has used
-// up its share of the queue. That scope's events should stay in the journal.
+// "fits" is false and "overflowing" is noScope, the caller should wait for deliveries to
+// free up room. Any other value of "overflowing" identifies a scope that is failing and has
+// used up its share of the queue. That scope's events should stay in the journal.
 //
 // The shares depend on the free space, so that a single scope cannot fill the queue. A user
 // may have as many queued events as the queue has free slots. A tenant may have nine times
-// that number. Scopes below the one given by the narrowest parameter are not checked. The
-// size of each scope is multiplied by the factor parameter before it is compared with the
-// scope's share.
+// that number. Scopes below the "narrowest" scope are not checked. Each scope's size is
+// multiplied by "factor" before it is compared with the scope's share.
 func (q *queue) checkRoom(o origin, narrowest scope, factor int, now time.Time) (fits bool, overflowing scope) {
 	free := q.capacity - q.len()
 	t := q.tenants[o.tenant]

@@ -34,7 +34,7 @@ type backlog struct {
 	active bool    // whether the current catch-up pass includes this backlog
 }
 
-// findBacklog returns the backlog that an event belongs to, or nil. The nested result is
+// findBacklog returns the backlog that an event belongs to, or nil. The "nested" result is
 // true if a backlog also exists for a wider scope of the event. The caller must hold mu.
 func (t *term) findBacklog(o origin, at position) (found *backlog, nested bool) {
 	if len(t.backlogs) == 0 {
@@ -62,7 +62,7 @@ func (t *term) startBacklog(o origin, s scope, from position) {
 	t.backlogs[o.idOf(s)], t.changed = &backlog{from: from, scope: s, origin: &o}, true
 }
 
-// narrowestBacklog returns the narrowest scope for which a new backlog may be started. The
+// narrowestBacklog returns the narrowest scope that a new backlog is allowed to have. The
 // caller must hold mu.
 func (t *term) narrowestBacklog() scope {
 	switch n := len(t.backlogs); {
@@ -142,9 +142,9 @@ func (t *term) activateBacklogs(now time.Time) (found bool) {
 // errCaughtUp ends a catch-up pass.
 var errCaughtUp = errors.New("webhook: catch-up pass complete")
 
-// catchUp makes one pass over the journal. The pass ends when there are no active backlogs
-// or when the pass has caught up with readLoop. In the latter case, the active backlogs are
-// removed, and readLoop resumes queuing the events of their scopes.
+// catchUp makes one pass over the journal. The pass stops early if no active backlogs
+// remain. If the pass catches up with readLoop, the active backlogs are removed. readLoop
+// then resumes queuing the events of their scopes.
 func (t *term) catchUp(ctx context.Context) {
 	events := newEventReader(t.receiver)
 	t.follow(ctx, func(from, batch uint64, b *clusterv1.JournalBatch) error {

@@ -55,9 +55,8 @@ func (b *breaker) startProbe(now time.Time) {
 	}
 }
 
-// probeAt returns the time at which the breaker allows the next probe. The parameter named
-// longest is an upper limit on the pause. If the breaker is closed, probeAt returns the
-// zero time.
+// probeAt returns the earliest time for the next probe. The "longest" parameter is an upper
+// limit on the pause. If the breaker is closed, probeAt returns the zero time.
 func (b *breaker) probeAt(longest time.Duration) time.Time {
 	if !b.isOpen() {
 		return time.Time{}
@@ -66,7 +65,7 @@ func (b *breaker) probeAt(longest time.Duration) time.Time {
 }
 
 // pauseFor returns the maximum pause before an event can be sent as a probe, given the
-// event's arrival time. The suspect parameter is true if the event belongs to a failing
+// event's arrival time. The "suspect" parameter is true if the event belongs to a failing
 // session or user.
 func (b *breaker) pauseFor(arrived time.Time, suspect bool) time.Duration {
 	switch {
@@ -78,9 +77,9 @@ func (b *breaker) pauseFor(arrived time.Time, suspect bool) time.Duration {
 	return probeNew
 }
 
-// backOff returns an exponential backoff delay. The parameter named first is the initial
-// delay, which doubles with each attempt until it reaches the limit. A random jitter of up
-// to half the delay is subtracted.
+// backOff returns an exponential backoff delay. The "first" parameter is the initial delay,
+// which doubles with each attempt until it reaches the limit. A random jitter of up to half
+// the delay is subtracted.
 func backOff(first, limit time.Duration, tries int) time.Duration {
 	d := limit
 	if tries < 20 {

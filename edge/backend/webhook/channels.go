@@ -38,8 +38,7 @@ func newChannels(patterns []string) *channels {
 }
 
 // add applies a journal batch and returns the resulting changes, sorted by index. When a
-// node's incarnation ends, the node is removed from every channel on which it had
-// subscribers.
+// node's incarnation ends, the node is removed from every channel where it had subscribers.
 func (c *channels) add(b *clusterv1.JournalBatch) (all []change) {
 	if len(c.patterns) == 0 {
 		return nil

@@ -24,7 +24,7 @@ type checkpoint struct {
 	// Stream identifies the journal's JetStream stream. Positions are valid only within
 	// that stream.
 	Stream string `json:"stream"`
-	// Next is the position at which delivery resumes.
+	// Next is the position where delivery resumes.
 	Next storedPosition `json:"next"`
 	// Owed lists the events before Next that have not been delivered.
 	Owed []storedPosition `json:"owed,omitempty"`

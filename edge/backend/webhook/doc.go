@@ -6,8 +6,7 @@
 //
 //   - A [Receiver] is a URL that receives events, together with its secrets and filters.
 //   - An event is the effect of one journal record on a session or a channel. Its ID is
-//     derived from the record, so the ID is the same regardless of which node sends the
-//     event.
+//     derived from the record, so every node uses the same ID.
 //   - A position identifies a journal record by its batch number and its index in the
 //     batch.
 //   - A lane is the ordered queue of events for one session or channel. At most one request
@@ -16,13 +15,13 @@
 //     one user, and the channels of a tenant count as another.
 //   - A circuit breaker limits a user, a tenant or the whole receiver to occasional probe
 //     requests while all of its requests are failing.
-//   - A backlog is the set of events that stay in the journal because their scope is
-//     failing and has used up its share of the queue.
+//   - A backlog is a set of events that wait in the journal. It starts when a failing scope
+//     has used up its share of the queue.
 //   - A checkpoint is the saved state of a receiver. It holds the delivery position, the
 //     earlier events that are still undelivered, and the dead letters.
 //   - A dead letter is an event whose delivery was abandoned. Only its position is stored,
 //     and the event is read from the journal again when it is replayed.
-//   - A term is the period during which one node delivers the events of a receiver.
+//   - A term is one node's continuous period as the sender for a receiver.
 //
 // # Single sender
 //

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// minSummarized is the minimum number of undelivered events for which a checkpoint may
-	// record a user or tenant as a backlog instead of listing the events individually.
+	// A checkpoint can record a user or tenant as a backlog instead of listing its events
+	// individually. The user or tenant must have at least minSummarized undelivered events.
 	minSummarized = 20
 	// maxStatusBytes is the maximum length of each error message in a checkpoint.
 	maxStatusBytes = 600

@@ -23,12 +23,12 @@ type queue struct {
 	lanes    map[string]*lane
 	ready    list.List // list of *tenant with at least one ready user, in round-robin order
 	retrying list.List // list of *lane that are waiting for a retry
-	wakeAt   time.Time // earliest time at which a lane in the retrying list may be due
+	wakeAt   time.Time // no lane in q.retrying is due before wakeAt
 	inFlight int       // requests in flight
 	suspects int       // number of requests in flight for failing lanes or users
 
 	breaker     breaker
-	hold        time.Time // requests must not start before this time
+	hold        time.Time // earliest start time for the next request
 	unreachable bool      // whether the last request failed to connect
 	succeeded   time.Time // when the last request succeeded
 	hasUsers    bool      // whether an event has been queued for a real user, as opposed to a pseudo-user
@@ -45,7 +45,7 @@ type group struct {
 	turn     *list.Element // element of the parent's ready list; nil if the group is not ready
 	progress time.Time     // time of the group's last successful request, or else of its creation
 	breaker  breaker
-	hold     time.Time // the group's requests must not start before this time
+	hold     time.Time // earliest start time for the group's next request
 }
 
 type tenant struct {
@@ -59,7 +59,7 @@ type tenant struct {
 type user struct {
 	group
 	tenant         *tenant
-	fresh, retries list.List // lanes that are ready to send; retries holds the failed lanes, and fresh the others
+	fresh, retries list.List // lanes that are ready to send; u.retries holds the failed lanes, and u.fresh holds the rest
 	retryNext      bool      // whether the retries list is served next; the two lists take turns
 	failedLanes    int
 	failedSince    time.Time // when failedLanes last became nonzero
@@ -146,8 +146,8 @@ func (q *queue) userOf(o origin, now time.Time) *user {
 	return t.users[o.user]
 }
 
-// preferAsProbe selects a new lane as the next probe for each open circuit breaker, so that
-// the new lane does not wait behind the lanes whose failures opened the breaker.
+// preferAsProbe selects a new lane as the next probe for each open circuit breaker. The new
+// lane then does not wait behind the lanes whose failures opened the breaker.
 func (q *queue) preferAsProbe(l *lane) {
 	u, t := l.user, l.user.tenant
 	if u.breaker.isOpen() {

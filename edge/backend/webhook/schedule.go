@@ -24,8 +24,8 @@ type request struct {
 
 // nextRequest starts the next request. Tenants are served in round-robin order, and so are
 // the users within a tenant. If a request cannot start now, the second result is the
-// earliest time at which a request can start. That time is zero if the queue is waiting for
-// a new event or for a request to end.
+// earliest possible start time. That time is zero if the queue is waiting for a new event
+// or for a request to end.
 func (q *queue) nextRequest(now time.Time) (r *request, next time.Time) {
 	if q.inFlight >= q.concurrency || q.unreachable && q.inFlight > 0 || q.len() == 0 {
 		return nil, time.Time{}
@@ -86,7 +86,7 @@ func (q *queue) hasSlot(u *user) bool {
 }
 
 // nextLane returns one of the user's lanes whose events can be sent now. If there is no
-// such lane, it returns the earliest time at which a lane will be ready.
+// such lane, the second result indicates when the first lane will be ready.
 func (q *queue) nextLane(u *user, now time.Time) (l *lane, next time.Time) {
 	if !q.hasSlot(u) {
 		return nil, time.Time{}
@@ -111,8 +111,8 @@ func (q *queue) nextLane(u *user, now time.Time) (l *lane, next time.Time) {
 	return nil, next
 }
 
-// allowedFrom returns the time at which the circuit breakers allow a request for the given
-// lane. The second result is false if another request must end first.
+// allowedFrom returns the earliest time that the circuit breakers allow a request for the
+// given lane. The second result is false if another request must end first.
 func (q *queue) allowedFrom(l *lane) (from time.Time, possible bool) {
 	u, t := l.user, l.user.tenant
 	if (l.failed || u.breaker.isOpen()) && q.suspects >= max(1, q.concurrency/2) {

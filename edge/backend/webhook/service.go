@@ -59,7 +59,7 @@ type Deps struct {
 	IsLeader    func() bool // reports whether this node is the sender
 	Journal     Journal
 	Checkpoints CheckpointStore
-	// Condition creates a Condition for the given receiver. The first parameter is the
+	// Condition creates a Condition for the given receiver. The "began" parameter is the
 	// message to log when the problem begins.
 	Condition func(began, receiver string) Condition
 	Logger    *slog.Logger // must rate-limit repeated lines

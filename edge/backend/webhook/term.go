@@ -260,7 +260,7 @@ func (t *term) abandon(e *event) {
 	t.recordRemoval(e)
 	t.dead.Add(1)
 	t.reportState(nil)
-	t.log.Warn("webhook events were abandoned because the receiver rejected them for too long; run hawser webhook replay to resend them", "webhook", t.receiver.Name)
+	t.log.Warn("webhook events were abandoned because the receiver rejected them for too long; run \"hawser webhook replay\" to resend them", "webhook", t.receiver.Name)
 }
 
 // recordRemoval records that an event has left the queue. The caller must hold mu.

@@ -17,7 +17,7 @@ import (
 	xdsv1 "hawser/proto/xds/v1"
 )
 
-// Ring is the form in which the placement ring is published to xDS clients.
+// Ring describes the placement ring for xDS clients.
 type Ring struct {
 	Nodes []Node
 	// Proxy is true if Envoy must use the PROXY protocol to send client addresses to the
@@ -49,8 +49,8 @@ const (
 	endpointType = prefix + "config.endpoint.v3.ClusterLoadAssignment"
 )
 
-// types lists the resource types in the order in which they must be sent. A cluster must
-// arrive before the routes that refer to it.
+// types lists the resource types in the required sending order. A cluster must arrive
+// before the routes that refer to it.
 var types = []string{clusterType, endpointType, listenerType, routeType}
 
 // resourceSet holds all resources of one type.
@@ -220,8 +220,8 @@ func proxyProtocol() *xdsv1.TransportSocket {
 		})}
 }
 
-// oneRequestEach returns options that limit each upstream connection to one request. The
-// PROXY protocol requires this limit, because a PROXY header identifies a single client.
+// oneRequestEach returns options that limit each upstream connection to one request. This
+// is required with the PROXY protocol, because a PROXY header identifies a single client.
 func oneRequestEach() map[string]*anypb.Any {
 	const name = "extensions.upstreams.http.v3.HttpProtocolOptions"
 	return map[string]*anypb.Any{"envoy." + name: marshalAny(prefix+name, &xdsv1.HttpProtocolOptions{

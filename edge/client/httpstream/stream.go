@@ -53,13 +53,13 @@ type stream struct {
 	cancel context.CancelCauseFunc
 	work   sync.WaitGroup
 
-	url    string      // URL to which commands are posted; set before sendCommands starts
+	url    string      // URL for command requests; set before sendCommands starts
 	secret []byte      // first line of each command request; empty if the node did not send a secret
 	header http.Header // headers for every request
 }
 
-// Dial returns a connection on which the client can perform a WebSocket handshake. No
-// network request is made until the handshake starts.
+// Dial returns a connection that is ready for the client's WebSocket handshake. No network
+// request is made until the handshake starts.
 func Dial(cfg Config) net.Conn {
 	near, far := net.Pipe()
 	s := &stream{Conn: near, cfg: cfg, far: far}

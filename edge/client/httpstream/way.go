@@ -12,8 +12,7 @@ import (
 )
 
 const (
-	// maxFailed is the number of consecutive failed handshakes after which the client tries
-	// HTTP streaming.
+	// The client tries HTTP streaming after maxFailed consecutive failed handshakes.
 	maxFailed = 2
 	// FirstLook is how long the client uses HTTP streaming before it checks whether
 	// WebSockets work again. Each later interval is ten times as long as the previous one,

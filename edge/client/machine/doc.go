@@ -1,6 +1,6 @@
 // Package machine implements the client's connection state machine. It does not use
-// goroutines, sockets, clocks or randomness, so package client can run it in real time
-// and the simulator can run it in virtual time.
+// goroutines, sockets, clocks or randomness. Package client can therefore run it in real
+// time, and the simulator can run it in virtual time.
 //
 // Applications should use package client. The API of this package may change in any
 // release.

@@ -25,7 +25,7 @@ func (s State) String() string {
 // The initial state is Initialized.
 type Machine struct {
 	CanRenew      bool // true if the client can obtain a new token
-	MaxRejections int  // number of consecutive token rejections after which the client fails
+	MaxRejections int  // the client fails after this many consecutive token rejections
 
 	state    State
 	newest   int         // number of the most recent attempt

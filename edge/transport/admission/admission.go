@@ -119,9 +119,8 @@ func (a *Admission) countIn(remote netip.Addr, descriptor int) (counted netip.Ad
 }
 
 // countAddr increments the connection count for the given address and returns the address
-// to pass to Leave. If there is no per-IP limit, it returns an invalid address, so that the
-// counts stay correct even if a limit is set while the socket is open. The caller must hold
-// a.mu.
+// to pass to Leave. If there is no per-IP limit, it returns an invalid address. This keeps
+// the counts correct if a limit is set while the socket is open. The caller must hold a.mu.
 func (a *Admission) countAddr(remote netip.Addr) netip.Addr {
 	if a.limits.MaxConnsPerIP == 0 || !remote.IsValid() {
 		return netip.Addr{}
@@ -134,8 +133,8 @@ func (a *Admission) countAddr(remote netip.Addr) netip.Addr {
 // for the request lets the server respond in a format that the client understands. If hold
 // returns true, the caller must call Release.
 //
-// Reading a request consumes resources, so the rate at which sockets are held open is also
-// limited. Otherwise refused clients could bypass the accept rate limit.
+// Reading a request consumes resources, so hold is also rate-limited. Otherwise refused
+// clients could bypass the accept rate limit.
 func (a *Admission) hold(descriptor int) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -27,8 +27,8 @@ func (in *Entry) NodeUnavailable() bool {
 }
 
 // Enter applies the limits to a new socket. If ok is false, the caller must send the
-// response from RefuseImmediately and close the socket. Otherwise, when the socket closes,
-// the caller must call Leave if in.Counted is true, or Release if it is false.
+// response from RefuseImmediately and close the socket. Otherwise, the caller must free the
+// slot when the socket closes. Use Leave if in.Counted is true, and Release if it is false.
 func (a *Admission) Enter(from netip.Addr, descriptor int) (in Entry, ok bool) {
 	in = Entry{Accepted: time.Now(), Proxied: a.proxyFrom.has(from), Forwarded: a.forwardedFrom.has(from), from: from}
 	var remote netip.Addr

@@ -8,7 +8,7 @@ import (
 )
 
 // forwardedFor is the header that lists a request's client and proxies. Each proxy appends
-// the address from which it received the request.
+// the address of the previous hop.
 const forwardedFor = "X-Forwarded-For"
 
 // networks is a list of trusted address ranges.

@@ -31,7 +31,8 @@ func newOriginPolicy(l Limits) *originPolicy {
 // browser users from other sites' pages, so requests without an Origin header are allowed.
 //
 // If Limits.Open is set, it also checks the Host header. A host name that is not local
-// indicates DNS rebinding, in which another site's name resolves to the loopback address.
+// indicates DNS rebinding. In that attack, another site's name resolves to the loopback
+// address.
 func (p *originPolicy) allow(header, host string) bool {
 	if header == "" {
 		return true

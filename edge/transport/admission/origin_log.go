@@ -14,7 +14,7 @@ const (
 	// flood the log.
 	maxLoggedOrigins  = 20
 	originLogInterval = time.Hour
-	// maxLoggedBytes is the length to which client-supplied text is truncated in the log.
+	// Client-supplied text is truncated to maxLoggedBytes in the log.
 	maxLoggedBytes = 200
 )
 

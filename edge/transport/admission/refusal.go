@@ -54,7 +54,7 @@ func (r *Refusal) withMessage(sentence string) *Refusal {
 	return &c
 }
 
-// Handshake refusals, in the order in which they are checked.
+// Handshake refusals, listed in the same order as the checks.
 //
 // A refusal includes a close code if a web page or its developer can act on it. RefuseFull
 // and RefuseDraining do not include one, because status 503 makes load balancers and SDKs
@@ -140,10 +140,9 @@ func (r *Refusal) disconnectFrames(protocol codec.Protocol) []byte {
 // finalResponse returns the bytes to send to a refused client. The argument is nil if no
 // request was parsed.
 //
-// If r includes a close code and the request is a browser's handshake, the result is a 101
-// response followed by a disconnect message and a close frame. No connection is created,
-// and the client's frames are not processed. In all other cases, the result is an HTTP
-// error.
+// If r includes a close code, a browser's handshake receives a 101 response. A disconnect
+// message and a close frame follow. No connection is created, and the client's frames are
+// not processed. In all other cases, the result is an HTTP error.
 func (r *Refusal) finalResponse(request *http.Request) []byte {
 	if request == nil {
 		return r.response("")

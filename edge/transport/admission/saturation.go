@@ -12,8 +12,9 @@ import (
 // so that both observe the saturation.
 const saturationHold = 2 * time.Second
 
-// Saturated reports whether the node is at its connection limit, or has recently refused a
-// client because of the connection limit, the open file limit or the accept rate.
+// Saturated reports whether the node is at its connection limit or has recently refused a
+// client for lack of capacity. Such refusals are caused by the connection limit, the open
+// file limit or the accept rate.
 func (a *Admission) Saturated(now time.Time) bool {
 	if last := a.lastShed.Load(); last != 0 && now.Sub(a.created)-time.Duration(last) < saturationHold {
 		return true

@@ -13,8 +13,8 @@ const (
 	TypeLines  = "application/x-ndjson" // one JSON value per line
 )
 
-// StreamQuery is the query parameter that identifies the event stream to which a request
-// sends commands.
+// StreamQuery is the query parameter that identifies the target event stream of a command
+// request.
 const StreamQuery = "stream"
 
 // wantsStream reports whether a request is for an event stream. An Upgrade header that does

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// An EventSource reconnects after minRetry plus a random fraction of retrySpread, so
-	// that the clients of a failed node do not all reconnect at the same time.
+	// An EventSource reconnects after minRetry plus a random fraction of retrySpread. This
+	// prevents the clients of a failed node from all reconnecting at the same time.
 	minRetry    = time.Second
 	retrySpread = 2 * time.Second
 )

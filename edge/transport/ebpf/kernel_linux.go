@@ -28,7 +28,7 @@ type kernel struct {
 }
 
 // openKernel loads and attaches the programs for connections on the given local port. The
-// room argument is the size of the ring buffer in bytes.
+// "room" argument is the size of the ring buffer in bytes.
 func openKernel(port uint16, room uint32) (k *kernel, err error) {
 	k = new(kernel)
 	defer func() {

@@ -156,8 +156,8 @@ func (a *assembler) programs() map[string]*ebpf.ProgramSpec {
 }
 
 // program returns a program that records an event of the given kind for sockets on the
-// client port. The instructions in the skip argument jump to "out" to ignore an event. The
-// instruction in the value argument loads the event's value into R1. Both can use the
+// client port. The instructions in the "skip" argument jump to "out" to ignore an event.
+// The instruction in the "value" argument loads the event's value into R1. Both can use the
 // tracepoint's arguments in R6 and the socket in R7.
 func (a *assembler) program(kind int64, skip asm.Instructions, value asm.Instruction) asm.Instructions {
 	p := asm.Instructions{

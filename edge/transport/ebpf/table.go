@@ -23,7 +23,7 @@ type match struct {
 	how     cause.Break
 }
 
-// expiry is the time at which a socket's match window ends.
+// expiry records when a socket's match window ends.
 type expiry struct {
 	socket uint64
 	due    time.Time

@@ -22,8 +22,8 @@ type Conn interface {
 	Fail(code cause.Code)
 	// SocketEnded reports that the socket has closed, and is always the last call. The code
 	// argument is the client's close code. If the client did not send a close frame, the
-	// code is cause.PeerLost, and the end argument describes how the connection ended. The
-	// socket argument is the kernel's SO_COOKIE value, or 0.
+	// code is cause.PeerLost, and the "end" argument describes how the connection ended.
+	// The socket argument is the kernel's SO_COOKIE value, or 0.
 	SocketEnded(code cause.Code, end cause.End, socket uint64)
 	// Outbox returns the queue of frames for the engine to write.
 	Outbox() *outbox.Outbox

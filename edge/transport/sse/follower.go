@@ -138,7 +138,7 @@ func (f *follower) handleText(payload []byte, out *output, engine sender) {
 }
 
 // isGap reports whether m indicates that the client may have missed publications. The
-// opened argument is true if status 200 has been sent. From that point on, the client
+// "opened" argument is true if status 200 has been sent. From that point on, the client
 // assumes that it is subscribed to all of its channels.
 func (f *follower) isGap(m *clientv1.ServerMessage, opened bool) bool {
 	s := m.GetSubscribed()

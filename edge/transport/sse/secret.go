@@ -62,12 +62,12 @@ func (s *Server) authorize(c *streamConn, body []byte) ([]byte, error) {
 	case found, c.usesSecret.Load():
 	case s.config.RequireSecret:
 		s.secretWarning.Do(func() {
-			s.log.Warn("rejected an event stream command that did not include the stream's secret; update the client's SDK, or set edge.stream_secret to optional", "tenant", c.tenant)
+			s.log.Warn("rejected an event stream command that did not include the stream's secret; update the client's SDK, or set edge.stream_secret to \"optional\"", "tenant", c.tenant)
 		})
 	default:
 		s.recorder.StreamCommand(ProofName)
 		s.secretWarning.Do(func() {
-			s.log.Warn("accepted an event stream command without the stream's secret, which lets anyone with access to the logs impersonate the user; update the client's SDK, then set edge.stream_secret to required", "tenant", c.tenant)
+			s.log.Warn("accepted an event stream command without the stream's secret; anyone who can read the access logs could impersonate the user; update the client's SDK, then set edge.stream_secret to \"required\"", "tenant", c.tenant)
 		})
 		return commands, nil
 	}

@@ -50,9 +50,9 @@ var writevPool = sync.Pool{New: func() any {
 }}
 
 // writev calls sendmsg with RawSyscall, which bypasses the Go scheduler. With an ordinary
-// system call, the runtime would check every 20 µs whether the kernel had preempted a
-// thread during the call, and would reassign that thread's processor. That overhead is
-// about a tenth of the cost of a delivery.
+// system call, the runtime would check every 20 µs whether the kernel had preempted the
+// calling thread. If so, the runtime would reassign that thread's processor. That overhead
+// is about a tenth of the cost of a delivery.
 //
 // A raw system call must never block, because it would stall the whole process at the next
 // garbage collection. MSG_DONTWAIT prevents blocking even if the descriptor is in blocking

@@ -16,8 +16,8 @@
 //	time to the first request  Config.HeaderTimeout   the connection is closed
 //
 // HTTP/2 allows no other frames on a connection while a header block is incomplete. A
-// client that stalls while sending the headers of a later request therefore holds at most one
-// header block in memory and blocks only its own streams.
+// client can stall while sending the headers of a later request, but it then blocks only
+// its own streams. It also holds at most one header block in memory.
 //
 // # Goroutines
 //

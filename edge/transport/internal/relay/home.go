@@ -18,7 +18,7 @@ import (
 	"hawser/proto/names"
 )
 
-// Engine is the interface through which a Home hands relayed clients to a socket engine.
+// Engine is the interface that a Home uses to hand relayed clients to a socket engine.
 type Engine interface {
 	// Admit reserves an admission slot for a relayed client, or returns the reason for refusing
 	// it. The slot is freed by Release, or by the engine after a successful call to Adopt.
@@ -226,8 +226,8 @@ func (h *Home) checkPeer(nc net.Conn, open *clusterv1.RelayOpen) (reason string)
 	return ""
 }
 
-// parseClient extracts the client's handshake from a request. It returns ReasonBadRequest if the
-// tenant is invalid, or if this node does not support the subprotocol or compression.
+// parseClient extracts the client's handshake from a request. It returns ReasonBadRequest
+// for an invalid tenant, an unsupported subprotocol or unsupported compression.
 func (h *Home) parseClient(open *clusterv1.RelayOpen) (c Client, reason string) {
 	protocol, known := codec.Parse(open.Subprotocol)
 	if !known || names.CheckTenant(open.Tenant) != nil || open.Deflate && !h.config.Compression {

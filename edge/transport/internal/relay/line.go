@@ -34,8 +34,8 @@ type Line struct {
 	endReason  []byte        // guarded by trunk.mu; optional reason to send in the end frame
 	peerReason atomic.Uint32 // the peer's end reason plus 1, or 0 if there is none
 
-	uncredited atomic.Int32 // bytes received for which the peer has not been sent flow control credit
-	consumed   atomic.Int32 // the part of uncredited that the handler has already processed
+	uncredited atomic.Int32 // bytes received but not yet credited back to the peer
+	consumed   atomic.Int32 // the part of l.uncredited that the handler has already processed
 }
 
 // SetHandler sets the handler of a line that the peer opened.

@@ -12,13 +12,13 @@ import (
 )
 
 const (
-	// maxTrunks limits the number of trunks to one node. A single goroutine reads each trunk, so
-	// an Entry opens one trunk per CPU up to this limit.
+	// maxTrunks limits the number of trunks to one node. A single goroutine reads each
+	// trunk, so an Entry opens one trunk per CPU, up to maxTrunks.
 	maxTrunks = 4
 	// trunkRetryInterval is how long to wait before trying again to open a trunk to a node
 	// that did not support trunks. The node may have been upgraded in the meantime.
 	trunkRetryInterval = time.Minute
-	// maxTrunkAge is the age at which a trunk stops accepting new clients. Opening its
+	// A trunk stops accepting new clients once it is older than maxTrunkAge. Opening its
 	// replacement makes both nodes verify each other's certificates again.
 	maxTrunkAge = 24 * time.Hour
 )
@@ -42,7 +42,7 @@ type trunkDial struct {
 	done    chan struct{} // closed after the other fields are set
 	trunk   *Trunk
 	err     error
-	retryAt time.Time // err is cached until this time
+	retryAt time.Time // when the cached error expires
 }
 
 // result returns the trunk, or nil if the attempt is pending or has failed.
@@ -153,7 +153,7 @@ func (e *Entry) trackTrunk(t *Trunk, node string) (untrack func()) {
 	}
 }
 
-// Homes returns the sorted IDs of the nodes to which a trunk is open.
+// Homes returns the sorted IDs of the home nodes of all open trunks.
 func (e *Entry) Homes() []string {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -15,8 +15,8 @@ import (
 // node, without parsing them. Each direction uses one goroutine. On plain TCP, that
 // goroutine does not hold a buffer while it waits for data.
 //
-// The tunnel does not use splice(2), because that would tie up a pipe (two descriptors and
-// their pages) for each direction, even though most connections are idle.
+// The tunnel does not use splice(2), which would tie up a pipe (two descriptors and their
+// pages) for each direction. That would be wasteful, because most connections are idle.
 type dedicatedTunnel struct {
 	// Immutable.
 	entry        *Entry
@@ -61,7 +61,7 @@ func (t *dedicatedTunnel) pump(dst, src net.Conn) {
 }
 
 // write writes b to dst and returns an error if the write takes longer than StallTimeout.
-// The entry node has to enforce this timeout, because the home node cannot detect that the
+// The entry node has to enforce StallTimeout, because the home node cannot detect that the
 // client has stopped reading.
 func (t *dedicatedTunnel) write(dst net.Conn, b []byte) error {
 	if !t.ending.Load() {
