@@ -31,7 +31,7 @@ type call struct {
 	actor      access.Actor
 	detail     any    // request input for the audit log
 	sentTo     string // node that the request was forwarded to
-	wrote      bool   // whether the response has started, after which an error cannot be sent
+	wrote      bool   // whether the response has started, so it is too late to send an error
 	auditBegun bool   // whether the caller was authorized and the "begin" audit line was written
 	result     *api.Outcome
 
@@ -131,7 +131,7 @@ func (c *call) setDeadlines() (stop func()) {
 // out. It is also the time allowed for finishing a long-running response.
 const writeGrace = 5 * time.Second
 
-// admit authenticates and authorizes the caller, and validates the query and the media
+// admit authenticates and authorizes the caller. It then validates the query and the media
 // type.
 func (c *call) admit() *api.Error {
 	callers := c.s.callers.Load()

@@ -16,8 +16,8 @@ import (
 // Any other cluster rejects the command.
 const headerCluster = "Hawser-Cluster"
 
-// command proposes cmd to the Raft log. In a dry run, it returns the effect that cmd would
-// have instead. An If-Match header overrides the modify_index condition in cmd.
+// command proposes cmd to the Raft log. In a dry run, it only returns the effect that cmd
+// would have. An If-Match header overrides the modify_index condition in cmd.
 func (c *call) command(cmd *clusterv1.Command) (*api.Outcome, error) {
 	cmd.CommandSet = max(cmd.CommandSet, 1)
 	cmd.Actor = c.actor.Name
@@ -118,8 +118,8 @@ func (c *call) outcome(cmd *clusterv1.Command, r *clusterv1.Result) (*api.Outcom
 }
 
 // ifMatchFailed reports whether a conflict was caused by the command's modify_index
-// condition. The condition is considered the cause if the actual index differed from the
-// expected index when the request arrived, or if the two differ now.
+// condition. It compares the expected index with two views of the state: the one from when
+// the request arrived and the current one. A mismatch in either view counts.
 func (c *call) ifMatchFailed(cmd *clusterv1.Command) bool {
 	if cmd.GetIfModifyIndex() == 0 {
 		return false
@@ -158,8 +158,8 @@ func (c *call) idempotencyKey(actor string) ([]byte, error) {
 	return h.Sum(nil), nil
 }
 
-// maxIdempotencyKey is the maximum length of an Idempotency-Key header. It leaves ample
-// room for a UUID with a prefix.
+// maxIdempotencyKey is the maximum length of an Idempotency-Key header. The limit leaves
+// ample room for a UUID with a prefix.
 const maxIdempotencyKey = 255 // bytes
 
 // effectOf returns the difference between two rings.

@@ -55,8 +55,8 @@ type Config struct {
 	// with one JSON object per line. Changes are rejected while the file cannot be written.
 	// If AuditFile is empty, changes are recorded only in the node's log.
 	AuditFile string
-	// MaxAuditBytes is the size at which AuditFile is rotated to <AuditFile>.1. Four
-	// rotated files are kept. The default is 64 MiB.
+	// MaxAuditBytes limits the size of AuditFile. When the file reaches this size, it is
+	// rotated to <AuditFile>.1. Four rotated files are kept. The default is 64 MiB.
 	MaxAuditBytes int64
 	// MaxBodyBytes limits the body of every request except a restore. The default is 4 MiB.
 	MaxBodyBytes int64

@@ -43,7 +43,8 @@ func timeFromMillis(ms int64) time.Time {
 // enumName returns the name of an enum value in lower case and without its prefix.
 func enumName(name, prefix string) string { return strings.ToLower(strings.TrimPrefix(name, prefix)) }
 
-// setView sets the ring view that the request is served from, and records its freshness.
+// setView sets the ring view that the request is served from. It also records how fresh
+// that view is.
 func (c *call) setView(v *ring.View, info placement.ReadInfo, consistency placement.Consistency) {
 	c.view = v
 	c.source = api.Source{Node: c.s.cfg.NodeID, Consistency: consistency.String(),

@@ -99,7 +99,7 @@ type Sessions interface {
 	// Kick ends a session and prevents it from being resumed.
 	Kick(ctx context.Context, tenant, session string) (*api.Kicked, error)
 	// Autopsy returns the connection history of a session, and Audit checks the journal for
-	// consistency. Both scan the whole journal.
+	// consistency. Both methods scan the whole journal.
 	Autopsy(ctx context.Context, tenant, session string) (*api.Autopsy, error)
 	Audit(ctx context.Context) (*api.Audit, error)
 	// Losses groups the connections that were lost during the given period.
@@ -129,7 +129,7 @@ type Servers interface {
 	Counts(node string) bool
 	// Free moves the stream replicas off the NATS server of a node that is about to be
 	// removed. It gives up when ctx ends. A dry run only checks whether the server can be
-	// removed. If abandon is true, data that exists only on this server is discarded.
+	// removed. If "abandon" is true, data that exists only on this server is discarded.
 	// Errors are of type *api.Error.
 	Free(ctx context.Context, node string, abandon, dry bool) error
 	// Expel removes the NATS server of a removed node from JetStream. If ctx ends first,
@@ -156,8 +156,8 @@ type Deps struct {
 	// a member. A node can become a member at any time. If the field is nil, the node is
 	// never a member.
 	Voter func() *Voter
-	// Leader returns the ID of the leader, to which requests are forwarded while this node
-	// is not a member of the Raft group. If the field is nil, the leader is considered
+	// Leader returns the ID of the leader. While this node is outside the Raft group, it
+	// forwards requests to that leader. If the field is nil, the leader is considered
 	// unknown.
 	Leader func() (id string, ok bool)
 	// Fleet returns the failure detector's status of each node, from memory. It returns nil

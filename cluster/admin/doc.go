@@ -27,9 +27,9 @@
 // token or certificate has been verified.
 //
 // A forwarded request carries the caller's bearer token, which the leader verifies again. A
-// client certificate cannot be forwarded. In that case the leader trusts the identity that
-// the forwarding node reports, provided that the node is in the ring. The role is capped at
-// the highest role in the leader's own configuration.
+// client certificate cannot be forwarded. Instead, the forwarding node reports the caller's
+// identity. The leader trusts that report only if the node is in the ring. The caller's
+// role is capped at the highest role in the leader's own configuration.
 //
 // # Concurrency
 //

@@ -55,9 +55,9 @@ func (e *events) add(kind string, data any) {
 	e.added = make(chan struct{})
 }
 
-// since returns the events from event number n onward. It also returns a channel that is
-// closed when another event is added. If event n has been dropped, the list starts at the
-// oldest retained event, and since returns lost == true.
+// since returns the events numbered n and higher. It also returns a channel that is closed
+// when another event is added. If event n has been dropped, the list starts at the oldest
+// retained event, and the "lost" result is true.
 func (e *events) since(n uint64) (list []api.Event, next uint64, lost bool, added <-chan struct{}) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -69,9 +69,8 @@ func (e *events) since(n uint64) (list []api.Event, next uint64, lost bool, adde
 }
 
 // position returns the number n of the event that follows the given Last-Event-ID. If this
-// process did not issue that ID, position returns known == false. In that case, n is the
-// number of the first recent event to replay, and the argument named recent limits how many
-// events are replayed.
+// process did not issue that ID, the "known" result is false. In that case, n is the number
+// of the first event to replay. The "recent" argument limits how many events are replayed.
 func (e *events) position(last string, recent uint64) (n uint64, known bool) {
 	boot, number, _ := strings.Cut(last, "-")
 	e.mu.Lock()
@@ -95,8 +94,8 @@ func (s *Server) HealthChanged(node, what, reason string) {
 	s.events.add(api.EventHealth, api.HealthEvent{Node: node, What: what, Reason: reason})
 }
 
-// watchLoop emits events for every ring change since the given view. It runs until Close is
-// called.
+// watchLoop emits events for every ring change that follows the given view. It runs until
+// Close is called.
 func (s *Server) watchLoop(ctx context.Context, before *ring.View) {
 	defer close(s.watchDone)
 	for {

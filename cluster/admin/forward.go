@@ -33,7 +33,8 @@ const forwardTimeoutDivisor = 3
 
 var errForwardTimeout = errors.New("forwarded request timed out")
 
-// onLeader serves the request if this node is the leader, and forwards it otherwise.
+// onLeader serves the request if this node is the leader. Otherwise, it forwards the
+// request.
 func (c *call) onLeader() (any, error) {
 	if v := c.s.voterIfLeader(); v != nil {
 		view, _, err := v.Group.Read(c.r.Context(), placement.Leader)
@@ -154,8 +155,7 @@ func (c *call) relay(leader, target string) error {
 	return c.copyResponse(response)
 }
 
-// leaderCheck is the interval at which a forwarded read checks that its target is still the
-// leader.
+// leaderCheck is how often a forwarded read checks that its target is still the leader.
 const leaderCheck = 100 * time.Millisecond
 
 // watchLeader cancels a forwarded read as soon as the leader changes, because the old

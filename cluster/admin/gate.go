@@ -8,7 +8,7 @@ import (
 
 // Limits on the number of concurrent requests of each kind on one node. See gate.
 const (
-	maxJoins        = 64 // operators and admins are exempt from this limit
+	maxJoins        = 64 // operators and admins are exempt
 	maxSimulations  = 1
 	maxJournalReads = 4 // each of these requests scans the whole journal
 )

@@ -27,7 +27,7 @@ type Messages interface {
 	// Publish sends data to the subscribers of a channel. If the channel has history, a
 	// non-empty key prevents a retry from storing a duplicate.
 	Publish(ctx context.Context, tenant, channel, key string, data json.RawMessage) (*api.Published, error)
-	// Watch calls the show callback for each new publication until ctx ends. The callback
+	// Watch calls the "show" callback for each new publication until ctx ends. The callback
 	// must not block.
 	Watch(ctx context.Context, tenant, channel string, show func(api.Message)) error
 }
@@ -35,7 +35,7 @@ type Messages interface {
 // Tracer traces clients and publications. Its errors are handled in the same way as those
 // of Channels.
 type Tracer interface {
-	// Follow calls the show callback for each event that concerns the given user, session
+	// Follow calls the "show" callback for each event that concerns the given user, session
 	// or channel on any node. It runs until ctx ends. The callback must not block.
 	Follow(ctx context.Context, q api.TraceQuery, show func(api.TraceEvent)) error
 	// Message returns the delivery status of a publication. The publication is identified

@@ -17,7 +17,7 @@ var clusterOperations = []operation{
 	{id: "getCluster", method: http.MethodGet, path: "/v1/cluster", role: access.Viewer, place: reading, tag: "cluster",
 		summary: "Get a summary of the cluster.", output: api.Cluster{}, serve: (*Server).getCluster},
 	{id: "getCheckup", method: http.MethodGet, path: "/v1/checkup", role: access.Viewer, place: reading, tag: "cluster",
-		summary: "List the problems in the cluster, as reported by hawser doctor.", output: api.Checkup{}, serve: (*Server).getCheckup},
+		summary: "List the problems in the cluster, as reported by \"hawser doctor\".", output: api.Checkup{}, serve: (*Server).getCheckup},
 	{id: "getTraffic", method: http.MethodGet, path: "/v1/traffic", role: access.Viewer, place: here, tag: "cluster",
 		summary: "Get cluster-wide time series of connections, messages, bytes, close causes and latency. Nodes keep this data in memory.",
 		query: []parameter{

@@ -47,7 +47,7 @@ func (s *Server) getRebalance(c *call) (any, error) {
 // shortfall returns the reasons that nodes reported for ending a rebalance early, or "" if
 // there are none.
 func (s *Server) shortfall(v *ring.View, id string) string {
-	const most = 3 // the remaining nodes usually report the same reason
+	const most = 3 // other nodes usually report one of the same reasons
 	var reasons []string
 	statuses := s.statuses()
 	for _, n := range v.State.GetNodes() {

@@ -96,7 +96,7 @@ func (c *call) checkCreated(token *clusterv1.JoinToken) error {
 			return nil
 		}
 	}
-	return api.Errorf(api.ReasonConflict, "an earlier attempt of this request already created a token, and its secret cannot be shown again; delete that token, and create a new one with a different Idempotency-Key")
+	return api.Errorf(api.ReasonConflict, "an earlier attempt of this request already created a token, and its secret cannot be shown again; delete that token and create a new one with a different Idempotency-Key")
 }
 
 // newJoinToken generates a join token with a 256-bit secret.
@@ -217,9 +217,9 @@ func checkTakeover(old *clusterv1.Node, asked api.JoinNode) error {
 	return api.Errorf(api.ReasonConflict, "node %s is already a member at %s; to change its address, present the node's own certificate to the leader, join as an operator, or remove the node first", old.GetId(), old.GetPeerAddr())
 }
 
-// joinToken returns the unexpired token with the given secret, or nil if there is none. A
-// token that has been used up is still accepted for a retry of the request that used it,
-// because the first response may have been lost.
+// joinToken returns the unexpired token with the given secret, or nil if there is none. The
+// response to a join can be lost, so a retry of that join is accepted even if the first
+// attempt used up the token.
 func (c *call) joinToken(secret string) *clusterv1.JoinToken {
 	id, sum := tokenID(secret), sha256.Sum256([]byte(secret))
 	now := c.s.deps.Now().UnixMilli()

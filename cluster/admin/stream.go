@@ -99,7 +99,8 @@ func (st *stream) send(event api.Event) error {
 	return st.write(fmt.Sprintf("id: %s\nevent: %s\ndata: %s\n\n", event.ID, event.Kind, body))
 }
 
-// write sends text and flushes the response. If text is empty, write only flushes.
+// write sends the given text and flushes the response. If the text is empty, write only
+// flushes.
 func (st *stream) write(text string) error {
 	_ = st.control.SetWriteDeadline(time.Now().Add(streamWriteTimeout)) // test recorders do not support deadlines
 	if _, err := io.WriteString(st.w, text); err != nil {
@@ -139,7 +140,7 @@ func (c *call) beginStream() {
 	c.w.WriteHeader(http.StatusOK)
 }
 
-// serveLive streams the events that the run callback produces. It returns when the caller
+// serveLive streams the events that the "run" callback produces. It returns when the caller
 // disconnects, the caller reads too slowly, or the server is closed. If the callback fails
 // before the stream has started, its error becomes the response.
 func serveLive[E any](c *call, run func(ctx context.Context, show func(E)) error) error {

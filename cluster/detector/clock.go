@@ -21,9 +21,8 @@ type clockOffset struct {
 	of    string        // ID of the leader whose clock was compared; empty before the first acknowledgment
 }
 
-// compareClock updates the clock offset from an acknowledgment. The trip parameter is the
-// round-trip time, and the middle parameter is the local time halfway through the round
-// trip.
+// compareClock updates the clock offset from an acknowledgment. The "trip" parameter is the
+// round-trip time, and "middle" is the local time halfway through the round trip.
 func (c *Monitor) compareClock(ack *clusterv1.HeartbeatAck, middle time.Time, trip time.Duration) {
 	if ack.GetTimeUs() == 0 || trip > maxClockTrip {
 		return

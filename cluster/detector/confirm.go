@@ -42,7 +42,7 @@ func (c *Monitor) confirm(p Placement, e health.Confirm) {
 
 // collectVotes collects votes until the outcome is clear or ConfirmTimeout elapses. The
 // suspected node is considered dead if a majority of all voters cannot reach it. Otherwise,
-// it is considered alive if at least one voter can reach it. The result named down is the
+// it is considered alive if at least one voter can reach it. The "down" result is the
 // number of voters that cannot reach the node.
 func (c *Monitor) collectVotes(p Placement, e health.Confirm) (outcome health.Outcome, down, voters int) {
 	ctx, cancel := context.WithTimeout(c.ctx, c.cfg.ConfirmTimeout)
@@ -151,11 +151,11 @@ func sendVote(vote *clusterv1.Confirmed, reply func([]byte)) {
 	}
 }
 
-// vote determines whether this voter can reach a suspected node. The node is reachable if
-// it responds to one of three probes, or if its heartbeats are still arriving after the
-// probes. Heartbeats are checked last, because the final heartbeat of a node that has just
-// failed can still appear recent when the vote starts. vote returns nil if ctx is done
-// first.
+// vote determines whether this voter can reach a suspected node. It sends up to three
+// probes, and one response is enough. If all probes fail, the node still counts as
+// reachable as long as its heartbeats are arriving. Heartbeats are checked last, because
+// the final heartbeat of a node that has just failed can still appear recent when the vote
+// starts. vote returns nil if ctx is done first.
 func (c *Monitor) vote(ctx context.Context, request *clusterv1.Confirm) *clusterv1.Confirmed {
 	t := target{request.GetSuspect(), request.GetPeerAddr(), request.GetIncarnation()}
 	vote := &clusterv1.Confirmed{Voter: c.cfg.NodeID, Incarnation: t.incarnation}

@@ -25,7 +25,7 @@ const (
 	Evicted   = Kind("evicted")        // this node was evicted while it was running
 	Replaced  = Kind("replaced")       // this node was replaced by a later incarnation
 	Rejoined  = Kind("rejoined")       // this node is back in the ring
-	Losses    = Kind("losses")         // many clients disconnected for the same reason
+	Losses    = Kind("losses")         // many clients were disconnected with the same cause
 )
 
 // Event is a cluster event that is reported to operators.

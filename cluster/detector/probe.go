@@ -88,8 +88,8 @@ func isRefused(err error) bool {
 	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET)
 }
 
-// successors returns the n running nodes that follow the node self in ID order, wrapping
-// around at the end. Every node is therefore probed by n other nodes.
+// successors returns the n running nodes that follow "self" in ID order, wrapping around at
+// the end. Every node is therefore probed by n other nodes.
 func successors(v *ring.View, self string, n int) []target {
 	var others []*clusterv1.Node
 	for _, r := range v.State.GetNodes() {

@@ -24,7 +24,7 @@ const replacedAfter = 5 * time.Second
 
 // selfWatch is the state that watchLoop uses to monitor this node's own record.
 type selfWatch struct {
-	evicted  uint64    // incarnation for which OnEvicted was called
+	evicted  uint64    // incarnation of the last eviction that was reported to OnEvicted
 	later    time.Time // when a later incarnation first appeared in the ring; zero if there is none
 	replaced bool      // OnReplaced has been called
 }

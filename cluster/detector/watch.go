@@ -11,9 +11,9 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// tick is the interval at which the health detector runs. It is therefore also the maximum
-// delay that polling adds to failure detection. A gap of several ticks indicates that this
-// process was paused.
+// tick is how often the health detector runs. It is therefore also the maximum delay that
+// polling adds to failure detection. A gap of several ticks indicates that this process was
+// paused.
 const tick = 200 * time.Millisecond
 
 // proposeTimeout is the timeout for one command.
@@ -180,8 +180,8 @@ func (c *Monitor) proposeFrozen(p Placement, e health.SetFrozen) {
 	})
 }
 
-// proposeOne proposes a command in the background and passes the result to the callback
-// named done. If another proposal is in progress, the result is errBusy, and the health
+// proposeOne proposes a command in the background and passes the result to the "done"
+// callback. If another proposal is in progress, the result is errBusy, and the health
 // detector requests the change again later.
 func (c *Monitor) proposeOne(p Placement, command *clusterv1.Command, done func(failed error)) {
 	c.mu.Lock()

@@ -35,8 +35,8 @@ type Change struct {
 	Health uint32
 }
 
-// Budget limits the rate at which health scoring removes weight from the ring. Restoring
-// weight is not rate limited.
+// Budget limits how fast health scoring removes weight from the ring. Restoring weight is
+// not rate limited.
 type Budget struct {
 	spent []reduction // reductions within the last budgetWindow
 }
@@ -46,10 +46,11 @@ type reduction struct {
 	amount uint64
 }
 
-// Plan selects the health changes to apply now. It selects all increases. It then adds
-// reductions, starting with the node that has the worst score, until it reaches the rate
-// limit or the limit on the number of nodes with a reduced weight. Plan never reduces the
-// weight of the last node that has any weight. The candidates may be in any order.
+// Plan selects the health changes to apply now. It selects all increases and then adds
+// reductions, starting with the node that has the worst score. Two limits apply to
+// reductions: how fast weight is removed, and how many nodes have a reduced weight. Plan
+// never reduces the weight of the last node that has any weight. The candidates may be in
+// any order.
 func (b *Budget) Plan(now time.Time, candidates []Candidate) []Change {
 	b.spent = slices.DeleteFunc(b.spent, func(s reduction) bool { return now.Sub(s.at) > budgetWindow })
 	sorted := slices.SortedFunc(slices.Values(candidates), func(x, y Candidate) int {

@@ -41,7 +41,7 @@ type Detector struct {
 	notices    []Effect // notices collected since the last Tick
 	healthAt   time.Time
 	freezeAt   time.Time
-	lastFrozen time.Time // time of the last Tick at which the ring was frozen
+	lastFrozen time.Time // time of the last Tick that found the ring frozen
 	isFrozen   bool      // whether the ring was frozen at the last Tick
 	leading    bool      // whether this voter was the leader at the last Tick
 }
@@ -144,8 +144,8 @@ func (d *Detector) RecordProbe(now time.Time, p Probe) {
 // trigger a freeze:
 //
 //   - Nodes whose heartbeats have only just stopped. Nodes that fail together become
-//     suspect up to one heartbeat interval apart, and the first node to become suspect must
-//     not be treated as an isolated failure.
+//     suspect up to one heartbeat interval apart. The first of them must not be treated as
+//     an isolated failure.
 //   - Nodes that may have been evicted just before this voter started monitoring.
 func (d *Detector) MayEvict(now time.Time, node string, incarnation uint64) bool {
 	m := d.members[node]
@@ -165,9 +165,9 @@ func (d *Detector) MayEvict(now time.Time, node string, incarnation uint64) bool
 }
 
 // mayHaveBeenEvicted reports whether a node may have been evicted without this voter
-// noticing. That is possible if the node registered again within the last FreezeWindow, but
-// before this voter had been monitoring for SettleTime. The node's record does not show
-// whether an eviction preceded that registration.
+// noticing. A node record does not show why the node registered again, so only the time of
+// that registration is checked. It must be within the last FreezeWindow, and before this
+// voter had been monitoring for SettleTime.
 func (d *Detector) mayHaveBeenEvicted(now time.Time, r *clusterv1.Node) bool {
 	since := time.UnixMilli(r.GetStateSinceMs())
 	return r.GetIncarnation() > 1 && now.Sub(since) < FreezeWindow && since.Before(d.gate.lastDisturbed.Add(SettleTime))
@@ -289,8 +289,8 @@ func (d *Detector) leaderEffects(now time.Time, s TickInput) []Effect {
 }
 
 // tooManySuspects reports whether more nodes are suspected of failure than may be evicted.
-// The nodes listed in the parameter named maybe are counted as suspected. Nodes whose
-// failure an operator has acknowledged are not counted (see isAcknowledged).
+// The nodes listed in "maybe" are counted as suspected. Nodes whose failure an operator has
+// acknowledged are not counted (see isAcknowledged).
 func (d *Detector) tooManySuspects(maybe []string) (why string, yes bool) {
 	suspects := maybe
 	for id, m := range d.members {
@@ -306,8 +306,8 @@ func (d *Detector) tooManySuspects(maybe []string) (why string, yes bool) {
 
 // isAcknowledged reports whether an operator has acknowledged the failure of m. It returns
 // true if the ring was still frozen after m had been suspect for FreezeWindow. The leader
-// never unfreezes the ring while any node is suspect, so if the ring is no longer frozen,
-// an operator must have unfrozen it to allow the failed nodes to be evicted.
+// never unfreezes the ring while any node is suspect. If the ring has been unfrozen anyway,
+// an operator must have done so to allow the evictions.
 func (d *Detector) isAcknowledged(m *member) bool {
 	return d.lastFrozen.Sub(m.suspectAt) > FreezeWindow
 }

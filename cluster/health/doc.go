@@ -9,13 +9,13 @@
 //     moving average of its raw scores.
 //   - Level: the health value stored in the placement ring, which is 0, 250, 500, 750 or
 //     1000 permille.
-//   - Deadband: the margin by which a score must cross the boundary between two levels
-//     before the level changes.
+//   - Deadband: how far a score must move past the boundary between two levels before the
+//     level changes.
 //   - Dwell time: the minimum time that a node must spend at a level before the level can
 //     rise. This time doubles if the level flaps.
 //   - Suspect: a node that has missed heartbeats and may have failed.
-//   - Disturbance: a period in which this voter was paused or disconnected from NATS and
-//     therefore could not receive heartbeats.
+//   - Disturbance: a pause of this voter or an interruption of its NATS connection. The
+//     voter cannot receive heartbeats during a disturbance.
 //   - Window: the round-trip times measured over 20 seconds, in four steps of 5 seconds.
 //     The jitter detector compares each window with a baseline that it learns from normal
 //     windows.

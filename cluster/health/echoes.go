@@ -42,7 +42,7 @@ type Echoes struct {
 	lastOutlier time.Time
 }
 
-// NewEchoes returns a new Echoes. The parameter named every is the interval between
+// NewEchoes returns a new Echoes. The "every" parameter is the interval between
 // measurements at the full sampling rate.
 func NewEchoes(every time.Duration) Echoes { return Echoes{every: every} }
 
@@ -69,7 +69,7 @@ func (e *Echoes) RecordLateness(now time.Time, by time.Duration) {
 // Add records a round-trip time. It returns true if the sample is an outlier that switches
 // sampling to the full rate. The caller should then send the next echo immediately.
 func (e *Echoes) Add(now time.Time, trip time.Duration) (alarm bool) {
-	// Round-trip times below this limit cannot make a window abnormal (see Jitter).
+	// A round trip that is shorter than "limit" cannot make a window abnormal (see Jitter).
 	if limit := jitterTrip * (e.average + jitterFloor.Seconds()); e.count > 0 && (trip-e.maxLocalDelay()).Seconds() >= limit {
 		alarm = e.weight(now) > 1
 		e.lastOutlier = now

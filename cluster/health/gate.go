@@ -103,12 +103,12 @@ func (g *Gate) blockedReason(now time.Time, v VoterStatus) string {
 }
 
 // TooMany reports whether so many nodes have failed that evicting them is unsafe. It counts
-// the nodes that are suspect now, plus the nodes that became suspect or were evicted within
-// FreezeWindow. The result is true if the count is greater than two and exceeds the given
-// share of all nodes.
+// the nodes that are currently suspect, plus the nodes that became suspect or were evicted
+// within FreezeWindow. The result is true if the count is greater than two and exceeds the
+// given share of all nodes.
 //
-// The parameter named watched is the number of monitored nodes, including suspected nodes.
-// The isWatched function reports whether a node is included in that number.
+// The "watched" parameter is the number of monitored nodes, including suspected nodes. The
+// isWatched function reports whether a node is included in that number.
 func (g *Gate) TooMany(share float64, suspects []string, watched int, isWatched func(node string) bool) (why string, yes bool) {
 	all, n := watched, len(suspects)
 	for _, r := range g.events {

@@ -37,7 +37,7 @@ type JitterReading struct {
 // Jitter detects increases in one node's round-trip times through NATS. The node measures
 // these times with its own clock, so a slow voter cannot distort them.
 type Jitter struct {
-	steps [jitterSteps]latency.Histogram // circular buffer of histograms, one per step; the field named now indexes the current step
+	steps [jitterSteps]latency.Histogram // circular buffer of histograms, one per step; steps[now] is the current one
 	now   int
 	since time.Time // start of the current step
 

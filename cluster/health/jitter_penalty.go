@@ -3,8 +3,8 @@ package health
 import "time"
 
 // A node whose weight is 0 does not receive clients, so it may never produce the samples
-// that would end its penalty. A penalty therefore expires after a pause, which is a period
-// in which no window has enough samples.
+// that would end its penalty. A penalty therefore expires if no window has had enough
+// samples for a while. That waiting time is called the pause.
 const (
 	minRetryPause = time.Minute
 	maxRetryPause = 30 * time.Minute

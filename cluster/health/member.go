@@ -36,7 +36,7 @@ type member struct {
 	confirming   bool      // a Confirm is in progress
 	nextConfirm  time.Time // earliest time of the next Confirm
 	refutations  int       // number of suspicions that proved wrong since the last heartbeat
-	backoffUntil time.Time // the node cannot become suspect before this time
+	backoffUntil time.Time // end of the backoff period; the node cannot become suspect until then
 	probing      bool      // a ProbeRequest is in progress
 
 	duplicate time.Time // time of the last notice that two processes use this node ID

@@ -9,17 +9,17 @@ import (
 // Policy contains the settings of a Detector. PolicyOf derives the Policy from the cluster
 // state, so all voters use the same settings.
 type Policy struct {
-	// SuspectAfter is the number of consecutive missed heartbeats after which a node
-	// becomes suspect. A lower value detects failures sooner but causes more false
-	// suspicions. The default is 3.
+	// SuspectAfter is how many consecutive heartbeats a node must miss to become suspect. A
+	// lower value detects failures sooner but causes more false suspicions. The default is
+	// 3.
 	SuspectAfter int
 	// Heartbeat is the interval between heartbeats. The default is 1s.
 	Heartbeat time.Duration
 	// StepUp is the minimum time between two increases of a node's level. The default is
 	// 30s.
 	StepUp time.Duration
-	// Deadband is the margin by which a score must cross a level boundary before the level
-	// changes. It ranges from 0 to 0.12. The default is 0.08.
+	// Deadband is how far a score must move past a level boundary before the level changes.
+	// It ranges from 0 to 0.12. The default is 0.08.
 	Deadband float64
 	// FreezeShare is the fraction of nodes that may become suspect within FreezeWindow
 	// before the ring is frozen. The default is 0.333.

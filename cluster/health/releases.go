@@ -14,19 +14,19 @@ import (
 // Parameters for comparing releases. The comparison shares its windows and factors with the
 // jitter detector.
 const (
-	// commonShare determines which client groups are compared. A group is excluded if its
-	// number of samples from the release under test is more than commonShare times its
-	// number of samples from the other releases. Otherwise, the few samples from the other
-	// releases would carry too much weight.
+	// commonShare determines which client groups are compared. Within a group, the release
+	// under test may have many more samples than the other releases. If the ratio exceeds
+	// commonShare, the group is excluded, because the few samples from the other releases
+	// would carry too much weight.
 	commonShare = 10
 	// slowLeast is the minimum number of slow samples that is needed to penalize a release.
 	// The minimum exists because a few slow clients can end up on the same node by chance.
 	slowLeast = 10
 	// nodeSamples is the minimum number of samples in a window for a node to be evaluated.
 	nodeSamples = jitterNewest
-	// A node is experiencing a connection burst if it opens more than burstLeast
-	// connections within one step and those connections make up more than 1/burstShare of
-	// its total.
+	// A connection burst occurs if a node opens more than burstLeast connections within one
+	// step. The new connections must also make up more than 1/burstShare of the node's
+	// total.
 	burstShare, burstLeast = 20, 10
 	// runnerLife is how long after its last report a node is still considered to be
 	// running.
@@ -132,8 +132,7 @@ func (r *Releases) Add(now time.Time, record *clusterv1.Node, b *clusterv1.Heart
 }
 
 // markBurst excludes the reports from the last step if many clients connected during that
-// step. The clients' handshakes keep the CPUs busy regardless of which release the node
-// runs.
+// step. The clients' handshakes keep the CPUs busy on any release.
 func (n *releaseNode) markBurst(now time.Time, connections uint32) {
 	from, opened := len(n.reports), uint32(0)
 	for from > 0 && now.Sub(n.reports[from-1].at) < jitterStep {
@@ -157,8 +156,8 @@ func (r *Releases) Cap(node string) uint32 {
 	return Full
 }
 
-// Describe returns a node's release and a description of the jitter that the release causes.
-// jitter is empty if the release is not penalized.
+// Describe returns a node's release and a description of the jitter that the release
+// causes. The description is empty if the release is not penalized.
 func (r *Releases) Describe(node string) (release, jitter string) {
 	n := r.nodes[node]
 	if n == nil {
@@ -310,7 +309,7 @@ func (r *Releases) aggregate(now time.Time, byGroup bool) *groups {
 }
 
 // compare returns a description of how the given release slows down clients, or "" if it
-// does not slow them down. The result named known is false if there are too few samples to
+// does not slow them down. The "known" result is false if there are too few samples to
 // decide.
 func (r *Releases) compare(name string, running []string, all *groups, youngest bool) (why string, known bool) {
 	its, others, samples := new(sample), new(latency.Sum), 0.0

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// Smoothing is the time constant of a Score. After this time, a Score reflects 63% of a
-// change. With a value of 10 seconds, a broken node loses half of its weight within 10
-// seconds and three quarters within 14 seconds, while occasional lost probes are smoothed
-// out. See the table in cluster/DESIGN.md.
+// Smoothing is the time constant of a Score. A Score reflects 63% of a change after one
+// time constant. With a value of 10 seconds, occasional lost probes are smoothed out. A
+// broken node still loses half of its weight within 10 seconds, and three quarters within
+// 14 seconds. See the table in cluster/DESIGN.md.
 const Smoothing = 10 * time.Second
 
 // Thresholds at which scheduling delay reduces the score. A delay of 50 ms indicates a busy

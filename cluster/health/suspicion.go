@@ -16,9 +16,9 @@ const (
 	phiDeviation = 0.3 // minimum standard deviation, as a fraction of the mean; a node with regular heartbeats becomes suspect after 2.7 intervals
 )
 
-// lateness is the fraction of an interval by which a heartbeat may be late before it is
-// considered missed. The sender's random jitter accounts for 10% of an interval. The
-// remainder allows for delays in NATS and on both nodes.
+// lateness is how late a heartbeat may be before it is considered missed, as a fraction of
+// the interval. The sender's random jitter accounts for 10% of an interval. The remainder
+// allows for delays in NATS and on both nodes.
 const lateness = 0.3
 
 // Suspicion tracks the arrival times of one node's heartbeats.

@@ -3,9 +3,9 @@ package home
 import "time"
 
 // RestoreAfter is how long a node waits after rejoining the cluster before it records its
-// connections as open again. The other nodes repeat their takeover notices every 5 seconds,
-// so by the end of the wait this node has closed the connections of any sessions that
-// resumed elsewhere.
+// connections as open again. The other nodes repeat their takeover notices every 5 seconds.
+// By the end of the wait, this node has therefore closed the connections of any sessions
+// that resumed elsewhere.
 const RestoreAfter = 7 * time.Second
 
 // CatchUp decides what a node must do after it regains contact with its cluster. The node's
@@ -13,7 +13,7 @@ const RestoreAfter = 7 * time.Second
 // concurrent use.
 type CatchUp struct {
 	incarnation uint64
-	contact     time.Time // time of the last step at which the node was a member and NATS was available
+	contact     time.Time // when Step last found that the node was a member and NATS was available
 	missed      bool      // NATS has failed since the access lists were last fetched
 	wasEvicted  bool
 	absence     time.Duration // the longest recent period without contact
@@ -29,15 +29,15 @@ type CatchUpTasks struct {
 	// RestoreConnections is true if the node must record its open connections in the
 	// journal again.
 	RestoreConnections bool
-	// Reauthorize is true if all clients must reconnect. This is necessary if the node was
-	// out of contact for so long that the kicks and revocations it missed may have expired
-	// from the access lists.
+	// Reauthorize is true if all clients must reconnect. This is necessary after a long
+	// loss of contact. The kicks and revocations that the node missed may have expired from
+	// the access lists by then.
 	Reauthorize bool
 }
 
-// Step returns the tasks that are due. The parameter named works is true if NATS is
-// available, and evicted is true if the ring marks the node as down. The retention
-// parameter is how long the other nodes retain a kick.
+// Step returns the tasks that are due. The "works" parameter is true if NATS is available,
+// and "evicted" is true if the ring marks the node as down. The "retention" parameter is
+// how long the other nodes retain a kick.
 func (c *CatchUp) Step(now time.Time, works, evicted bool, incarnation uint64, retention time.Duration) (due CatchUpTasks) {
 	if c.contact.IsZero() { // a starting node fetches the access lists when it registers
 		if c.incarnation = incarnation; works && !evicted {

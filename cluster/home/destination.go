@@ -8,8 +8,8 @@ import (
 // Counted returns a node's session count from the leader's last load report.
 func (l *Loads) Counted(node string) int { return l.sessions[node] }
 
-// Destination chooses the node to which a drain moves a session, and adds the session to
-// that node's count. It returns "" if no node is accepting sessions.
+// Destination chooses a new node for a session during a drain. It adds the session to that
+// node's count. It returns "" if no node is accepting sessions.
 //
 // The session goes to the node that the ring selects, provided that the node has fewer
 // sessions than its share after the drain. Otherwise, the session goes to the node with the

@@ -65,7 +65,7 @@ const (
 // Evacuee is a client connection on a node that is being evacuated.
 type Evacuee interface {
 	Conn
-	// Cause returns the reason why the connection ended. The ended result is false if the
+	// Cause returns the reason why the connection ended. The "ended" result is false if the
 	// connection is still open.
 	Cause() (code cause.Code, ended bool)
 }
@@ -91,8 +91,8 @@ type Plan[C Evacuee] struct {
 // every move fails and the clients keep their existing connections.
 //
 // Clients that ignore invitations are disconnected only if there is evidence of a healthy
-// node. Such evidence exists if another node reports that it is ready, or if many of the
-// invited clients have left.
+// node. There are two kinds of evidence: another node reports that it is ready, or many of
+// the invited clients have left.
 //
 // The zero value is ready to use. An Evacuation is not safe for concurrent use.
 type Evacuation[C Evacuee] struct {
@@ -104,7 +104,7 @@ type Evacuation[C Evacuee] struct {
 	clients       map[C]*evacuee
 	returned      map[string]bool // sessions whose clients tried to move but reconnected to this node
 	batch, turn   int
-	round         time.Time // start of the last round in which a sample of clients was invited
+	round         time.Time // start of the last round that invited a sample of clients
 	invited, left int       // numbers of invited and departed clients, reset on new evidence or a new round
 	evidence      time.Time // when departing clients last proved that a healthy node exists
 
@@ -163,8 +163,8 @@ func (e *Evacuation[C]) Active() bool { return e.active && e.outlook != NoBetter
 
 // RejectsResume reports whether the node must reject an attempt to resume a session because
 // the client may be moving from another degraded node. issuedHere is true if this node
-// issued the resume token. The connected parameter is true if the session has a connection
-// to this node.
+// issued the resume token. The "connected" parameter is true if the session has a
+// connection to this node.
 func (e *Evacuation[C]) RejectsResume(now time.Time, session string, issuedHere, connected bool) bool {
 	if e.outlook == NoBetterNode || now.Sub(e.began) < rejectAfter || issuedHere && !connected {
 		return false
@@ -204,7 +204,7 @@ func (e *Evacuation[C]) resetCounts() {
 	}
 }
 
-// planAll selects the next batch of clients that are due, and decides whether to invite or
+// planAll selects the next batch of clients that are due. It decides whether to invite or
 // disconnect each of them.
 func (e *Evacuation[C]) planAll(now time.Time, s Survey, conns []C, proven bool) (p Plan[C]) {
 	e.batch = max(e.batch, minStepBatch, len(conns)/stepsForAll)
@@ -267,9 +267,9 @@ func (e *Evacuation[C]) track(now time.Time, c C) *evacuee {
 	return state
 }
 
-// invite records an invitation and returns the corresponding Order. Invitations alternate
-// between another node's URL and the client's configured URL, because the client may be
-// able to reach only one of them.
+// invite records an invitation and returns the corresponding Order. A client may be able to
+// reach only its configured URL or only the URL of another node. Invitations therefore
+// alternate between the two.
 func (e *Evacuation[C]) invite(now time.Time, s Survey, c C, state *evacuee) Order[C] {
 	order := Order[C]{Conn: c}
 	if state.invitations%2 == 0 {

@@ -14,10 +14,10 @@ const tolerance = float64(ring.TolerancePermille) / 1000
 // serveFraction returns the fraction of incoming clients that the entry node should serve
 // itself, from 0 to 1.
 //
-// A load balancer without weights sends every node the same number of clients, so a node
-// with a smaller share serves only the corresponding fraction of them. The node does so
-// from the very first client, because load reports are several seconds old and would
-// correct an imbalance too late.
+// A load balancer without weights sends every node the same number of clients. A node with
+// a smaller share therefore serves only a proportional part of the clients that it
+// receives. The node does so from the very first client, because load reports are several
+// seconds old and would correct an imbalance too late.
 //
 // Load reports then adjust the fraction. A node that is far below its share serves all
 // incoming clients. A node above its share serves progressively fewer, and a node at its
@@ -38,8 +38,8 @@ func (e Entry) serveFraction(v *ring.View) float64 {
 		return usual // the report predates the first client
 	}
 	bound := float64(v.BoundedLoadPercent())/100 - 1
-	// With a load balancer that picks nodes at random, a node whose share is n sessions
-	// deviates from that share by about √n.
+	// If the load balancer picks nodes at random, a node with a share of n sessions is off
+	// by about √n sessions.
 	fine := min(max(tolerance, 2/math.Sqrt(due)), bound*3/4)
 	most := float64(max(has, e.Own))
 	switch below := 1 - most/due; {

@@ -52,7 +52,7 @@ const (
 	guideBatchDivisor, minGuideBatch = 20, 50
 )
 
-// Step returns the relayed clients that should be asked to reconnect now. The self
+// Step returns the relayed clients that should be asked to reconnect now. The "self"
 // parameter is this node's ID.
 func (g *Guide[C]) Step(now time.Time, v *ring.View, self string, loads ring.Load, guests []RelayedClient[C]) (due []Due[C]) {
 	url := v.Node(self).GetPublicUrl()

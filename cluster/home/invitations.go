@@ -18,7 +18,7 @@ const (
 	searchEvery = time.Second
 )
 
-// invitations chooses the clients that a rebalance invites to move, and tracks where they
+// invitations chooses the clients that a rebalance invites to move and tracks where they
 // arrive. A client that ignores its invitation stays connected.
 type invitations[C Conn] struct {
 	self    string

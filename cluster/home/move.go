@@ -18,7 +18,7 @@ type Conn interface {
 	Moving() bool
 }
 
-// MoverHost is the interface through which a Mover inspects and controls its node.
+// MoverHost lets a Mover inspect and control its node.
 type MoverHost[C Conn] interface {
 	// Conns returns the number of connections, and Snapshot returns a list of the
 	// connections.
@@ -62,7 +62,7 @@ type Mover[C Conn] struct {
 	shortfall Shortfall
 }
 
-// NewMover returns a Mover for the node with the ID self.
+// NewMover returns a Mover for the node whose ID is "self".
 func NewMover[C Conn](self string, s MoverHost[C]) *Mover[C] {
 	return &Mover[C]{self: self, station: s}
 }
@@ -96,8 +96,8 @@ func HasMoves(s *clusterv1.State) bool {
 	})
 }
 
-// Step moves the sessions that are due. It must be called every MoveStep. incarnation is
-// the node's current incarnation.
+// Step moves the sessions that are due. It must be called every MoveStep. The "incarnation"
+// parameter is the node's current incarnation.
 func (m *Mover[C]) Step(v *ring.View, incarnation uint64, now time.Time) (p Progress) {
 	m.drainStep(v, incarnation, now, &p)
 	m.rebalanceStep(v, now, &p)
@@ -117,7 +117,7 @@ type drainState[C Conn] struct {
 	last     time.Time // when a client was last asked to move
 }
 
-// rate returns the number of sessions to move per second. The parameter named left is the
+// rate returns the number of sessions to move per second. The "left" parameter is the
 // number of remaining sessions.
 func (d *drainState[C]) rate(asked *clusterv1.Drain, left int, now time.Time) float64 {
 	d.peak = max(d.peak, left)

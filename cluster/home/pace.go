@@ -2,8 +2,8 @@ package home
 
 import "time"
 
-// MoveStep is the interval at which a node moves a batch of sessions. At 1000 sessions per
-// second, a batch has 50 sessions.
+// MoveStep is how often a node moves a batch of sessions. At 1000 sessions per second, a
+// batch has 50 sessions.
 const MoveStep = 50 * time.Millisecond
 
 // DrainPace returns the number of sessions to move per second. The result is the drain's

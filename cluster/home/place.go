@@ -20,10 +20,10 @@ type Entry struct {
 	// HasSession is true if the session is already connected to this node. This happens when a
 	// relayed client follows the request to connect directly.
 	HasSession bool
-	// Loads returns the session count of any node, including this one, from the leader's
-	// last report. Known is true if the counts of all other nodes are up to date. Growth is
-	// an upper bound on the number of clients that this node has accepted since the report.
-	// Those clients are included in Own but not in Loads.
+	// Loads returns a node's session count from the leader's last report. It also works for
+	// the entry node itself. Known is true if the counts of all other nodes are up to date.
+	// Growth is an upper bound on the number of clients that this node has accepted since
+	// the report. Those clients are included in Own but not in Loads.
 	Loads  ring.Load
 	Known  bool
 	Growth int

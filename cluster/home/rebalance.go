@@ -16,18 +16,18 @@ const (
 	// correctAfter is how long a plan may be overdue before nodes start to move additional
 	// clients to correct the balance. It equals the maximum age of a load report.
 	correctAfter = 3 * time.Second
-	// stallAfter is the minimum time without progress after which a rebalance ends.
+	// stallAfter is the minimum time that a rebalance waits for progress before it gives
+	// up.
 	stallAfter = 20 * time.Second
 )
 
 // rebalanceState tracks a node's progress in a rebalance. The zero value indicates that no
 // rebalance is running.
 //
-// A node first invites as many clients as its transfers specify. A client that is not given
-// the destination's URL connects to whichever node its load balancer or URL list selects,
-// so the plan may miss its targets. Once the plan is overdue, every node above its share
-// invites more clients. This continues until the target shares are reached or progress
-// stops.
+// A node first invites as many clients as its transfers specify. If a client is not given
+// the destination's URL, its load balancer or URL list selects the node. The plan may
+// therefore miss its targets. Once the plan is overdue, every node above its share invites
+// more clients. This continues until the target shares are reached or progress stops.
 type rebalanceState[C Conn] struct {
 	id      string
 	pace    pacer
@@ -36,7 +36,7 @@ type rebalanceState[C Conn] struct {
 	start   map[string]int // session count of each node when the rebalance began
 
 	ran      time.Duration // running time, excluding pauses
-	improved time.Duration // running time at which progress was last made
+	improved time.Duration // running time when progress was last made
 	fewest   int           // lowest number of sessions still to be moved so far; -1 before the first step
 	arrivals int           // number of sessions that had arrived when progress was last made
 
@@ -155,8 +155,8 @@ func (r *rebalanceState[C]) recordProgress() {
 func (m *Mover[C]) hasEnded(v *ring.View, mine []*clusterv1.Transfer, outstanding bool) bool {
 	r := &m.rebalance
 	exact := r.invites.misrouted+r.invites.returned == 0
-	// Behind a load balancer, only a few clients reach the intended node within stallAfter
-	// if the rebalance rate is low, so allow more time.
+	// If the rebalance rate is low, allow more time than stallAfter. Behind a load
+	// balancer, only a few clients would reach the intended node in that time.
 	tries := time.Duration(len(r.start)) * stallAfter / time.Duration(max(v.State.GetRebalance().GetRate(), 1))
 	stalled := r.ran-r.improved >= max(stallAfter, 2*m.station.MoveWithin(), tries)
 	switch {

@@ -27,8 +27,8 @@ type shares struct {
 	next    int // highest total number of sessions observed since totalAt
 }
 
-// update recomputes the shares from the current session counts. The parameter named at is
-// the running time of the rebalance.
+// update recomputes the shares from the current session counts. The "at" parameter is the
+// running time of the rebalance.
 func (s *shares) update(v *ring.View, counts map[string]int, at time.Duration) {
 	sum, before := 0, s.total
 	for _, n := range counts {

@@ -20,9 +20,9 @@ const (
 	TokenAskIssuer                    // only the node that issued the token can decide
 )
 
-// ClassifyOldToken classifies an old resume token. The issuer parameter is the ID of the
-// node that issued the token, self is this node's ID, and began is the time at which this
-// process started.
+// ClassifyOldToken classifies an old resume token. The "issuer" parameter is the ID of the
+// node that issued the token, and "self" is this node's ID. The "began" parameter is the
+// start time of this process.
 func ClassifyOldToken(v *ring.View, issuer, self string, began, now time.Time, window time.Duration) TokenStatus {
 	record := v.Node(issuer)
 	switch {

@@ -1,6 +1,6 @@
 // Package membership manages a node's membership in its cluster. It bootstraps or joins the
-// cluster, registers the node at every start, keeps the node's copy of the placement ring
-// up to date, and leaves the cluster on shutdown.
+// cluster and registers the node at every start. It then keeps the node's copy of the
+// placement ring up to date. On shutdown, it leaves the cluster.
 //
 // # Terms
 //
@@ -14,8 +14,8 @@
 //     one Leader value.
 //   - NATS check: a request that asks another node whether it can reach this node over
 //     NATS.
-//   - NATSGroup: the set of NATS servers embedded in the nodes. When a node is removed,
-//     its server is expelled from the set.
+//   - NATSGroup: the set of NATS servers embedded in the nodes. When a node is removed, its
+//     server is expelled from the set.
 //
 // The functions in rules.go are pure, so the simulator can use them too.
 //

@@ -7,11 +7,11 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// subjectEvent is the subject on which nodes broadcast failure detector events as
+// subjectEvent is the NATS subject for failure detector events. Nodes broadcast them as
 // ClusterEvent messages.
 const subjectEvent = "event"
 
-// BroadcastEvent passes a failure detector event to the show callback and broadcasts the
+// BroadcastEvent passes a failure detector event to the "show" callback and broadcasts the
 // event to the other nodes. The broadcast is needed because most events occur on the
 // leader, but an operator may be connected to any node. Nodes that are unreachable over
 // NATS do not receive the event.
@@ -27,8 +27,8 @@ func (m *Member) BroadcastEvent(e detector.Event, show func(*clusterv1.ClusterEv
 	}
 }
 
-// ListenEvents calls the show callback for each event from another node, until the returned
-// stop function is called.
+// ListenEvents calls the "show" callback for each event from another node, until the
+// returned stop function is called.
 func (m *Member) ListenEvents(show func(*clusterv1.ClusterEvent)) (stop func(), err error) {
 	return m.fabric.Listen(subjectEvent, "", func(_ string, data []byte, _ func([]byte)) {
 		event := new(clusterv1.ClusterEvent)

@@ -29,7 +29,7 @@ func (m *Member) Listen() (stop func(), err error) {
 	return ListenAll(m.listenDelta, m.listenGet, m.listenHere)
 }
 
-// ListenAll calls each of the given functions to start a listener, and returns a function
+// ListenAll calls each of the given functions to start a listener. It returns a function
 // that stops all of the listeners. If a listener fails to start, ListenAll stops the
 // listeners that have already started.
 func ListenAll(listens ...func() (stop func(), err error)) (stop func(), err error) {
@@ -128,8 +128,8 @@ func (m *Member) requestRingFetch() {
 	}
 }
 
-// pollEvery is the interval at which a node without NATS polls other nodes for the ring.
-// The requests are long polls, so the interval mostly acts as a retry delay.
+// pollEvery is how often a node without NATS polls other nodes for the ring. The requests
+// are long polls, so the interval mostly acts as a retry delay.
 const pollEvery = time.Second
 
 // FollowRing fetches the latest ring whenever this node's copy is out of date. While NATS

@@ -20,7 +20,7 @@ type HeartbeatStats struct {
 	Ready                   bool
 	Saturated               bool // the node is at its connection limit or exceeds its accept rate limit
 	Troubles                []*clusterv1.Trouble
-	TicketGeneration        uint64 // generation of the TLS session ticket keys in use
+	TicketGeneration        uint64 // generation number of the TLS session ticket keys in use
 	RoundTrips              []*clusterv1.RoundTrips
 	Opened                  uint32 // connections opened since the last heartbeat
 	Release                 string // release name set by the operator; "" to use the program version
@@ -65,7 +65,7 @@ func (u *usage) fill(b *clusterv1.Heartbeat, now time.Time, f fabric.Stats) {
 }
 
 // percentile returns a percentile of the durations that were added to h since an earlier
-// measurement. The before parameter contains the bucket counts from that measurement. The
+// measurement. The "before" parameter contains the bucket counts from that measurement. The
 // result is the upper bound of the bucket that contains the percentile.
 func percentile(h *metrics.Float64Histogram, before []uint64, part float64) time.Duration {
 	fresh, sum := make([]uint64, len(h.Counts)), uint64(0)
@@ -101,8 +101,8 @@ func (m *Member) heartbeat(figures func() HeartbeatStats) *clusterv1.Heartbeat {
 }
 
 // StartDetector starts the failure detector, which sends this node's heartbeats. On a
-// voter, the detector also monitors the other nodes. The figures callback is called for
-// each heartbeat, and the show callback for each detector event. The caller sets the
+// voter, the detector also monitors the other nodes. StartDetector arranges for "figures"
+// to be called for each heartbeat and "show" for each detector event. The caller sets the
 // node-specific callbacks in deps, and StartDetector fills in the remaining fields.
 func (m *Member) StartDetector(figures func() HeartbeatStats, show func(*clusterv1.ClusterEvent), deps detector.Deps) (*detector.Monitor, error) {
 	c := detector.DefaultConfig()

@@ -60,8 +60,8 @@ func (m *Member) requestHello(ctx context.Context, seed string) (hello, error) {
 	return requestHello(ctx, m.deps.Web, seed, m.Self)
 }
 
-// requestHello fetches /v1/hello from the admin URL given by seed. The request asks for the
-// record of the node whose ID is self.
+// requestHello fetches /v1/hello from the admin URL in "seed". The request asks for the
+// record of the node whose ID is "self".
 func requestHello(ctx context.Context, web *http.Client, seed, self string) (h hello, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

@@ -20,8 +20,8 @@ type Identity struct {
 	// sent to other nodes, so a decision about an earlier incarnation cannot affect the
 	// current one.
 	Incarnation uint64 `json:"incarnation"`
-	// Token is a digest of the cluster.join_token with which the node last registered. If
-	// the node is removed, it cannot rejoin with that token.
+	// Token is a digest of the cluster.join_token that the node used for its last
+	// registration. If the node is removed, it cannot rejoin with that token.
 	Token string `json:"token,omitempty"`
 }
 
@@ -96,7 +96,7 @@ func readIdentity(dir, node string) (Identity, error) {
 }
 
 // Next starts a new incarnation, then saves and returns the identity. The new incarnation
-// number is greater than both the current number and the argument last.
+// number is greater than both the current number and the "last" argument.
 func (id Identity) Next(dir string, last uint64) (Identity, error) {
 	id.Incarnation = max(id.Incarnation, last) + 1
 	return id, id.Write(dir)

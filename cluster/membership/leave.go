@@ -15,14 +15,14 @@ import (
 const leaveTimeout = 3 * time.Second
 
 // CloseTimeout limits how long each component of a node may take to close after Leave. The
-// node's sockets may stay open during that time, so the leader waits for the same duration
+// node's sockets may stay open while it closes. The leader therefore waits for CloseTimeout
 // before it seals the node's journal segment.
 const CloseTimeout = 5 * time.Second
 
 // StartDrain asks the cluster to drain this node at the given rate, in sessions per second.
 // The deadline of ctx becomes the drain's deadline. If there is no leader, StartDrain
-// retries until the duration given by wait has elapsed. It returns an error if it cannot
-// reach a leader or if the drain is rejected.
+// retries until the "wait" timeout expires. It returns an error if it cannot reach a leader
+// or if the drain is rejected.
 func (m *Member) StartDrain(ctx context.Context, rate int, wait time.Duration) error {
 	if m.isSuperseded() {
 		return errSuperseded
@@ -38,8 +38,8 @@ func (m *Member) isSuperseded() bool {
 	return m.isNameReused() || errors.Is(m.Ready(), errSuperseded)
 }
 
-// awaitLeader calls propose repeatedly until a leader responds, the duration given by wait
-// elapses, or ctx is done. It returns the result of the last call.
+// awaitLeader calls propose repeatedly until a leader responds, the "wait" timeout expires,
+// or ctx is done. It returns the result of the last call.
 func awaitLeader(ctx context.Context, wait time.Duration, propose func() error) error {
 	const pause = 100 * time.Millisecond
 	ctx, cancel := context.WithTimeout(ctx, wait)

@@ -48,7 +48,7 @@ type Member struct {
 	natsVerified      atomic.Bool            // another node has reached this process over NATS
 	joined            atomic.Pointer[string] // the cluster ID, once a seed has accepted the join
 	registered        atomic.Bool            // this incarnation is in the ring
-	registeredAt      atomic.Uint64          // modify_index at which this incarnation was registered
+	registeredAt      atomic.Uint64          // modify_index of this incarnation's registration
 	proposed          atomic.Uint64          // the last incarnation that this process tried to register
 	accepted          atomic.Uint64          // the last incarnation that this process registered successfully
 	joinedMs          atomic.Int64           // when this node joined with its current data directory (see joinTime); 0 if unknown
@@ -145,8 +145,8 @@ func (m *Member) openGroup(ctx context.Context) error {
 	// own commit notifications are needed only while NATS is down, so use a long interval
 	// to reduce idle traffic.
 	c.CommitTimeout = min(timeout, placement.DefaultHeartbeatTimeout)
-	// The leader lease must be shorter than the time after which followers elect a new
-	// leader. The lease also determines the interval between the leader's heartbeats.
+	// The leader's lease must expire before the followers elect a new leader. The lease
+	// also determines the interval between the leader's heartbeats.
 	c.LeaseTimeout = timeout * 4 / 5
 	c.Autopilot.MaxSilence = max(c.Autopilot.MaxSilence, timeout)
 	group, err := placement.Open(ctx, c, placement.Deps{
@@ -228,8 +228,8 @@ func load(p *atomic.Pointer[error]) error {
 func (m *Member) IsRegistered() bool { return m.registered.Load() }
 
 // isInRing reports whether this incarnation is in the ring. The response to a registration
-// can be lost, for example if the leader fails, so isInRing checks the ring itself if the
-// registration has not been confirmed. Without that check, the node would not send
+// can be lost, for example if the leader fails. If the registration has not been confirmed,
+// isInRing therefore checks the ring itself. Without that check, the node would not send
 // heartbeats, would mistake its own record for that of another process, and would stop.
 func (m *Member) isInRing() bool {
 	if m.registered.Load() {
@@ -264,8 +264,9 @@ func (m *Member) Incarnation() uint64 {
 }
 
 // beginIncarnation assigns this process a new incarnation number that is greater than the
-// argument last. It is called if the cluster has evicted the current incarnation, or if the
-// cluster has recorded an incarnation from before the node lost its disk.
+// "last" argument. It is called after the cluster evicts the current incarnation. It is
+// also called if the cluster has recorded an incarnation from before the node lost its
+// disk.
 func (m *Member) beginIncarnation(last uint64) error {
 	m.mu.Lock()
 	id, err := m.id.Next(m.cfg.DataDir, last)
@@ -297,8 +298,9 @@ func (m *Member) markTokenUsed() error {
 	return nil
 }
 
-// isNewToken reports whether a join token is configured and differs from the token with
-// which the node last registered. The caller must hold mu.
+// isNewToken reports whether the configured join token differs from the one used for the
+// node's last registration. It returns false if no token is configured. The caller must
+// hold mu.
 func (m *Member) isNewToken() bool {
 	return m.cfg.JoinToken != "" && digest(m.cfg.JoinToken) != m.id.Token
 }

@@ -22,12 +22,12 @@ import (
 // node that was started with a different nats.url delivers only the messages that are
 // published on its own NATS server.
 //
-// Before a node joins or registers, it therefore runs a NATS check: it asks other nodes,
-// through their peer ports, whether they can reach it over NATS. After the first positive
-// response, heartbeats are used to verify connectivity instead.
+// A node therefore runs a NATS check before it joins or registers. It contacts other nodes
+// on their peer ports and asks whether they can reach it over NATS. After the first
+// positive response, heartbeats are used to verify connectivity instead.
 
-// subjectHere is the prefix of the subject here.<node>, on which a node responds to NATS
-// checks.
+// subjectHere is the prefix of the subject "here.<node>". A node responds to NATS checks on
+// that subject.
 const subjectHere = "here."
 
 const (
@@ -53,8 +53,8 @@ func (m *Member) listenHere() (stop func(), err error) {
 
 // serveHears checks whether this node can reach the calling node over NATS. It responds
 // with 204 if the caller is reachable and with 410 if not. It responds with 503 if the
-// result is inconclusive, for example because this node's own NATS connection is down or
-// this node is not in the ring.
+// result is inconclusive. That happens, for example, if this node is disconnected from NATS
+// or is not in the ring.
 func (m *Member) serveHears(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), pingTimeout)
 	defer cancel()

@@ -177,7 +177,7 @@ func (g *NATSGroup) dueForExpulsion(ids []string, now time.Time) (due []embedded
 	return due
 }
 
-// never is the grace period of a server that only an operator may expel.
+// The constant "never" is the grace period of a server that only an operator may expel.
 const never = time.Duration(math.MaxInt64)
 
 // gracePeriod returns how long a NATS server whose node is not a cluster member may remain
@@ -211,8 +211,8 @@ func (g *NATSGroup) expel(ctx context.Context, s embedded.GroupServer) {
 }
 
 // isGone uses a linearizable read to confirm that the given node is not a member. The read
-// is needed because the local node may have lost leadership, in which case it may not have
-// seen the given node join.
+// is needed because the local node may no longer be the leader. Its copy of the ring could
+// then be missing a node that has just joined.
 func (g *NATSGroup) isGone(ctx context.Context, id string) bool {
 	if g.member.Group == nil {
 		return false
@@ -221,8 +221,8 @@ func (g *NATSGroup) isGone(ctx context.Context, id string) bool {
 	return err == nil && view.Node(id) == nil
 }
 
-// logExpulsion logs the result of an attempt to expel a server. Repeated failures with the
-// same reason are logged only once.
+// logExpulsion logs the result of an attempt to expel a server. A failure is not logged
+// again if its error has not changed.
 func (g *NATSGroup) logExpulsion(s embedded.GroupServer, err error) {
 	name := cmp.Or(s.Node, s.Peer)
 	g.mu.Lock()

@@ -119,10 +119,10 @@ func isStaleIncarnation(record *clusterv1.Node, incarnation string) bool {
 	return err == nil && start < record.GetIncarnation()
 }
 
-// wasRemoved reports whether a registering node has been removed and must join again. That
-// is the case if another machine has taken its ID, or if the node is neither in the ring
-// nor in the Raft configuration. The joined parameter is the value of headerJoined. The
-// result can be true only on the leader.
+// wasRemoved reports whether a registering node has been removed and must join again. A
+// node counts as removed if another machine has taken its ID. It also counts as removed if
+// it is missing from both the ring and the Raft configuration. The "joined" parameter is
+// the value of headerJoined. The result can be true only on the leader.
 func (m *Member) wasRemoved(ctx context.Context, asked *clusterv1.Node, joined string) bool {
 	node := asked.GetId()
 	view, _, err := m.Group.Read(ctx, placement.Linearizable)

@@ -53,9 +53,8 @@ func (m *Member) Propose(ctx context.Context, command *clusterv1.Command) (*clus
 	return nil, errors.Join(errNoLeader, last)
 }
 
-// firstTarget returns the node to which a command should be sent first. It returns the
-// leader if the leader is known. Otherwise, it returns this node if this node is eligible
-// to vote.
+// firstTarget returns the first node to try for a command. It returns the leader if the
+// leader is known. Otherwise, it returns this node if this node is eligible to vote.
 func (m *Member) firstTarget() string {
 	if leader, ok := m.leader.ID(); ok {
 		return leader
@@ -104,8 +103,8 @@ func (m *Member) proposeAt(ctx context.Context, node string, command *clusterv1.
 	return result, leader, err
 }
 
-// requestRing requests a ring whose modify index is greater than the from parameter. The
-// wait parameter limits how long the other node waits for such a ring.
+// requestRing requests a ring whose modify index is greater than "from". The "wait"
+// parameter limits how long the other node waits for such a ring.
 func (m *Member) requestRing(ctx context.Context, node string, from uint64, wait time.Duration) (*clusterv1.RingUpdate, error) {
 	query := url.Values{"from": {strconv.FormatUint(from, 10)}, "wait": {wait.String()}}
 	update := new(clusterv1.RingUpdate)
@@ -142,7 +141,8 @@ func (m *Member) requestPeer(ctx context.Context, method, node, path string, bod
 	return m.peers.Do(request)
 }
 
-// dialPeer connects to the peer port of a node. The host part of address is the node's ID.
+// dialPeer connects to the peer port of a node. The host part of the address is the node's
+// ID.
 func (m *Member) dialPeer(ctx context.Context, layer *peer.Layer, address string) (net.Conn, error) {
 	node, _, err := net.SplitHostPort(address)
 	if err != nil {

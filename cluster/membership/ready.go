@@ -30,10 +30,10 @@ func (m *Member) Ready() error {
 	return err
 }
 
-// checkInRing returns nil if record shows that this process is in the ring. record may be
-// nil. The own parameter describes this process, and proposed is true if the process has
-// tried to register its incarnation. wasGone is true if another node reported the previous
-// incarnation as DOWN or LEFT.
+// checkInRing returns nil if the record shows that this process is in the ring. The record
+// may be nil. The "own" parameter describes this process, and "proposed" is true if the
+// process has tried to register its incarnation. wasGone is true if another node reported
+// the previous incarnation as DOWN or LEFT.
 func checkInRing(record, own *clusterv1.Node, proposed, wasGone bool) error {
 	switch {
 	case record == nil:

@@ -15,8 +15,8 @@ import (
 // A node ID and an incarnation number are not enough to identify a process. A node with an
 // empty disk starts again at incarnation 1, and a node with a copied disk repeats an
 // incarnation number. A process therefore skips every incarnation number that an earlier
-// process has used. For the same reason, an idempotency key is never derived from only the
-// ID and the incarnation number.
+// process has used. Because the ID and the incarnation number are not unique, an
+// idempotency key is never derived from them alone.
 
 // errIncarnationTaken is returned if the incarnation was already in the ring when this
 // process tried to register it.
@@ -27,7 +27,7 @@ var errIncarnationTaken = errors.New("node: an earlier run of this node has alre
 func (m *Member) Reregister(ctx context.Context) error { return m.ReregisterAfter(ctx, 0) }
 
 // ReregisterAfter is like Reregister, but ensures that the new incarnation number is
-// greater than the argument last. If the registration fails, Enter retries it.
+// greater than the "last" argument. If the registration fails, Enter retries it.
 func (m *Member) ReregisterAfter(ctx context.Context, last uint64) error {
 	if err := m.beginIncarnation(last); err != nil {
 		return err
@@ -121,7 +121,7 @@ func (m *Member) skipEarlierStart(s *earlierStart) error {
 
 // keepRegistered registers the node again whenever its incarnation is missing from the
 // ring. An incarnation can be missing if Reregister fails or the ring is rolled back, for
-// example by hawser raft recover. keepRegistered returns when ctx is done.
+// example by "hawser raft recover". keepRegistered returns when ctx is done.
 func (m *Member) keepRegistered(ctx context.Context) {
 	// A registration takes some time to reach this node's copy of the ring, so a brief
 	// absence is normal.

@@ -12,10 +12,10 @@ import (
 
 // The functions in this file are pure.
 
-// Registration returns the command that registers an incarnation of a node. The attempt
-// string must be unique to the process. It may be reused only to retry a command that has
-// not returned a result, because the ring retains cached results even after the node is
-// removed.
+// Registration returns the command that registers an incarnation of a node. The "attempt"
+// string must be unique to the process. Reuse it only to retry a command that has not
+// returned a result. The ring caches each result, and the cache entry remains even after
+// the node is removed.
 func Registration(clusterID string, record *clusterv1.Node, attempt string) *clusterv1.Command {
 	return &clusterv1.Command{
 		IdempotencyKey: []byte("register/" + digest(fmt.Sprintf("%s/%d/%s", record.GetId(), record.GetIncarnation(), attempt))),
@@ -31,8 +31,8 @@ func isRecordOf(record, own *clusterv1.Node) bool {
 }
 
 // mustSkip reports whether an unregistered process must switch to an incarnation number
-// higher than the number in s. s may be nil. The own parameter describes the process, and
-// proposed is true if s may have been created by that process's registration.
+// higher than the number in s. s may be nil. The "own" parameter describes the process, and
+// "proposed" is true if s may have been created by that process's registration.
 //
 // An earlier process at the same address must have exited, because the current process is
 // now listening on the port. A process at another address may still be running, so that
@@ -47,9 +47,9 @@ func mustSkip(s *earlierStart, own *clusterv1.Node, proposed bool) bool {
 	return s.PeerAddr == own.GetPeerAddr() && (s.Incarnation > own.GetIncarnation() || !proposed)
 }
 
-// joinTime returns the time at which a node became a member, according to the node's last
-// ring. The time is in Unix milliseconds and is 0 if there is no ring. If that ring no
-// longer contains the node, the result is 1, which is earlier than any real join.
+// joinTime returns when a node became a member, according to the node's last ring. The time
+// is in Unix milliseconds and is 0 if there is no ring. If that ring no longer contains the
+// node, the result is 1, which is earlier than any real join.
 func joinTime(last *ring.View, self string) int64 {
 	if last.State.GetClusterId() == "" {
 		return 0
@@ -79,8 +79,8 @@ func shutdownDrain(node string, incarnation uint64, record *clusterv1.Node, rate
 	}
 }
 
-// IsDown reports whether record marks the given incarnation, or a later one, as down.
-// record may be nil.
+// IsDown reports whether the record marks the given incarnation, or a later one, as down.
+// The record may be nil.
 func IsDown(record *clusterv1.Node, incarnation uint64) bool {
 	return record.GetState() == clusterv1.NodeState_NODE_STATE_DOWN && record.GetIncarnation() >= incarnation
 }
@@ -144,7 +144,8 @@ func isRemoved(answers []hello, last *ring.View, self, addr string) bool {
 	return gone
 }
 
-// adminURLs returns the admin URLs of all nodes in the ring except self.
+// adminURLs returns the admin URLs of all nodes in the ring except the node whose ID is
+// "self".
 func adminURLs(v *ring.View, self string) (urls []string) {
 	for _, n := range v.State.GetNodes() {
 		if n.GetId() != self && n.GetAdminUrl() != "" {

@@ -1,4 +1,4 @@
-// Package peer implements the peer port, on which nodes communicate without NATS. One TCP
+// Package peer implements the peer port, which lets nodes communicate without NATS. One TCP
 // listener carries Raft traffic, probes, relayed clients and HTTP requests between nodes.
 //
 // # Terms

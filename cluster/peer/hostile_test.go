@@ -281,9 +281,9 @@ func TestOpenRefusesBadFiles(t *testing.T) {
 	good := ca.Files(t, "n1")
 	for want, files := range map[string]peer.Files{
 		"does not contain a PEM certificate": {CA: good.Key, Cert: good.Cert, Key: good.Key},
-		"no such file":       {CA: good.CA, Cert: good.Cert + "x", Key: good.Key},
-		"this node is":       *ca.Files(t, "n2"),
-		"URI SAN":            {CA: good.CA, Cert: ca.File, Key: strings.TrimSuffix(ca.File, ".crt") + ".key"},
+		"no such file":                       {CA: good.CA, Cert: good.Cert + "x", Key: good.Key},
+		"this node is":                       *ca.Files(t, "n2"),
+		"URI SAN":                            {CA: good.CA, Cert: ca.File, Key: strings.TrimSuffix(ca.File, ".crt") + ".key"},
 	} {
 		if p, err := peer.Open(peertest.Config("n1", &files), peer.Deps{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, %v: want an error with %q", p, err, want)

@@ -83,10 +83,10 @@ type Pair struct{ Cert, Key []byte }
 // Pair returns the CA's own certificate and key.
 func (a *CA) Pair() (Pair, error) { return encode(a.cert, a.key) }
 
-// IssueNode issues a node certificate that is valid for the given duration, or until the CA
-// expires if that is sooner. The hosts parameter lists the DNS names and IP addresses to
-// include. Nodes ignore these names and addresses, but other clients verify them, such as a
-// browser that connects to the admin endpoint.
+// IssueNode issues a node certificate that is valid for the given duration. The certificate
+// never expires later than the CA. The hosts parameter lists the DNS names and IP addresses
+// to include. Nodes ignore these names and addresses, but other clients verify them, such
+// as a browser that connects to the admin endpoint.
 func (a *CA) IssueNode(id Identity, hosts []string, now time.Time, valid time.Duration) (Pair, error) {
 	if !isID(id.Cluster) || !isID(id.Node) {
 		return Pair{}, fmt.Errorf("peer: cannot issue a certificate for %q: the cluster name and node ID must be 1 to 64 letters, digits, underscores or hyphens", id)

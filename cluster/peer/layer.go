@@ -105,7 +105,7 @@ func (l *Layer) reserve() bool {
 
 func (l *Layer) unreserve() { <-l.slots }
 
-// offer queues a connection for which a slot has been reserved.
+// offer queues a connection. The caller must have reserved a slot for it.
 func (l *Layer) offer(c *Conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

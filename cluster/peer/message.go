@@ -8,9 +8,9 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// maxMessageBytes limits the size of hello, welcome and probe messages. The first two bytes
-// of HTTP, SSH and TLS traffic exceed this limit when they are interpreted as a length
-// prefix, so those protocols are rejected immediately.
+// maxMessageBytes limits the size of hello, welcome and probe messages. The limit also
+// rejects HTTP, SSH and TLS traffic immediately. Read as a length prefix, the first two
+// bytes of those protocols exceed the limit.
 const maxMessageBytes = 1 << 10
 
 // writeMessage writes m with its length prefix in a single Write call.

@@ -16,7 +16,8 @@ const (
 	// maxIdleProbes is the maximum number of idle probe connections retained per node.
 	// Multiple connections are needed only if probes overlap.
 	maxIdleProbes = 2
-	// maxProbedNodes limits the number of nodes for which idle probe connections are kept.
+	// maxProbedNodes limits how many nodes have connections in the pool of idle probe
+	// connections.
 	maxProbedNodes = 256
 )
 

@@ -117,8 +117,8 @@ func voterListDigest(voters []Voter) uint64 {
 	return sum.Sum64() | 1
 }
 
-// awaitAgreement polls the other voters until they all report the same list of voters, or
-// until one of them reports that the cluster already exists.
+// awaitAgreement polls the other voters until they all report the same list of voters. It
+// returns early if one of them reports that the cluster already exists.
 func (g *Group) awaitAgreement(ctx context.Context, voters []Voter) (exists bool, err error) {
 	var others []string
 	for _, v := range voters {

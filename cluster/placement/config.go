@@ -42,7 +42,7 @@ type Config struct {
 	// [A-Za-z0-9_-] and must never change for a given DataDir.
 	NodeID string
 	// DataDir is the directory for raft.db and the snapshots. It is required. The directory
-	// is created if it does not exist, and only one process may use it at a time.
+	// is created if it does not exist. Only one process may use it at a time.
 	DataDir string
 	// ClusterID restricts this node to the cluster with that ID. If ClusterID is empty, the
 	// node belongs to the first cluster that it bootstraps or joins. The node then stores

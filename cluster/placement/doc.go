@@ -1,5 +1,5 @@
-// Package placement runs the Raft group in which the voters agree on the placement ring,
-// and keeps the latest ring available on every node. It is the only package that imports
+// Package placement runs the Raft group that replicates the placement ring. It also keeps
+// the latest ring available on every node. It is the only package that imports
 // hashicorp/raft. The state machine's rules are in cluster/ring.
 //
 // # Terms

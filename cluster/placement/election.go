@@ -12,8 +12,7 @@ import (
 // first election. If HeartbeatTimeout is long, the voter with the lowest ID triggers an
 // election immediately.
 const (
-	// longTimeout is the shortest HeartbeatTimeout for which an early election is
-	// triggered.
+	// longTimeout is the shortest HeartbeatTimeout that enables an early election.
 	longTimeout = time.Second
 	// electEvery is the interval between attempts to trigger an election.
 	electEvery = 200 * time.Millisecond
@@ -40,9 +39,9 @@ func (g *Group) electLoop() {
 }
 
 // chooseCandidate returns the voter that this member should nominate. It returns "" if
-// another member is responsible for the nomination or if a leader may already exist. A
-// leader is ruled out only if a majority of the voters responds and none of those voters
-// reports a leader.
+// another member is responsible for the nomination. It also returns "" if a leader might
+// already exist. A leader is ruled out only if a majority of the voters responds and none
+// of those voters reports a leader.
 func (g *Group) chooseCandidate(try int) string {
 	var voters, others []string
 	for _, s := range g.servers() {

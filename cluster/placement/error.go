@@ -10,7 +10,7 @@ var (
 	// ErrNoLeader is returned if there is no known leader or a leadership transfer is in
 	// progress. Nothing was changed, and the caller can retry shortly.
 	ErrNoLeader = errors.New("placement: no leader; nothing was changed. Retry in a second, and if the problem persists, check that a majority of the voters is running")
-	// ErrUnknownOutcome indicates that a command may or may not have been applied, because
+	// ErrUnknownOutcome indicates that a command may or may not have been applied. Either
 	// leadership was lost or the deadline passed while the command was in progress. Propose
 	// returns this error as an *UnknownOutcomeError, which contains the idempotency key for
 	// a retry.

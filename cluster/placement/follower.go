@@ -171,9 +171,9 @@ func (f *Follower) Wait(ctx context.Context, modifyIndex uint64) (*ring.View, er
 	}
 }
 
-// Update returns a ring update for another node. The parameter named from is the modify
-// index of that node's state. The update omits the state if the node is up to date. If the
-// given index is 0, the state is always included.
+// Update returns a ring update for another node. The "from" parameter is the modify index
+// of that node's state. The update omits the state if the node is up to date. If the given
+// index is 0, the state is always included.
 func (f *Follower) Update(from uint64) *clusterv1.RingUpdate {
 	u := UpdateOf(f.View(), f.cfg.NodeID)
 	if from != 0 && u.GetModifyIndex() <= from {
@@ -183,7 +183,7 @@ func (f *Follower) Update(from uint64) *clusterv1.RingUpdate {
 }
 
 // UpdateOf returns a ring update that carries v to other nodes. The update omits the data
-// that only voters need. The parameter named from is the ID of the sending node.
+// that only voters need. The "from" parameter is the ID of the sending node.
 func UpdateOf(v *ring.View, from string) *clusterv1.RingUpdate {
 	u := &clusterv1.RingUpdate{ClusterId: v.State.GetClusterId(), Term: v.State.GetTerm(), ModifyIndex: v.State.GetModifyIndex(), From: from}
 	if u.ClusterId != "" {

@@ -17,7 +17,7 @@ import (
 )
 
 // fsm is the Raft state machine for the ring. The raft library never calls its methods
-// concurrently. The fields named view and applied may be read from any goroutine.
+// concurrently. The "view" and "applied" fields may be read from any goroutine.
 type fsm struct {
 	// Immutable.
 	expectedCluster string                       // Config.ClusterID
@@ -90,7 +90,7 @@ func (f *fsm) publish(state *clusterv1.State) {
 	}
 }
 
-// advance records that all entries up to the given index have been applied, and wakes any
+// advance records that all entries up to the given index have been applied. It wakes any
 // waiting goroutines.
 func (f *fsm) advance(index uint64) {
 	f.mu.Lock()

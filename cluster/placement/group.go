@@ -67,7 +67,7 @@ type Group struct {
 	bootstrapDigest atomic.Uint64 // digest of the voter list passed to Bootstrap; 0 until then
 	hasClusterID    atomic.Bool   // the cluster ID is stored with the log
 	leading         atomic.Bool   // this node is the established leader
-	barrierTerm     atomic.Uint64 // latest term in which a barrier has been applied
+	barrierTerm     atomic.Uint64 // term of the most recently applied barrier
 	leaderChanges   atomic.Uint64 // number of leader changes observed
 	autopilot       autopilotState
 	proposals       proposals
@@ -131,7 +131,7 @@ func newGroup(ctx context.Context, cfg Config, deps Deps) *Group {
 	return g
 }
 
-// open opens the log and the snapshots, and starts raft.
+// open opens the log and the snapshots, then starts raft.
 func (g *Group) open() error {
 	var err error
 	if g.store, g.snaps, err = openDir(g.cfg.DataDir, newRaftLog(g.log)); err != nil {

@@ -23,7 +23,7 @@ const handOverPoll = 20 * time.Millisecond
 
 // HandOver makes another node the leader and returns that node's ID. Unlike
 // TransferLeadership, it first promotes a node to voter if there is no suitable voter.
-// Autopilot is paused during the handover, because it would undo the promotion. If dry is
+// Autopilot is paused during the handover, because it would undo the promotion. If "dry" is
 // true, HandOver chooses the node but does not make any changes.
 //
 // HandOver blocks until this node follows the new leader or ctx is done. It can fail with

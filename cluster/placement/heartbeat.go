@@ -9,9 +9,10 @@ import (
 )
 
 // heartbeatTransport is a Raft transport that delays the leader's heartbeats until the next
-// tick of the shared timer (see package ticks). The heartbeats are then sent together, at a
-// time when the leader process is awake anyway. Followers with synchronized clocks are
-// awake at that time too. Without the delay, every heartbeat would wake two idle processes.
+// tick of the shared timer (see package ticks). The heartbeats are then sent together on a
+// tick, when the leader process is awake anyway. If the clocks are synchronized, the
+// followers wake up on the same tick. Without the delay, every heartbeat would wake two
+// idle processes.
 type heartbeatTransport struct {
 	*raft.NetworkTransport
 	lease    time.Duration
@@ -32,8 +33,8 @@ func (b heartbeatTransport) AppendEntries(id raft.ServerID, target raft.ServerAd
 
 // maxDelay returns the longest time that a heartbeat may be delayed. A leader must reach a
 // majority once per lease. raft waits up to 40% of the lease between heartbeats (see
-// setHeartbeatTimeout), so a delay of up to 30% keeps the gap within 70% of the lease. If
-// the next tick is further away than maxDelay, the heartbeat is sent immediately.
+// setHeartbeatTimeout). A delay of up to 30% therefore keeps the gap within 70% of the
+// lease. If the next tick is further away than maxDelay, the heartbeat is sent immediately.
 func (b heartbeatTransport) maxDelay() time.Duration { return min(b.lease*3/10, ticks.Step) }
 
 // isHeartbeat reports whether a request is a heartbeat. It uses the same test as the raft

@@ -13,7 +13,7 @@ import (
 type heartbeatGate struct {
 	mu       sync.Mutex
 	closed   bool           // guarded by mu
-	handling sync.WaitGroup // Add may be called only before the gate is closed
+	handling sync.WaitGroup // handling.Add must not be called after the gate is closed
 }
 
 // SetHeartbeatHandler implements raft.Transport. Once the gate is closed, heartbeats are

@@ -66,7 +66,7 @@ type leadership struct {
 	retry   bool // establishing leadership failed and must be retried
 }
 
-// updateLeadership handles any change since the previously reported state, and returns the
+// updateLeadership handles any change since the previously reported state. It returns the
 // new state.
 func (g *Group) updateLeadership(previous leadership) leadership {
 	now := leadership{leading: g.raft.State() == raft.Leader, term: g.raft.CurrentTerm()}
@@ -172,7 +172,7 @@ func (g *Group) announceLeadership(now leadership) {
 	}
 }
 
-// waitForEvent waits for a leadership event. If retry is true, it waits no longer than
+// waitForEvent waits for a leadership event. If "retry" is true, it waits no longer than
 // HeartbeatTimeout. It returns false if the Group is closing.
 func (g *Group) waitForEvent(events <-chan raft.Observation, retry bool) bool {
 	var again <-chan time.Time

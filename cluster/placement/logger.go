@@ -91,10 +91,10 @@ func (l *raftLog) Log(level hclog.Level, msg string, args ...any) {
 	}
 }
 
-// isLogNotFound reports whether args contains raft.ErrLogNotFound. This error occurs in
-// normal operation when a follower needs a snapshot, or when a new leader has overwritten
-// the entries being sent. It is safe to treat the error as routine, because raft panics if
-// a required entry is missing.
+// isLogNotFound reports whether args contains raft.ErrLogNotFound. That error is normal
+// when a follower needs a snapshot. It also occurs if a new leader has overwritten the
+// entries being sent. It is safe to treat the error as routine, because raft panics if a
+// required entry is missing.
 func isLogNotFound(args []any) bool {
 	return slices.ContainsFunc(args, func(arg any) bool {
 		err, ok := arg.(error)

@@ -101,7 +101,7 @@ func (g *Group) Remove(ctx context.Context, id string, prevIndex uint64) error {
 	})
 }
 
-// addServer checks that the new member has a known address, and then adds it.
+// addServer checks that the new member has a known address before adding it.
 func (g *Group) addServer(ctx context.Context, id, addr string, submit func(time.Duration) raft.Future) error {
 	if err := checkID("member ID", id); err != nil {
 		return err

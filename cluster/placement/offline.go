@@ -58,7 +58,7 @@ type replayState struct {
 	index, term  uint64
 	state        *clusterv1.State
 	members      raft.Configuration
-	membersIndex uint64 // log index of the Raft configuration stored in the members field
+	membersIndex uint64 // log index of the Raft configuration stored in the "members" field
 	snapshot     uint64 // index of the snapshot that the replay started from; 0 if none
 }
 

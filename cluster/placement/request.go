@@ -28,8 +28,8 @@ func (g *Group) beginRequest(ctx context.Context) (bounded context.Context, end 
 }
 
 // awaitFuture calls submit and waits until the returned future completes or ctx is done. It
-// uses a separate goroutine because a raft.Future cannot be canceled. awaitFuture may be
-// called only during a request that was registered with beginRequest.
+// uses a separate goroutine because a raft.Future cannot be canceled. The caller must have
+// registered its request with beginRequest.
 func (g *Group) awaitFuture(ctx context.Context, submit func(enqueue time.Duration) raft.Future) error {
 	deadline, _ := ctx.Deadline()
 	enqueue := max(time.Until(deadline), time.Millisecond)

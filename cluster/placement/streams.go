@@ -87,8 +87,8 @@ func newStreams(layer Layer, local string, log *conditions.Log) *streams {
 	return s
 }
 
-// start starts acceptLoop, which runs until Close. The resolve, cluster and status fields
-// must be set first.
+// start starts acceptLoop, which runs until Close. The "resolve", "cluster" and "status"
+// fields must be set first.
 func (s *streams) start() { s.loops.Go(s.acceptLoop) }
 
 // acceptLoop accepts connections and reads each connection's header (greeting) on a
@@ -132,7 +132,7 @@ func (s *streams) backOff(err error) bool {
 	}
 }
 
-// handleConn reads the connection's header (greeting), and then either responds to a status
+// handleConn reads the connection's header (greeting). It then either responds to a status
 // request or passes the connection to raft.
 func (s *streams) handleConn(raw net.Conn) {
 	conn, ok := s.track(raw)

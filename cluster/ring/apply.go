@@ -10,9 +10,9 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// HaltError is the value with which Apply panics when a log entry requires a newer version
-// of hawser. The node must stop, because its ring could otherwise silently diverge from the
-// ring of the other voters.
+// HaltError indicates that a log entry requires a newer version of hawser. Apply panics
+// with this error. The node must stop, because its ring could otherwise silently diverge
+// from the ring of the other voters.
 type HaltError struct {
 	Index  uint64 // index of the Raft log entry
 	Reason string
@@ -31,8 +31,8 @@ func Known(c *clusterv1.Command) bool {
 
 // Apply applies command c to state s. It returns the new state and the result for the
 // command's sender. Apply is a pure function and modifies neither s nor c. A nil s
-// represents the state before the first command. index and term come from the log entry and
-// must never decrease.
+// represents the state before the first command. The index and term come from the log entry
+// and must never decrease.
 //
 // A rejected command leaves the state unchanged, except that the command's result is cached
 // under its idempotency key. The new state shares unchanged data with s, so the caller must

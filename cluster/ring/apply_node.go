@@ -48,8 +48,8 @@ func (ch *change) addNode(b *clusterv1.RegisterNode) outcome {
 	return done
 }
 
-// startNode stores the record of a starting node. The node's state is JOINING if the
-// joining parameter is true, and ACTIVE otherwise.
+// startNode stores the record of a starting node. The node's state is JOINING if "joining"
+// is true, and ACTIVE otherwise.
 func (ch *change) startNode(n *clusterv1.Node, joining bool) {
 	n.HealthPermille = cmp.Or(n.GetHealthPermille(), HealthyPermille)
 	to := clusterv1.NodeState_NODE_STATE_ACTIVE

@@ -10,8 +10,8 @@ import (
 // earlier set would halt on that command.
 const TicketSet = 2
 
-// setTicketKeys replaces the TLS session ticket keys. Each generation of keys is derived
-// from the previous generation, so only one of two concurrent updates may succeed.
+// setTicketKeys replaces the TLS session ticket keys. Each key set is derived from the
+// previous one, so if two updates race, one of them must be rejected.
 func (ch *change) setTicketKeys(k *clusterv1.TicketKeys) outcome {
 	if have := ch.state.GetCommandSet(); have < TicketSet {
 		return unsupported("TLS session ticket keys require command set %d, but the cluster uses %d; upgrade every node, then raise the command set", TicketSet, have)

@@ -18,7 +18,7 @@ type change struct {
 	automatic bool  // issued by a control loop rather than an operator
 
 	before      *clusterv1.State // the previous state; read-only
-	state       *clusterv1.State // the new state; shares its lists with before until they are cloned
+	state       *clusterv1.State // the new state; shares its lists with the previous state until they are cloned
 	nodesCloned bool             // whether state.Nodes has been cloned
 }
 

@@ -59,8 +59,8 @@ func fixOverflow(sum uint64) uint64 {
 	return sum
 }
 
-// arc is a range of hashes that has a single owner in each of two rings. The field named
-// end is the last hash in the range.
+// arc is a range of hashes that has a single owner in each of two rings. The "end" field is
+// the last hash in the range.
 type arc struct {
 	end   uint64
 	share uint64

@@ -7,8 +7,8 @@
 //
 //   - State: the result of applying the Raft log (see proto/cluster/v1). Apply returns a
 //     new state and never modifies the previous state.
-//   - Ring: the sorted hash points of all placeable nodes. A point owns every hash
-//     after the previous point, up to and including the point's own hash.
+//   - Ring: the sorted hash points of all placeable nodes. A point owns every hash after
+//     the previous point, up to and including the point's own hash.
 //   - View: an immutable State and its Ring, shared by all readers.
 //   - Placeable node: an active node whose weight and health are both above 0.
 //   - Owner: the node that has the first point at or after a key's hash. The node that
@@ -17,7 +17,7 @@
 //   - Version: a counter that increases whenever points or pins change. In contrast,
 //     modify_index is the index of the last log entry that changed any part of the state.
 //   - Incarnation: a number that increases every time a node starts or registers again.
-//   - Load bound: the number of sessions at which a node is full and new sessions go to the
+//   - Load bound: the session count that makes a node full. New sessions then go to the
 //     next node on the ring.
 //
 // # Usage
@@ -25,7 +25,7 @@
 // Voters call Known before proposing a command and Apply for each log entry. They store the
 // state with WriteSnapshot and load it with ReadSnapshot.
 //
-// Readers validate a state from another node with Check, and build a view with NewView or
+// Readers validate a state from another node with Check and build a view with NewView or
 // View.Next. View.Place selects the node for a session, and View.Explain describes that
 // choice for operators. Diff shows the effect of a change, and PlanRebalance computes the
 // moves that even out the load.

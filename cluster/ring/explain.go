@@ -35,7 +35,7 @@ type Explanation struct {
 	Reason Reason `json:"reason"`
 	Why    string `json:"why"` // A human-readable explanation of the placement.
 
-	Candidates []Candidate `json:"candidates"` // The candidate nodes, in the order in which they are considered.
+	Candidates []Candidate `json:"candidates"` // The candidate nodes, in order of preference.
 }
 
 // Candidate describes one node that was considered for a session.
@@ -48,15 +48,15 @@ type Candidate struct {
 	Points         int    `json:"points"`
 	SharePPM       uint32 `json:"share_ppm"` // The node's share of the ring, in parts per million.
 	Sessions       int    `json:"sessions"`
-	Bound          uint64 `json:"bound,omitempty"`        // The session count at which the node counts as full; 0 if loads are unknown.
+	Bound          uint64 `json:"bound,omitempty"`        // The session count that makes the node full; 0 if loads are unknown.
 	MaxSessions    int    `json:"max_sessions,omitempty"` // The node's hard limit on sessions; 0 means no limit.
 	Chosen         bool   `json:"chosen"`
 	Verdict        string `json:"verdict"` // A human-readable explanation of why the node was or was not chosen.
 }
 
-// Explain describes which node a session belongs to in this view, and why. The home
-// parameter is the node that currently serves the session, or "" if there is no such node
-// or it is unknown. The load function may be nil.
+// Explain describes which node a session belongs to in this view, and why. The "home"
+// parameter is the node that currently serves the session. It is "" if that node is unknown
+// or does not exist. The load function may be nil.
 func (v *View) Explain(tenant, session string, load Load, home string) *Explanation {
 	hash := Key(tenant, session)
 	p := v.Place(tenant, session, load)

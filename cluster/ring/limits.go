@@ -16,7 +16,7 @@ const (
 
 	MaxNodes      = 10_000
 	MaxPins       = 65_536
-	MaxJoinTokens = 1024 // expired tokens are discarded before this limit is checked
+	MaxJoinTokens = 1024 // expired tokens do not count
 	MaxTransfers  = 20_000
 	MaxAnswers    = 1024 // number of results cached by idempotency key; the oldest is evicted first
 	MaxTicketKeys = 8

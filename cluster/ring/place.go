@@ -92,8 +92,8 @@ func (v *View) Place(tenant, session string, load Load) Placement {
 }
 
 // Pinned returns the node that the given session is pinned to. It returns "" if there is no
-// pin, or if the pinned node is inactive or has a health of 0. The node's weight is
-// ignored, because a pin is an explicit decision by an operator.
+// pin. It also returns "" if the pinned node is inactive or has a health of 0. The node's
+// weight is ignored, because a pin is an explicit decision by an operator.
 func (v *View) Pinned(tenant, session string) string {
 	if len(v.State.GetPins()) == 0 {
 		return "" // avoid allocating the key

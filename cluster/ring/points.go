@@ -22,10 +22,10 @@ type Ring struct {
 	shares []uint64 // number of hashes per node; see Share
 	hash   uint64
 
-	// first is a lookup table indexed by the top bits of a hash. first[h>>shift] is the
-	// index of the first point whose top bits are not less than those of h. Points are
-	// evenly distributed, so a search from that index takes one or two steps regardless of
-	// the number of nodes.
+	// The "first" field is a lookup table indexed by the top bits of a hash.
+	// first[h>>shift] is the index of the first point whose top bits are not less than
+	// those of h. Points are evenly distributed, so a search from that index takes one or
+	// two steps regardless of the number of nodes.
 	first []uint32
 	shift uint
 }

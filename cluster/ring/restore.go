@@ -12,12 +12,12 @@ import (
 
 // Restore combines the state of a running cluster with the settings from a backup. It
 // restores the ring configuration, the health policy, the frozen status and the join
-// tokens. It also restores the weights and pins of current members. The result named absent
+// tokens. It also restores the weights and pins of current members. The "absent" result
 // lists the nodes that exist only in the backup.
 //
-// All information about running processes comes from the current state, because a node
-// record in the backup may describe a process that has exited or a different machine with
-// the same ID.
+// All information about running processes comes from the current state. A node record in
+// the backup may describe a process that has exited, or even a different machine with the
+// same ID.
 func Restore(now, backup *clusterv1.State) (restored *clusterv1.State, absent []string, err error) {
 	s := shallowCopy(now)
 	s.Config, s.Health, s.JoinTokens = backup.GetConfig(), backup.GetHealth(), backup.GetJoinTokens()

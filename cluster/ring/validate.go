@@ -7,8 +7,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// The validation in this file deliberately does not use proto/names or net/url, because the
-// set of values that a voter accepts must not change when Go or another package is updated.
+// The validation in this file deliberately avoids proto/names and net/url. An update of Go
+// or of another package must never change which values a voter accepts.
 
 // MaxIDBytes is the maximum length of a node, drain, rebalance or join token ID.
 const MaxIDBytes = 64
@@ -79,7 +79,8 @@ func checkPinKey(key string) outcome {
 	return done
 }
 
-// firstFailure returns the first failed outcome, or done if all checks passed.
+// firstFailure returns the first failed outcome, or the "done" outcome if all checks
+// passed.
 func firstFailure(checks ...outcome) outcome {
 	for _, o := range checks {
 		if !o.ok() {

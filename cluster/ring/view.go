@@ -85,8 +85,8 @@ func nodeOf(s *clusterv1.State, id string) *clusterv1.Node {
 	return nil
 }
 
-// findNode returns the index of a node's record and whether the record exists. If the
-// record does not exist, the index is the position at which to insert it.
+// findNode returns the index of a node's record and whether the record exists. For a
+// missing record, it returns the insertion point.
 func findNode(s *clusterv1.State, id string) (int, bool) {
 	return slices.BinarySearchFunc(s.GetNodes(), id, func(n *clusterv1.Node, id string) int { return cmp.Compare(n.GetId(), id) })
 }
@@ -99,8 +99,8 @@ func (v *View) Pin(key string) string {
 	return ""
 }
 
-// findPin returns the index of a pin and whether the pin exists. If the pin does not exist,
-// the index is the position at which to insert it.
+// findPin returns the index of a pin and whether the pin exists. For a missing pin, it
+// returns the insertion point.
 func findPin(s *clusterv1.State, key string) (int, bool) {
 	return slices.BinarySearchFunc(s.GetPins(), key, func(p *clusterv1.Pin, key string) int { return cmp.Compare(p.GetKey(), key) })
 }

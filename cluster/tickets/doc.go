@@ -1,5 +1,5 @@
-// Package tickets manages the TLS session ticket keys that all nodes of a cluster share, so
-// that a client can resume its TLS session on any node.
+// Package tickets manages the TLS session ticket keys of a cluster. All nodes share these
+// keys, so a client can resume its TLS session on any node.
 //
 // # Terms
 //
@@ -12,10 +12,10 @@
 //
 // # Rotation
 //
-// The leader generates the next key and distributes it for decryption only. That key becomes
-// the sealing key once every running node has it, or after FollowWait at the latest. The
-// previous key continues to decrypt tickets for the duration given by Keep. As a result,
-// every node can decrypt the tickets of every other node.
+// The leader generates the next key and distributes it for decryption only. That key
+// becomes the sealing key once every running node has it, or after FollowWait at the
+// latest. The previous key continues to decrypt tickets for the duration given by Keep. As
+// a result, every node can decrypt the tickets of every other node.
 //
 // A revocation replaces all keys with one new key, which invalidates all existing tickets.
 // A node that does not receive updates continues to use its current keys and never waits

@@ -24,7 +24,7 @@ var ErrRotationInProgress = errors.New("a key rotation is already in progress; t
 
 // Deps holds the dependencies of a Keeper. All fields are required. Only Propose may block.
 type Deps struct {
-	// Secret is used to wrap the keys, and must be the same on every node.
+	// Secret is used to wrap the keys and must be the same on every node.
 	Secret string
 	// View returns this node's current view of the ring. Changed returns a channel that is
 	// closed when the ring next changes.
@@ -42,8 +42,8 @@ type Deps struct {
 	Log *conditions.Log
 }
 
-// Keeper installs the cluster's ticket keys on this node, and rotates them while this node
-// is the leader.
+// Keeper installs the cluster's ticket keys on this node. While this node is the leader,
+// the Keeper also rotates the keys.
 type Keeper struct {
 	// These fields do not change after New returns.
 	deps          Deps
@@ -51,7 +51,7 @@ type Keeper struct {
 	unwrapFailure *conditions.Condition // reported if this node cannot decrypt some of the ticket keys
 	upgradeNeeded *conditions.Condition // reported if some nodes must be upgraded before keys can be shared
 
-	generation atomic.Uint64 // generation of the keys last passed to Deps.Use
+	generation atomic.Uint64 // generation number of the keys last passed to Deps.Use
 
 	used *clusterv1.TicketKeys // the keys seen at the last check; accessed only by the Run method
 }
@@ -68,8 +68,8 @@ func New(d Deps) (*Keeper, error) {
 	}, nil
 }
 
-// Generation returns the generation of the keys that this node uses. It returns 0 if k is
-// nil or the node has not installed any of the cluster's keys.
+// Generation returns the generation number of the keys that this node uses. It returns 0 if
+// k is nil or the node has not installed any of the cluster's keys.
 func (k *Keeper) Generation() uint64 {
 	if k == nil {
 		return 0
@@ -168,8 +168,8 @@ func (k *Keeper) propose(ctx context.Context, c *clusterv1.Command) bool {
 	return true
 }
 
-// Behind returns the running nodes whose heartbeats do not yet report the key generation in
-// the given state.
+// Behind returns the running nodes whose heartbeats do not yet report the generation number
+// of the keys in the given state.
 func (k *Keeper) Behind(state *clusterv1.State) []string {
 	reached := map[string]uint64{}
 	for _, s := range k.deps.Fleet() {

@@ -51,8 +51,8 @@ func (v vault) withNext(s *clusterv1.State, now time.Time) *clusterv1.TicketKeys
 	return nextGeneration(s, append(keys, v.generate(s.GetClusterId(), now)))
 }
 
-// promote returns a key set in which the pending key has become the sealing key (which
-// encrypts new tickets) and the previous sealing key is retired.
+// promote returns a new key set that uses the pending key to encrypt new tickets. The
+// previous sealing key is retired.
 func (v vault) promote(s *clusterv1.State, next *clusterv1.TicketKey, now time.Time) *clusterv1.TicketKeys {
 	sealing := proto.CloneOf(next)
 	sealing.SealingMs = now.UnixMilli()
@@ -103,8 +103,8 @@ func isExpired(k *clusterv1.TicketKey, now time.Time) bool {
 }
 
 // hasElapsed reports whether d has elapsed since ms, a Unix time in milliseconds. It also
-// returns true if ms is at least d in the future, because such a time must have come from a
-// leader whose clock was wrong.
+// returns true if ms is at least d in the future. Such a time must have come from a leader
+// whose clock was wrong.
 func hasElapsed(ms int64, now time.Time, d time.Duration) bool {
 	return now.Sub(time.UnixMilli(ms)).Abs() >= d
 }

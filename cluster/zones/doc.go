@@ -1,5 +1,5 @@
-// Package zones spreads the replicas of hawser's JetStream streams across failure domains,
-// and reports whether the cluster can survive the loss of a zone.
+// Package zones spreads the replicas of hawser's JetStream streams across failure domains.
+// It also reports whether the cluster can survive the loss of a zone.
 //
 // A node's zone is the value of cluster.zone that it registered in the ring. [Assess] is a
 // pure function that predicts the effect of losing each zone. A [Spreader] moves replicas

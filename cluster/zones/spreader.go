@@ -198,7 +198,7 @@ func (s *Spreader) nextMove(layouts []layout, zoneOf map[string]string, now time
 	return move{}, false
 }
 
-// followMove checks whether the current replica move has finished, and cancels the move if
+// followMove checks whether the current replica move has finished. It cancels the move if
 // it cannot complete.
 func (s *Spreader) followMove(ctx context.Context, nats *api.NATS, now time.Time) {
 	m := s.current

@@ -1,3 +1,3 @@
-// Package access authenticates the callers of the admin API by bearer token or client
-// certificate, and assigns roles to them.
+// Package access authenticates the callers of the admin API and assigns roles to them.
+// Callers are identified by a bearer token or a client certificate.
 package access

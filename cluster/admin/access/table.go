@@ -65,8 +65,7 @@ type Config struct {
 	PeerCluster  string
 }
 
-// Open reports whether no credentials are configured, in which case every caller has the
-// admin role.
+// Open returns true if no credentials are configured. Every caller then has the admin role.
 func (c Config) Open() bool {
 	return len(c.Tokens) == 0 && c.TokensFile == "" && len(c.Certificates) == 0
 }
@@ -116,7 +115,7 @@ func New(cfg Config) (*Table, error) {
 // credentials are not, because a join request carries its token in the body. A caller
 // without credentials gets the role None.
 //
-// The forwarded argument is true if another node sent r on behalf of its own caller. The
+// The "forwarded" argument is true if another node sent r on behalf of its own caller. The
 // isMember function reports whether a node is in the ring.
 func (a *Table) Identify(r *http.Request, forwarded bool, isMember func(node string) bool) (Actor, *api.Error) {
 	if a.Open {
@@ -153,8 +152,8 @@ func (a *Table) byToken(header string) (Actor, *api.Error) {
 	return caller, nil
 }
 
-// byCertificate returns the actor for a verified client certificate, and reports whether
-// the certificate is recognized.
+// byCertificate returns the actor for a verified client certificate. It also reports
+// whether the certificate is recognized.
 func (a *Table) byCertificate(r *http.Request, c *x509.Certificate, forwarded bool, isMember func(node string) bool) (Actor, bool) {
 	if node, ok := a.peerOf(c); ok {
 		if !forwarded {

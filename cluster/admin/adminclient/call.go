@@ -231,8 +231,8 @@ func isResponseError(err error) bool {
 	return errors.As(err, &f)
 }
 
-// temporary reports whether a retry may succeed. That is the case for transport errors and
-// for responses that are marked as temporary.
+// temporary reports whether a request is worth retrying after err. That is the case for
+// transport errors and for responses that are marked as temporary.
 func temporary(err error) bool {
 	var f *responseError
 	if errors.As(err, &f) {

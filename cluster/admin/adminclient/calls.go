@@ -29,8 +29,8 @@ func (c *Client) Cluster(ctx context.Context, opts ...Option) (*api.Cluster, err
 	return call[api.Cluster](ctx, c, get, "/v1/cluster", nil, nil, opts)
 }
 
-// Ring returns the full ring state. If the wait argument is positive, the node waits up to
-// that long for its modify index to exceed the from argument. The node then responds from
+// Ring returns the full ring state. If "wait" is positive, the node waits for its modify
+// index to exceed "from". The value of "wait" is the timeout. The node then responds from
 // its own state.
 func (c *Client) Ring(ctx context.Context, from uint64, wait time.Duration, opts ...Option) (*api.Ring, error) {
 	return call[api.Ring](ctx, c, get, "/v1/ring", ringQuery(from, wait), nil, opts)
@@ -226,7 +226,7 @@ func (c *Client) Checkup(ctx context.Context, opts ...Option) (*api.Checkup, err
 }
 
 // Traffic returns the cluster-wide traffic samples that started after the given time. Each
-// sample covers 5 seconds, or 5 minutes if coarse is true.
+// sample covers 5 seconds, or 5 minutes if "coarse" is true.
 func (c *Client) Traffic(ctx context.Context, coarse bool, after time.Time, opts ...Option) (*api.Traffic, error) {
 	query := url.Values{}
 	if coarse {

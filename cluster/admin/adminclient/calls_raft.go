@@ -98,8 +98,8 @@ func (c *Client) CreateToken(ctx context.Context, create api.CreateToken, opts .
 }
 
 // RingUpdate returns the responding node's own copy of the ring, in the protobuf format
-// that nodes use. If the wait argument is positive, the node waits up to that long for its
-// modify index to exceed the from argument. RingUpdate tries each address once, so that a
+// that nodes use. If "wait" is positive, the node waits for its modify index to exceed
+// "from". The value of "wait" is the timeout. RingUpdate tries each address once, so that a
 // node that has lost its NATS connection can find a responsive peer.
 func (c *Client) RingUpdate(ctx context.Context, from uint64, wait time.Duration) (*clusterv1.RingUpdate, error) {
 	r := request{method: get, path: "/v1/ring", query: ringQuery(from, wait), accept: "application/x-protobuf", option: options{consistency: "stale"}}

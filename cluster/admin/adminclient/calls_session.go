@@ -42,7 +42,7 @@ func (c *Client) Autopsy(ctx context.Context, tenant, id string, opts ...Option)
 	return call[api.Autopsy](ctx, c, get, session(tenant, id, "/autopsy"), nil, nil, opts)
 }
 
-// Losses groups recently lost connections by what they have in common. The since argument
+// Losses groups recently lost connections by what they have in common. The "since" argument
 // specifies how far back to look. If it is 0, the result covers the last hour.
 func (c *Client) Losses(ctx context.Context, since time.Duration, opts ...Option) (*api.Losses, error) {
 	query := url.Values{}

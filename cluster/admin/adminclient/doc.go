@@ -10,16 +10,16 @@
 // A call consists of one or more attempts that share an idempotency key, so a change is
 // applied only once even if a response is lost.
 //
-// If an attempt cannot connect or receives a temporary error, the client retries at the next
-// address, or at the leader's address if the response includes it. The delay between attempts
-// grows exponentially and is capped by the response's Retry-After header. Any other error
-// ends the call. Use errors.As to obtain the *api.Error.
+// The client retries after a connection failure or a temporary error. If the error response
+// includes the leader's address, the retry goes there. Otherwise, it goes to the next
+// address. The delay between attempts grows exponentially and is capped by the response's
+// Retry-After header. Any other error ends the call. Use errors.As to obtain the
+// *api.Error.
 //
 // With several addresses, a hung node delays a call by less than a second. A change is sent
-// only to a node that has just responded to GET /livez. A read switches to another node if
-// its current node stops responding to GET /livez and the other node responds. A change
-// that is not idempotent is never resent if it may have been executed; see
-// [ErrUnknownOutcome].
+// only to a node that has just responded to GET /livez. If a node stops responding to GET
+// /livez during a read, the client switches to a node that still responds. A change that is
+// not idempotent is never resent if it may have been executed; see [ErrUnknownOutcome].
 //
 // A node that is cut off from the majority serves reads from its own state. Call
 // [Client.PreferLeader] first to avoid such a node.

@@ -54,8 +54,8 @@ func stream[E any](ctx context.Context, c *Client, path string, query url.Values
 	return readEvents(response.Body, fn)
 }
 
-// readEvents parses the subset of the SSE format that the server uses, in which each event
-// has one data line.
+// readEvents parses server-sent events. It supports only the subset of the format that the
+// server uses, with one data line per event.
 func readEvents[E any](r io.Reader, fn func(E) error) error {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, maxEvent)

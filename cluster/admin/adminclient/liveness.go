@@ -28,8 +28,8 @@ const (
 )
 
 // ErrUnresponsive indicates that a read or a stream was abandoned because its node stopped
-// responding while another node was available. The next call starts at the available node.
-// Use errors.Is to test for this error.
+// responding. This error occurs only if another node is available, and the next call starts
+// at that node. Use errors.Is to test for this error.
 var ErrUnresponsive = errors.New("the node is not responding")
 
 type unresponsiveError struct{ at, instead string }
@@ -52,9 +52,9 @@ func (c *Client) findResponsive(ctx context.Context, preferred string, patience 
 	return cmp.Or(c.findFirst(ctx, preferred, patience, c.isAlive), preferred)
 }
 
-// findFirst returns the first address for which the check function succeeds, or "" if there
-// is none. The checks run concurrently and start in the order described for findResponsive.
-// All checks have finished when findFirst returns.
+// findFirst returns the first address that passes the given check, or "" if none does. The
+// checks run concurrently and start in the order described for findResponsive. All checks
+// have finished when findFirst returns.
 func (c *Client) findFirst(ctx context.Context, preferred string, patience time.Duration, check func(context.Context, string) bool) string {
 	i := slices.Index(c.urls, preferred) // -1 if preferred is a leader address that is not in the list
 	candidates := slices.Concat([]string{preferred}, c.urls[i+1:], c.urls[:max(i, 0)])

@@ -13,9 +13,9 @@ import (
 )
 
 // ErrUnknownOutcome indicates that a change may have been executed and was not retried
-// because it is not idempotent. The changes that are not idempotent are publications,
-// webhook replays, leadership transfers that do not specify a target, and restarts that do
-// not specify an incarnation. Use errors.Is to test for this error.
+// because it is not idempotent. Publications and webhook replays are never idempotent. A
+// leadership transfer is idempotent only if it specifies a target, and a restart only if it
+// specifies an incarnation. Use errors.Is to test for this error.
 var ErrUnknownOutcome = errors.New("the request may or may not have been executed")
 
 // isIdempotent reports whether a change is safe to execute twice, either inherently or

@@ -82,8 +82,8 @@ func (c *Cluster) apply(cmd *clusterv1.Command) *clusterv1.Result {
 	return result
 }
 
-// resetDrainCount resets a node's count of moved sessions if state starts a new drain for
-// it.
+// resetDrainCount resets a node's count of moved sessions if the given state contains a new
+// drain for that node.
 func (c *Cluster) resetDrainCount(id string, state *clusterv1.State) {
 	i := slices.IndexFunc(state.GetNodes(), func(n *clusterv1.Node) bool { return n.GetId() == id })
 	if i >= 0 && state.GetNodes()[i].GetDrain().GetId() != c.view.Node(id).GetDrain().GetId() {

@@ -7,10 +7,10 @@ type Channel struct {
 	// Tenant and Channel identify the channel.
 	Tenant  string `json:"tenant"`
 	Channel string `json:"channel"`
-	// Subject is the NATS subject on which backends publish to the channel.
+	// Subject is the NATS subject that backends use to publish to the channel.
 	Subject string `json:"subject"`
-	// Rule is the first matching channel rule on the responding node. It is absent if no
-	// rule matches, in which case clients receive an "unknown channel" error.
+	// Rule is the first matching channel rule on the responding node. If no rule matches,
+	// this field is absent and clients receive an "unknown channel" error.
 	Rule *ChannelRule `json:"rule,omitempty"`
 	// Subscribers is the number of subscribed connections on all nodes that responded.
 	Subscribers uint64 `json:"subscribers"`
@@ -56,14 +56,15 @@ type ChannelRule struct {
 	Number int `json:"number"`
 	// Pattern is the rule's channel name pattern.
 	Pattern string `json:"pattern"`
-	// Subscribe and Publish control client access: allow (all clients), token (clients
-	// whose token grants access), app (clients that a hook allows) or refuse (no clients).
+	// Subscribe and Publish control client access: "allow" (all clients), "token" (clients
+	// whose token grants access), "app" (clients that a hook allows) or "refuse" (no
+	// clients).
 	Subscribe string `json:"subscribe" enum:"allow,token,app,refuse"`
 	Publish   string `json:"publish" enum:"allow,token,app,refuse"`
-	// PublishTo is the destination of client publications: app, channel or hook.
+	// PublishTo is the destination of client publications: "app", "channel" or "hook".
 	PublishTo string `json:"publish_to" enum:"app,channel,hook"`
-	// Class is the delivery class: fire (at most once) or history (stored in a JetStream
-	// stream).
+	// Class is the delivery class: "fire" (at most once) or "history" (stored in a
+	// JetStream stream).
 	Class string `json:"class" enum:"fire,history"`
 	// Slow is the policy for clients that read too slowly.
 	Slow string `json:"slow" enum:"disconnect,drop_oldest,conflate"`
@@ -98,8 +99,8 @@ type ChannelHistory struct {
 	// Both are 0 if the history is empty.
 	FirstSeq uint64 `json:"first_seq"`
 	LastSeq  uint64 `json:"last_seq"`
-	// FirstTime and LastTime are the times at which the oldest and newest publications were
-	// stored. Both are absent if the history is empty.
+	// FirstTime and LastTime record when the oldest and newest publications were stored.
+	// Both are absent if the history is empty.
 	FirstTime *time.Time `json:"first_time,omitempty"`
 	LastTime  *time.Time `json:"last_time,omitempty"`
 }

@@ -39,14 +39,14 @@ type Cluster struct {
 	Nodes map[string]int `json:"nodes"`
 	// Sessions is the total number of sessions, according to the nodes' heartbeats.
 	Sessions uint64 `json:"sessions"`
-	// Survives is the number of nodes that can currently fail without causing an outage,
-	// regardless of which nodes they are. The number takes into account the Raft voters,
-	// the NATS servers, every stream and the nodes that accept sessions. It is absent
-	// unless the response came from the leader.
+	// Survives is the number of node failures that the cluster can currently tolerate
+	// without an outage. It assumes the worst combination of failed nodes. The number takes
+	// into account the Raft voters, the NATS servers, every stream and the nodes that
+	// accept sessions. It is absent unless the response came from the leader.
 	Survives *int `json:"survives,omitempty"`
-	// Zones reports whether the cluster would survive the loss of each zone, sorted by zone
-	// name. It is absent if no node has a zone, or if the responding node is not the
-	// leader.
+	// Zones reports whether the cluster would survive the loss of each zone. The list is
+	// sorted by zone name. It is present only if at least one node has a zone and the
+	// response came from the leader.
 	Zones []Zone `json:"zones,omitempty"`
 	// NATS describes the NATS servers and stream replicas. It is absent if the responding
 	// node has no information about them.
@@ -71,7 +71,7 @@ type RingConfig struct {
 // HealthPolicy controls how the leader detects failed nodes and reduces the weight of
 // unhealthy nodes.
 type HealthPolicy struct {
-	// SuspectAfter is the number of consecutive missed heartbeats after which a node is
+	// SuspectAfter is how many consecutive heartbeats a node must miss before it is
 	// suspected of having failed. The default is 3.
 	SuspectAfter uint32 `json:"suspect_after"`
 	// HeartbeatMS is the heartbeat interval in milliseconds. The default is 1000.

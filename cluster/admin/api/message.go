@@ -26,7 +26,7 @@ type Message struct {
 	// Seq is the publication's sequence number. It is absent if the channel has no history.
 	Seq uint64 `json:"seq,omitempty"`
 	// Sender is the publishing user. It is absent if the publisher was a backend or an
-	// anonymous client. It is also absent if the channel rule does not enable the sender
+	// anonymous client. It is also absent if the channel rule does not enable the "sender"
 	// option.
 	Sender string `json:"sender,omitempty"`
 	// Text is the payload, truncated to 4 KiB. It is absent for a binary payload.

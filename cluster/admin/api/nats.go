@@ -57,6 +57,6 @@ type StreamCopy struct {
 	Up bool `json:"up"`
 	// Whole is true if the replica is up to date.
 	Whole bool `json:"whole"`
-	// Lag is the number of operations by which the replica trails the leader.
+	// Lag is how many operations the replica is behind the leader.
 	Lag uint64 `json:"lag"`
 }

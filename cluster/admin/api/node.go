@@ -62,8 +62,8 @@ type NodeStatus struct {
 	// Suspect explains why the node is suspected of having failed. It is absent if no
 	// failure is suspected.
 	Suspect string `json:"suspect,omitempty"`
-	// ScorePermille is the smoothed health score from which the health level is derived, in
-	// thousandths.
+	// ScorePermille is the node's smoothed health score, in thousandths. The score
+	// determines the health level.
 	ScorePermille uint32 `json:"score_permille"`
 	// Ready is true if the node's /readyz check passes.
 	Ready bool `json:"ready"`
@@ -135,7 +135,7 @@ type Drain struct {
 type DrainProgress struct {
 	// Node is the ID of the draining node.
 	Node string `json:"node"`
-	// State is the node's lifecycle state. It changes from draining to left if the node
+	// State is the node's lifecycle state. It changes from "draining" to "left" if the node
 	// leaves after the drain.
 	State string `json:"state" enum:"joining,active,draining,down,left"`
 	// Drain holds the drain's settings. It is absent if the node is not draining.
@@ -145,9 +145,9 @@ type DrainProgress struct {
 	Known bool `json:"known"`
 	// Pending is the number of sessions and relayed clients that have yet to move.
 	Pending uint64 `json:"pending"`
-	// Relayed is the number of pending clients that this node relays to other nodes. A
-	// client is relayed if a load balancer still routes it to this node or if it has no
-	// other address to connect to.
+	// Relayed is the number of pending clients that this node relays to other nodes. These
+	// clients either have no other address to connect to or are still being routed to this
+	// node by a load balancer.
 	Relayed uint64 `json:"relayed"`
 	// Waiting is the number of pending clients that were asked to move but are still
 	// connected. These clients are disconnected when cluster.move_within elapses.

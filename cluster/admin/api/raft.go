@@ -20,8 +20,8 @@ type RaftServer struct {
 type RaftServers struct {
 	// Servers is sorted by ID.
 	Servers []RaftServer `json:"servers"`
-	// Index is the index of the Raft configuration. Pass it in a membership change to make
-	// that change conditional.
+	// Index is the index of the Raft configuration. To make a membership change
+	// conditional, pass this index in the change request.
 	Index uint64 `json:"index"`
 	// Quorum is the number of voters that must be running.
 	Quorum int `json:"quorum"`
@@ -124,8 +124,8 @@ type JoinNode struct {
 	MaxSessions uint32 `json:"max_sessions,omitempty"`
 	// CommandSet is the highest Raft command set that the node supports.
 	CommandSet uint32 `json:"command_set"`
-	// NATSRoute is the address at which the node's embedded NATS server accepts routes. It
-	// is absent if the node has no embedded server.
+	// NATSRoute is the route address of the node's embedded NATS server. It is absent if
+	// the node has no embedded server.
 	NATSRoute string `json:"nats_route,omitempty"`
 }
 

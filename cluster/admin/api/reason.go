@@ -40,7 +40,7 @@ type ReasonInfo struct {
 	Reason Reason
 	// Status is the HTTP status.
 	Status int
-	// Temporary is true if the same request may succeed later. Retry with the same
+	// Temporary is true if retrying the request later might succeed. Retry with the same
 	// Idempotency-Key.
 	Temporary bool
 	// Sentence explains the error and its remedy, for use in documentation.
@@ -99,7 +99,7 @@ type Error struct {
 	Reason Reason `json:"reason"`
 	// Message is a human-readable description, often with a suggested remedy.
 	Message string `json:"message"`
-	// Temporary is true if the same request may succeed later.
+	// Temporary is true if retrying the request later might succeed.
 	Temporary bool `json:"temporary"`
 	// RequestID identifies the request in the node's log and in the audit log.
 	RequestID string `json:"request_id,omitempty"`

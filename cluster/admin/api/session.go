@@ -28,7 +28,7 @@ type Session struct {
 type SessionState struct {
 	// Channels lists the subscribed channels.
 	Channels []string `json:"channels"`
-	// CatchingUp lists the channels on which the client is still recovering missed
+	// CatchingUp lists the channels where the client is still recovering missed
 	// publications.
 	CatchingUp []string `json:"catching_up,omitempty"`
 	// OutboxBytes is the number of bytes queued for the client.

@@ -10,8 +10,8 @@ type TraceQuery struct{ Tenant, User, Session, Channel string }
 type TraceEvent struct {
 	// Time is the time of the event, according to the node's clock.
 	Time time.Time `json:"time"`
-	// Node is the node on which the event occurred. It is absent if the event concerns
-	// several nodes.
+	// Node is the node where the event occurred. It is absent if the event concerns several
+	// nodes.
 	Node string `json:"node,omitempty"`
 	// What is the event type. A "following" event is sent first, and again whenever a node
 	// joins or leaves the trace. An "omitted" event reports dropped events. The other types
@@ -26,7 +26,7 @@ type TraceEvent struct {
 	Channel string `json:"channel,omitempty"`
 	// Seq is the publication's sequence number, if the channel has history.
 	Seq uint64 `json:"seq,omitempty"`
-	// Reached is the number of connections for which the publication was queued. Missed is
+	// Reached is the number of connections that the publication was queued for. Missed is
 	// the number of connections that did not receive the publication because they were too
 	// slow or were closing.
 	Reached int `json:"reached,omitempty"`
@@ -47,7 +47,7 @@ type MessageTrace struct {
 	Stream string    `json:"stream"`
 	// Bytes is the size of the payload. Sender is the publishing user. Sender is absent if
 	// the publisher was a backend or an anonymous client. It is also absent if the channel
-	// rule does not enable the sender option.
+	// rule does not enable the "sender" option.
 	Bytes  int    `json:"bytes"`
 	Sender string `json:"sender,omitempty"`
 	// MessageID is the publication's Nats-Msg-Id, if it has one.
@@ -64,13 +64,14 @@ type MessageTrace struct {
 type MessageNode struct {
 	// Node is the node ID.
 	Node string `json:"node"`
-	// State is "delivered", "forgotten" (the node read the publication but no longer has
-	// the details), "late" (the node has not read it yet) or "idle" (the node currently has
-	// no subscribers).
+	// State is "delivered", "forgotten", "late" or "idle". The value "forgotten" means that
+	// the node read the publication but no longer has the details. The value "late" means
+	// that the node has not read it yet. The value "idle" means that the node currently has
+	// no subscribers.
 	State string `json:"state" enum:"delivered,forgotten,late,idle"`
 	// Subscribers is the current number of subscribed connections on the node.
 	Subscribers uint64 `json:"subscribers"`
-	// Reached is the number of connections for which the publication was queued. Missed is
+	// Reached is the number of connections that the publication was queued for. Missed is
 	// the number of connections that did not receive the publication because they were too
 	// slow or were closing. Both fields are set only in the "delivered" state.
 	Reached int `json:"reached"`

@@ -18,8 +18,8 @@ const wholeCluster = "cluster"
 // round-trip times.
 const ReleaseRunbook = "a-release-makes-clients-jitter"
 
-// heartbeatLate is the heartbeat age above which a node is reported, even if the failure
-// detector has not flagged it.
+// heartbeatLate is the maximum acceptable age of a heartbeat. A node with an older
+// heartbeat is reported, even if the failure detector has not flagged it.
 const heartbeatLate = 10 * time.Second
 
 // State holds the admin API's responses about a cluster at one point in time. Voters is
@@ -128,8 +128,8 @@ func (s State) checkReleases(all *findings) {
 	}
 }
 
-// checkVersions reports mixed hawser versions, and nodes that are too old to report their
-// own problems.
+// checkVersions reports mixed hawser versions. It also reports nodes that are too old to
+// report their own problems.
 func (s State) checkVersions(all *findings) {
 	running := map[string][]string{}
 	for _, n := range s.Nodes.Nodes {

@@ -14,6 +14,6 @@
 // its own origin.
 //
 // Data is always inserted as text, never as HTML. Invisible and bidirectional control
-// characters are shown as escape sequences, so that one user ID cannot be made to look like
-// another.
+// characters are shown as escape sequences. This prevents one user ID from being disguised
+// as another.
 package console
