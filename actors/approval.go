@@ -77,17 +77,17 @@ func (s *System) InvalidateApprovals(tenant, user, sessionID string) {
 // route that authenticates clients.
 func (s *System) AuthenticatesByRPC() bool { return s.router != nil && s.router.Authenticates() }
 
-// isApprovalOutdated reports whether c's approval has been invalidated. epoch is the epoch
-// in which the approval was requested.
+// isApprovalOutdated reports whether c's approval has been invalidated since the given
+// epoch. Pass the epoch of the approval request.
 func (c *Conn) isApprovalOutdated(epoch uint64) bool {
 	return c.system.logins.invalidations.isOutdated(hashSubject(c.tenant, c.user, c.sessionID), epoch)
 }
 
 // requestApproval calls the connect or refresh hook. If the approval is invalidated during
-// the call, requestApproval calls the hook once more and treats the second decision as
-// final. Without this limit, a hook that disconnects the user's older sessions would
-// invalidate its own approval every time. The done callback receives the epoch to use in
-// later checks for invalidation.
+// the call, requestApproval calls the hook once more. The second decision is final.
+// Otherwise, a hook that disconnects the user's older sessions would invalidate its own
+// approval every time. The done callback receives the epoch to use in later checks for
+// invalidation.
 func (s *System) requestApproval(l ports.LoginRequest, sessionID string, done func(ports.Identity, uint64, error)) {
 	v := &s.logins.invalidations
 	epoch := v.epoch()

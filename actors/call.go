@@ -50,9 +50,9 @@ func (c *Conn) endStreams(why error) []uint32 {
 	return nil
 }
 
-// failStreams sends the client an error for each streaming RPC when the connection is
-// closed because of a move or a shutdown. It cannot leave this to the router, whose
-// responses would arrive after the close frame.
+// failStreams sends the client an error for each streaming RPC. It applies only to a
+// connection that is closing for a move or a shutdown. The router cannot send these errors,
+// because its responses would arrive after the close frame.
 func (c *Conn) failStreams(code cause.Code) {
 	var why error
 	switch code {

@@ -21,7 +21,7 @@ type Change struct {
 
 // Renewal overrides a token's expiry time and claims until the client sends a new token.
 type Renewal struct {
-	Expires time.Duration // relative to now; 0 keeps the current expiry time
+	Expires time.Duration // time until expiry; 0 keeps the current expiry time
 	Claims  []byte        // new public claims; nil keeps the current claims
 }
 

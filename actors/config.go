@@ -92,7 +92,7 @@ type Config struct {
 	// Linger is how long the node stays subscribed to a channel after the last local
 	// subscriber leaves. It applies only to channels with history and lets reconnecting
 	// clients recover from the hot buffer. The default is 10s. If Linger is 0, the node
-	// unsubscribes immediately. At most maxLingering channels are retained in this way.
+	// unsubscribes immediately. At most maxLingering channels can linger at a time.
 	Linger time.Duration
 	// Rules lists the channel rules. The first matching rule applies.
 	Rules []Rule

@@ -64,7 +64,7 @@ type Conn struct {
 
 	// Owned by the shard actor.
 	slots         []topicSlot
-	pinged        atomic.Uint32 // value of the seen field at the last ping; equal to it until the client responds; readable from any goroutine
+	pinged        atomic.Uint32 // c.seen at the last ping; the two stay equal until the client responds; readable from any goroutine
 	degradationID uint16        // id of the last degraded period that was reported to the client, or 0
 	dirty         bool          // true if the connection is on the shard's flush list
 }
@@ -109,7 +109,7 @@ func (c *Conn) Message(text bool, payload []byte) {
 	c.receive(session.Received{Messages: messages, Invalid: invalid, Bytes: len(payload)})
 }
 
-// Receive is like Message, but takes commands that are already decoded. wireBytes is their
+// Receive is like Message but takes commands that are already decoded. wireBytes is their
 // encoded size.
 func (c *Conn) Receive(messages []*clientv1.ClientMessage, wireBytes int) {
 	c.receive(session.Received{Messages: messages, Bytes: wireBytes})
@@ -172,9 +172,9 @@ func (c *Conn) Kick(code cause.Code, retryAfter time.Duration) {
 // The code is ignored if the server initiated the close.
 func (c *Conn) SocketClosed(code cause.Code) { c.SocketEnded(code, cause.EndUnknown, 0) }
 
-// SocketEnded is like SocketClosed, but takes two more arguments. The end argument
-// describes how the socket was closed if the client did not send a close frame. The socket
-// argument is the kernel's id for the socket (SO_COOKIE), or 0.
+// SocketEnded is like SocketClosed but takes two more arguments. If the client did not send
+// a close frame, "end" describes how the socket was closed. The last argument is the
+// kernel's id for the socket (SO_COOKIE), or 0.
 func (c *Conn) SocketEnded(code cause.Code, end cause.End, socket uint64) {
 	if n := c.out.Abandon(); n > 0 {
 		c.system.recorder.Dropped(ports.DropClosed, n)
@@ -347,16 +347,17 @@ func (c *Conn) performEffect(effect session.Effect) (flush bool) {
 	return false
 }
 
-// put queues f for the client. It may be called from any goroutine. If the result named
-// first is true, the caller must flush the socket.
+// put queues f for the client. It may be called from any goroutine. If it returns first ==
+// true, the caller must flush the socket.
 //
-// If the outbox is full, put makes room by dropping queued publications if their channel's
-// policy allows it. If f still does not fit and must not be dropped, the connection is
-// closed with cause.SlowConsumer. This rule applies to replies as well as publications.
+// If the outbox is full, put makes room by dropping queued publications, provided that
+// their channel's policy allows it. If f still does not fit and must not be dropped, the
+// connection is closed with cause.SlowConsumer. Replies can cause this disconnect too, not
+// just publications.
 func (c *Conn) put(f *outbox.Frame) (first bool, err error) {
 	limits := c.system.outboxBounds()
 	if first, err = c.out.TryPut(f, limits); err == outbox.ErrOverflow {
-		c.flush() // the outbox may be full only because the shard has not flushed it yet
+		c.flush() // the shard may not have flushed yet, so flushing can free space
 		var lost outbox.Losses
 		first, lost, err = c.out.PutDropping(f, limits)
 		c.recordDrops(lost)

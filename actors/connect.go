@@ -131,7 +131,7 @@ func (c *Conn) assignSession(e session.Open, state ports.ResumeState) {
 }
 
 // register records c in the journal once c has been assigned a session. The result arrives
-// as a journalOpened event. The from argument identifies the node that issued the resume
+// as a journalOpened event. The "from" argument identifies the node that issued the resume
 // token.
 func (c *Conn) register(e session.Open, resumed bool, from string) {
 	s := c.system
@@ -213,7 +213,7 @@ func (c *Conn) sessionRef() ports.SessionRef {
 	return ports.SessionRef{Tenant: c.tenant, Session: c.sessionID, User: c.user, Generation: c.generation}
 }
 
-// scheduleExpiry arranges for the timeout sweep to send an event of type expired once t has
+// scheduleExpiry arranges for the timeout sweep to send an "expired" event once t has
 // passed. A zero t cancels the event.
 func (c *Conn) scheduleExpiry(t time.Time) {
 	if t.IsZero() {

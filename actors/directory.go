@@ -17,7 +17,7 @@ type (
 func (c *Conn) key() sessionKey { return sessionKey{c.tenant, c.sessionID} }
 
 // directory indexes the node's connections by session and by user. A single mutex is
-// sufficient, because the directory is used mainly when connections open or close and for
+// sufficient, because the directory's main uses are limited to connects, disconnects and
 // direct messages.
 type directory struct {
 	mu       sync.Mutex
@@ -104,8 +104,8 @@ func (d *directory) reserve(c *Conn, stale bool) (ok bool) {
 	return true
 }
 
-// outrank ensures that c takes precedence over the connection of the same session that has
-// the given generation and connect time.
+// outrank ensures that c takes precedence over another connection of its session. The
+// arguments are the other connection's generation and connect time.
 func (c *Conn) outrank(generation uint64, since int64) {
 	c.generation, c.since = max(c.generation, generation+1), max(c.since, since+1)
 }
@@ -129,8 +129,8 @@ func (d *directory) cancelReservation(c *Conn) {
 // result is the previous local connection, or nil. The second result is the node that last
 // took over the session, or "".
 //
-// If the third result is nonzero, c was not added. That result is cause.Kicked if the
-// session has been kicked, or cause.Replaced if a newer connection on any node claimed the
+// If the third result is nonzero, c was not added. cause.Kicked means that the session has
+// been kicked. cause.Replaced means that a newer connection, on any node, claimed the
 // session first.
 func (d *directory) claim(c *Conn, self string) (older *Conn, holder string, refused cause.Code) {
 	d.mu.Lock()

@@ -21,8 +21,8 @@
 //   - A session is an identity that survives reconnects. A client resumes it with a resume
 //     token.
 //   - The generation is a counter that increases with each new connection of a session.
-//   - In a takeover, a newer connection becomes the owner of a session and the older
-//     connections are fenced, which means that they can no longer act for the session.
+//   - In a takeover, a newer connection becomes the owner of a session. The older
+//     connections are then fenced: they can no longer act for the session.
 //   - A connection is superseded if it was asked to move and was then fenced. It keeps
 //     delivering publications until it closes.
 //
@@ -81,7 +81,7 @@
 //   - Recorder.Opened and Recorder.Closed are called exactly once for each connection. The
 //     close cause is the first one that the node chose, or otherwise describes how the
 //     socket ended.
-//   - A connection's replies are sent in the order in which they were produced.
+//   - A connection's replies are sent in the order that they were produced.
 //   - The "subscribed" message precedes all publications of the channel, and "unsubscribed"
 //     follows the last one. In between, the client receives every publication that reaches
 //     this node, in order. A client that cannot keep up is disconnected. A slow policy

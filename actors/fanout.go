@@ -100,8 +100,9 @@ func (s *shard) finishPending() {
 }
 
 // nextBatch splits the waiting publications into the next batch and the remainder. A batch
-// must fit in one write and in about a quarter of an outbox (see shard.countBurst). It does
-// not extend past the point at which the oldest late joiner subscribed.
+// must fit in one write and in about a quarter of an outbox (see shard.countBurst). If
+// there are late joiners, the batch contains only publications that were queued before the
+// oldest of them subscribed.
 func (f *fanout) nextBatch() (batch, rest []tally) {
 	limit := min(len(f.waiting), outbox.MaxBatch)
 	if len(f.late) > 0 {

@@ -39,7 +39,7 @@ func (c *Conn) replyLarge(m *clientv1.ServerMessage) (flush bool) {
 	frames := []*outbox.Frame{c.system.encoder.Message(c.wire, m)}
 	first, err := c.out.PutExtra(frames, c.system.outboxBounds(), c.system.config.RecoveryBytes)
 	if err == outbox.ErrOverflow {
-		c.flush() // the outbox may be full only because it has not been flushed yet
+		c.flush() // flushing may free enough space
 		first, err = c.out.PutExtra(frames, c.system.outboxBounds(), c.system.config.RecoveryBytes)
 	}
 	if err == outbox.ErrOverflow {

@@ -27,7 +27,7 @@ type stateQuery struct {
 
 // Inspect returns the state of the given session's connection. ok is false if the session
 // is not connected to this node. Inspect blocks until the shard has processed the messages
-// ahead of the request.
+// that are already in its mailbox.
 func (s *System) Inspect(tenant, session string) (state ConnState, ok bool) {
 	c := s.directory.session(tenant, session)
 	if c == nil {

@@ -48,9 +48,10 @@ type (
 		session.Verified
 		request ports.LoginRequest
 	}
-	// expired reports that the time in Conn.expires has passed.
+	// An "expired" event reports that the time in Conn.expires has passed.
 	expired struct{ session.Event }
-	// renewed reports that the backend has reapproved a login and its subscriptions.
+	// A "renewed" event reports that the backend has reapproved a login and its
+	// subscriptions.
 	renewed struct {
 		session.Event
 		identity ports.Identity
@@ -86,8 +87,8 @@ func (l *logins) remove(c *Conn) {
 	l.count.Store(int64(len(l.byConn)))
 }
 
-// beginLogin passes the hook's response to the session. If the login has an expiry time, it
-// also saves the request for renewal.
+// beginLogin passes the hook's response to the session. If the login has an expiry time,
+// beginLogin also saves the hook request so that the login can be renewed.
 func (c *Conn) beginLogin(e loggedIn) {
 	if e.Err == nil && !e.Identity.Expires.IsZero() {
 		e.request.Trace, e.request.Renewal = "", true
@@ -110,9 +111,9 @@ func (c *Conn) extendLogin(id ports.Identity) {
 	}
 }
 
-// setExpiry sets the time at which the connection expires. The time can come from the
-// connect hook, a token or the backend API. Automatic renewal continues only if the time
-// comes from the connect hook.
+// setExpiry sets the connection's expiry time. The time can come from the connect hook, a
+// token or the backend API. Automatic renewal continues only if the time comes from the
+// connect hook.
 func (c *Conn) setExpiry(t time.Time) {
 	switch l := c.system.logins.find(c); {
 	case l == nil:
@@ -142,8 +143,8 @@ func (c *Conn) handleExpiry() {
 }
 
 // renewLogin repeats the hook requests that a new connection would trigger. It sends a
-// renewed event only if the hooks grant the client the same access as before. Otherwise the
-// connection expires and the client reconnects with its current cookie.
+// "renewed" event only if the hooks grant the client the same access as before. Otherwise
+// the connection expires and the client reconnects with its current cookie.
 func (c *Conn) renewLogin(l *login) {
 	s, request, before := c.system, l.request, l.identity
 	l.epoch = s.logins.invalidations.epoch()
@@ -174,8 +175,8 @@ func (c *Conn) renewLogin(l *login) {
 	})
 }
 
-// hasSameAccess reports whether subscriptions that were authorized for one identity are
-// also valid for the other.
+// hasSameAccess reports whether subscriptions that were authorized for identity a are also
+// valid for identity b.
 func hasSameAccess(a, b ports.Identity) bool {
 	sameSet := func(a, b []string) bool {
 		return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))

@@ -71,7 +71,7 @@ func (s *search) scanPage(h *clientv1.History, limit uint32) {
 }
 
 // findMatch searches for the newest publication that matches v's filter. It considers only
-// the publications in the range (after, end].
+// publications with after < seq <= end.Seq.
 func (s *System) findMatch(v *topic, after uint64, end *clientv1.Position, done func(*clientv1.Publication, error)) {
 	before := &clientv1.Position{Incarnation: end.GetIncarnation(), Seq: end.GetSeq() + 1}
 	(&search{broker: s.broker, view: v, after: after, done: done}).readBefore(before, firstSearchPage)
@@ -85,9 +85,8 @@ type matchSearched struct {
 }
 
 // joinAtMatch starts a subscription at the newest publication that matches its filter. It
-// checks the hot buffer first and searches the broker's history if necessary. r.fetchedTo
-// is the position up to which the history has been searched, and r.match is the best match
-// so far.
+// checks the hot buffer first and searches the broker's history if necessary. The history
+// has already been searched up to r.fetchedTo, and r.match is the best match so far.
 func (s *shard) joinAtMatch(r *recovery) {
 	now, buffered := r.tail.SnapshotNewestMatch(r.since, r.topic.filter())
 	epoch, after := now.Position.GetIncarnation(), uint64(0)

@@ -17,9 +17,9 @@ import (
 const maxFetches = 3
 
 // recovery is the state of a client that is joining a channel with history. While the
-// recovery waits for the broker, the connection is not in the subscriber list. Publications
-// that arrive during that time are taken from the hot buffer or fetched with another
-// request.
+// recovery waits for the broker, the connection is not in the subscriber list. If more
+// publications arrive during the wait, the recovery takes them from the hot buffer or sends
+// another request to the broker.
 type recovery struct {
 	// Immutable.
 	join
@@ -266,7 +266,7 @@ func (s *shard) subscribedFrame(r *recovery, at *clientv1.Position, recovered bo
 func (s *shard) putExtra(c *Conn, frames []*outbox.Frame) (fits bool) {
 	first, err := c.out.PutExtra(frames, s.system.outboxBounds(), s.system.config.RecoveryBytes)
 	if err == outbox.ErrOverflow {
-		c.flush() // the outbox may be full only because it has not been flushed yet
+		c.flush() // flushing may free enough space
 		first, err = c.out.PutExtra(frames, s.system.outboxBounds(), s.system.config.RecoveryBytes)
 	}
 	if first {

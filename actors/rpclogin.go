@@ -5,9 +5,9 @@ import (
 	"hawser/proto/cause"
 )
 
-// needsLogin reports whether a service must authenticate c before its session opens. Until
-// c is authenticated, it does not appear in the journal, the directory or presence lists,
-// and it does not replace an older connection of its session. Config.ConnectTimeout
+// needsLogin reports whether a service must authenticate c before its session opens. An
+// unauthenticated connection does not appear in the journal, the directory or presence
+// lists. Nor does it replace an older connection of its session. Config.ConnectTimeout
 // continues to apply.
 func (c *Conn) needsLogin() bool {
 	return c.user == "" && c.system.router != nil && c.system.router.Authenticates()

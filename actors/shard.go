@@ -42,7 +42,7 @@ type (
 	}
 	detach       struct{ conn *Conn }
 	flushRequest struct{ conn *Conn } // the connection's outbox has become non-empty
-	sweep        struct{ now uint32 } // the now field is the value of System.millis
+	sweep        struct{ now uint32 } // sweep.now is the value of System.millis
 	flush        struct{}
 )
 
@@ -66,10 +66,10 @@ type delivery struct {
 	notice bool                           // true for a position notice, false for a publication
 }
 
-// shard is the actor that owns the subscriber lists for a subset of the node's connections
-// and fans out publications to those connections. Writes are coalesced. The first frame of
-// a burst adds a flush message to the end of the shard's mailbox, and later frames
-// accumulate in the outboxes until that message is processed.
+// shard is the actor that owns the subscriber lists for a subset of the node's connections.
+// It fans out publications to those connections and coalesces the writes. The first frame
+// of a burst adds a flush message to the end of the shard's mailbox. Later frames
+// accumulate in the outboxes until the shard processes the flush message.
 type shard struct {
 	// Immutable after newShard.
 	number  int
@@ -252,10 +252,10 @@ func (s *shard) put(c *Conn, f *outbox.Frame) error {
 	return err
 }
 
-// countBurst adds a publication to the current burst. It flushes early if the burst fills
-// one write or a quarter of an outbox, because a transport with blocking writes takes time
-// to empty the outbox. An early flush handles only one slice of connections and leaves the
-// remaining connections to the scheduled flush.
+// countBurst adds a publication to the current burst. Once the burst fills one write or a
+// quarter of an outbox, countBurst flushes early. The early flush gives a transport with
+// blocking writes time to empty the outbox. It handles only one slice of connections and
+// leaves the rest to the scheduled flush.
 func (s *shard) countBurst(bytes int) {
 	s.burst++
 	s.burstBytes += bytes
@@ -455,7 +455,7 @@ func (s *shard) checkTimeouts(c *Conn, now uint32, millis int64) {
 	}
 }
 
-// ping sends a ping to c. The seen argument is the time of the client's last activity.
+// ping sends a ping to c. The "seen" argument is the time of the client's last activity.
 func (s *shard) ping(c *Conn, seen uint32) {
 	if s.pings%pingsPerFrame == 0 && s.system.rtt != nil {
 		s.pingFrame = s.system.rtt.Ping()

@@ -25,8 +25,8 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Deps holds the dependencies of a System. Every field is required unless its comment
-// states that it may be nil or describes the behavior when it is nil.
+// Deps holds the dependencies of a System. A field is required unless its comment allows
+// nil or explains what nil means.
 type Deps struct {
 	Broker        ports.Broker
 	Authenticator ports.Authenticator
@@ -402,7 +402,7 @@ func (s *System) sendToShards(d *delivery) {
 }
 
 // DeliverUser sends data to all of a user's connections on this node. It returns the number
-// of connections for which the message was queued.
+// of connections that queued the message.
 func (s *System) DeliverUser(tenant, user string, data []byte) (sessions int) {
 	message := directMessage(data)
 	for _, c := range s.directory.userConns(tenant, user) {

@@ -33,8 +33,8 @@ func (s *System) HandleTakeover(t ports.Takeover) {
 // may be called from any goroutine.
 func (s *System) ConfirmTakeover(by string, t ports.Takeover) { s.unconfirmed.confirm(by, t) }
 
-// sendTakeover notifies the given node that the connection identified by owner now owns the
-// session. It does nothing if the node name is empty or refers to this node.
+// sendTakeover notifies the given node of a session's new owner. It does nothing if the
+// node name is empty or refers to this node.
 func (s *System) sendTakeover(to string, key sessionKey, owner takeoverRank) {
 	if to == "" || to == s.config.Node || s.fence == nil {
 		return
@@ -51,10 +51,10 @@ func (s *System) resendTakeovers(now time.Time) {
 	}
 }
 
-// resolveTakeover compares the rank of a remote connection (the theirs argument) with the
-// rank of the session's recorded owner. If the remote connection is newer, it becomes the
-// recorded owner. The conn result is the local connection that lost the session, or nil. If
-// a node name is returned, that node must be notified of the session's owner.
+// resolveTakeover compares the rank of a remote connection, "theirs", with the rank of the
+// session's recorded owner. If the remote connection is newer, it becomes the recorded
+// owner. The conn result is the local connection that lost the session, or nil. If a node
+// name is returned, the caller must notify that node of the session's owner.
 func (d *directory) resolveTakeover(key sessionKey, theirs takeoverRank, self string, now time.Time) (conn *Conn, to string, owner takeoverRank) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -103,9 +103,9 @@ func (s *System) HasSession(tenant, session string) bool {
 	return s.directory.session(tenant, session) != nil
 }
 
-// NodeOf returns the node to which the given session is connected. This is either the local
-// node or the node that took the session over within the resume window. NodeOf returns ""
-// if the node is unknown.
+// NodeOf returns the node that hosts the given session. This is either the local node or
+// the node that took the session over within the resume window. NodeOf returns "" if the
+// node is unknown.
 func (s *System) NodeOf(tenant, session string) string {
 	d := s.directory
 	d.mu.Lock()

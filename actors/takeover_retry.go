@@ -14,8 +14,8 @@ const (
 	// maxRetriesPerTick limits the takeovers that are resent to one node in one Tick.
 	maxRetriesPerTick = 4096
 	// maxUnconfirmed limits the number of unconfirmed takeovers for one node. When the
-	// limit is exceeded, the oldest takeover is discarded. The old connection that the
-	// takeover would have closed then stays open until it ends for another reason.
+	// limit is exceeded, the oldest takeover is discarded. The old connection of that
+	// takeover's session then stays open until something else closes it.
 	maxUnconfirmed = 1 << 16
 	// takeoverRetryTimeout is how long a takeover is retried.
 	takeoverRetryTimeout = time.Hour
@@ -32,7 +32,7 @@ type unconfirmedTakeovers struct {
 
 func takeoverKey(t ports.Takeover) sessionKey { return sessionKey{t.Tenant, t.Session} }
 
-// nodeQueue holds the takeovers that one node has not confirmed.
+// nodeQueue holds the unconfirmed takeovers that were sent to a single node.
 type nodeQueue struct {
 	node       string
 	bySession  map[sessionKey]*sentTakeover

@@ -48,9 +48,9 @@ type topic struct {
 	idleSince uint32 // value of System.millis when the last subscriber left
 }
 
-// subscriberList holds a topic's subscribers in one shard. The live field is len(conns)
-// plus the number of joins in progress. That field is written by topic.adjustCount and read
-// by Deliver.
+// subscriberList holds a topic's subscribers in one shard. The "live" field is len(conns)
+// plus the number of joins in progress. It is written by topic.adjustCount and read by
+// Deliver.
 type subscriberList struct {
 	conns []*Conn
 	live  atomic.Int32
@@ -126,8 +126,8 @@ func newTopics(broker ports.Broker, hot *recent.Cache, config *settings) *topics
 }
 
 // acquire takes a reference to a channel's topic on behalf of c. The connection receives an
-// Acquired event, possibly before acquire returns. If the result named fresh is true, the
-// topic is new, and the caller must record its reference and then call subscribe.
+// Acquired event, possibly before acquire returns. If the topic is new, acquire returns
+// fresh == true. The caller must then record its reference and call ts.subscribe.
 func (ts *topics) acquire(key channelKey, c *Conn, e session.Acquire) (t *topic, fresh bool) {
 	ts.mu.Lock()
 	t = ts.byKey[key]
@@ -269,7 +269,7 @@ func (ts *topics) find(key channelKey) *topic {
 	return ts.byKey[key]
 }
 
-// count returns the number of topics, including lingering ones.
+// count returns the number of topics, including lingering topics.
 func (ts *topics) count() int {
 	ts.mu.RLock()
 	defer ts.mu.RUnlock()

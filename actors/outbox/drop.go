@@ -64,7 +64,7 @@ func (o *Outbox) Stuck() int {
 }
 
 // conflate drops each SlowConflate publication that is followed by a newer publication on
-// the same channel. If the next argument is not nil, it is treated as the newest frame. The
+// the same channel. If next != nil, that frame is treated as the newest in the queue. The
 // queue may end up empty, so the caller must either add a frame or call finishRemoval.
 func (o *Outbox) conflate(next *Frame) (dropped int) {
 	newest := make(map[any]bool)
@@ -108,10 +108,10 @@ func (o *Outbox) droppableBytes() (bytes int) {
 	return bytes
 }
 
-// dropFrames removes the frames for which shouldDrop returns true. It considers only
-// unwritten frames before the given end index and visits them from newest to oldest. The
-// remaining frames are shifted toward that index, so the cost does not depend on the number
-// of frames after the index.
+// dropFrames removes the frames that shouldDrop selects. It considers only unwritten frames
+// before the given end index and visits them from newest to oldest. The remaining frames
+// are shifted toward that index, so the cost does not depend on the number of frames after
+// the index.
 func (o *Outbox) dropFrames(end int, shouldDrop func(*Frame) bool) (dropped int) {
 	q := o.queue
 	unstarted, to := q.firstUnstarted(), end

@@ -70,7 +70,7 @@ type Outbox struct {
 	queue     *frameQueue // guarded by mu; nil when empty
 }
 
-// Put queues f. If the result named first is true, the outbox was empty and the caller must
+// Put queues f. If the outbox was empty, Put returns first == true, and the caller must
 // flush the socket. If f would cause the outbox to exceed limitBytes, Put returns
 // ErrOverflow without queuing it. The caller must then handle the slow client. An empty
 // outbox accepts a frame of any size.
@@ -102,15 +102,16 @@ func (o *Outbox) fits(f *Frame, limitBytes int) bool {
 	return o.queue == nil || o.bytes == 0 || o.excess(f, limitBytes) <= 0
 }
 
-// excess returns the number of bytes by which f would exceed the limit. The queue must not
-// be empty.
+// excess returns how many bytes over the limit the outbox would be after queuing f. The
+// queue must not be empty.
 func (o *Outbox) excess(f *Frame, limitBytes int) int {
 	return int(o.bytes) + f.Len() - limitBytes - int(o.queue.extraBytes)
 }
 
-// PutExtra queues either all of the frames or none of them. The extra argument is the
-// number of bytes that may be queued this way without counting against the limit. Any
-// remaining bytes must fit within the normal limit, or PutExtra returns ErrOverflow.
+// PutExtra queues either all of the frames or none of them. Frames queued by PutExtra share
+// an allowance of "extra" bytes, which does not count against the outbox limit. Frames that
+// do not fit in the allowance must fit within the normal limit. Otherwise PutExtra returns
+// ErrOverflow.
 func (o *Outbox) PutExtra(frames []*Frame, b Bounds, extra int) (first bool, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -200,7 +201,7 @@ func (o *Outbox) discard() (dropped int) {
 	return dropped
 }
 
-// firstUnstarted returns the index of the first frame for which writing has not begun.
+// firstUnstarted returns the index of the first frame that no write has touched yet.
 // Earlier frames cannot be dropped.
 func (q *frameQueue) firstUnstarted() int {
 	if q.offset > 0 && q.writing == 0 {

@@ -39,8 +39,8 @@ type Broker interface {
 	// History reads one page of a channel's history. The session has already validated q,
 	// whose limit is between 1 and 1000. The done callback is called exactly once, on any
 	// goroutine, possibly before History returns. The page h may be shared with other
-	// callers. Any error is a StatusError with code 404 if the channel does not have
-	// history, or code 503 if the request can be retried later.
+	// callers. Errors implement StatusError. Code 404 means that the channel does not have
+	// history. Code 503 means that the call can be retried later.
 	History(tenant string, q *clientv1.GetHistory, done func(h *clientv1.History, err error))
 	// PublishChannel sends a publication to all subscribers of its channel. The
 	// publication's sender is nil if the sender must be hidden from subscribers. Its
@@ -134,8 +134,8 @@ type OpenRecord struct {
 }
 
 // These types are part of the interfaces in this package. They are declared in package
-// session, because that package cannot import this one. An error returned by any of the
-// interfaces should implement StatusError. Any other error reaches the client as code 500.
+// session, which cannot import package ports. An error returned by any of the interfaces
+// should implement StatusError. Any other error reaches the client as code 500.
 type (
 	Identity    = session.Identity
 	Handshake   = session.Handshake
@@ -274,7 +274,7 @@ type Grants interface {
 	IsGranted(g GrantScope, grant string) bool
 }
 
-// GrantScope identifies the server-side subscription to which a grant applies.
+// GrantScope identifies the server-side subscription that a grant covers.
 type GrantScope struct {
 	Tenant, User, Session, Channel string
 	// ByLogin is true if the connect hook created the subscription. The hook lists its

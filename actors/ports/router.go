@@ -8,9 +8,9 @@ type Router interface {
 	// Call starts an RPC. If the method has no route, Call does nothing and returns false.
 	Call(c Call) bool
 	// ControlStream applies flow control to a connection's streaming RPC. It allows the
-	// service to send the given number of additional responses. If the end argument is
-	// true, ControlStream cancels the RPC, and only the final response follows. The call
-	// has no effect if the RPC has already ended.
+	// service to send the given number of additional responses. If end == true,
+	// ControlStream cancels the RPC, and only the final response follows. The call has no
+	// effect if the RPC has already ended.
 	ControlStream(conn any, id uint32, messages int, end bool)
 	// EndStreams ends all of a connection's streaming RPCs with the given StatusError and
 	// returns their ids. Unary calls continue.
@@ -39,8 +39,8 @@ type Call struct {
 	// Stream is the initial number of responses that the client will accept, or 0 for a
 	// unary call.
 	Stream int
-	// Respond delivers the responses. It is called on any goroutine, but never concurrently.
-	// There is always a final response, in which More is false.
+	// Respond delivers the responses. It is called on any goroutine, but never
+	// concurrently. Every call ends with a final response that has More == false.
 	Respond func(Response)
 	// HasRoom reports whether the connection's outbox has room for the given number of bytes.
 	// A streaming RPC uses it to pause while the client is behind.

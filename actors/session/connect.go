@@ -33,7 +33,7 @@ type transient struct {
 	channels  []string // channels to subscribe to when the session opens, regardless of channel rules
 
 	// Used while the session is open.
-	decisions []pendingDecision // in the order in which the commands arrived
+	decisions []pendingDecision // in order of arrival
 }
 
 func (s *Session) connect(m *clientv1.ClientMessage, out []Effect) []Effect {

@@ -45,7 +45,7 @@ type (
 		Expires       time.Time
 		Epoch         uint64 // copied from Verified
 	}
-	// SetExpiry changes the time at which the connection's token expires.
+	// SetExpiry changes the expiry time of the connection's token.
 	SetExpiry struct{ Expires time.Time }
 	// RequestDecision asks the backend to authorize a command. The result is a Decided
 	// event.
@@ -83,8 +83,9 @@ type (
 		Since     *clientv1.Position
 		Selection Selection
 		Watch     bool // also send presence join and leave events
-		// ByServer is true for a server-side subscription, for which the client receives a
-		// grant. ByLogin is true if the subscription was created as part of the login.
+		// ByServer is true for a server-side subscription. The client receives a grant for
+		// such a subscription. ByLogin is true if the subscription was created as part of
+		// the login.
 		ByServer, ByLogin bool
 	}
 	// Leave removes the connection from a channel's subscribers. The shard replies to the
@@ -163,7 +164,7 @@ type (
 		End      cause.End
 		Socket   uint64   // copied from SocketClosed
 		Channels []string // channels that were acquired and not yet released
-		Present  []string // the channels in which the session is listed as a presence member
+		Present  []string // channels that list the session as a presence member
 	}
 )
 

@@ -109,9 +109,9 @@ type (
 	// session.
 	Fenced struct{}
 	// SocketClosed is the final event, sent when the I/O engine has finished with the
-	// socket. Code is the client's close code, or cause.PeerLost if the client did not send
-	// a close frame. In the latter case, End describes how the socket was closed. Socket is
-	// the kernel's id for the socket, or 0.
+	// socket. Code is the client's close code. If the client did not send a close frame,
+	// Code is cause.PeerLost and End describes how the socket was closed. Socket is the
+	// kernel's id for the socket, or 0.
 	SocketClosed struct {
 		Code   cause.Code
 		End    cause.End
@@ -150,7 +150,7 @@ type Identity struct {
 	// Subscribe and Publish list the channel patterns (see names.Match) that the token
 	// grants. They apply to channels whose rule is ByToken.
 	Subscribe, Publish []string
-	// Channels lists the channels to which the server subscribes the client as soon as it
+	// Channels lists the server-side subscriptions to create as soon as the client
 	// connects. ByApp is true if the connect hook supplied the list, even if the list is
 	// empty.
 	Channels []string

@@ -21,7 +21,7 @@ func (s *Session) spendBytes(now time.Time, bytes int) bool {
 const setupCommands = 4
 
 // spendSetup charges a subscription-related command to the separate allowance for such
-// commands, and reports whether the allowance was sufficient. The allowance is sized for
+// commands. It reports whether the allowance was sufficient. The allowance is sized for
 // MaxChannels and takes a minute to refill, so a client cannot use it for a sustained
 // flood.
 func (s *Session) spendSetup(now time.Time, m *clientv1.ClientMessage) bool {
@@ -83,9 +83,9 @@ func (s *Session) rejectOverRate(now time.Time, id uint32, out []Effect) []Effec
 	return append(out, errorReply(id, 429, "too many messages; reduce the rate at which you send them", true))
 }
 
-// bucket is a token bucket that uses the generic cell rate algorithm (ITU-T I.371). Its
-// only state is the time at which it will be full again, so it takes 8 bytes per connection
-// instead of the 72 bytes of a rate.Limiter.
+// bucket is a token bucket that uses the generic cell rate algorithm (ITU-T I.371). It
+// stores only one value: when it will be full again. It therefore takes 8 bytes per
+// connection, whereas a rate.Limiter takes 72.
 type bucket struct{ fullAt int64 } // Unix nanoseconds
 
 // spend removes n tokens and reports whether they were available. perSecond is the refill
@@ -110,15 +110,15 @@ func (b *bucket) spend(now time.Time, n, perSecond, burst int) bool {
 // isFull reports whether the bucket has refilled completely.
 func (b *bucket) isFull(now time.Time) bool { return b.fullAt <= now.UnixNano() }
 
-// allowance is a 4-byte token bucket for infrequent commands. It stores the time at which
-// the bucket will be full again, in Unix milliseconds truncated to 32 bits. Its capacity is
-// at most 60,000 commands.
+// allowance is a 4-byte token bucket for infrequent commands. It records when the bucket
+// will be full again, in Unix milliseconds truncated to 32 bits. Its capacity is at most
+// 60,000 commands.
 type allowance uint32
 
 // allowanceTime is how long an empty allowance takes to refill.
 const allowanceTime = time.Minute
 
-// spend removes one token from an allowance of the given size, and reports whether a token
+// spend removes one token from an allowance of the given size and reports whether a token
 // was available.
 func (a *allowance) spend(now time.Time, size int) bool {
 	const span = uint32(allowanceTime / time.Millisecond)

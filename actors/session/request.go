@@ -90,8 +90,8 @@ func (s *Session) handleResponded(e Responded, out []Effect) []Effect {
 	return append(out, Reply{reply})
 }
 
-// isBusy reports whether the connection has reached MaxRPCInFlight. RPC and history
-// requests share this limit because both wait for another process.
+// isBusy reports whether the connection has reached MaxRPCInFlight. RPCs and history
+// requests both count toward MaxRPCInFlight, because both wait for another process.
 func (s *Session) isBusy() bool { return int(s.inFlight) >= s.config.MaxRPCInFlight }
 
 func (s *Session) rejectBusy(id uint32) Reply {

@@ -8,10 +8,10 @@ import (
 	"hawser/proto/support/status"
 )
 
-// These events and effects implement login by RPC. The client must receive the connected
-// message before it can send the RPC, but the session must stay invisible to everyone else
-// until a service has authenticated it. Extra steps are therefore inserted between Open and
-// Opened:
+// These events and effects implement login by RPC. The client must receive the "connected"
+// message before it can send the RPC. However, the session must stay invisible to everyone
+// else until a service has authenticated it. Extra steps are therefore inserted between
+// Open and Opened:
 //
 //	Open → Reserved → Challenge … Request → Accepted → Register → Opened → CompleteLogin
 //

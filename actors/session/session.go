@@ -35,7 +35,7 @@ type Session struct {
 
 	moving     bool      // the client must move to another node
 	invited    bool      // the client was invited to move but may stay
-	superseded bool      // the client has moved to a newer connection; this one only completes work in progress
+	superseded bool      // the client has moved; this old connection only completes work in progress
 	byLogin    bool      // the connect hook approved this connection
 	warnedAt   uint16    // Unix seconds (truncated) of the first 429 error since the client last paused; 0 if there was none
 	group      uint16    // see Handshake.Group
@@ -279,7 +279,7 @@ func (s *Session) end(e SocketClosed, out []Effect) []Effect {
 	case s.phase == phaseClosing:
 		code = s.closeCause
 		end = code.ClosedBy(end)
-	case s.moving: // regardless of which side closed first
+	case s.moving: // it does not matter which side closed first
 		code = cause.Moved
 	}
 	s.phase, s.closeCause = phaseEnded, code

@@ -17,9 +17,9 @@ const (
 // States holds the name of each State.
 var States = [...]string{"CONNECTING", "CONNECTED", "DRAINING", "DISCONNECTING", "DISCONNECTED"}
 
-// SwapStateTime stores the time at which the session entered its current state and returns
-// the previous value. The caller may use any clock. The value is stored in Session because
-// it fits in the struct's padding.
+// SwapStateTime records when the session entered its current state. It returns the
+// previously recorded time. The caller may use any clock. The time is stored in Session
+// because it fits in the struct's padding.
 func (s *Session) SwapStateTime(at uint32) (before uint32) {
 	before, s.stateTime = s.stateTime, at
 	return before

@@ -152,9 +152,9 @@ func (s *Session) unsubscribe(id uint32, channel string, out []Effect) []Effect 
 	return sub.leavePresence(append(out, Leave{Channel: sub.channel, ID: id}, Release{sub.channel}))
 }
 
-// mayRead reports whether the client may read the channel's history and presence. Reading
-// is allowed if the client is subscribed, or if the channel's rule or the client's token
-// would allow the client to subscribe.
+// mayRead reports whether the client may read the channel's history and presence. A
+// subscribed client may always read them. Any other client needs permission to subscribe,
+// from either the channel's rule or its token.
 func (s *Session) mayRead(rule Rule, channel string) bool {
 	return rule.Subscribe.permits(s.subscribeGrants(), channel) || s.findSubscription(channel) >= 0
 }

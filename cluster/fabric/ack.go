@@ -36,8 +36,8 @@ func (h *historyClient) store(s *history.Stream, o bus.Outgoing, done func(error
 
 // storeAfter implements store. If a publication with the same message ID is still in
 // flight, that publication could still be lost. In that case, o is resent until the stream
-// stores it or reports a duplicate. The waited parameter is the time already spent on these
-// retries.
+// stores it or reports a duplicate. The "waited" parameter is the time already spent on
+// these retries.
 func (h *historyClient) storeAfter(waited time.Duration, s *history.Stream, o bus.Outgoing, done func(error)) {
 	h.acks.Send(o, "the stream", h.history.Reader.Now(), func(answer []byte, err error) {
 		err = ackError(&h.fabric.subjects, answer, err)

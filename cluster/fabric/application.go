@@ -53,11 +53,11 @@ func (f *Fabric) Publish(tenant, key string, p *clientv1.Publication, done func(
 // deduplicates across all channels of a stream, so different arguments must produce
 // different IDs.
 //
-// Release 1f2dc874 uses the format of dottedKeyID for every key. keyID uses the same format
-// whenever it is unambiguous, so that a retry is stored only once even if it reaches both
-// an old and a new node during an upgrade. A key such as "17.paid" is ambiguous, because
-// its first token could be part of the channel name. Such a key is separated from the
-// channel name by a space, which is not valid in keys or channel names.
+// Release 1f2dc874 uses the format of dottedKeyID for every key. keyID keeps that format
+// whenever it is unambiguous. During an upgrade, old and new nodes then produce the same
+// ID, so a retry is stored only once. A key such as "17.paid" is ambiguous, because its
+// first token could be part of the channel name. Such a key is separated from the channel
+// name by a space, which is not valid in keys or channel names.
 func keyID(tenant, channel, key string) string {
 	if first, _, dotted := strings.Cut(key, "."); dotted && names.IsToken(first) {
 		return tenant + "." + channel + " " + key

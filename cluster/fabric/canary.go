@@ -123,9 +123,10 @@ func (f *Fabric) canaryError(n *bus.Lane, now time.Time) error {
 	return nil
 }
 
-// Halted returns embedded.ErrDiskFull if channels with history are unavailable because the
-// disk is full or was full until recently. It returns nil if the streams work despite the
-// full disk, which is possible when they are replicated on other servers.
+// Halted returns embedded.ErrDiskFull if a full disk has made channels with history
+// unavailable. The error can persist briefly after space is freed. Halted returns nil if
+// the streams work despite the full disk, which is possible when they are replicated on
+// other servers.
 func (f *Fabric) Halted() error {
 	if !f.server.IsHalted() || f.history.Verified() {
 		return nil

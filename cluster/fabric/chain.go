@@ -17,7 +17,7 @@ type chain struct {
 	// through is a stream sequence number that is never less than c.last. The channel is
 	// known to contain no messages between c.last and c.through.
 	through uint64
-	// start is the position at which the node began to track the channel. The node cannot
+	// start is the channel's position when the node began to track it. The node cannot
 	// detect messages that were removed from the stream before tracking began.
 	start uint64
 }
@@ -33,7 +33,7 @@ const (
 	actionVerify                // the stream may have been replaced or rewound
 )
 
-// classify returns the action to take for a live message. The fresh parameter is true if
+// classify returns the action to take for a live message. The "fresh" parameter is true if
 // the chain was verified so recently that later messages cannot have expired from the
 // stream yet.
 func (c *chain) classify(p *streams.Message, fresh bool) action {
@@ -59,7 +59,7 @@ func (c *chain) advance(seq uint64, time string) {
 	c.through = max(c.through, seq)
 }
 
-// anchor returns the sequence number at which to resume reading. If a message is expected
+// anchor returns the sequence number where reading should resume. If a message is expected
 // at that position, anchor also returns the message's timestamp.
 func (c *chain) anchor() (seq uint64, time string) {
 	if c.last == 0 {
@@ -91,8 +91,8 @@ func isLater(a, b string) bool {
 	return errA == nil && errB == nil && ta.After(tb)
 }
 
-// Limits on the messages that one channel buffers while a gap is being repaired. Messages
-// over the limit are not lost, but have to be read from the stream.
+// Limits on each channel's message buffer during a gap repair. Messages that do not fit are
+// not lost, but they have to be read from the stream.
 const (
 	maxHeldMessages = 1024
 	maxHeldBytes    = 1 << 20

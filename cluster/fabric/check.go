@@ -118,10 +118,10 @@ func (l *tracker) checkChannel(c *channel) {
 	}
 }
 
-// handleCheck processes the result of a channel check. The asked parameter is the newest
-// sequence number that was known when the check started, and the breaks parameter is the
-// link's disconnect count at that time. Messages that have arrived since then may be
-// missing from the result.
+// handleCheck processes the result of a channel check. Two parameters describe the state at
+// the start of the check: "asked" is the newest known sequence number, and "breaks" is the
+// link's disconnect count. Messages that arrived during the check may be missing from the
+// result.
 //
 // A failed check is retried after a short delay, so that a missing message is detected
 // before the next periodic check.

@@ -10,8 +10,8 @@ import (
 	"hawser/cluster/fabric/internal/bus"
 )
 
-// arbiterQueue is the NATS queue group that selects the arbiter of a direct message, which
-// is the node that responds "gone" if the recipient is not connected.
+// arbiterQueue is the NATS queue group that selects one node as the arbiter of a direct
+// message. The arbiter responds "gone" if the recipient is not connected.
 const arbiterQueue = "hawser"
 
 // responseGone is the response to a direct message whose target is not connected to any

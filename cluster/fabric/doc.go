@@ -14,8 +14,7 @@
 // # Terms
 //
 //   - A link is one NATS connection. The control link sends messages, and the data links
-//     receive them. A
-//     lane is a data link together with its queue and its dispatch goroutine.
+//     receive them. A lane is a data link together with its queue and its dispatch goroutine.
 //   - An interest is the NATS subscription for one channel, shared by all local
 //     subscribers.
 //   - A direct message is addressed to a user or a session. Every node receives it through

@@ -33,8 +33,9 @@ import (
 // are dropped and counted in Stats.Dropped. The Receiver owns the data passed to it and may
 // retain that data.
 type Receiver interface {
-	// Deliver is called for each publication on a channel. The publication includes a
-	// sender only if it came from a client or if the backend specified one.
+	// Deliver is called for each publication on a channel. A publication from a client
+	// includes its sender. A publication from a backend has no sender unless the backend
+	// specified one.
 	//
 	// On a channel without history, Seq is 0. On a channel with history, Seq increases, and
 	// Lost is called whenever publications are skipped.
@@ -197,8 +198,8 @@ func (f *Fabric) subscribeFixed() (err error) {
 }
 
 // subscribeDirect creates two subscriptions for direct messages. The plain subscription
-// receives every message. The queue subscription receives only the messages for which this
-// node is the arbiter.
+// receives every message. The queue subscription receives a message only if NATS selects
+// this node as its arbiter.
 func subscribeDirect(n *bus.Lane, prefix string) error {
 	_, err := n.Link.Connection.ChanSubscribe(prefix+">", n.In)
 	_, arbiter := n.Link.Connection.ChanQueueSubscribe(prefix+">", arbiterQueue, n.In)
@@ -226,9 +227,9 @@ func (f *Fabric) run() {
 	f.loops.Go(func() { f.strayLoop(f.ctx) })
 }
 
-// Close stops the fabric. It rejects new calls, sends the queued publications, fails
-// pending requests with code 503, passes the messages already received to the Receiver, and
-// waits for all goroutines.
+// Close stops the fabric. It rejects new calls, sends the queued publications, and fails
+// pending requests with code 503. It also passes the messages already received to the
+// Receiver and waits for all goroutines.
 //
 // If ctx expires first, for example because the Receiver is blocked, Close returns an error
 // and may be called again. The embedded server is shut down in either case.
@@ -313,8 +314,8 @@ func (f *Fabric) ServerGoroutines() int { return f.server.Goroutines() }
 // the callback is called. Any error passed to the callback is a *status.Error. After an
 // error, the caller must not call Unsubscribe.
 //
-// If NATS goes down or stops responding while the subscription is pending, the subscription
-// succeeds when NATS recovers. It fails with code 503 if the outage lasts more than 5s.
+// A pending subscription survives a short NATS outage and completes when NATS recovers. It
+// fails with code 503 if NATS is down or unresponsive for more than 5s.
 //
 // For a channel without history, p is nil, and success indicates that the NATS server has
 // registered the subscription.

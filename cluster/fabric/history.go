@@ -10,7 +10,7 @@ import (
 	"hawser/proto/names"
 )
 
-// Fetch reads a channel's publications after the position since, in order. The result
+// Fetch reads a channel's publications after the position "since", in order. The result
 // extends at least to the last publication that this node's Receiver was given before the call.
 // done is called exactly once, possibly before Fetch returns, and must not block. pubs is
 // shared and must not be modified.
@@ -27,7 +27,7 @@ import (
 // the Receiver will still receive the later publications.
 //
 // Errors are of type *status.Error. The code is 503 if the stream is not responding or too
-// many calls are pending. In both cases, a retry may succeed.
+// many calls are pending. In both cases, the call can be retried.
 func (f *Fabric) Fetch(tenant, channel string, since *clientv1.Position, done func(pubs []*clientv1.Publication, recovered bool, err error)) {
 	if _, bad := bus.JoinSubject(f.subjects.Live, tenant, channel, names.CheckChannel); bad != nil {
 		done(nil, false, bad)

@@ -30,16 +30,16 @@ type Manual struct {
 // synchronously. Responses may arrive later or not at all.
 type Wire interface {
 	// Publish sends a message and may retain data. For a message to a stream, the
-	// implementation reports the outcome by calling the stored function. For other
-	// messages, that function is nil.
+	// implementation reports the outcome by calling stored(ok). For other messages, the
+	// callback is nil.
 	Publish(subject string, data []byte, stored func(ok bool))
 	bus.LaneWire
 	history.Wire
 }
 
 // NewManual returns a Manual that is disconnected until Connect is called. It uses only
-// NodeID, Prefix, Classes and the limits from cfg. The now function returns the simulated
-// time.
+// NodeID, Prefix, Classes and the limits from cfg. The "now" argument is the simulated
+// clock.
 func NewManual(cfg Config, receiver Receiver, wire Wire, now func() time.Time) (*Manual, error) {
 	if err := cfg.validateNumbers(); err != nil {
 		return nil, err
@@ -99,8 +99,7 @@ func (m *Manual) DeliverStored(tenant, channel string, s *streams.Message) {
 	}
 }
 
-// Step performs all work that is due. It returns the time at which it should be called
-// next.
+// Step performs all work that is due and returns the time of the next step.
 func (m *Manual) Step(now time.Time) (next time.Time) {
 	for busy := true; busy; {
 		m.lane.RunPosts()

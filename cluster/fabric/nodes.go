@@ -77,16 +77,19 @@ func (f *Fabric) RemoveServer(ctx context.Context, node string, how embedded.Rem
 // nil error indicates only that the message has been queued. The message can still be lost
 // if the control link fails.
 //
-// Errors are of type *status.Error. The code is 400 for an invalid subject, 413 if data
-// exceeds the server's max_payload, and 503 if NATS is down or the publish queue is full.
+// Errors are of type *status.Error and have one of these codes:
+//
+//   - 400: the subject is invalid.
+//   - 413: the data exceeds the server's max_payload.
+//   - 503: NATS is down or the publish queue is full.
 func (f *Fabric) Tell(subject string, data []byte) error { return f.nodes.Tell(subject, data) }
 
 // Ask sends a request to the nodes that listen on subject and returns the first response.
 // It blocks until a response arrives, ctx is done, or the fabric is closed.
 //
-// In addition to the errors of Tell, it returns code 503 if no node is listening or this
-// node is stopping, and code 504 if ctx is done first. After a timeout the other node may
-// still process the request, so requests must be idempotent.
+// Ask can fail with the same errors as Tell. It also returns code 503 if no node is
+// listening or this node is stopping. It returns code 504 if ctx is done first. After a
+// timeout the other node may still process the request, so requests must be idempotent.
 func (f *Fabric) Ask(ctx context.Context, subject string, data []byte) ([]byte, error) {
 	return f.nodes.Ask(ctx, subject, data)
 }

@@ -31,7 +31,7 @@ func (l *tracker) fetchMissing(c *channel, target uint64) {
 	l.reader.Do(func() { l.reader.Fetch(q) })
 }
 
-// splicePoint returns the sequence number at which a read from the stream would reach the
+// splicePoint returns the sequence number where a read from the stream would reach the
 // buffered messages. Only the messages up to that point were missed, because all later
 // messages arrived on the live subscription.
 func (c *channel) splicePoint() uint64 {
@@ -105,7 +105,7 @@ func (l *tracker) skipGap(c *channel) {
 }
 
 // handleRewind records that the stream has reused sequence numbers. The channel then waits
-// until the stream is assigned a new epoch, at which point handleEpochChange is called.
+// for the stream's new epoch, which triggers handleEpochChange.
 func (l *tracker) handleRewind(c *channel) {
 	c.state = stateVerifying
 	c.stream.MarkRewound()

@@ -76,7 +76,7 @@ type channel struct {
 	awaiting        bool                                      // repairIfOverdue is scheduled
 	scheduled       bool                                      // the channel is queued in firstChecks or idleChecks
 	target          uint64                                    // newest sequence number known to be in the stream
-	clientSeq       uint64                                    // highest position to which a client was recovered
+	clientSeq       uint64                                    // highest position that a client reached through recovery
 	shortReads      int                                       // consecutive reads or stream checks that ended too early
 	stalePositions  int                                       // consecutive responses with a position older than the channel's own
 	verifiedAt      time.Time                                 // when the chain was last verified
@@ -144,7 +144,7 @@ func (l *tracker) awaitPosition(subject string, ready func(*clientv1.Position, *
 	}
 }
 
-// position returns the position up to which the channel has been delivered.
+// position returns the channel's current delivery position.
 func (c *channel) position() *clientv1.Position {
 	seq := c.chain.last
 	if seq == 0 {

@@ -19,9 +19,9 @@ type Config struct {
 	// NodeID identifies this node and is required.
 	NodeID string
 	// Grace is how long a session remains a member after its connection is lost. If the
-	// session reconnects to any node within that time, a leave event is not reported. The
-	// default is 5s. A longer period tolerates longer network outages, and a shorter period
-	// reports departures sooner.
+	// session reconnects to any node during the grace period, no leave event is reported.
+	// The default is 5s. A longer period tolerates longer network outages, and a shorter
+	// period reports departures sooner.
 	Grace time.Duration
 	// Batch is how long changes are collected before they are sent. The default is 20ms. A
 	// join is reported within two such intervals, plus the latency of two NATS messages.

@@ -21,8 +21,8 @@ type mirror struct {
 type mirroredRoll struct {
 	members  map[string]identity // members according to the owner, keyed by session ID
 	checksum                     // checksum of members
-	// absent holds the members that were reported to clients but have not yet appeared in
-	// the new owner's list.
+	// The "absent" map holds the members that were reported to clients but have not yet
+	// appeared in the new owner's list.
 	absent      map[string]absentee
 	owner       string // the node that sent the last list or change
 	current     bool   // the copy is in sync, so incremental changes can be applied
@@ -112,8 +112,8 @@ func (m *mirror) applyUpdate(now time.Time, from string, c *clusterv1.RollChanne
 	return ch, r.shouldRequest(now)
 }
 
-// shouldRequest reports whether it is time to request the full list again, and records the
-// request if so.
+// shouldRequest reports whether it is time to request the full list again. If so, it
+// records the request.
 func (r *mirroredRoll) shouldRequest(now time.Time) bool {
 	if now.Sub(r.requestedAt) < retryInterval {
 		return false

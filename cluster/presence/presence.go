@@ -46,8 +46,9 @@ type Deps struct {
 }
 
 // A Service implements presence on one node. It reports the node's sessions to the owners
-// of their keys, maintains the member lists that the node owns, and mirrors the lists that
-// the node's clients watch. Its methods are safe for concurrent use. Only Close blocks.
+// of their keys. It also maintains the member lists that the node owns and mirrors the
+// lists that the node's clients watch. Its methods are safe for concurrent use. Only Close
+// blocks.
 type Service struct {
 	// Immutable after Open.
 	config Config
@@ -153,8 +154,8 @@ func (s *Service) unlisten() {
 	}
 }
 
-// Enter records that one of a session's connections has subscribed to a channel. If channel
-// is empty, Enter counts the session toward its user's session limit instead. The
+// Enter records that a connection of the given session has subscribed to a channel. If
+// channel is empty, Enter counts the session toward its user's session limit instead. The
 // generation number distinguishes the connections of a session.
 //
 // The claims parameter contains the user's public claims as a JSON object, or nil if there
@@ -215,7 +216,8 @@ func (s *Service) Unwatch(tenant, channel string) {
 	})
 }
 
-// updateLocal runs f with the mutex held, and wakes the loop to send the resulting changes.
+// updateLocal runs f with the mutex held and then wakes the loop to send the resulting
+// changes.
 func (s *Service) updateLocal(f func()) {
 	s.mu.Lock()
 	f()

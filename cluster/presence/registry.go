@@ -24,7 +24,7 @@ type registry struct {
 	changedAt   time.Time    // when the owners last changed
 	stable      bool         // all nodes have sent their claims, or Config.Settle has elapsed
 	dirty       map[key]*roll
-	losses      []loss // lost claims, oldest first, which is also the order in which they expire
+	losses      []loss // lost claims, oldest first; they expire in this order
 	overLimit   map[key]*roll
 	overLimitAt time.Time     // when overLimit was last processed
 	recent      map[key]*roll // recently changed rolls whose checksum is still being repeated
@@ -35,7 +35,8 @@ type registry struct {
 type roll struct {
 	members  map[string]*member // keyed by session
 	checksum                    // checksum of members
-	// was maps each session that has changed since the last flush to its previous state.
+	// The "was" map holds the previous state of each session that has changed since the
+	// last flush.
 	was      map[string]priorState
 	watchers map[string]*watcher
 	ready    bool // this node owns the key, and all nodes have sent their claims
@@ -119,8 +120,8 @@ func (r *registry) hasOwnedSinceSettled(k key) bool {
 
 func (r *registry) owns(k key) bool { return r.owners.owner(k) == r.owners.self }
 
-// applyClaims applies a message from a node, and reports whether the caller should request
-// a full resend.
+// applyClaims applies a message from a node and reports whether the caller should request a
+// full resend.
 func (r *registry) applyClaims(now time.Time, m *clusterv1.Claims) (lacks bool) {
 	node := m.GetNode()
 	if r.owners.hasEnded(node, m.GetIncarnation()) {
@@ -220,8 +221,8 @@ func (r *registry) unwatch(node string, k key) {
 	}
 }
 
-// finishResend completes a full resend. It marks the claims that were missing from the
-// resend as lost, and removes the watches that were missing from it.
+// finishResend completes a full resend. Claims that were missing from the resend are marked
+// as lost. Watches that were missing are removed.
 func (r *registry) finishResend(now time.Time, node string, s *source) {
 	if s.resentClaims == nil {
 		return
@@ -352,7 +353,7 @@ func (r *registry) setOwnership(now time.Time, ch *ownership) {
 }
 
 // maxViews is the maximum number of ring views that are retained during a rapid series of
-// ring changes. If this limit is exceeded, all keys are treated as newly owned.
+// ring changes. If there are more views, all keys are treated as newly owned.
 const maxViews = 8
 
 // isSettled reports whether every live node has sent its claims for the current ring, or
@@ -369,8 +370,8 @@ func (r *registry) isSettled(now time.Time) bool {
 	return true
 }
 
-// tick expires lost claims and unresponsive nodes, and marks rolls as ready once the ring
-// has settled.
+// tick expires lost claims and unresponsive nodes. Once the ring has settled, it marks
+// rolls as ready.
 func (r *registry) tick(now time.Time) {
 	for _, node := range slices.Sorted(maps.Keys(r.nodes)) {
 		if node != r.owners.self && now.Sub(r.nodes[node].lastMessage) > r.config.lease() {

@@ -1,6 +1,6 @@
-// Package cause defines the reasons for which a connection can end. It is the single source
-// of close codes for the server, metrics, tests, PROTOCOL.md and the SDKs. Every accepted
-// connection ends with exactly one cause.
+// Package cause defines the causes of a disconnect. It is the single source of close codes
+// for the server, metrics, tests, PROTOCOL.md and the SDKs. Every accepted connection ends
+// with exactly one cause.
 //
 // A cause uses an RFC 6455 code if a suitable one exists. Otherwise its code is 4000 plus
 // the equivalent HTTP status, or the next free number above that.

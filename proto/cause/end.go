@@ -7,7 +7,7 @@ package cause
 // The numeric values are stored in the session journal and must never change.
 type End uint8
 
-// The ways in which a connection can end. See Ends for their descriptions.
+// The possible End values. See Ends for their descriptions.
 const (
 	EndUnknown     End = 0
 	EndClose       End = 1

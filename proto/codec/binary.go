@@ -135,7 +135,7 @@ func tryAppendRecord(dst []byte, kind byte, m proto.Message) ([]byte, error) {
 	return proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(dst, m)
 }
 
-// withValidText returns a copy of m in which invalid UTF-8 has been replaced.
+// withValidText returns a copy of m with all invalid UTF-8 replaced.
 func withValidText(m proto.Message) proto.Message {
 	m = proto.Clone(m)
 	repair(m.ProtoReflect())

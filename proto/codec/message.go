@@ -270,7 +270,7 @@ func integerText(raw []byte) string {
 	return whole
 }
 
-// readValue decodes a value of the same type as the argument named zero.
+// readValue decodes a value of the same type as the "zero" argument.
 func readValue(raw []byte, zero protoreflect.Value, name, path string) (protoreflect.Value, error) {
 	want := ""
 	switch zero.Interface().(type) {

@@ -9,8 +9,8 @@ import (
 const MaxPathBytes = 512
 
 // MatchPath is like Match, but for a slash-separated path without a leading slash. A path
-// never matches if one of its segments is empty, "." or "..", because a proxy may normalize
-// it to a different path.
+// with an empty, "." or ".." segment never matches, because a proxy may normalize it to a
+// different path.
 func MatchPath(pattern, path string) bool {
 	parts, wanted := strings.Split(path, "/"), strings.Split(pattern, "/")
 	for _, part := range parts {

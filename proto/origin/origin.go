@@ -85,7 +85,7 @@ func (o Origin) SameName(header string) bool {
 }
 
 // LocalHost reports whether a Host header refers to this machine. On a loopback listener,
-// any other name indicates DNS rebinding, in which an attacker points a domain at this
+// any other name indicates a DNS rebinding attack. The attacker points a domain at this
 // machine to pass the same-host check.
 func LocalHost(header string) bool {
 	host, _ := splitHost(header)

@@ -15,7 +15,7 @@ import (
 // Keywords that can be used as rules instead of an origin.
 const (
 	Any   = "*"        // allows every origin
-	Local = "loopback" // allows every origin for which Origin.Local is true
+	Local = "loopback" // allows every local origin; see Origin.Local
 )
 
 // Rule matches a set of allowed origins. The zero value matches nothing.

@@ -15,7 +15,7 @@ type decimal struct {
 	// substring of the parsed text, so it may contain a decimal point.
 	digits string
 	// magnitude is the exponent in 0.digits × 10^magnitude. An infinite value is
-	// represented by the constant named infinite.
+	// represented by the constant "infinite".
 	magnitude int64
 }
 

@@ -1,7 +1,7 @@
 // Package textfile reads text files that may have a byte order mark or use UTF-16. Notepad
 // can add a byte order mark, and the > operator of older PowerShell versions writes UTF-16.
-// Secrets, certificates and configuration files are often saved this way, and an unnoticed
-// byte order mark would change the value of a secret.
+// Secrets, certificates and configuration files are often saved with these tools. An
+// unnoticed byte order mark would change the value of a secret.
 //
 // The package can also replace a file atomically.
 package textfile
@@ -102,7 +102,7 @@ func Decode(raw []byte) (string, error) {
 	return text, nil
 }
 
-// decodeUTF16 decodes UTF-16 text. The argument low is the index of the low byte in each
+// decodeUTF16 decodes UTF-16 text. The "low" argument is the index of the low byte in each
 // pair: 0 for little-endian and 1 for big-endian.
 func decodeUTF16(raw []byte, low int) string {
 	units := make([]uint16, len(raw)/2)

@@ -89,7 +89,7 @@ func Inject(carrier string, set func(name, value string)) {
 }
 
 // Extract returns a request's traceparent and tracestate headers as a carrier string. The
-// values function must return all values of a header, like http.Header.Values.
+// function argument must return all values of a header, like http.Header.Values.
 func Extract(values func(name string) []string) string {
 	parents := values(Header)
 	if len(parents) == 0 {

@@ -13,9 +13,9 @@ type Cache struct {
 	oldest, newest *Tail // guarded by mu; list of non-empty tails, by time of last publication
 }
 
-// Update records the current size of t and enforces the limit. The fresh argument is true
-// if t has just received a publication, in which case the now argument is the publication's
-// arrival time. Update returns the number of buffers that it evicted.
+// Update records the current size of t and enforces the limit. If t has just received a
+// publication, pass true for "fresh" and the publication's arrival time for "now". Update
+// returns the number of buffers that it evicted.
 func (h *Cache) Update(t *Tail, fresh bool, now uint32) (evicted int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

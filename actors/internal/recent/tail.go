@@ -34,7 +34,7 @@ type Tail struct {
 	sentSerial atomic.Uint64 // all items up to this serial number have been sent to the shards
 
 	mu         sync.Mutex
-	epoch      string  // this field and the following fields, through closed, are guarded by mu
+	epoch      string  // the fields from here through t.closed are guarded by mu
 	serial     uint64  // serial number of the last item
 	seq        uint64  // the channel's current seq
 	from       uint64  // the items slice holds every publication after this seq
@@ -53,7 +53,7 @@ type Tail struct {
 // NewTail returns an empty tail.
 func NewTail(channel string, limits Limits) *Tail { return &Tail{channel: channel, limits: limits} }
 
-// SetStart sets the position at which live delivery starts. Publications may have arrived
+// SetStart sets the starting position for live delivery. Publications may have arrived
 // before the broker confirmed the subscription. SetStart discards the publications up to p
 // and retains the rest.
 func (t *Tail) SetStart(p *clientv1.Position) {
@@ -69,8 +69,8 @@ func (t *Tail) SetStart(p *clientv1.Position) {
 	t.seq, t.from = max(t.seq, p.GetSeq()), max(t.from, p.GetSeq())
 }
 
-// Append adds the next publication and returns its item. It returns nil if the publication
-// is not newer than the current position, or if the tail is closed.
+// Append adds the next publication and returns its item. It returns nil if the tail is
+// closed or has already reached the publication's position.
 func (t *Tail) Append(p *clientv1.Publication, now uint32) *Item {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -97,8 +97,8 @@ func (t *Tail) add(p *clientv1.Publication, now uint32) *Item {
 // true.
 //
 // If the publication is behind the tail, either it came from a lagging replica or newer
-// publications were deleted. Such a publication is stored only if the final argument is
-// true, which indicates the caller's last attempt.
+// publications were deleted. Such a publication is stored only on the caller's last attempt
+// (final == true).
 func (t *Tail) SeedNewest(h *clientv1.History, now uint32, final bool) (it *Item, coming bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

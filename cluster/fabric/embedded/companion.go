@@ -28,7 +28,7 @@ func (e *Server) companionLoop(ctx context.Context) {
 	defer func() { stop(companion) }()
 	for range ticks.Each(ctx, companionInterval) {
 		if companion == nil && (!e.running.Load() || e.server.NumRoutes() > 0) {
-			continue // usual case, in which the server has peers
+			continue // usually the server has peers
 		}
 		switch alone := e.isStuckAlone(); {
 		case alone && companion == nil:

@@ -13,7 +13,7 @@ type Config struct {
 	// a free port, which Server.URL reports. A non-loopback address requires a user or a
 	// token, because NATS clients have access to every tenant.
 	Listen string
-	// Advertise is the host at which backends can reach this server when Listen is a
+	// Advertise is the host that backends use to reach this server when Listen is a
 	// wildcard address. NATS clients use it to discover the servers of the cluster. If
 	// Advertise is empty, all addresses of the machine are advertised.
 	Advertise string

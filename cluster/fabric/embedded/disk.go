@@ -15,10 +15,11 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// When nats-server 2.15.2 cannot write to disk, it either disables JetStream until the next
-// reload or leaves a stream unwritable until the next restart. To avoid this, hawser stops
-// JetStream while some disk space remains, and restarts it when more space is available. To
-// the other servers in the cluster, this looks like a temporary outage.
+// nats-server 2.15.2 handles a failed disk write in one of two ways. It may disable
+// JetStream until the next reload, or it may leave a stream unwritable until the next
+// restart. To avoid both outcomes, hawser stops JetStream while some disk space remains and
+// restarts it when more space is available. To the other servers in the cluster, this looks
+// like a temporary outage.
 
 // Space describes the capacity of a file system, in bytes.
 type Space struct {
@@ -58,7 +59,7 @@ const (
 // disk holds the state of the disk that stores the streams.
 type disk struct {
 	full      atomic.Bool // JetStream is stopped because the disk is full
-	halted    atomic.Bool // the disk is full, or some streams have not been rechecked since it was
+	halted    atomic.Bool // the disk is full, or was full and some streams still need a recheck
 	sawENOSPC atomic.Bool // the server has logged an ENOSPC error
 	removed   atomic.Bool // JetStream is stopped because the server was removed from the cluster
 
@@ -110,7 +111,7 @@ func (e *Server) checkDisk(now time.Time, reader StreamReader) {
 	}
 }
 
-// guardDisk stops or restarts JetStream if necessary, and reports whether it did either.
+// guardDisk stops or restarts JetStream if necessary and reports whether it did either.
 func (e *Server) guardDisk(now time.Time, space Space) bool {
 	d := &e.disk
 	full := space.Full(d.full.Load())

@@ -30,9 +30,9 @@ type Placement struct {
 // hex-encoded because NATS ignores case when it compares tags.
 func serverTag(name string) string { return "hawser-server:" + hex.EncodeToString([]byte(name)) }
 
-// maxCurrentLag is the number of operations by which a replica may lag and still be
-// considered up to date. The replicas of a busy stream always lag slightly. This tolerance
-// is safe, because NATS waits for the replicas to catch up before it removes any of them.
+// maxCurrentLag is the largest lag, in operations, that still counts as up to date. The
+// replicas of a busy stream always lag slightly. This tolerance is safe, because NATS waits
+// for the replicas to catch up before it removes any of them.
 const maxCurrentLag = 10_000
 
 // Placement queries the leader of a stream for the location of the stream's replicas. The

@@ -25,7 +25,7 @@ import (
 const startTimeout = 10 * time.Second
 
 // Server is the NATS server embedded in a node. A nil *Server represents an external
-// server, for which Ready returns nil and IsAlone returns false.
+// server. On a nil *Server, Ready returns nil and IsAlone returns false.
 type Server struct {
 	// Immutable after Start.
 	cfg       Options
@@ -383,10 +383,10 @@ func followsLeader(s *server.Server) bool {
 // selects the arbiter.
 const ownInterests = 2
 
-// IsAlone reports whether this node is the only subscriber to subject, in which case the
-// node can respond "gone" immediately. IsAlone counts the server's subscriptions, because
-// other nodes may be connected to the server as clients. If another program subscribes with
-// a matching wildcard, IsAlone returns false, and the response is delayed by
+// IsAlone reports whether this node is the only subscriber to subject. If so, the node can
+// respond "gone" immediately. IsAlone counts the server's subscriptions, because other
+// nodes may be connected to the server as clients. If another program subscribes with a
+// matching wildcard, IsAlone returns false, and the response is delayed by
 // fabric.Config.GoneDelay.
 func (e *Server) IsAlone(subject string) bool {
 	return e != nil && !e.clustered && e.server.GlobalAccount().Interest(subject) <= ownInterests

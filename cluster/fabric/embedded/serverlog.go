@@ -81,8 +81,9 @@ func (l *serverLog) Errorf(format string, v ...any) {
 	}
 }
 
-// routeRejected matches the errors that the accepting and the connecting server log when a
-// route fails to authenticate. "rid" identifies a route, whereas "cid" identifies a client.
+// routeRejected matches the log lines for a route that fails to authenticate. It covers
+// both the accepting server and the connecting server. In these lines, "rid" identifies a
+// route, whereas "cid" identifies a client.
 var routeRejected = regexp.MustCompile(`\brid:\d+ - (authentication error|Route Error 'Authorization Violation')`)
 
 const routeRejectedMessage = "authentication between NATS cluster peers failed; " +

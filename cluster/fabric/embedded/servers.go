@@ -13,7 +13,7 @@ const serverExpiry = 10 * time.Minute
 // Servers tracks the heartbeats of the embedded servers in a NATS cluster.
 //
 // During a network partition, a node on the minority side still receives its own canary
-// messages, and JetStream takes 10s to detect the partition (lostQuorumInterval in
+// messages. JetStream takes 10s to detect the partition (lostQuorumInterval in
 // nats-server). The heartbeats let such a node report sooner that it is not ready.
 //
 // The majority is computed from the servers that have sent heartbeats, not from
@@ -97,7 +97,7 @@ func (s *Servers) pruneRemoved(group *Group, now time.Time) {
 
 // RecordHeartbeat records a heartbeat from a node. The cluster parameter is the ID of the
 // node's hawser cluster, or "" if the node has not joined a cluster yet. The result is true
-// if the node was unreachable until now, in which case its publications may have been
+// if the node was unreachable until now. Publications from that node may then have been
 // missed.
 func (s *Servers) RecordHeartbeat(node, cluster string, now time.Time) (back bool) {
 	if node == s.self {
@@ -115,8 +115,8 @@ func (s *Servers) RecordHeartbeat(node, cluster string, now time.Time) (back boo
 	return known && now.Sub(before) > s.timeout
 }
 
-// ready returns nil if a majority of the servers, including this one, are sending
-// heartbeats.
+// ready returns nil if a majority of the servers are sending heartbeats. The local server
+// counts toward the majority.
 func (s *Servers) ready(now time.Time) error {
 	if s == nil {
 		return nil
@@ -142,8 +142,8 @@ func (s *Servers) isUp(node string, now time.Time) (up, known bool) {
 	return known && now.Sub(at) <= s.timeout, known
 }
 
-// Count returns the number of servers that are sending heartbeats, and the total number of
-// known servers.
+// Count returns two numbers: the servers that are sending heartbeats, and all known
+// servers.
 func (s *Servers) Count(now time.Time) (there, all int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

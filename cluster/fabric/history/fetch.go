@@ -29,7 +29,7 @@ type FetchRequest struct {
 	SinceTime string // expected timestamp of the message at Since; not checked if empty
 	Through   uint64 // the channel contains no messages between Since and Through; 0 if unknown
 	Target    uint64 // sequence number that the result must reach; not checked if 0
-	// Splice is a sequence number after which the caller has already received all messages.
+	// Splice is a sequence number, and the caller has already received all later messages.
 	// If the complete result would be too large, the result may end at Splice. If Splice is
 	// 0, the result must be complete.
 	Splice uint64
@@ -72,7 +72,7 @@ type fetch struct {
 	round     []*FetchRequest // sorted by Since
 	queuedAt  time.Time       // arrival time of the oldest request
 	epoch     string
-	from      uint64 // sequence number at which reading started
+	from      uint64 // starting sequence number of the read
 	target    uint64
 	messages  []streams.Message // at most Config.RecoveryMessages plus one page
 	bytes     int               // total payload size of messages
@@ -113,8 +113,8 @@ func (f *fetch) collectRound() {
 }
 
 // filterByEpoch completes the requests from other epochs and marks them as not recovered.
-// It returns false if the round has ended, either because of an error or because no
-// requests remain.
+// It returns false if the round has ended. A round ends on an error or when no requests
+// remain.
 func (f *fetch) filterByEpoch(epoch string, err *status.Error) bool {
 	if err != nil {
 		f.fail(err)
@@ -157,7 +157,7 @@ func (f *fetch) readPage() {
 	f.reader.get(f.stream, request, f.handleResponse)
 }
 
-// cursor returns the sequence number at which the next page starts.
+// cursor returns the starting sequence number of the next page.
 func (f *fetch) cursor() uint64 {
 	if len(f.messages) > 0 {
 		return f.messages[len(f.messages)-1].Seq
@@ -232,8 +232,8 @@ func (f *fetch) retryPage(err *status.Error) {
 
 // handleOverflow is called when the round exceeds the recovery limits. Requests that are
 // too far behind are completed and marked as not recovered. A request that specifies Splice
-// is instead completed when the read reaches that position, provided that the messages read
-// up to then fit within the limits.
+// is an exception: it succeeds once the read reaches Splice. The messages before Splice
+// must still fit within the limits.
 //
 // Reading then restarts at the median position of the remaining requests, so that a large
 // number of lagging clients requires only a few reads.
@@ -259,7 +259,7 @@ func (f *fetch) handleOverflow() {
 	}
 }
 
-// restartPosition returns the position at which to restart reading. It never skips a
+// restartPosition returns the position where reading should restart. It never skips a
 // request that specifies Splice, because the read for such a request must start at exactly
 // the requested position.
 func (f *fetch) restartPosition() uint64 {
@@ -279,7 +279,7 @@ func (f *fetch) publications() []*clientv1.Publication {
 	return pubs
 }
 
-// completeRound completes the requests that the messages read so far can satisfy, and
+// completeRound uses the messages read so far to complete as many requests as possible. It
 // queues the other requests for the next round.
 func (f *fetch) completeRound(short bool) {
 	pubs := f.publications()

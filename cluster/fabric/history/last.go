@@ -36,17 +36,17 @@ type lastRequest struct {
 	done     func(End, *status.Error)
 }
 
-// A lastBatcher combines the lastRequests for one stream, because a JetStream multi_last
-// request for 1000 subjects is not much more expensive than a request for a few. It is
-// owned by readLoop.
+// A lastBatcher combines the lastRequests for one stream. Batching pays off because a
+// JetStream multi_last request costs little more for 1000 subjects than for a few. A
+// lastBatcher is owned by readLoop.
 type lastBatcher struct {
 	reader  *Reader
 	stream  *Stream
 	waiting []lastRequest // at most one per subscribed channel
 	busy    bool
-	// knownSubject is a subject for which a message was recently found. It is added to
-	// every request, because the server reports the stream's last sequence number only if
-	// the response contains a message.
+	// knownSubject is a subject that recently had a message. It is added to every request,
+	// because the server reports the stream's last sequence number only if the response
+	// contains a message.
 	knownSubject string
 }
 
@@ -134,10 +134,10 @@ func (q *lastBatcher) handleResponse(batch []lastRequest, epoch string, a stream
 	q.add(again...)
 }
 
-// completeEmpty completes a batch for which the replica did not return any messages. It
-// uses the position just before the stream's first message, because no channel can contain
-// an older message. If it used position 0, a subscriber that joins after a purge would see
-// the purged messages as a gap.
+// completeEmpty completes a batch after the replica has returned no messages. It uses the
+// position just before the stream's first message, because no channel can contain an older
+// message. If it used position 0, a subscriber that joins after a purge would see the
+// purged messages as a gap.
 func (q *lastBatcher) completeEmpty(batch []lastRequest, epoch string) {
 	q.stream.AfterCheck(func(v CheckResult, err *status.Error) {
 		sent := q.reader.Do(func() {

@@ -14,9 +14,9 @@ import (
 type Wire interface {
 	// Read performs a direct get.
 	Read(stream string, q streams.Query, answer func(streams.Response))
-	// StreamInfo requests the state of a stream. If the renew parameter is not empty and
-	// equals the stream's epoch, the stream has lost its latest messages, and the
-	// implementation must assign it a new epoch.
+	// StreamInfo requests the state of a stream. A non-empty "renew" argument names an
+	// epoch that has lost its latest messages. If the stream still has that epoch, the
+	// implementation must assign it a new one.
 	StreamInfo(stream, renew string, answer func(StreamInfo, bool))
 }
 
@@ -69,8 +69,7 @@ func (m *Manual) Connect() {
 	}
 }
 
-// Step performs all work that is due. It returns the time at which it should be called
-// next.
+// Step performs all work that is due and returns the time of the next step.
 func (m *Manual) Step(now time.Time) (next time.Time) {
 	next = now.Add(time.Hour)
 	if m == nil {
@@ -98,8 +97,8 @@ func sooner(a, b time.Time) time.Time {
 	return a
 }
 
-// stepChecker performs one iteration of streamLoop. It returns the time at which the next
-// iteration is due.
+// stepChecker performs one iteration of streamLoop and returns the time of the next
+// iteration.
 func (m *Manual) stepChecker(l *manualChecker) time.Time {
 	if !l.due.IsZero() {
 		if m.now.Before(l.due) {

@@ -17,9 +17,9 @@ import (
 // Class.MaxMessages messages for each page.
 const newestProbes = 12
 
-// A span is the range of sequence numbers in which a page of the newest messages must
-// start. Starting at the lower bound would yield more messages than the page requires, and
-// starting at the upper bound would yield fewer.
+// A span is a range of sequence numbers that contains the start of a page of the newest
+// messages. Starting at the lower bound would yield more messages than the page requires,
+// and starting at the upper bound would yield fewer.
 type span struct {
 	lo, hi           uint64
 	countLo, countHi uint64
@@ -28,7 +28,7 @@ type span struct {
 	beyond           uint64 // number of messages at or after query.before, which the counts exclude
 }
 
-// findNewest finds the sequence number at which a page of the newest messages starts.
+// findNewest finds the starting sequence number for a page of the newest messages.
 func (p *page) findNewest() {
 	p.reader.Last(p.stream, p.query.subject, func(a End, err *status.Error) {
 		p.messages, p.later = nil, false
@@ -97,10 +97,10 @@ func (p *page) handleProbe(seq uint64, a streams.Response) {
 	p.probe(begin)
 }
 
-// narrow updates the span with the result of a probe at seq, given the first sequence
-// number and the number of messages that the probe found. It returns the position at which
-// to start reading and true, or the next position to probe and false. A starting position
-// is accepted if it yields up to twice as many messages as needed.
+// narrow updates the span with the result of a probe at seq. That result consists of the
+// first sequence number found and the number of messages. If ok is true, the returned
+// position is where reading should start. Otherwise it is the next position to probe. A
+// starting position is accepted if it yields at most twice as many messages as needed.
 func (s *span) narrow(seq, first, count, want uint64) (next uint64, ok bool) {
 	switch {
 	case count < want && seq > 1:

@@ -225,7 +225,7 @@ func (p *page) proveNoGap(a streams.Response) {
 	})
 }
 
-// addMessages adds the messages that fit, and continues reading until the page is full.
+// addMessages adds the messages that fit and continues reading until the page is full.
 func (p *page) addMessages(messages []streams.Message, pending uint64) {
 	p.first = false
 	if p.unlimited = len(messages) == 0 && pending > 0; p.unlimited {

@@ -82,9 +82,9 @@ func isFarFromExpiry(a streams.Response, maxAge time.Duration, now time.Time) (b
 }
 
 // Compare checks that the message at seq still has the given timestamp. The done callback
-// receives true if the message is unchanged or has been removed, and false if a different
-// message is now stored at that sequence number. Compare must be called on readLoop, and
-// the callback also runs there.
+// receives false only if a different message is now stored at seq. It receives true for an
+// unchanged or removed message. Compare must be called on readLoop, and the callback also
+// runs there.
 func (r *Reader) Compare(s *Stream, subject string, seq uint64, time string, done func(same bool, err *status.Error)) {
 	r.get(s, streams.Query{Seq: seq, NextFor: subject, Batch: 1}, func(a streams.Response) {
 		other := len(a.Messages) > 0 && a.Messages[0].Seq == seq && a.Messages[0].Time != time

@@ -137,7 +137,7 @@ func (r *Reader) readLoop(ctx context.Context) {
 	}
 }
 
-// step performs all work that is due, and returns the time until more work is due.
+// step performs all work that is due and returns the time until more work is due.
 func (r *Reader) step(now time.Time) time.Duration {
 	for range len(r.replies) {
 		r.handleReply(<-r.replies)
@@ -189,7 +189,7 @@ func (r *Reader) takeTasks() []func() {
 	return tasks
 }
 
-// shutdown fails all reads in progress and rejects new ones.
+// shutdown fails all reads in progress and rejects further reads.
 func (r *Reader) shutdown() {
 	r.mu.Lock()
 	r.ended = true

@@ -81,9 +81,9 @@ func newStream(class Class, prefix string, log *conditions.Log) *Stream {
 
 const (
 	// electionTime is how long a stream may take to elect a new leader. NATS starts the
-	// election 4s to 9s after the last message from the old leader. During this time,
-	// callbacks that are waiting for a check stay queued even if checks fail. If the stream
-	// has been failing for longer, they receive an error after a single failed check.
+	// election 4s to 9s after the last message from the old leader. Until a stream has been
+	// failing for electionTime, a failed check leaves the waiting callbacks queued. After
+	// that, they receive an error after a single failed check.
 	electionTime = 10 * time.Second
 	// waiterTimeout is how long a callback may wait for a stream check. It is less than the
 	// clients' 10s timeout, to leave time for the read that follows.
@@ -133,7 +133,7 @@ func (s *Stream) afterCheckSince(since time.Time, fn func(CheckResult, *status.E
 }
 
 // withEpoch calls fn with the stream's epoch. It does so immediately if the epoch is
-// verified, and otherwise after the next check. For the since parameter, see
+// verified, and otherwise after the next check. For the "since" parameter, see
 // afterCheckSince.
 func (s *Stream) withEpoch(since time.Time, fn func(epoch string, err *status.Error)) {
 	s.mu.Lock()

@@ -10,8 +10,8 @@ import (
 
 // Limits for sweeps.
 const (
-	// defaultSweepThreshold is the number of waiting channels in one stream at which the
-	// reader switches to a single sweep of the stream.
+	// defaultSweepThreshold determines when the reader switches to a sweep. Once this many
+	// channels of one stream are waiting, the reader serves them all with a single sweep.
 	//
 	// To read one channel, the server scans every message in the stream between the
 	// channel's first and last message (msgBlock.firstMatching in nats-server 2.15.2). That
@@ -177,7 +177,7 @@ func (w *sweep) readIndividually() {
 	}
 }
 
-// finish completes the fetches for the channels that were read in full, and reads the other
+// finish completes the fetches for the channels that were read in full. It reads the other
 // channels individually.
 func (w *sweep) finish() {
 	members := w.members
@@ -198,9 +198,9 @@ func (w *sweep) end() {
 }
 
 // isCompleteAfterSweep reports whether a sweep has read all messages of the channel. The
-// per-channel limit may have removed messages between two page reads, but only if the sweep
-// read at least as many messages as that limit. A lower count therefore proves that no
-// messages are missing.
+// stream's per-channel message limit can remove messages between two page reads. However,
+// that happens only to a channel that has reached the limit. If the sweep read fewer
+// messages than the limit, none are missing.
 func (f *fetch) isCompleteAfterSweep() bool {
 	n, limit := len(f.messages), f.reader.limit
 	return int64(n) < f.stream.messageLimit() && n <= limit.messages && f.bytes <= limit.bytes && f.cursor() >= f.target

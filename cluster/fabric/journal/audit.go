@@ -34,8 +34,8 @@ const maxFaults = 10
 func (a *SegmentReport) Open() uint64 { return a.Opened - a.Closed - a.Forgotten }
 
 // Audit reads the entire stream and verifies that each connection was opened once and
-// closed at most once. It blocks until it has finished. It returns an error if a read
-// fails, or an error with code 503 if too many scans are already running.
+// closed at most once. It blocks until it has finished or a read has failed. It fails with
+// code 503 if too many scans are already running.
 func (j *Journal) Audit(ctx context.Context) ([]*SegmentReport, error) {
 	books, amended := make(map[Segment]*auditor), make(map[Segment][]string)
 	err := j.scanAll(ctx, func(b *storedBatch) error {
@@ -152,7 +152,7 @@ func (b *auditor) addRecord(r *clusterv1.JournalRecord) {
 	}
 }
 
-// markClosed marks a connection as closed, and reports whether it was already marked.
+// markClosed marks a connection as closed and reports whether it was already marked.
 func (b *auditor) markClosed(conn uint64) (before bool) {
 	word, bit := conn/64, uint64(1)<<(conn%64)
 	for uint64(len(b.closedBits)) <= word {

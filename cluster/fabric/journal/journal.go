@@ -70,8 +70,8 @@ type Config struct {
 	OnFenced func(incarnation uint64)
 }
 
-// DefaultConfig returns a configuration in which the journal never rejects a client and
-// never causes a long delay.
+// DefaultConfig returns the default configuration. With these settings, the journal never
+// rejects a client and never causes a long delay.
 func DefaultConfig() Config {
 	return Config{Wait: DefaultWait, MaxAge: DefaultMaxAge, MaxBytes: DefaultMaxBytes,
 		Queue: DefaultQueue, Events: true, EventRate: DefaultEventRate}

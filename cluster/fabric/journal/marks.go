@@ -140,15 +140,15 @@ func (m *Marks) desiredConfig(have jetstream.StreamConfig) jetstream.StreamConfi
 	return want
 }
 
-// Load returns the value that a reader last saved, and the sequence number to pass to Save.
-// It returns nil and 0 if nothing has been saved. The reader's name must satisfy
+// Load returns a reader's last saved value and the sequence number to pass to Save. It
+// returns nil and 0 if nothing has been saved. The reader's name must satisfy
 // names.IsToken.
 func (m *Marks) Load(ctx context.Context, reader string) (text []byte, number uint64, err error) {
 	return m.journal.lastMessage(ctx, m.stream, m.subject+reader)
 }
 
-// Save replaces the value that has the given sequence number, and returns the new sequence
-// number. It returns ErrMarkConflict if another node replaced the value first.
+// Save replaces the value that has the given sequence number. It returns the new sequence
+// number, or ErrMarkConflict if another node replaced the value first.
 func (m *Marks) Save(ctx context.Context, reader string, text []byte, number uint64) (uint64, error) {
 	if !m.journal.link.IsConnected() {
 		return 0, status.ErrDown

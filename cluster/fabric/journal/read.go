@@ -25,8 +25,8 @@ const maxScans = 2
 // when the stream's leader changes.
 const pageTries = 5
 
-// A page is requested up to maxHedges times, at intervals of hedgeDelay, until a replica
-// responds.
+// A page request is repeated every hedgeDelay until a replica responds. At most maxHedges
+// requests are sent.
 const (
 	maxHedges  = 6
 	hedgeDelay = 120 * time.Millisecond
@@ -132,7 +132,7 @@ func (j *Journal) scanFrom(ctx context.Context, q streams.Query, fn func(*stored
 	}
 }
 
-// readPage reads one page with a direct get, and retries if the read fails.
+// readPage reads one page with a direct get and retries if the read fails.
 func (j *Journal) readPage(ctx context.Context, sub *nats.Subscription, inbox string, page int, q streams.Query) (streams.Response, error) {
 	var a streams.Response
 	for try := range pageTries {

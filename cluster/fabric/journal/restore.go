@@ -28,7 +28,7 @@ func (j *Journal) Restore(t *Ticket, r *clusterv1.JournalRecord) {
 }
 
 // prepareRestore converts an entry queued by Restore to an ordinary record of a new
-// connection, and reports whether the record needs to be written. The connection's original
+// connection. It reports whether the record needs to be written. The connection's original
 // record was queued earlier, so its segment is already known. The caller must hold mu.
 func (j *Journal) prepareRestore(e *queuedRecord) bool {
 	t := e.ticket
@@ -131,7 +131,7 @@ func (a *SegmentReport) amendCauses(amended []string) {
 	}
 }
 
-// amendedCause returns the name under which an amendment is counted.
+// amendedCause returns an amendment's key in the cause counts.
 func amendedCause(r *clusterv1.JournalRecord) string {
 	if r.GetKind() == clusterv1.JournalKind_JOURNAL_KIND_OPEN {
 		return restoredCause

@@ -91,10 +91,11 @@ func (j *Journal) markSealed(c Segment) {
 	j.seals.known[c] = true
 }
 
-// Seal records all open connections of a dead node's incarnation as closed with the cause
-// node_lost, and returns the number of those connections. It fences the segment first, so
-// that the node cannot write to the segment even if the node is still alive. Each
-// connection is closed only once, even if several nodes seal a segment concurrently.
+// Seal closes the segment of a dead node's incarnation. It records each open connection as
+// closed with the cause node_lost and returns the number of those connections. It fences
+// the segment first, so that the node cannot write to the segment even if the node is still
+// alive. Each connection is closed only once, even if several nodes seal a segment
+// concurrently.
 //
 // Seal blocks until it finishes, ctx is done, or there have been too many conflicts with
 // other writers. Partial progress is preserved, so the next call continues where this call

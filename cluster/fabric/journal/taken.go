@@ -9,9 +9,9 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// The journal can outlive a node's incarnation counter. The counter restarts at 1 if the
-// node's disk is empty, or if the node belongs to a new cluster on the same NATS servers.
-// The node then finds that its segment already exists.
+// The journal can outlive a node's incarnation counter. The counter restarts at 1 in two
+// cases: the node's disk is empty, or the node has joined a new cluster on the same NATS
+// servers. The node then finds that its segment already exists.
 
 // IsTaken reports whether the segment for the given incarnation rejected the first batch
 // from this process. If so, the segment belongs to an earlier process. In that case, the
@@ -24,8 +24,8 @@ func (j *Journal) IsTaken(incarnation uint64) bool {
 	return c != nil && c.incarnation == incarnation && c.sealed && c.number == 0 // writeLoop does not modify a sealed segment
 }
 
-// LastIncarnation returns this node's highest incarnation for which a segment exists, or 0
-// if the node has no segments.
+// LastIncarnation returns the highest incarnation among this node's segments, or 0 if the
+// node has no segments.
 func (j *Journal) LastIncarnation(ctx context.Context) (last uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()

@@ -17,7 +17,7 @@ func (j *Journal) timeoutLoop() {
 	}
 }
 
-// releaseDue releases the connections whose wait has timed out, and returns the time until
+// releaseDue releases the connections whose wait has timed out. It returns the time until
 // the next timeout.
 func (j *Journal) releaseDue(now time.Time) time.Duration {
 	for {

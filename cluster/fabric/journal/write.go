@@ -152,7 +152,7 @@ func (j *Journal) pop() *queuedRecord {
 }
 
 // dropFenced removes entries from the front of the queue if they cannot be written
-// unchanged. It turns close records for a fenced segment into corrections, and discards
+// unchanged. It turns close records for a fenced segment into corrections. It also discards
 // unnecessary entries queued by Restore. The caller must hold mu.
 func (j *Journal) dropFenced() {
 	for len(j.queue) > 0 {

@@ -72,7 +72,7 @@ func Service(t *testing.T, connection *nats.Conn, subject string, answer func(*n
 }
 
 // RunServer starts an external NATS server on the address reserved for the test. If port is
-// -1, a free port is chosen. Another server can reuse that port after this one has stopped.
+// -1, a free port is chosen. The port can be reused once the server has stopped.
 func RunServer(t *testing.T, port int, change func(*server.Options)) *server.Server {
 	t.Helper()
 	options := &server.Options{Host: testkit.Host(t), Port: port, NoSigs: true, NoLog: true, ServerName: "external"}
@@ -142,7 +142,7 @@ func RunTests(m *testing.M) int {
 	return testkit.Run(m, server+".(*fileStore).flushStreamStateLoop", server+"/ats.Register.func1")
 }
 
-// StreamOf returns the named stream, and fails the test if it does not exist.
+// StreamOf returns the named stream. It fails the test if the stream does not exist.
 func StreamOf(t *testing.T, nc *nats.Conn, name string) jetstream.Stream {
 	t.Helper()
 	js, err := jetstream.New(nc)

@@ -85,8 +85,8 @@ const maxLeaderless = 30 * time.Second
 // stream currently has a leader or has never had a leader.
 type Leaderless struct{ since time.Time }
 
-// Observe records the result of a stream check. The worked parameter is true if an earlier
-// check succeeded.
+// Observe records the result of a stream check. The "worked" parameter is true if an
+// earlier check succeeded.
 func (l *Leaderless) Observe(err error, worked bool, now time.Time) {
 	switch {
 	case !isLeaderError(err):

@@ -20,7 +20,7 @@ const (
 
 // Message is a message stored in a stream.
 type Message struct {
-	Subject string // subject under which the message is stored
+	Subject string // the message's subject in the stream
 	Seq     uint64
 	// Prev is the sequence number of the previous message on the same subject. It is 0 if
 	// the stream did not contain an earlier message on the subject when this message was

@@ -30,7 +30,7 @@ const serverStartGrace = 10 * time.Second
 // before the count is reduced. The delay allows time for a node to be replaced.
 const shrinkDelay = time.Minute
 
-// ReplicaPolicy chooses the replica count of a stream, and falls back to a lower count if
+// ReplicaPolicy chooses the replica count of a stream. It falls back to a lower count if
 // NATS has too few servers.
 type ReplicaPolicy struct {
 	Number      func() int // normally calls AutoReplicas

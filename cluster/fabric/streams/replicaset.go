@@ -112,8 +112,8 @@ func (c ReplicaSet) NextCheck() time.Duration {
 	return behindCheck
 }
 
-// WithLiveness returns a copy of c in which replicas are marked as down if isUp reports
-// that their server is down.
+// WithLiveness returns a copy of c with updated replica states. A replica is marked as down
+// if isUp reports that its server is down.
 func (c ReplicaSet) WithLiveness(isUp func(server string) (up, known bool)) ReplicaSet {
 	c.Replicas = slices.Clone(c.Replicas)
 	for i := range c.Replicas {

@@ -1,4 +1,4 @@
 // Package otlpv1 defines the subset of the OpenTelemetry protocol (OTLP) that hawser uses.
-// The messages are wire-compatible with the official ones but omit unused fields. To
-// regenerate the code from otlp.proto, run "go run ./proto/internal/gen".
+// Its messages are wire-compatible with the official OTLP messages but omit unused fields.
+// To regenerate the code from otlp.proto, run "go run ./proto/internal/gen".
 package otlpv1

@@ -123,7 +123,7 @@ func (c *Condition) evaluate(now time.Time) {
 	c.scheduleEvaluation(now)
 }
 
-// lastObserved returns the latest time at which the fault is known to have been active.
+// lastObserved returns the last time that the fault was known to be active.
 func (c *Condition) lastObserved(now time.Time) time.Time {
 	if c.kind.Quiet > 0 {
 		return c.last
@@ -131,7 +131,8 @@ func (c *Condition) lastObserved(now time.Time) time.Time {
 	return now
 }
 
-// graceEnds returns the time at which the fault should be logged as a warning.
+// graceEnds returns the end of the grace period, when the fault should be logged as a
+// warning.
 func (c *Condition) graceEnds(now time.Time) time.Time {
 	if c.kind.Grace == 0 || isPermanent(c.err) || c.kind.Brief != "" && c.countRecentFlaps(now) >= maxFlaps {
 		return c.since
@@ -142,7 +143,7 @@ func (c *Condition) graceEnds(now time.Time) time.Time {
 	return c.log.heldUntil
 }
 
-// resolvesAt returns the time at which a cleared fault is considered resolved.
+// resolvesAt returns the time when a cleared fault counts as resolved.
 func (c *Condition) resolvesAt(now time.Time) time.Time {
 	if c.countRecentFlaps(now) > maxFlaps {
 		return c.last.Add(flapCooldown)

@@ -12,7 +12,7 @@
 //     cause of a condition is logged at most once per hour.
 //   - Permanent error: an error that will not clear on its own. It is logged without a
 //     grace period.
-//   - Hold: a period after startup during which no grace period expires.
+//   - Hold: a period after startup. Grace periods do not expire during the hold.
 //   - Event: a standalone message from Log.Warn or Log.Error. A repeating event is treated
 //     as a condition, which is resolved when the repetition stops.
 //

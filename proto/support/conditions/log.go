@@ -20,7 +20,7 @@ type Log struct {
 // method.
 type shared struct {
 	mu        sync.Mutex // also guards every Condition
-	heldUntil time.Time  // no grace period expires before this time
+	heldUntil time.Time  // grace periods do not expire before heldUntil
 	closed    bool
 	events    map[string]*Condition // by key; at most maxEvents
 }

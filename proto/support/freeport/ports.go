@@ -27,8 +27,8 @@ func Hold(host string) (l net.Listener, err error) {
 }
 
 // Reservation keeps ports open until all the required ports have been picked, so that no
-// port is picked twice. Another process can still take a port after Release, in which case
-// the server fails to listen. The zero value is an empty reservation.
+// port is picked twice. Another process can still take a port after Release. The server
+// that needs the port then fails to listen. The zero value is an empty reservation.
 type Reservation struct{ held []net.Listener }
 
 // Pick reserves a free port on host and returns its address.

@@ -1,5 +1,5 @@
 // Package status defines the error that the server returns to a client or a backend. The
-// error has a code, a message, and a flag that indicates whether a retry may succeed.
+// error has a code, a message, and a flag that marks the error as retryable.
 //
 // Callers should read these values through an interface with the Status method, because
 // errors that carry more data have their own types. This package is not public API.
@@ -25,7 +25,7 @@ const (
 type Error struct {
 	Code      uint32
 	Message   string // shown to the client, so it must not reveal internals
-	Temporary bool   // a retry may succeed
+	Temporary bool   // the request can be retried
 }
 
 // Permanent returns an Error for a request that should not be retried unchanged.
@@ -33,7 +33,7 @@ func Permanent(code uint32, message string) Error {
 	return Error{Code: code, Message: message}
 }
 
-// Temporary returns an Error for a request that may succeed if it is retried.
+// Temporary returns an Error for a request that can be retried.
 func Temporary(code uint32, message string) Error {
 	return Error{Code: code, Message: message, Temporary: true}
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Step is the base interval to which all tickers are aligned.
+// Step is the base interval. All tickers are aligned to it.
 const Step = 200 * time.Millisecond
 
 // Ticker is like time.Ticker, but it ticks when the wall clock reaches a multiple of its

@@ -126,7 +126,7 @@ func (a *Archive) stores(subject string) bool {
 	return slices.ContainsFunc(a.subjects, func(pattern string) bool { return names.Match(pattern, subject) })
 }
 
-// handleStreamAck handles m if it looks like a JetStream acknowledgement, and reports
+// handleStreamAck handles m if it looks like a JetStream acknowledgement. It reports
 // whether m was handled.
 //
 // If the stream identified in m stores the request's subject, m is discarded, and the

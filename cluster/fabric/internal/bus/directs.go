@@ -7,13 +7,13 @@ import (
 )
 
 // maxPendingDirects is the maximum number of direct messages that can wait for GoneDelay to
-// elapse. With the default delay, this limit allows 80,000 requests per second.
+// elapse. With the default GoneDelay, a node can handle 80,000 such messages per second.
 const maxPendingDirects = 16384
 
 // PendingDirects tracks the direct messages that may need a "gone" response, keyed by reply
 // subject.
 //
-// A node on which the target user or session is connected responds immediately. One
+// A node responds immediately if the target user or session is connected to it. One
 // designated node, the arbiter, responds "gone" after GoneDelay unless it has already sent
 // a response. The requester uses the first response that it receives.
 type PendingDirects struct {

@@ -373,7 +373,7 @@ func (n *Lane) rejectInterest(it *interest, why *status.Error) {
 	}
 }
 
-// rejectAll fails all pending subscriptions and rejects new ones.
+// rejectAll fails all pending subscriptions and rejects further subscriptions.
 func (n *Lane) rejectAll() {
 	n.mu.Lock()
 	n.closed = true
@@ -416,8 +416,8 @@ func (n *Lane) expireIdle(now time.Time) time.Duration {
 	}
 }
 
-// removeIfIdle removes or reschedules an interest whose idle entry has expired, and reports
-// whether it was removed. The caller must hold mu.
+// removeIfIdle removes or reschedules an interest whose idle entry has expired. It reports
+// whether the interest was removed. The caller must hold mu.
 func (n *Lane) removeIfIdle(it *interest, now time.Time) bool {
 	it.queued = false
 	if it.refs > 0 || n.interests[it.subject] != it {

@@ -40,9 +40,9 @@ func (n *Lane) probeSubscription() bool {
 	return nc.Publish(subject, nil) != nil || n.Link.Flush(n.ctx) != nil || len(got) > 0
 }
 
-// sendEach resends the interests with one round trip each, and rejects any that NATS does
+// sendEach resends the interests with one round trip each and rejects any that NATS does
 // not accept. Separate round trips are necessary because the error for a batch does not
-// identify the failed subscription. They occur only if permissions are wrong or the
+// identify the failed subscription. sendEach runs only if permissions are wrong or the
 // subscription limit is too low.
 func (n *Lane) sendEach(sent []*interest) (taken []*interest) {
 	for _, it := range sent {

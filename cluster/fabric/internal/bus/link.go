@@ -21,7 +21,7 @@ import (
 const (
 	DialTimeout     = 2 * time.Second        // timeout for connecting to each server address
 	pingInterval    = 5 * time.Second        // a dead peer is detected after two missed pings (10s to 15s)
-	writeTimeout    = 5 * time.Second        // timeout for each flush, after which the link reconnects
+	writeTimeout    = 5 * time.Second        // timeout for each flush; the link reconnects if it expires
 	reconnectWait   = 250 * time.Millisecond // pause after all servers have been tried
 	reconnectJitter = 750 * time.Millisecond // prevents all nodes from reconnecting at the same time
 )

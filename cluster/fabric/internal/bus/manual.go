@@ -22,7 +22,7 @@ type ManualLane struct {
 	lane *Lane
 	wire LaneWire
 
-	subscribed map[string]bool // subjects for which the server has a subscription
+	subscribed map[string]bool // subjects that are subscribed on the server
 	waiting    []*interest     // interests waiting for the current round trip
 	trip       int             // number of the current round trip, or 0 if none is in progress
 	lastTrip   int
@@ -90,8 +90,8 @@ func (m *ManualLane) ConfirmInterests() {
 	})
 }
 
-// Expire removes the interests whose linger time has elapsed. It returns the time at which
-// it should be called next.
+// Expire removes the interests whose linger time has elapsed. It returns the time of the
+// next call to Expire.
 func (m *ManualLane) Expire(now time.Time) time.Time {
 	n := m.lane
 	before, _ := n.Sizes()

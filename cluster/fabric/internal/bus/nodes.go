@@ -20,7 +20,8 @@ import (
 const maxInternal = 8192
 
 // maxNodeRequests is the maximum number of Ask calls that can wait for a response. Further
-// calls fail with code 503. Only a node that sends requests in a loop reaches this limit.
+// calls fail with code 503. In practice, only a node that calls Ask in a loop has this many
+// pending calls.
 const maxNodeRequests = 1024
 
 // Nodes carries messages between the nodes of a cluster. Its subjects start with an
@@ -174,7 +175,7 @@ func (n *Nodes) unlisten(sub *nats.Subscription) {
 	}
 }
 
-// Close fails all pending requests, and rejects new requests and listeners.
+// Close fails all pending requests. It rejects any further requests and listeners.
 func (n *Nodes) Close() {
 	n.mu.Lock()
 	n.closed = true

@@ -19,7 +19,7 @@ type Outage struct {
 	down map[string]bool // keyed by link name
 }
 
-// NewOutage returns an Outage in which all links are up.
+// NewOutage returns an Outage with all links marked as up.
 func NewOutage(log *conditions.Log) *Outage {
 	return &Outage{down: make(map[string]bool), condition: log.New(conditions.Kind{
 		Began: "NATS connection lost", Over: "NATS connection restored", Brief: "NATS connection briefly interrupted",

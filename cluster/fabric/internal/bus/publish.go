@@ -55,8 +55,8 @@ func (o *Outgoing) AddHeader(name, value string) {
 	o.Header[name] = []string{value}
 }
 
-// Fail reports that o could not be sent. It fails the associated request, if any, and calls
-// o.Sent if it is not nil.
+// Fail reports that o could not be sent. It fails the associated request, if any. It also
+// calls o.Sent, if set.
 func (o *Outgoing) Fail(why *status.Error) {
 	if o.Requests != nil {
 		o.Requests.fail(o.Request, why)
@@ -215,7 +215,7 @@ func (p *Publisher) Take(batch []Outgoing) []Outgoing {
 	return full
 }
 
-// close causes subsequent calls to Push to fail, and reports whether the queue is empty.
+// close makes subsequent calls to Push fail and reports whether the queue is empty.
 func (p *Publisher) close() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -222,8 +222,9 @@ func serviceError(method string, m *nats.Msg) *status.Error {
 	return failure
 }
 
-// serviceCode parses a service's error code. It returns status.CodeService if the code is
-// invalid or below 400, because the client protocol does not treat such codes as errors.
+// serviceCode parses a service's error code. An invalid code is replaced with
+// status.CodeService. So is a code below 400, because the client protocol does not treat
+// such codes as errors.
 func serviceCode(s string) uint32 {
 	code, err := strconv.ParseUint(strings.TrimSpace(s), 10, 32)
 	if err != nil || code < 400 {

@@ -91,7 +91,7 @@ func (s *Subjects) FireSubject(tenant, channel string) (string, *status.Error) {
 	return JoinSubject(s.Fire, tenant, channel, names.CheckChannel)
 }
 
-// JoinSubject validates tenant and name, and appends them to prefix.
+// JoinSubject validates tenant and name and appends them to prefix.
 func JoinSubject(prefix, tenant, name string, check func(string) error) (string, *status.Error) {
 	if err := names.CheckTenant(tenant); err != nil {
 		return "", status.BadName(err)

@@ -54,8 +54,8 @@ func (n *Lane) RunPosts() {
 	}
 }
 
-// takePosts removes and returns the posted functions. If the end parameter is true,
-// subsequent calls to Post fail.
+// takePosts removes and returns the posted functions. If end == true, subsequent calls to
+// Post fail.
 func (n *Lane) takePosts(end bool) []func() {
 	n.posts.mu.Lock()
 	defer n.posts.mu.Unlock()

@@ -28,11 +28,11 @@ const (
 	// same kind and provider. Above the limit, points are merged by coarsening durations
 	// first, then ignoring nodes, and finally coarsening networks.
 	maxPoints = 2000
-	// finest is the initial number of buckets for each doubling of the connection lifetime.
-	// coarsest is the number of merge rounds after which each point covers a provider's
-	// entire address range.
+	// The constant "finest" is the initial number of buckets for each doubling of the
+	// connection lifetime. After "coarsest" rounds of merging, each point covers a
+	// provider's entire address range.
 	finest, coarsest = 8, 7
-	// maxDistance is the greatest distance at which two losses are neighbors.
+	// Two losses are neighbors if their distance is at most maxDistance.
 	maxDistance = 0.3
 )
 
@@ -47,8 +47,8 @@ type Group struct {
 	Shortest time.Duration  // 5th percentile of the connection lifetimes
 	Longest  time.Duration  // 95th percentile of the connection lifetimes; negative if unknown
 
-	// Spread is the time span in which the connections ended, excluding the earliest 5% and
-	// the latest 5%.
+	// Spread is the time between the first and the last disconnect, ignoring the earliest
+	// 5% and the latest 5%.
 	Spread time.Duration
 	// Successive is true if many of the connections started after many others had ended. In
 	// that case, a single event cannot explain all of the losses.
@@ -109,7 +109,7 @@ func Groups(all []Loss) []Group {
 	return groups
 }
 
-// cluster runs DBSCAN on losses of one kind, and returns the groups and the ungrouped
+// cluster runs DBSCAN on losses of one kind. It returns the groups and the ungrouped
 // losses. If byNetwork is true, all losses must belong to one provider, and their networks
 // affect the distance.
 func cluster(k kind, all []Loss, least int, byNetwork bool) (groups []Group, left []Loss) {
@@ -274,8 +274,8 @@ func (g Group) Node() string {
 	return ""
 }
 
-// instant is the greatest Spread at which connections are considered to have been lost
-// simultaneously.
+// A group's connections count as lost simultaneously if its Spread does not exceed this
+// constant.
 const instant = 5 * time.Second
 
 // isSimultaneous reports whether the connections ended at the same time.
@@ -283,7 +283,8 @@ func (g Group) isSimultaneous() bool { return g.Spread <= instant && !g.Successi
 
 // hasUniformLifetime reports whether the connections all had about the same lifetime, which
 // suggests a timeout. It returns false if they ended simultaneously. It also returns false
-// if their recorded end is only the time at which a node failure was detected.
+// after a node failure, because the journal then records when the failure was detected, not
+// when each connection ended.
 func (g Group) hasUniformLifetime() bool {
 	return g.Shortest >= time.Second && g.Longest < g.Shortest*3/2 && !g.isSimultaneous() && g.End != cause.EndNodeLost
 }
@@ -291,8 +292,8 @@ func (g Group) hasUniformLifetime() bool {
 // suggestsTimeout reports whether a timeout explains a uniform lifetime at least as well as
 // a single event would. This applies only to connections that were closed from the client's
 // side. The node detects dead connections with timers that run from the start of each
-// connection, so connections closed by the node would have uniform lifetimes in either
-// case.
+// connection. Connections closed by the node therefore have uniform lifetimes whatever the
+// cause.
 func (g Group) suggestsTimeout() bool {
 	return (g.End == cause.EndFIN || g.End == cause.EndReset) && g.Spread >= g.Longest-g.Shortest
 }
@@ -317,7 +318,7 @@ func (g Group) Key() string {
 	return key
 }
 
-// phrases describes each way in which a connection can be lost.
+// phrases maps each kind of connection loss to its description.
 var phrases = map[cause.End]string{
 	cause.EndFIN:         "after a TCP FIN without a WebSocket close frame",
 	cause.EndReset:       "after a TCP reset",
