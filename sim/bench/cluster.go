@@ -80,8 +80,8 @@ func (o clusterOptions) validate() error {
 		return fmt.Errorf("--conns %d: must be at least %d, one for each node", o.conns, clusterNodes)
 	}
 	// While one node is down, each of the two remaining nodes may accept half of the
-	// clients and relay all of their connections. Each node may also serve the other half
-	// of the clients through connections that the other node relays.
+	// clients and relay all of them. Each node may also be the home node for the other
+	// half, which its peer relays.
 	if err := checkFiles(o.conns * 3 / 2); err != nil {
 		return fmt.Errorf("a cluster node needs up to 3 file descriptors for every 2 clients: %w", err)
 	}

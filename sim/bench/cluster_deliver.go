@@ -56,9 +56,9 @@ func runDeliver(ctx context.Context, s *clusterRun, r *Run) error {
 	return s.addWeight(ctx, r)
 }
 
-// awaitLate waits up to socketTimeout for outstanding messages, but does not wait for
-// clients that moved to another node. It returns the total number of missing messages and
-// the number of messages missed by clients that moved.
+// awaitLate waits up to socketTimeout for outstanding messages. It does not wait for
+// clients that moved to another node. The first result is the total number of missing
+// messages, and the second is the part of that total missed by clients that moved.
 func (s *clusterRun) awaitLate(ctx context.Context) (lost, inMoves int, err error) {
 	_, err = s.swarm.await(ctx, 0, socketTimeout, func() int {
 		lost, inMoves = s.swarm.losses(s.number)
@@ -67,9 +67,9 @@ func (s *clusterRun) awaitLate(ctx context.Context) (lost, inMoves int, err erro
 	return lost, inMoves, err
 }
 
-// lateMessage is how long a round of publications waits for another delivery before it
-// gives up. The timeout is needed because a client that moves to another node may miss a
-// message on a channel without history.
+// lateMessage is how long a round of publications waits for the next delivery before giving
+// up. Without this timeout, a round could hang, because a client that changes nodes can
+// miss a message on a channel without history.
 const lateMessage = time.Second
 
 // round publishes one message to each channel. It returns when every client has received a

@@ -14,7 +14,7 @@ import (
 const (
 	// singleDrops is the number of disconnects in the drop phase.
 	singleDrops = 200
-	// droppedClients is the number of clients over which the disconnects are spread.
+	// droppedClients is the number of clients that the drop phase disconnects in turn.
 	droppedClients = 10
 )
 

@@ -51,7 +51,7 @@ func runReconnect(ctx context.Context, s *clusterRun, r *Run) error {
 	return runDeliver(ctx, s, r)
 }
 
-// measureConnects calls the do callback and measures the elapsed time and CPU time needed
+// measureConnects calls the "do" callback and measures the elapsed time and CPU time needed
 // to connect all clients. The --window flag limits the number of concurrent connection
 // attempts.
 func (s *clusterRun) measureConnects(ctx context.Context, r *Run, do func()) error {

@@ -72,7 +72,7 @@ func (v *visit) handleMessage(m *clientv1.ServerMessage) {
 			r.all.scheduleDial(r, 0)
 		}
 	case *clientv1.ServerMessage_Disconnect:
-		if r.next == nil { // if a move is pending, its connection will replace this connection
+		if r.next == nil { // if a move is pending, the new connection will replace this one
 			r.redirect, _ = r.all.nodeAt(body.Disconnect.Url)
 			r.retryAfter = time.Duration(body.Disconnect.RetryAfterMs) * time.Millisecond
 		}
@@ -151,8 +151,8 @@ func (r *roamer) reconnect(err error) {
 	r.all.scheduleDial(r, wait+time.Duration(r.loop.masks.Int64N(int64(most))))
 }
 
-// dial opens the scheduled connection. The caller must have acquired one of the slots that
-// limit concurrent attempts.
+// dial opens the scheduled connection. The caller must hold a slot in swarm.slots, which
+// limits concurrent attempts.
 func (r *roamer) dial() {
 	l := r.loop
 	l.mu.Lock()

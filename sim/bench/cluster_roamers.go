@@ -72,8 +72,9 @@ func (r *roamers) nextNode() netip.AddrPort {
 // sourcePorts.
 func (r *roamers) dials() int { return int(r.dialed.Add(1) - 1) }
 
-// nodeAt extracts the address from a URL sent by the server. If the address does not belong
-// to a node of this cluster, the second result is false and the address must not be dialed.
+// nodeAt extracts the address from a URL that the server sent. The second result reports
+// whether the address belongs to a node of this cluster. Other addresses must not be
+// dialed.
 func (r *roamers) nodeAt(raw string) (at netip.AddrPort, ours bool) {
 	u, err := url.Parse(raw)
 	if err != nil {

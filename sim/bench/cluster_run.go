@@ -72,8 +72,8 @@ type clusterWeight struct {
 }
 
 // measureMemory forces a garbage collection on all nodes, waits for the given idle time,
-// and reads their memory usage. The garbage collection is triggered by requesting a heap
-// profile, and the wait allows the nodes to release the 10 MB that the profile uses.
+// and reads their memory usage. It triggers the collection by requesting a heap profile.
+// The idle time lets the nodes release the 10 MB that the profile uses.
 func (c *cluster) measureMemory(ctx context.Context, rest time.Duration) (w clusterWeight, err error) {
 	all := c.meters()
 	all.Collect(ctx)
@@ -161,8 +161,8 @@ type clusterPlaces struct {
 	relayed  float64
 }
 
-// places polls the nodes' metrics until their connection counts match the number of
-// clients, or until sessionsSettle has elapsed.
+// places reads the session distribution from the nodes' metrics. It polls until the total
+// connection count equals the number of clients, but for no longer than sessionsSettle.
 func (s *clusterRun) places(ctx context.Context) (p clusterPlaces, err error) {
 	for began := time.Now(); ; {
 		p = clusterPlaces{health: 1}

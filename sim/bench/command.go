@@ -64,7 +64,7 @@ func addFlags(cmd *cobra.Command, o *options) {
 	f.StringVar(&o.url, "url", "ws://127.0.0.1:8080/ws/demo", "WebSocket URL of the server: ws://host:port/ws/<tenant>")
 	f.StringVar(&o.nats, "nats", "nats://127.0.0.1:4222", "NATS URL to publish to; if empty, publish over a WebSocket")
 	f.StringVar(&o.prefix, "prefix", "hw", "NATS subject prefix")
-	f.StringVar(&o.admin, "admin", "http://127.0.0.1:8090", "URL of the admin endpoint from which to read the server's CPU and memory usage; if empty, the endpoint is not used")
+	f.StringVar(&o.admin, "admin", "http://127.0.0.1:8090", "URL of the admin endpoint that reports the server's CPU and memory usage; if empty, the endpoint is not used")
 	f.IntVar(&o.pid, "pid", 0, "process ID of a local server; if set, CPU and memory usage are read from /proc instead of the admin endpoint")
 	f.StringVar(&o.token, "token", "", "token that every client sends in its connect command")
 	f.BoolVar(&o.own, "i-own-this-target", false, "allow a target that is not on a loopback address")

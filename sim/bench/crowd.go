@@ -222,7 +222,7 @@ func (c *crowd) gather(ctx context.Context, most time.Duration) (sum crowdReport
 type weight struct {
 	servers server.Usage
 	kernel  server.Memory
-	known   bool // whether the kernel field is valid
+	known   bool // whether weight.kernel is valid
 }
 
 // measureMemory forces a garbage collection on all servers and reads their memory usage.

@@ -14,9 +14,9 @@ import (
 	"hawser/sim/bench/server"
 )
 
-// crowdReport is one line of output from a client process. The process writes a report once
-// every connection attempt has succeeded or failed, and another report after each ping
-// command.
+// crowdReport is one line of output from a client process. The process writes its first
+// report when all connection attempts have finished. It writes another report after each
+// ping command.
 type crowdReport struct {
 	Crowd    bool   `json:"crowd"` // always true; identifies the line as a report
 	Joined   int    `json:"joined"`
@@ -25,7 +25,7 @@ type crowdReport struct {
 	Error    string `json:"error,omitempty"` // cause of the first failure
 }
 
-// add merges other into r.
+// add merges another report into r.
 func (r *crowdReport) add(other crowdReport) {
 	r.Joined += other.Joined
 	r.Answered += other.Answered
@@ -145,9 +145,9 @@ func startCrowdClient(launch server.Launcher, o options, t *target, source int) 
 	return c, nil
 }
 
-// handleLine parses a line of the client's output. The client reports once per command, and
-// the parent waits for each report. The queue can therefore be full only if a report is
-// unsolicited, in which case the report is dropped.
+// handleLine parses a line of the client's output. It drops a report if the queue is full.
+// Only an unsolicited report can find the queue full, because the client reports once per
+// command and the parent waits for each report.
 func (c *crowdClient) handleLine(line string) {
 	var r crowdReport
 	if json.Unmarshal([]byte(line), &r) != nil || !r.Crowd {

@@ -24,30 +24,30 @@
 //
 // # Interpreting the results
 //
-// Latency is measured from the send time in the payload to the end of the read that
-// returned the message, so it includes queueing in this process. If client and server share
-// a machine, server CPU per delivery is the more reliable figure. Open-loop echo measures
-// from the time that a message was scheduled, even if it was sent later. The counts of
-// lost, duplicated and reordered messages are exact, because every peer tracks sequence
-// numbers.
+// Each payload carries a send timestamp. Latency is the time from that timestamp until the
+// read call returns the message, so it includes queueing in this process. If client and
+// server share a machine, server CPU per delivery is the more reliable figure. Open-loop
+// echo measures from the time that a message was scheduled, even if it was sent later. The
+// counts of lost, duplicated and reordered messages are exact, because every peer tracks
+// sequence numbers.
 //
 // To compare the cost of single messages with the bare epoll server, pass --nats "". Both
 // servers then receive publications over a WebSocket. Inside hawser, the message still
 // makes a round trip through NATS.
 //
 // With --stall, all figures except stalled_reset_count describe the peers that keep
-// reading. That figure counts the stalled peers that saw a TCP reset. Closing a stalled
-// peer with a FIN is also correct, but is not counted.
+// reading. stalled_reset_count is the number of stalled peers that saw a TCP reset. Closing
+// a stalled peer with a FIN is also correct but is not counted.
 //
 // The crowd benchmark checks its connections with a ping command, which is answered by the
 // session and not by the transport. Its kernel memory figure covers both ends of each
 // connection.
 //
-// The cluster benchmark assigns clients to nodes round-robin, without health checks, and
-// tries the next node if a connection is refused. --window limits concurrent attempts only
-// in the phases where all clients connect simultaneously. After a fault, clients wait up to
-// 50 ms as the protocol requires, and the reported reconnect times include that delay. The
-// number of relayed sessions comes from the nodes' metrics.
+// The cluster benchmark assigns clients to nodes round-robin, without health checks. If a
+// node refuses a connection, the client tries the next node. The --window flag limits
+// concurrent attempts only in the phases where all clients connect simultaneously. After a
+// fault, clients wait up to 50 ms as the protocol requires, and the reported reconnect
+// times include that delay. The number of relayed sessions comes from the nodes' metrics.
 //
 // # Goroutines
 //

@@ -262,7 +262,7 @@ func (l *loop) takeCounts() tally {
 	return t
 }
 
-// add merges other into t.
+// add merges another tally into t.
 func (t *tally) add(other *tally) {
 	t.joins.Merge(&other.joins)
 	t.deliveries.Merge(&other.deliveries)

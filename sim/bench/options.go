@@ -39,7 +39,7 @@ type options struct {
 	protocol  string
 	engine    string
 	format    string
-	tolerance time.Duration // time after which a message is considered lost
+	tolerance time.Duration // how long to wait for a message before counting it as lost
 	stall     string        // fanout only: percentage of stalled clients, such as "1%"
 	servers   int           // used only by the crowd benchmark
 	source    int           // used only by crowd client processes; see swarm.source
@@ -108,7 +108,7 @@ func (o options) codec() codec.Protocol {
 }
 
 // resolve validates a client URL and resolves its address. It rejects non-loopback
-// addresses unless the own parameter is true, so that a typo cannot send load to someone
+// addresses unless the "own" parameter is true, so that a typo cannot send load to someone
 // else's server.
 func resolve(ctx context.Context, raw string, own bool) (*url.URL, netip.AddrPort, error) {
 	fail := func(format string, args ...any) (*url.URL, netip.AddrPort, error) {

@@ -19,7 +19,7 @@ import (
 	"hawser/sim/bench/bare"
 )
 
-// peer is the protocol state of one connection. Input is passed to the received method, and
+// peer is the protocol state of one connection. Input is passed to peer.received, and
 // output goes through loop.send. A peer is guarded by its loop's mu.
 type peer struct {
 	loop        *loop

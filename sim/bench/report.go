@@ -184,7 +184,7 @@ func distinct[T any](list []T, name func(T) string) []string {
 // columns returns the runs of a scenario, grouped by case.
 func (r *Report) columns(scenario string) []Run {
 	var runs []Run
-	first := make(map[string]int) // index of the first run of each case
+	first := make(map[string]int) // index of each case's first run
 	for i, run := range r.Runs {
 		if run.Scenario == scenario {
 			runs = append(runs, run)

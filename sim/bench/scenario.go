@@ -103,9 +103,9 @@ func runIdle(ctx context.Context, t *target, o options) ([]Run, error) {
 }
 
 // settleQuiet is how long the resident set size must go without decreasing before it is
-// considered stable. It is longer than 10 s because JetStream caches the journal writes
-// from a burst of connections for that long (CacheExpire in nats-server). The cache uses up
-// to 4 MB regardless of the number of connections. Tests shorten this interval.
+// considered stable. It must exceed 10 s, because JetStream caches journal writes for 10 s
+// after a burst of connections (CacheExpire in nats-server). That cache uses up to 4 MB
+// regardless of the number of connections. Tests shorten settleQuiet.
 var settleQuiet = 13 * time.Second
 
 const (
@@ -426,7 +426,7 @@ func (s *swarm) openLoop(ctx context.Context, d, tolerance time.Duration, rate i
 	return err
 }
 
-// eachPeer calls the do callback for each peer while holding the mutex of the peer's loop.
+// eachPeer calls the "do" callback for each peer while holding the mutex of the peer's loop.
 func (s *swarm) eachPeer(do func(*echo, *peer)) {
 	s.each(func(l *loop) {
 		for _, p := range l.peers {

@@ -62,11 +62,11 @@ func putHex(dst []byte, v uint64) {
 	}
 }
 
-// stampOrder detects lost, reordered and duplicated messages by tracking the sequence
-// numbers that one peer receives on one channel. The zero value expects sequence number 0.
+// stampOrder tracks the sequence numbers that one peer receives on one channel. It detects
+// lost, reordered and duplicated messages. The zero value expects sequence number 0.
 type stampOrder struct {
 	next    uint32              // next expected sequence number
-	missing map[uint32]struct{} // sequence numbers that were skipped and have not arrived since
+	missing map[uint32]struct{} // skipped sequence numbers that are still outstanding
 }
 
 // arrival classifies a received sequence number.

@@ -19,7 +19,7 @@ import (
 // connection.
 type engine interface {
 	// dial starts a connection and is called with the loop's mu held. The engine later
-	// calls the opened, arrived and fail methods of the peer's loop.
+	// calls loop.opened, loop.arrived and loop.fail for the peer.
 	dial(p *peer) (socket, error)
 	// close stops reading and waits for the engine's goroutines to exit.
 	close()
@@ -32,7 +32,7 @@ type swarm struct {
 	token   string
 	request []byte
 	dialect dialect   // nil for the hawser protocol
-	epoch   time.Time // time from which all timestamps and durations are measured
+	epoch   time.Time // origin of all timestamps and durations
 	source  int       // index of the first 127.0.0.x source address
 	engine  engine
 	loops   []*loop
@@ -55,10 +55,11 @@ type swarmConfig struct {
 	dialect dialect
 }
 
-// sourcePorts is the number of connections per source address. It is less than half of the
-// 28,232 ports in the default net.ipv4.ip_local_port_range, because connect(2) prefers
-// even-numbered ports. Once those ports are all in use, the kernel rescans them for each
-// new connection. In addition, ports from the previous swarm may still be in TIME_WAIT.
+// sourcePorts is the number of connections per source address. The default
+// net.ipv4.ip_local_port_range has 28,232 ports, but connect(2) prefers even-numbered
+// ports, so sourcePorts stays below half of the range. Once the even ports are all in use,
+// the kernel rescans them for each new connection. In addition, ports from the previous
+// swarm may still be in TIME_WAIT.
 const sourcePorts = 10_000
 
 // sources returns the number of source addresses needed for n connections.
@@ -146,7 +147,7 @@ func (s *swarm) settled(ctx context.Context) error {
 	return nil
 }
 
-// each calls the do callback for each loop while holding that loop's mutex.
+// each calls the "do" callback for each loop while holding that loop's mutex.
 func (s *swarm) each(do func(*loop)) {
 	for _, l := range s.loops {
 		l.mu.Lock()
@@ -192,8 +193,8 @@ func (s *swarm) lost(sent uint32) int {
 	return all
 }
 
-// losses returns the same total as the lost method. It also returns how many of those
-// messages were missed by clients that moved to another node.
+// losses returns the same total as swarm.lost. It also returns how many of those messages
+// were missed by clients that moved to another node.
 func (s *swarm) losses(sent uint32) (all, inMoves int) {
 	s.each(func(l *loop) {
 		for _, p := range l.peers {

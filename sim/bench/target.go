@@ -103,8 +103,8 @@ func (t *target) publisher(ctx context.Context, o options, channel string) (publ
 	return dialSocket(ctx, t.swarmConfig(o), channel)
 }
 
-// metered returns the server's resource usage before and after it calls the do callback.
-// The result named "known" is false if the target does not have a meter.
+// metered returns the server's resource usage before and after calling the "do" callback.
+// The third result is false if the target does not have a meter.
 func (t *target) metered(ctx context.Context, do func() error) (before, after server.Usage, known bool, err error) {
 	before, err = t.meter.Read(ctx)
 	known = !errors.Is(err, server.ErrNoMeter)

@@ -230,8 +230,8 @@ const (
 	Silent Ending = "silent" // traffic stops and neither endpoint is notified
 )
 
-// Drop closes all connections between two groups, regardless of which side dialed. It
-// returns the number of connections affected.
+// Drop closes all connections between two groups, no matter which side dialed. It returns
+// the number of connections affected.
 func (n *Network) Drop(some, others []string, how Ending) (dropped int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

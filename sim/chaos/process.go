@@ -21,7 +21,7 @@ type Process struct {
 	stdin   io.Closer // closed when the parent exits, which the child can detect on any OS
 	exited  chan struct{}
 
-	code int // written before exited is closed
+	code int // written before the "exited" channel is closed
 }
 
 // StartProcess starts the given command and writes its output to out. On Linux, the child

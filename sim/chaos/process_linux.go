@@ -14,11 +14,11 @@ func bindToParent(command *exec.Cmd) {
 	command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 }
 
-// loopback returns the i-th loopback address. Each node is assigned its own address, so
-// that outgoing connections cannot take the node's ports during a restart. Every address
-// except the first is also derived from the process ID (modulo 64,000). This prevents a
-// concurrent run from taking a port after the port is chosen but before it is bound. Ports
-// on the first address are kept open to protect them.
+// loopback returns the i-th loopback address. Each node has its own address, so outgoing
+// connections cannot take the node's ports during a restart. Every address except the first
+// also depends on the process ID (modulo 64,000). As a result, a concurrent run cannot take
+// a port that this run has chosen but not yet bound. Ports on the first address are
+// protected by keeping them open.
 func loopback(i int) string {
 	if i == 0 {
 		return "127.0.0.1"

@@ -30,9 +30,8 @@ type Programs struct {
 	// Embedded runs the NATS servers inside the nodes. NATS faults are then unavailable,
 	// because the servers advertise addresses that bypass the Network.
 	Embedded bool
-	// Settled is closed by the caller to end the settle (recovery) period early, once the
-	// caller has verified that the cluster has recovered. If Settled is nil, the run waits
-	// for the full period.
+	// The caller closes Settled to end the settle (recovery) period early, after verifying
+	// that the cluster has recovered. If Settled is nil, the run waits for the full period.
 	Settled <-chan struct{}
 }
 

@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 )
 
-// stream is one connection through the Network. The field named "near" is the side that
-// dialed. The run method starts a reader and a writer goroutine for each direction and
-// waits for them to exit.
+// stream is one connection through the Network. stream.near is the side that dialed. The
+// run method starts a reader and a writer goroutine for each direction and waits for them
+// to exit.
 type stream struct {
 	// Immutable after newStream.
 	network *Network
@@ -23,8 +23,8 @@ type stream struct {
 	over   chan struct{} // closed when both readers have finished
 	silent chan struct{} // closed by drop(Silent)
 	done   chan struct{} // closed when the stream is dropped in any other way
-	once   sync.Once     // ensures that the done channel is closed once
-	hush   sync.Once     // ensures that the silent channel is closed once
+	once   sync.Once     // ensures that stream.done is closed only once
+	hush   sync.Once     // ensures that stream.silent is closed only once
 
 	mu  sync.Mutex
 	far net.Conn // guarded by mu; nil until it is dialed

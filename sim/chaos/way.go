@@ -44,11 +44,11 @@ func newWay(s *stream, from, to string) *way {
 		reader: ruleCache{random: s.network.random()}, writer: ruleCache{random: s.network.random()}}
 }
 
-// currentToxic returns the impairments in effect, and refreshes the cache if the rules have
+// currentToxic returns the impairments in effect. It refreshes the cache if the rules have
 // changed.
 func (w *way) currentToxic(l *ruleCache) Toxic {
 	select {
-	case <-l.changed: // the channel is nil on the first call, so this case is not selected
+	case <-l.changed: // never selected on the first call, when l.changed is nil
 	default:
 		if l.changed != nil {
 			return l.toxic
@@ -168,9 +168,9 @@ func (w *way) awaitDelivery(due time.Time) bool {
 
 const forever = time.Duration(1<<63 - 1)
 
-// wait returns true after d has elapsed or the changed channel is closed. It returns false
-// if the stream is dropped. If d is unlimited, it also returns false when both sides have
-// closed.
+// wait returns true after d has elapsed or the "changed" channel is closed. It returns
+// false if the stream is dropped. If d is unlimited, it also returns false when both sides
+// have closed.
 func (w *way) wait(d time.Duration, changed <-chan struct{}) bool {
 	if d <= 0 {
 		return true

@@ -7,11 +7,11 @@ import (
 	"hawser/sim/event"
 )
 
-// admin checks I9: admin operations are linearizable. The ring version is a single number
-// that only increases, and each change creates a unique version. It is therefore sufficient
-// to check that each response contains a version at least as new as every version returned
-// before the request was sent. The checker does not need to search through possible
-// orderings.
+// admin checks I9: admin operations are linearizable. The checker does not need to search
+// through possible orderings, because the ring version only increases and each change
+// creates a unique version. Instead, it records the highest version returned so far
+// whenever a request is sent. The response to that request must not contain an older
+// version.
 type admin struct {
 	*runState
 	*verdict
@@ -23,7 +23,7 @@ type admin struct {
 // adminRequest is an admin request that is awaiting its response.
 type adminRequest struct {
 	text  string
-	floor adminResponse // the response with the highest ring version at the time this request was sent
+	floor adminResponse // response with the highest ring version when this request was sent
 }
 
 // adminResponse records a ring version and the operation that returned it.

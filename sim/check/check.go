@@ -23,8 +23,9 @@ type Checker interface {
 
 // clocked is implemented by checkers that enforce deadlines.
 type clocked interface {
-	// Advance checks the deadlines that have expired by the given time. It is called before
-	// the event at that time is applied to the run state.
+	// Advance checks the deadlines that have expired by the given time. Set.Observe calls
+	// it when an event moves the clock forward, before applying that event to the run
+	// state.
 	Advance(at time.Duration)
 }
 
@@ -50,10 +51,10 @@ type runState struct {
 	times    Times
 
 	journalFault      bool          // an active fault may drop journal events
-	hadJournalFault   bool          // such a fault has occurred during the run
-	journalFaultUntil time.Duration // when such a fault was last active
+	hadJournalFault   bool          // a fault that can drop journal events has occurred during the run
+	journalFaultUntil time.Duration // when journalFault was last true
 
-	suspicions []suspicion // in the order in which they were recorded
+	suspicions []suspicion // oldest first
 	audited    bool        // the final audit of the journal did not find any discrepancies
 }
 
@@ -183,7 +184,7 @@ func (s *runState) journalEventsLost(since time.Duration) bool {
 }
 
 // natsBack is the time allowed for nodes and applications to reconnect to NATS after a
-// fault. Journal events can be lost during this time.
+// fault. Journal events can be lost until they have reconnected.
 const natsBack = 10 * time.Second
 
 // trackJournalFaults records whether an active fault can drop journal events.

@@ -11,7 +11,7 @@ import (
 // delivered. Only the first maxPosted publications of a run are tracked.
 type clientAcks struct {
 	*runState
-	when map[string]time.Duration    // acknowledgment time by publication ID; 0 before the acknowledgment; set to the "seen" constant on delivery
+	when map[string]time.Duration    // acknowledgment time by publication ID; 0 before the acknowledgment, and the constant "seen" after delivery
 	gaps map[[2]string]time.Duration // time of the last reported gap by client and channel
 }
 
@@ -43,7 +43,7 @@ func (c *clientAcks) observe(e *event.Event) {
 
 // expectedReader returns a subscriber that should have received p, or nil if there is none.
 // A subscriber qualifies if the channel has history and the subscription began before p was
-// sent. The subscriber must also have had time to receive p without being notified of a gap
+// sent. In addition, enough time must have passed for p to arrive, with no gap notification
 // in the meantime.
 func (c *clientAcks) expectedReader(p *posted) *reader {
 	for _, r := range c.ledger.all() {

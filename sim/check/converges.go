@@ -48,7 +48,7 @@ func (c *converges) checkRing(at time.Duration) {
 }
 
 // checkLeader verifies that a leader exists once the election deadline expires. The check
-// runs after the last fault ends and whenever the cluster loses its leader after that.
+// runs after the last fault ends. It runs again if the cluster later loses its leader.
 func (c *converges) checkLeader(at time.Duration) {
 	if c.Leader == "" || at < max(c.Vacant.At, c.Healed.At)+c.times.electionLimit() {
 		return // the Leader field is empty if the tier does not report leaders

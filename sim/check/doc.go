@@ -33,8 +33,8 @@
 // consecutive. The checkers consider a publication stored once it has been acknowledged or
 // delivered to any client. If a subscriber has already skipped a publication's sequence
 // number when the acknowledgment arrives, the publication is considered lost. Invariant I1
-// is evaluated on each later delivery, when a client exits while no fault is active, and at
-// the end of the settle period.
+// is evaluated on each later delivery and at the end of the settle period. It is also
+// evaluated if a client exits while no fault is active.
 //
 // # Exclusions
 //

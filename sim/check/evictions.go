@@ -9,7 +9,7 @@ import (
 // Eviction limits.
 const (
 	recoveredAfter = 30 * time.Second // how long after a fault a node may still be evicted
-	fewEvictions   = 2                // number of evictions allowed in a cluster of any size; a large cluster may evict up to a third of its nodes
+	fewEvictions   = 2                // evictions allowed in any cluster; a large cluster may evict up to a third of its nodes
 )
 
 // evictions checks I13: healthy nodes are not evicted.

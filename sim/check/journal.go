@@ -89,9 +89,9 @@ func (j *journal) begin(e *event.Event) {
 	j.open[e.Session] = append(j.open[e.Session], a)
 }
 
-// ended reports whether the process that owned the given connection has stopped. In that
-// case, the connection's last events may be missing, because a node publishes each event
-// only after writing the journal record.
+// ended reports whether the process that owned the given connection has stopped. If it has,
+// the connection's last events may be missing, because a node publishes each event only
+// after writing the journal record.
 func (j *journal) ended(a *account) bool {
 	n := j.runState.Node(a.node)
 	return !n.Up || n.Incarnation != a.incarnation

@@ -33,7 +33,7 @@ func (p position) String() string {
 // posted is the publisher's record of a publication.
 type posted struct {
 	id, channel, by string
-	number          uint64 // number that reflects the order in which the run's publications were sent
+	number          uint64 // position in the run's send order, starting at 1
 	sent            time.Duration
 	after           position // the channel's last acknowledged position when this publication was sent
 }
@@ -44,7 +44,7 @@ type stored struct {
 	seq   uint64
 	id    string
 	acked time.Duration // time of the acknowledgment; 0 if none was observed
-	leap  leap          // the largest jump in sequence numbers that any subscriber made to reach this publication
+	leap  leap          // largest jump in sequence numbers that ended at this publication, across all subscribers
 }
 
 // leap is the jump in sequence numbers between two publications that a subscriber received

@@ -17,11 +17,11 @@ const socketlessLimit = 5 * time.Second
 type planned struct {
 	*runState
 	*verdict
-	after time.Duration // disconnects within this time after a fault are not violations
+	after time.Duration // grace period after a fault, during which disconnects are not violations
 	lossy bool          // the scenario's links drop TCP segments even when no fault is active
 
 	sockets    map[string]int           // number of open sockets by client
-	socketless []socketless             // times when a client's last socket closed that have not been checked yet
+	socketless []socketless             // unchecked records of clients whose last socket closed
 	since      map[string]time.Duration // when each client's last socket closed
 }
 

@@ -47,7 +47,7 @@ type streamEnd struct {
 const writers = 8
 
 // startApp connects a backend, which publishes until it is closed. It returns nil if the
-// backend does not have any channels or if its publish rate is zero.
+// backend has no channels or a publish rate of zero.
 func (c *Config) startApp(number int, plan scenario.App) (*app, error) {
 	a := &app{cfg: c, name: fmt.Sprintf("a%d", number), plan: plan, targets: Targets(c.Scenario, plan), streams: make(map[string]streamEnd)}
 	if len(a.targets) == 0 || plan.Rate <= 0 {
@@ -110,8 +110,9 @@ const (
 	lastWithin = 10 * time.Second
 )
 
-// store retries a publication until JetStream acknowledges it. It continues for lastWithin
-// after ctx is done, so that few publications have an unknown outcome.
+// store retries a publication until JetStream acknowledges it. After ctx is done, it keeps
+// retrying for the duration of lastWithin, so that few publications have an unknown
+// outcome.
 func (a *app) store(ctx context.Context, to Target, id string, data []byte) {
 	e := event.Event{Client: a.name, Channel: to.FullName(), ID: id}
 	m := &nats.Msg{Subject: "hw.pub." + to.Tenant + "." + to.Channel, Data: data}

@@ -177,8 +177,8 @@ func (v *sdkClient) recordMove(now client.Session) {
 	}
 }
 
-// moved records that the client moved to another node if the previous socket has already
-// closed. Otherwise, socket.Close records the move.
+// moved records that the client moved to another node, but only if the previous socket has
+// already closed. Otherwise, socket.Close records the move.
 func (v *sdkClient) moved(_ context.Context, now client.Session) {
 	if before := v.inUse.Swap(v.latest.Load()); before != nil && before.closed.Load() {
 		v.recordMove(now)

@@ -56,8 +56,8 @@ type Config struct {
 	RestartAfter time.Duration
 	// DeployPause is the downtime of a node during a planned restart.
 	DeployPause time.Duration
-	// Settled is closed by the caller to end the settle (recovery) period early. If Settled
-	// is nil, the run waits for the full period.
+	// The caller closes Settled to end the settle (recovery) period early. If Settled is
+	// nil, the run waits for the full period.
 	Settled <-chan struct{}
 }
 
@@ -77,7 +77,7 @@ type Driver struct {
 	loops sync.WaitGroup // tracks healthLoop, ringLoop and leaderLoop
 	exits sync.WaitGroup // tracks awaitExit
 
-	start   time.Time            // time at which all clients had connected; owned by Play
+	start   time.Time            // when the last client connected; owned by Play
 	twins   map[string][]Process // duplicate node processes, keyed by fault ID; owned by Play
 	backups map[string][]byte    // cluster snapshots by fault ID; owned by Play
 

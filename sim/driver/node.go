@@ -106,8 +106,8 @@ func (d *Driver) Launch(n *Node) error {
 }
 
 // awaitExit waits for a process to exit and records the exit, unless it was an injected
-// crash. If the exit was unexpected, awaitExit acts as a service manager and restarts the
-// node.
+// crash. If the exit was unexpected, awaitExit restarts the node, as a service manager
+// would.
 func (d *Driver) awaitExit(n *Node, r *run) {
 	<-r.process.Exited()
 	n.mu.Lock()
@@ -132,8 +132,8 @@ func (d *Driver) awaitExit(n *Node, r *run) {
 const stopGrace = 15 * time.Second
 
 // stopNode terminates a node gracefully and waits for it to exit. It returns false if the
-// node was already down or crashed in the meantime. If the node takes too long to exit, it
-// is killed, and the checkers decide whether the delay violates a guarantee.
+// node was already down or crashed in the meantime. It kills a node that takes too long to
+// exit. The checkers then decide whether the delay violates a guarantee.
 func (d *Driver) stopNode(ctx context.Context, n *Node) (bool, error) {
 	n.mu.Lock()
 	r := n.run
@@ -185,7 +185,7 @@ func (d *Driver) AwaitReady(ctx context.Context, n *Node) error {
 }
 
 // serve launches a node and waits until it is ready. If the node does not become ready,
-// serve records a note, and the checkers decide whether the failure violates a guarantee.
+// serve only records a note. The checkers decide whether the failure violates a guarantee.
 func (d *Driver) serve(ctx context.Context, n *Node) error {
 	if err := d.Launch(n); err != nil {
 		return err

@@ -60,7 +60,7 @@ func (d *Driver) End(ctx context.Context, f *fault.Fault) error {
 	return nil
 }
 
-// Each calls the do callback for each node that f affects, one node at a time.
+// Each calls the "do" callback for each node that f affects, one node at a time.
 func (d *Driver) Each(f *fault.Fault, do func(n *Node) error) error {
 	for _, id := range f.Nodes {
 		if err := d.with(id, do); err != nil {

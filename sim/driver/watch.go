@@ -94,7 +94,7 @@ func (d *Driver) recordMetrics(n *Node) (open int64, err error) {
 }
 
 // closeGrace is the time allowed for a node to detect that its clients have disconnected.
-// The driver extends this time if the node's ping timeout is longer.
+// The driver waits longer if the node's ping timeout requires it.
 const closeGrace = time.Minute
 
 // recordFinalCounts runs after all clients have disconnected. It records each node's
@@ -140,8 +140,8 @@ const (
 	pollRetryDelay = 500 * time.Millisecond
 )
 
-// ringLoop records each version of the placement ring that a node adopts, and each eviction
-// that appears in those versions.
+// ringLoop records each version of the placement ring that a node adopts. It also records
+// the evictions that appear in those versions.
 func (d *Driver) ringLoop(ctx context.Context, n *Node, c *adminclient.Client) {
 	down := make(map[string]uint64) // incarnation numbers, keyed by node ID
 	for from := uint64(0); ctx.Err() == nil; {
@@ -171,7 +171,7 @@ func (d *Driver) ringLoop(ctx context.Context, n *Node, c *adminclient.Client) {
 // "reset" event from the admin endpoint triggers a check, which reads the term from the
 // Raft statistics.
 func (d *Driver) leaderLoop(ctx context.Context, n *Node, c *adminclient.Client) {
-	var led uint64 // last term in which this node was leader
+	var led uint64 // this node's most recent term as leader
 	last := ""     // ID of the last event
 	take := func(e api.Event) error {
 		var change api.LeaderEvent

@@ -119,8 +119,8 @@ type Log struct {
 	step  uint64
 }
 
-// NewLog returns a Log that calls the now function to timestamp events whose time is not
-// set. A sink must not call Add or retain the event pointer.
+// NewLog returns a Log. If an event's time is not set, the Log calls now() to timestamp it.
+// A sink must not call Add or retain the event pointer.
 func NewLog(now func() time.Duration, sinks ...func(*Event)) *Log {
 	return &Log{now: now, sinks: sinks}
 }

@@ -14,8 +14,8 @@ import (
 
 // Drive executes a schedule against w and reports each fault to sink. It must be called
 // after all clients have connected. It blocks until the scenario's settle period ends. It
-// returns an error if w fails to inject a fault or ctx is canceled, in which case the run
-// is inconclusive.
+// returns an error if w fails to inject a fault or ctx is canceled. An error makes the run
+// inconclusive.
 func Drive(ctx context.Context, schedule *Schedule, w World, sink event.Sink) error {
 	ctx, cancel := context.WithCancel(ctx)
 	d := &driver{

@@ -33,9 +33,9 @@ type picker struct {
 	rand     *rand.Rand
 }
 
-// resolve chooses a step's targets, including both sides of a network fault. If the careful
-// parameter is true, targets that are specified as a count or percentage are chosen so that
-// a majority of the voters stays healthy.
+// resolve chooses a step's targets, including both sides of a network fault. If the
+// "careful" parameter is true, a count or percentage selects only targets that leave a
+// majority of the voters healthy.
 func (p *picker) resolve(verb *scenario.Verb, step *scenario.Step, careful bool) (nodes, others []string, err error) {
 	for _, word := range step.Target {
 		found, err := p.pick(word, nodes, verb.DisablesNode, careful)
@@ -106,11 +106,11 @@ func quantity(word string, all int) (n int, asked bool) {
 	return min(n, all), true
 }
 
-// draw chooses n healthy nodes at random. The hurts parameter indicates that the fault
-// disables its targets. In that case, draw chooses a voter only if a majority of the voters
-// would remain healthy, although one voter may always be chosen. If this rule yields too
-// few nodes, draw adds more voters. If the careful parameter is true, it returns an error
-// instead.
+// draw chooses n healthy nodes at random. The "hurts" parameter indicates that the fault
+// disables its targets. For such a fault, draw avoids voters whose loss would leave no
+// healthy majority, although it always allows one voter to be disabled. If too few nodes
+// remain, the "careful" parameter decides the outcome: draw returns an error if it is true
+// and adds more voters if it is false.
 func (p *picker) draw(free []string, n int, hurts, careful bool) ([]string, error) {
 	p.rand.Shuffle(len(free), func(i, j int) { free[i], free[j] = free[j], free[i] })
 	spare := max((p.voters-1)/2, 1)
@@ -145,8 +145,7 @@ func (p *picker) draw(free []string, n int, hurts, careful bool) ([]string, erro
 	return drawn, nil
 }
 
-// ordered sorts network endpoints so that the nodes come first, in the order in which they
-// were started.
+// ordered sorts network endpoints. Nodes come first, in start order.
 func (p *picker) ordered(ends []string) []string {
 	rank := func(end string) int {
 		if i := slices.Index(p.ids, end); i >= 0 {

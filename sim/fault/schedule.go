@@ -11,8 +11,8 @@ import (
 	"hawser/sim/scenario"
 )
 
-// Schedule lists the times at which the steps of one run occur. It is immutable and can be
-// executed more than once.
+// Schedule holds the steps of one run and their times. It is immutable and can be executed
+// more than once.
 type Schedule struct {
 	scenario *scenario.Scenario
 	seed     uint64

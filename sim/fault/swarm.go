@@ -9,10 +9,11 @@ import (
 	"hawser/sim/scenario"
 )
 
-// Random faults use swarm testing (Groce et al., 2012), because runs with many faults of a
-// few types find bugs that an even mix of all types would hide. Each type of fault is
-// enabled with probability 1/2. Out of every 8 consecutive seeds, one seed disables random
-// faults to provide a baseline, and another seed enables at least three types.
+// Random faults use swarm testing (Groce et al., 2012): each run injects many faults of a
+// few types. Such runs find bugs that an even mix of all types would hide. Each type of
+// fault is enabled with probability 1/2. Out of every 8 consecutive seeds, one seed
+// disables random faults to provide a baseline. Another of the 8 enables at least three
+// types.
 const (
 	seedsInRow  = 8
 	calmSeed    = 0 // a seed disables random faults if seed%seedsInRow equals this value

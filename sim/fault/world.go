@@ -41,8 +41,8 @@ type Overlapping interface {
 // run can finish early.
 type Settling interface {
 	World
-	// Settled returns a channel that is closed when the cluster has recovered, or nil if
-	// the World cannot detect recovery.
+	// Settled returns a channel that is closed when the cluster has recovered. It returns
+	// nil if the World cannot detect recovery.
 	Settled() <-chan struct{}
 }
 

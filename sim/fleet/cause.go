@@ -2,8 +2,8 @@ package fleet
 
 import "hawser/proto/cause"
 
-// Cause is the actual reason that a connection closed. A real node cannot always determine
-// this reason, so [Causes] also lists the close code that the node would record.
+// Cause is the actual reason that a connection closed. A real node does not always have
+// this information, so [Causes] also lists the close code that the node would record.
 type Cause uint8
 
 // Close causes. [Causes] describes each of them.

@@ -48,8 +48,8 @@ func (f *fleet) open(home int, kind uint8, count int) {
 	f.ledger.opened += int64(count)
 }
 
-// arrive connects the users who arrive during this time step. The arrival rate keeps the
-// number of connections at its target for the time of day.
+// arrive connects the users who arrive during the current time step. The arrival rate keeps
+// the number of connections at its target for the time of day.
 func (f *fleet) arrive() {
 	for kind, k := range f.cfg.Clients.Kinds {
 		if k.Session == 0 {
@@ -63,8 +63,8 @@ func (f *fleet) arrive() {
 	}
 }
 
-// leave closes the connections that end during this time step because users leave, networks
-// change, paths are reset or nodes are slow.
+// leave closes the connections that end during the current time step. Connections end when
+// users leave, networks change, paths are reset or nodes are slow.
 func (f *fleet) leave() {
 	for kind, k := range f.cfg.Clients.Kinds {
 		f.closeRandom(f.churn, uint8(kind), AppClosed, k.Session)

@@ -40,8 +40,8 @@ type Costs struct {
 	Restart time.Duration `json:"restart_ns"`
 	Repair  time.Duration `json:"repair_ns"`
 	// EchoRTT is the median round-trip time of a node's echo messages through NATS.
-	// EchoSpread is the standard deviation of the logarithm of that time. The defaults
-	// match the tests in cluster/health.
+	// EchoSpread is the standard deviation of log(round-trip time). The defaults match the
+	// tests in cluster/health.
 	EchoRTT    time.Duration `json:"echo_rtt_ns"`
 	EchoSpread float64       `json:"echo_spread"`
 	// BackoffFirst and BackoffMost define the SDKs' exponential backoff with full jitter:

@@ -35,8 +35,8 @@ func (d *dice) below(most time.Duration) time.Duration {
 	return time.Duration(d.r.Int64N(int64(most)))
 }
 
-// exact is the largest mean for which counts are drawn from their exact distribution. For
-// larger means, the normal approximation is accurate enough.
+// exact is a threshold on the mean of a random count. Up to this mean, counts are drawn
+// from their exact distribution. Above it, the normal approximation is accurate enough.
 const exact = 30
 
 // poisson returns a Poisson-distributed count with the given mean.

@@ -4,10 +4,10 @@
 // applying them in production. Its results are computed from assumptions, not measured.
 //
 // The model tracks only the number of connections and advances in steps of one second. It
-// makes decisions with production code: the ring, placement and rebalance plans of
-// cluster/ring, the failure detector of cluster/health, the drain rates of cluster/home,
-// and the retry slots of admission control. [Costs] and [Population] contain the model's
-// assumptions and document where they come from.
+// makes decisions with production code. The ring, placement and rebalance plans come from
+// cluster/ring, the failure detector from cluster/health, and the drain rates from
+// cluster/home. Retry slots come from admission control. [Costs] and [Population] contain
+// the model's assumptions and document where they come from.
 //
 // # Terms
 //
@@ -32,7 +32,7 @@
 // sessions (M/G/∞), crashes, detection times, storms and CPU queuing (D/D/c).
 //
 // After each step, [Run] verifies that the connection counts satisfy opened = closed +
-// online, and panics if they do not. A seed produces identical results only on the same
+// online. It panics if they do not. A seed produces identical results only on the same
 // architecture, because Go may fuse floating-point operations on some architectures.
 //
 // # Simplifications

@@ -46,7 +46,7 @@ func (f *fleet) kindsOf(n *node, count int) (picked [maxKinds]int) {
 		count -= k
 		left -= online
 	}
-	for kind, online := range n.online { // assign the connections left over because of the limit for each kind
+	for kind, online := range n.online { // assign the connections that the per-kind limits left over
 		more := min(count, online-picked[kind])
 		picked[kind] += more
 		count -= more

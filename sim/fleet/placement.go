@@ -10,7 +10,7 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// loadsEvery is the interval at which nodes receive load updates. It matches
+// loadsEvery is the interval between load updates to the nodes. It matches
 // cluster/detector.
 const loadsEvery = 2 * time.Second
 
@@ -18,7 +18,7 @@ const loadsEvery = 2 * time.Second
 // distribution is computed on first use after each routing change.
 type onward struct {
 	here       bool // all sessions that hash to the node are placed on that node
-	generation int  // routing generation in which the distribution was computed
+	generation int  // value of fleet.generation when the table was computed
 	table      table
 }
 
@@ -122,8 +122,8 @@ func (f *fleet) load(id string) (sessions, most int) { return f.nodes[f.byID[id]
 
 // homesOf returns the distribution of home nodes for the sessions that hash to node i. It
 // returns nil if all of those sessions are placed on node i. Like View.Place, it walks the
-// ring and skips full nodes. It starts one walk from each ring point that node i owns when
-// it is fully healthy.
+// ring and skips full nodes. It starts one walk from each of node i's ring points, assuming
+// that the node is fully healthy.
 func (f *fleet) homesOf(i int) *table {
 	o := &f.onward[i]
 	if o.here {

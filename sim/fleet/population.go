@@ -13,7 +13,7 @@ type Kind struct {
 	Share float64 `json:"share"` // fraction of all connections
 
 	// RTT is the median round-trip time to a node. RTTSpread is the standard deviation of
-	// the logarithm of that time. If RTTSpread is 0, the round-trip time is constant.
+	// log(round-trip time). If RTTSpread is 0, the round-trip time is constant.
 	RTT       time.Duration `json:"rtt_ns"`
 	RTTSpread float64       `json:"rtt_spread"`
 
@@ -25,8 +25,8 @@ type Kind struct {
 	NetworkGap time.Duration `json:"network_gap_ns"`
 	// PathReset is the mean time until the network resets a connection. Zero means never.
 	PathReset time.Duration `json:"path_reset_ns"`
-	// MoveMiss is the fraction of clients that fail to move to another node in time when
-	// asked, for example because they are asleep or do not use an SDK.
+	// MoveMiss is the fraction of clients that miss the deadline of a move request. Such a
+	// client may be asleep, for example, or may not use an SDK.
 	MoveMiss float64 `json:"move_miss"`
 }
 

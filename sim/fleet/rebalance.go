@@ -9,10 +9,11 @@ import (
 )
 
 // rebalanceAfter is how long to wait before rebalancing after a deploy ends or a node
-// rejoins. New sessions correct much of the imbalance during this time.
+// rejoins. New sessions correct much of the imbalance during the wait.
 const rebalanceAfter = 5 * time.Minute
 
-// reportEvery is the interval at which nodes report rebalance progress, as in production.
+// reportEvery is the interval between a node's rebalance progress reports. It matches the
+// production value.
 const reportEvery = 2 * time.Second
 
 // balancing tracks the progress of the current rebalance.

@@ -36,10 +36,9 @@ func (f *fleet) cutAll(i int, cause Cause, storm int16) {
 	}
 }
 
-// scheduleDetection schedules the time at which the clients in c detect that they are
-// disconnected. A reset or close frame is detected immediately. A dead machine is detected
-// only when a ping times out. The ping timer may have started up to one ping interval
-// before the failure.
+// scheduleDetection determines when the clients in c detect that they are disconnected. A
+// reset or close frame is detected immediately. A dead machine is detected only when a ping
+// times out. The ping timer may have started up to one ping interval before the failure.
 func (f *fleet) scheduleDetection(c cohort) {
 	e, k := f.cfg.Edge, f.cfg.Clients.Kinds[c.kind]
 	switch c.cause {

@@ -10,7 +10,7 @@ type storm struct {
 	clients  int
 	back     int
 	refused  int
-	second   time.Duration // the one-second interval whose attempts are counted in the inSecond field
+	second   time.Duration // the one-second interval that storm.inSecond refers to
 	inSecond int
 	peak     int // highest number of attempts in one second
 	most     time.Duration

@@ -2,9 +2,9 @@ package fleet
 
 import "time"
 
-// rttStrata is the number of equally likely bands into which a client kind's distribution
-// of round-trip times is divided. A large cohort is spread over all bands, whereas a single
-// client is assigned a random band.
+// A client kind's distribution of round-trip times is divided into rttStrata equally likely
+// bands. A large cohort is spread over all bands, whereas a single client is assigned a
+// random band.
 const rttStrata = 128
 
 // strata returns the round-trip time at the midpoint of each band of the kind's log-normal

@@ -82,9 +82,9 @@ func estimate(values []float64) Estimate {
 	return Estimate{Mean: mean, Low: max(0, mean-margin), High: mean + margin, Min: slices.Min(values), Max: slices.Max(values)}
 }
 
-// studentT returns the 97.5th percentile of Student's t distribution. For degrees of
-// freedom that are not in the table, it uses the Cornish-Fisher expansion, which is
-// accurate to 0.3% in that range.
+// studentT returns the 97.5th percentile of Student's t distribution. It uses a table for
+// up to 6 degrees of freedom. Above 6, it uses the Cornish-Fisher expansion, which is
+// accurate to 0.3%.
 func studentT(freedom int) float64 {
 	table := []float64{12.706, 4.303, 3.182, 2.776, 2.571, 2.447}
 	if freedom <= len(table) {

@@ -24,11 +24,11 @@ type link struct {
 	life      *life // lifetime of the node's end of the connection
 	server    *life // lifetime of the NATS server's end of the connection
 	up, down  *pipe
-	interests map[string]bool // subjects for which the NATS server has a subscription from this node
+	interests map[string]bool // subjects that this node has subscribed to on the NATS server
 }
 
-// replicaLag is the maximum staleness of the response to a JetStream direct get request,
-// which any replica may answer.
+// replicaLag is how far a replica can lag behind its stream. Any replica can answer a
+// JetStream direct get request, so a response can be this stale.
 const replicaLag = 5 * time.Millisecond
 
 func newBus(w *world) *bus {

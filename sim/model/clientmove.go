@@ -53,9 +53,9 @@ func (c *client) establishMove(s *socket, m *clientv1.Connected) {
 	c.checkMoveReady()
 }
 
-// checkMoveReady notifies the state machine when the new socket can take over. This happens
-// when all subscribe responses have arrived, when the client times out waiting for them, or
-// when the old socket closes.
+// checkMoveReady notifies the state machine when the new socket can take over. Normally,
+// all subscribe responses must have arrived. The new socket also takes over if those
+// responses time out or the old socket closes.
 func (c *client) checkMoveReady() {
 	s := c.move.next
 	if s == nil || c.move.answer == nil {

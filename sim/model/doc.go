@@ -9,8 +9,8 @@
 // turns, in chronological order. A turn can be a message arrival, a timer or an actor
 // activation. The seed determines the order of simultaneous turns.
 //
-// Each turn belongs to a process or a connection. The loop discards the turn if that
-// process or connection has ended, and delays the turn while the process is paused.
+// Each turn belongs to a process or a connection. If its owner has ended, the turn is
+// discarded. If the process is paused, the turn is delayed.
 //
 // The member type is a simulated node. The bus type simulates NATS, raftGroup simulates
 // Raft, and balancer simulates the load balancer. A netPath is one direction of the network

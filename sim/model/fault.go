@@ -83,7 +83,7 @@ func (w *world) End(ctx context.Context, f *fault.Fault) error {
 	return nil
 }
 
-// each calls the do callback for every node that f targets.
+// each calls the "do" callback for every node that f targets.
 func (w *world) each(f *fault.Fault, do func(n *member) error) error {
 	var all []error
 	for _, id := range f.Nodes {

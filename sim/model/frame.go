@@ -12,9 +12,9 @@ import (
 )
 
 // frame is a decoded WebSocket frame. Encoding and decoding real frames would consume half
-// of the run time, so the bytes on a socket contain only an index into the table of frames.
-// The index is padded to the frame's real size so that outboxes fill up at a realistic
-// rate.
+// of the run time. The bytes on a socket therefore contain only an index into the table of
+// frames. The index is padded to the frame's real size so that outboxes fill up at a
+// realistic rate.
 type frame struct {
 	message *clientv1.ServerMessage // set for a data frame
 	close   cause.Code              // set for a close frame

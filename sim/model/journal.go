@@ -14,8 +14,8 @@ import (
 )
 
 // journal models the session journal, which records when each connection opens and closes.
-// Its JetStream stream never fails. Its purpose is to test that, when a node dies, the
-// surviving nodes record the dead node's connections as closed.
+// Its JetStream stream never fails. The model exists to test that surviving nodes record a
+// dead node's connections as closed.
 type journal struct {
 	w    *world
 	open map[string]*account
@@ -129,8 +129,8 @@ func (j *journal) close(a *account, why string) {
 	j.w.emit(event.Event{Kind: event.JournalClosed, Session: a.Session, Node: a.node, N: int64(a.Generation), Cause: why})
 }
 
-// closeOrphans closes the journal records that the given incarnation of a node, or any
-// earlier incarnation, left open.
+// closeOrphans closes the journal records that a node left open. It covers the given
+// incarnation and all earlier incarnations.
 func (j *journal) closeOrphans(node string, incarnation uint64) {
 	left := slices.Collect(maps.Values(j.open))
 	slices.SortFunc(left, func(a, b *account) int { return cmp.Compare(a.key, b.key) })

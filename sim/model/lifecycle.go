@@ -173,8 +173,8 @@ func (n *member) canaryOK() bool {
 	return n.link != nil && (!n.status.checking || n.w.now-n.status.canary <= canaryTimeout)
 }
 
-// pollEvery is the interval at which a node polls for the placement ring while it is
-// disconnected from NATS.
+// pollEvery is how often a node polls for the placement ring while it is disconnected from
+// NATS.
 const pollEvery = time.Second
 
 // poll requests the ring from a voter's peer port while NATS is unavailable.

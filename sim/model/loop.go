@@ -81,8 +81,8 @@ func (l *loop) pop() turn {
 	}
 }
 
-// step runs the next turn (unit of work) that is due by the given time. If nothing is due,
-// it advances the clock to that time and returns false.
+// step runs the next turn (unit of work) that is due by the given deadline. If nothing is
+// due, it advances the clock to the deadline and returns false.
 func (l *loop) step(until time.Duration) bool {
 	if len(l.turns) == 0 || l.turns[0].at > until {
 		l.now = max(l.now, until)

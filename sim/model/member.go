@@ -220,7 +220,7 @@ var _ fabric.Receiver = receiver{}
 
 // maxUndispatched is the number of publications that can be delivered before the pending
 // shard activations are forced to run. In production, the fabric blocks until the shards
-// catch up, but the model cannot block because it runs on a single goroutine.
+// catch up. The model cannot block, because it runs on a single goroutine.
 const maxUndispatched = 512
 
 // Deliver implements fabric.Receiver.

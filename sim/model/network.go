@@ -8,8 +8,8 @@ import (
 	"hawser/sim/scenario"
 )
 
-// host is a network endpoint. It represents the machine on which a node, a client, an
-// application or NATS runs.
+// host is a network endpoint. It represents a machine that runs a node, a client, an
+// application or NATS.
 type host struct {
 	name   string
 	number uint32
@@ -188,8 +188,7 @@ func (n *network) release() {
 	n.stalled = left
 }
 
-// retry returns the time of the next retransmission of the segment that was lost at
-// p.since.
+// retry returns the next retransmission time of the segment that was lost at p.since.
 func (p *pipe) retry() time.Duration {
 	at, gap := p.since+firstRetry, firstRetry
 	for at < p.network.loop.now {

@@ -126,8 +126,8 @@ func (g *raftGroup) nodeStarted(n *member) {
 	}
 }
 
-// propose submits a command to the leader on behalf of n. The done callback is called
-// exactly once, in the process of n. If the callback receives an error, the outcome of the
+// propose submits a command to the leader on behalf of n. The "done" callback is called
+// exactly once, in n's process. If the callback receives an error, the outcome of the
 // command is unknown.
 func (g *raftGroup) propose(n *member, c *clusterv1.Command, done func(*clusterv1.Result, error)) {
 	answered := false

@@ -50,7 +50,7 @@ func (r *recorder) Recovered(ports.Recovery) {}
 // HotEvicted implements ports.Recorder.
 func (r *recorder) HotEvicted(int) {}
 
-// reportEvery is the interval at which the simulated monitoring collects a node's metrics.
+// reportEvery is how often the simulated monitoring collects a node's metrics.
 const reportEvery = 5 * time.Second
 
 // report starts emitting the node's metrics as periodic events.

@@ -12,8 +12,7 @@ import (
 
 // stream models the JetStream stream of one history class, including the guarantees that
 // the fabric relies on. Sequence numbers are never reused, and the oldest messages are
-// removed first. Each message includes a reference to the previous message with the same
-// subject.
+// removed first. Each message refers to the previous message with the same subject.
 type stream struct {
 	name     string
 	keeps    int // maximum number of messages per subject
@@ -34,9 +33,9 @@ type stored struct {
 	gone time.Duration // when the message was evicted; 0 if it is still stored
 }
 
-// subjectIndex lists the sequence numbers of one subject's messages. Its "gone" field is
-// the number of entries at the start of the list whose messages have been evicted. A
-// lagging replica may still return those messages.
+// subjectIndex lists the sequence numbers of one subject's messages. The first entries
+// belong to evicted messages, which a lagging replica may still return. subjectIndex.gone
+// is the number of such entries.
 type subjectIndex struct {
 	seqs []uint64
 	gone int

@@ -62,7 +62,7 @@ func (n *member) successors() (others []*member) {
 	return others
 }
 
-// probes reports whether a probe from n to the peer port of other would succeed.
+// probes reports whether n can successfully probe the peer port of the given node.
 func (n *member) probes(other *member) bool {
 	return other == n || other.awake() && n.w.network.reaches(n.host, other.host)
 }

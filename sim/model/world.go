@@ -163,7 +163,7 @@ var errTimeout = errors.New("model: operation timed out")
 // pollInterval is how often a waiting operation checks its condition.
 const pollInterval = 50 * time.Millisecond
 
-// await runs the event loop until the done callback returns true or the timeout expires.
+// await runs the event loop until the "done" callback returns true or the timeout expires.
 func (w *world) await(ctx context.Context, most time.Duration, done func() bool) error {
 	for end := w.now + most; !done(); {
 		if ctx.Err() != nil {
@@ -187,7 +187,7 @@ type coroutine struct {
 	rest func()                  // yields from inside the operation
 }
 
-// eachConcurrently calls the do callback for every node that f targets. Each call runs as a
+// eachConcurrently calls the "do" callback for every node that f targets. Each call runs as a
 // coroutine, so a call that is waiting does not block the other calls.
 func (w *world) eachConcurrently(ctx context.Context, f *fault.Fault, do func(n *member) error) error {
 	var errs []error

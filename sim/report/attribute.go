@@ -8,7 +8,7 @@ import (
 	"hawser/sim/event"
 )
 
-// The parties to which a disconnect can be attributed.
+// Parties that can be responsible for a disconnect.
 const (
 	Fabric   = "fabric"   // hawser, its machines or NATS
 	Operator = "operator" // planned work
@@ -17,13 +17,13 @@ const (
 	Unknown  = "unknown" // no known explanation
 )
 
-// aftermath is how long after a fault ends that disconnects are still attributed to it. It
-// is longer than the sum of the default ping interval and pong timeout, because some
+// aftermath is the period after a fault during which disconnects are still attributed to
+// the fault. It is longer than the default ping interval plus pong timeout, because some
 // clients detect a fault only when they time out.
 const aftermath = time.Minute
 
-// clientCauses lists the close causes for which the client is responsible, regardless of
-// which side closes the connection.
+// clientCauses lists the close causes that are attributed to the client, no matter which
+// side closes the connection.
 var clientCauses = []cause.Code{cause.ProtocolError, cause.WrongDataType, cause.BadUTF8, cause.TooBig, cause.BadToken, cause.BadRequest, cause.TokenExpired,
 	cause.Forbidden, cause.Replaced, cause.SlowConsumer, cause.RateLimited, cause.SessionLimit, cause.ConnectTimeout}
 

@@ -28,8 +28,8 @@ type Collector struct {
 	events uint64
 	counts [256]uint64 // indexed by event kind
 
-	reconnect  latency.Histogram // time from when the application is notified of a disconnect until the client reconnects
-	offline    latency.Histogram // time from when a client's last socket closes until it reconnects
+	reconnect  latency.Histogram // time from the application's disconnect notification to the reconnect
+	offline    latency.Histogram // time from the close of a client's last socket to the reconnect
 	resumed    tally
 	recovered  tally
 	subscribed map[string]bool // set of past subscriptions, keyed by "client channel"

@@ -18,10 +18,9 @@ type Change struct {
 	Pairs     int // number of pairs of runs; 0 for an unpaired comparison
 }
 
-// Verdict returns "better" or "worse" for a significant difference, or "other" if neither
-// higher nor lower values of the metric are preferred. It returns "" if the difference is
-// not significant. If each set contains a single run, any difference is considered
-// significant.
+// Verdict returns "" if the difference is not significant. Otherwise, it returns "better"
+// or "worse", or "other" for a metric with no preferred direction. If each set contains a
+// single run, any difference is considered significant.
 func (c Change) Verdict() string {
 	switch side := Better(0); {
 	case c.Low <= 0 && c.High >= 0:
@@ -40,7 +39,7 @@ func (c Change) Verdict() string {
 // Difference is the result of [Diff].
 type Difference struct {
 	RunsA, RunsB int      // number of runs compared
-	VoidA, VoidB int      // number of inconclusive runs, which are excluded along with their counterparts in the other set
+	VoidA, VoidB int      // number of inconclusive runs; they and their counterparts in the other set are excluded
 	Changes      []Change // one entry per metric, in the order of Figures
 	Broken       []string // invariants violated only in the second set
 	Mended       []string // invariants violated only in the first set

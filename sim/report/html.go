@@ -165,8 +165,8 @@ func (r *Result) bars(name string) (bars []bar) {
 	return bars
 }
 
-// ticks returns the times at which to label an axis of the given length. The labels are
-// spaced at a round interval, which is chosen to produce no more than about ten labels.
+// ticks returns the label times for an axis of the given length. It chooses a round
+// interval that produces no more than about ten labels.
 func ticks(length time.Duration) (all []time.Duration) {
 	step := time.Second
 	for _, factor := range []time.Duration{5, 2, 3, 2, 5, 2, 3, 2, 6, 4} { // 5 s, 10 s, 30 s, 1 m, 5 m, 10 m, 30 m, 1 h, 6 h, 1 d

@@ -11,7 +11,7 @@ type Kind struct {
 	Doc     string
 }
 
-// Kinds lists the kinds of clients in the order in which the documentation shows them.
+// Kinds lists the kinds of clients in documentation order.
 var Kinds = []Kind{
 	{Name: "sdk", Tiers: allTiers, Doc: "Uses the Go SDK as a normal application would."},
 	{Name: "json", Tiers: socketTiers, Doc: "Uses the Go SDK with the JSON codec."},

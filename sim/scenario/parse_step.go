@@ -166,7 +166,7 @@ func (s *Scenario) mostNodes() int {
 	return n
 }
 
-// HealAt returns the time at which all faults end. It defaults to the length of the run.
+// HealAt returns the time when all faults end. It defaults to the length of the run.
 func (s *Scenario) HealAt() time.Duration {
 	if s.Heal > 0 {
 		return s.Heal
@@ -174,7 +174,7 @@ func (s *Scenario) HealAt() time.Duration {
 	return s.Length
 }
 
-// healAt returns the time at which all faults end. It returns false if the time is unknown
+// healAt returns the time when all faults end. It returns false if the time is unknown
 // because of an earlier error.
 func (p *parser) healAt() (at time.Duration, known bool) {
 	mistaken := p.s.Length == 0 || p.s.Heal == 0 && p.first["heal"] > 0

@@ -90,7 +90,7 @@ type Step struct {
 // run injects many faults of a few types. See package fault.
 type Swarm struct {
 	Line  int
-	Verbs []string // verbs to choose from; if empty, all verbs that the tier supports and for which Verb.Swarm is set
+	Verbs []string // verbs to choose from; if empty, every verb that the tier supports as a random fault
 	Rate  float64  // total faults per second
 }
 

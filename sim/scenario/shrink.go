@@ -11,9 +11,9 @@ type Trial func(s *Scenario) (fails bool, err error)
 
 // Shrink reduces the failing scenario s to a smaller scenario that still fails according to
 // the trial function. It removes steps, then removes clients and applications, and finally
-// shortens durations. It repeats this process until it stops making progress or has run the
-// given number of trials. If a trial returns an error, Shrink returns that error along with
-// the smallest failing scenario found so far.
+// shortens durations. It repeats these passes until they stop making progress or the given
+// number of trials is used up. If a trial returns an error, Shrink returns that error along
+// with the smallest failing scenario found so far.
 //
 // The scenario should be frozen (see fault.Freeze), so that removing a step does not change
 // the other steps. Trials run sequentially. The result is a local minimum, not necessarily
@@ -41,7 +41,7 @@ type shrinker struct {
 func (s *shrinker) canContinue() bool { return s.err == nil && s.left > 0 }
 
 // try applies the given change to a copy of the smallest failing scenario found so far. If
-// the copy still fails, it replaces that scenario.
+// the copy still fails, it becomes the new smallest scenario.
 func (s *shrinker) try(change func(*Scenario)) bool {
 	if !s.canContinue() {
 		return false

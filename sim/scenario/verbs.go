@@ -40,7 +40,7 @@ type Verb struct {
 	// Planned indicates deliberate work by an operator. Under guarantee P4, such work must
 	// not disconnect clients.
 	Planned bool
-	// As is the name of the simpler verb that package fault uses to implement this verb. It
+	// As names the simpler verb that package fault uses to implement this verb. The field
 	// is empty if a World implements the verb directly.
 	As string
 	// Swarm is the step template used for random faults. If it is empty, the verb is never
@@ -54,7 +54,7 @@ var (
 	socketTiers = []Tier{S1, S3}
 )
 
-// Verbs lists all verbs in the order in which the documentation shows them.
+// Verbs lists all verbs in documentation order.
 var Verbs = []Verb{
 	{Name: "crash", Code: "F20", Codes: map[string]string{"disk=unsynced-lost": "F21", "disk=empty": "F28", "disk=old": "F29"},
 		Scope: Nodes, Tiers: allTiers, Lasts: true, DisablesNode: true, Swarm: "crash random for 20s",

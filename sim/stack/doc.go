@@ -19,8 +19,8 @@
 //   - Disks are directories, on a memory file system if one is available. A crash copies
 //     the directory while no goroutine is writing.
 //   - Goroutines cannot be killed. A crash therefore closes the node's connections and then
-//     stops the node normally. Anything that the node still writes goes to a disk that is
-//     no longer used.
+//     stops the node normally. Any later writes by that node go to a directory that is no
+//     longer used.
 //   - The jitter detector is off unless the scenario uses "ragged" or "random". The
 //     detector's echo messages and Raft's heartbeats account for about 90% of the messages
 //     between idle nodes.

@@ -81,7 +81,7 @@ func (l *lossyConn) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// filter parses p and appends everything except dropped messages to out.
+// filter parses p and appends everything except dropped messages to l.out.
 func (l *lossyConn) filter(p []byte) {
 	for len(p) > 0 {
 		if l.rest > 0 {

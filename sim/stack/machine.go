@@ -52,8 +52,8 @@ type process struct {
 	node *node.Node
 	ctx  context.Context // canceled on shutdown or crash
 	stop context.CancelCauseFunc
-	done chan struct{} // closed when Run has returned
-	err  error         // result of Run; set before done is closed
+	done chan struct{} // closed when Run returns
+	err  error         // result of Run; set before the "done" channel is closed
 }
 
 var errCrashed = errors.New("stack: the machine has crashed")

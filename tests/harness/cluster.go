@@ -316,7 +316,7 @@ func (c *Cluster) promote() {
 	c.awaitVoters(want)
 }
 
-// awaitVoters waits until the cluster has exactly want healthy voters.
+// awaitVoters waits until the cluster has exactly the given number of healthy voters.
 func (c *Cluster) awaitVoters(want int) {
 	c.T.Helper()
 	var last string

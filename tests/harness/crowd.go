@@ -44,7 +44,7 @@ type Listener struct {
 // and so on.
 type Tally struct {
 	last    uint64          // highest number received
-	missing map[uint64]bool // numbers that were skipped and have not arrived since
+	missing map[uint64]bool // skipped numbers that are still outstanding
 	late    uint64          // count of numbers received out of order
 	doubled uint64
 }
@@ -194,7 +194,7 @@ func (l *Listener) Connected() bool {
 	return state == client.Connected
 }
 
-// each calls the do function for every listener, with limited concurrency.
+// each calls the "do" function for every listener, with limited concurrency.
 func (w *Crowd) each(do func(l *Listener) error) {
 	w.T.Helper()
 	const workers = 16
@@ -289,9 +289,9 @@ func (w *Crowd) AwaitLast(p *Publisher) {
 // LastFor returns the number of the last publication on a listener's history channel.
 func (p *Publisher) LastFor(l *Listener) uint64 { return p.numbers[l.Number%len(p.numbers)].Load() }
 
-// CheckHistory fails the test if any client saw a gap or a lost, duplicated or reordered
-// message on its history channel. Losses on channels without history are only logged,
-// because those channels do not guarantee delivery.
+// CheckHistory fails the test if a client's history channel had a gap or a lost, duplicated
+// or reordered message. Losses on channels without history are only logged, because those
+// channels do not guarantee delivery.
 func (w *Crowd) CheckHistory(p *Publisher) {
 	w.T.Helper()
 	var fire Tally
@@ -390,8 +390,8 @@ func (w *Crowd) ListenersOn(n *Node) (all []*Listener) {
 	return all
 }
 
-// CheckBack checks that the listener resumed its session on a node other than the failed
-// node, and that the listener recovered its history channel.
+// CheckBack checks that the listener resumed its session on a surviving node and recovered
+// its history channel.
 func (l *Listener) CheckBack(t *testing.T, lost string) {
 	t.Helper()
 	l.mu.Lock()

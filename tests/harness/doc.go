@@ -3,9 +3,9 @@
 //
 // # Main types
 //
-//   - Process is a running hawser. The binary is built once per test run, with the race
-//     detector if the test uses it, except for load tests. Its log and exit code are
-//     checked when the test ends.
+//   - Process is a running hawser. The binary is built once per test run. It uses the race
+//     detector if the test binary does, except in load tests. The log and exit code of each
+//     Process are checked when the test ends.
 //   - Cluster is a group of nodes named n1, n2 and so on, behind a RoundRobin load
 //     balancer. Each node has its own loopback address.
 //   - Machines is a three-node cluster in separate network namespaces, which can be
@@ -26,6 +26,6 @@
 //
 // # Restrictions
 //
-// The harness uses only loopback addresses and the subnets of its own namespaces, and
-// avoids fixed ports. Production code must not import it.
+// The harness uses only loopback addresses and the subnets of its own namespaces. It avoids
+// fixed ports. Production code must not import it.
 package harness

@@ -57,7 +57,7 @@ type Process struct {
 	Edge, Admin string // host:port
 	NATS        string // URL
 
-	// Owned by awaitExit until exited is closed.
+	// Owned by awaitExit until the "exited" channel is closed.
 	Code        int
 	ExitChecked bool // true if the test has already checked the exit code
 }
@@ -123,7 +123,7 @@ func Run(t *testing.T, environ []string, args ...string) (stdout, stderr string,
 func RunBinary(t *testing.T, binary string, environ []string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	var out, errs bytes.Buffer
-	ctx, cancel := context.WithTimeout(t.Context(), DrainTime) // long enough for hawser node drain --wait
+	ctx, cancel := context.WithTimeout(t.Context(), DrainTime) // long enough for "hawser node drain --wait"
 	defer cancel()
 	command := exec.CommandContext(ctx, binary, args...)
 	command.Env = append(cleanEnviron(), environ...)

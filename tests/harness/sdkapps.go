@@ -211,8 +211,8 @@ func AppCommands(t *testing.T, tree string) map[string][]string {
 	return commands
 }
 
-// nodeCommand returns the command that runs Node.js with WebSocket support, which requires
-// a flag in version 20. It returns nil if Node.js is not installed.
+// nodeCommand returns the command that runs Node.js with WebSocket support. Node.js 20
+// needs a flag to enable it. The result is nil if Node.js is not installed.
 func nodeCommand(t *testing.T) []string {
 	t.Helper()
 	version, err := exec.Command("node", "--version").Output()

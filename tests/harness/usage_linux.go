@@ -25,8 +25,8 @@ func (h *Process) Footprint() Footprint {
 	return Footprint{int(h.Metric("go_goroutines")), h.fds()}
 }
 
-// AwaitFootprint waits until the node's goroutine and file descriptor counts do not exceed
-// the counts in want.
+// AwaitFootprint waits until the node's goroutine and file descriptor counts are no higher
+// than in the given footprint.
 func (h *Process) AwaitFootprint(want Footprint) {
 	h.T.Helper()
 	var got Footprint
@@ -91,9 +91,9 @@ func (h *Process) CPU() time.Duration {
 	return time.Duration(used.Nano())
 }
 
-// SettledHeap waits for the node's live heap to stop shrinking and returns its size. The
-// heap must remain stable for longer than the node retains the state of a closed
-// connection.
+// SettledHeap waits for the node's live heap to stop shrinking and returns its size. A node
+// retains the state of a closed connection for a while, so the heap must stay stable for
+// longer than that period.
 func (h *Process) SettledHeap() float64 {
 	h.T.Helper()
 	const (

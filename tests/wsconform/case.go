@@ -132,8 +132,8 @@ func closeIndex(got []event) int {
 	return slices.IndexFunc(got, func(e event) bool { return e.op == clos })
 }
 
-// play runs the script on a new connection. If deflated is set, the server may compress its
-// messages.
+// play runs the script on a new connection. If the "deflated" parameter is true, the server
+// may compress its messages.
 func (s script) play(conn net.Conn, deflated bool, w waits) (Behaviour, string) {
 	a := &attempt{p: newPeer(conn, deflated), waits: w}
 	defer a.p.close()

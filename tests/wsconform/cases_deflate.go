@@ -15,7 +15,7 @@ const (
 	// of up to 128 KiB would take an hour.
 	deflateTrips = 20
 	deflateBytes = 64 << 10
-	// deflateRoom is the number of bytes by which incompressible data may grow when it is
+	// deflateRoom is a margin in bytes for incompressible data, which grows when it is
 	// compressed. Each stored block of up to 64 KiB adds 5 bytes (RFC 1951 §3.2.4), and the
 	// encoder may use smaller blocks.
 	deflateRoom = 64
@@ -109,7 +109,7 @@ func cut(op byte, data string, from, to int) string {
 	return data[from:to]
 }
 
-// compressed builds a compressed message in fragments of size bytes. Only the first
+// compressed builds a compressed message in fragments of the given size. Only the first
 // fragment has RSV1 set (RFC 7692 §6.1).
 func compressed(op byte, payload string, size int) []byte {
 	payload = deflate(payload)

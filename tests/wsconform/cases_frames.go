@@ -79,8 +79,8 @@ func pingCases() []Case {
 	})
 }
 
-// refused returns a case in which the server must fail the connection with the given code,
-// without sending anything first.
+// refused returns a case that the server must reject. The server must fail the connection
+// with the given code, without sending anything first.
 func refused(what string, code int, steps ...step) Case {
 	return Case{What: what, script: fixed(script{steps: steps, ending: mustFail, codes: []int{code}})}
 }
@@ -122,7 +122,7 @@ func opcodeCases() []Case {
 	return slices.Concat(number("4.1", list(3)), number("4.2", list(11)))
 }
 
-// pieces lists the three ways in which Autobahn writes frames.
+// pieces lists Autobahn's three ways of writing frames.
 var pieces = []struct {
 	name string
 	send func(frames ...[]byte) step

@@ -44,8 +44,8 @@ func bigFragmentCases(op byte) []Case {
 	return cases
 }
 
-// echoFragments returns a case that sends n bytes, capped at the server's limits, in
-// fragments of size bytes.
+// echoFragments returns a case that sends n bytes in fragments of the given size. The
+// message is reduced if it exceeds the server's limits.
 func echoFragments(what string, op byte, n, size int) Case {
 	return Case{What: what, script: func(l Limits) script {
 		payload := filler(op, min(n, l.MaxMessageBytes, size*l.MaxFragments))

@@ -19,7 +19,7 @@ const emptyBlock = "\x00\x00\xff\xff"
 // lastBlock ends a deflate stream.
 const lastBlock = "\x01\x00\x00\xff\xff"
 
-// writers pools *flate.Writer values, each of which holds about a megabyte of tables.
+// writers pools *flate.Writer values. Each writer holds about a megabyte of tables.
 var writers = sync.Pool{New: func() any {
 	w, err := flate.NewWriter(nil, flate.BestSpeed)
 	if err != nil {

@@ -1,13 +1,13 @@
 // Package wsconform tests a WebSocket server for conformance with RFC 6455.
 //
 // Suite runs the test cases of the Autobahn fuzzing client against any server that echoes
-// text and binary messages. Autobahn requires Python 2, so this package reimplements it in
-// Go with the same case numbers, payloads and verdicts. Hostile lists malformed inputs that
-// a server must reject with a documented close code.
+// text and binary messages. Autobahn requires Python 2, so this package reimplements the
+// client in Go with the same case numbers, payloads and verdicts. Hostile lists malformed
+// inputs that a server must reject with a documented close code.
 //
 // # Terms
 //
-//   - A Case uses one connection, and defines the input and the expected response.
+//   - A Case uses one connection and defines the input and the expected response.
 //   - OK means that the server follows RFC 6455. NON-STRICT means that its response is
 //     tolerable but late or incomplete. FAILED means that it is wrong. INFORMATIONAL means
 //     that RFC 6455 does not specify the behavior.
@@ -33,8 +33,8 @@
 //
 // The package has its own frame reader and writer, so that it does not share a misreading
 // of the RFC with the server. The caller's Dial function performs the opening handshake,
-// because the path, subprotocol and token depend on the server. It can use Handshake to do
-// so.
+// because the path, subprotocol and token depend on the server. Dial can call Handshake for
+// this purpose.
 //
 // Each case writes on the caller's goroutine and reads on a readLoop goroutine, which
 // peer.close waits for.

@@ -22,9 +22,9 @@ const (
 )
 
 // Handshake performs the opening handshake on conn. Use the returned connection afterward,
-// because it contains any bytes that were buffered after the response. The target parameter
-// is the path and query, and the extra parameter contains complete header lines such as
-// "Sec-WebSocket-Protocol: x". Handshake closes conn on error.
+// because it contains any bytes that were buffered after the response. The "target"
+// parameter is the path and query. The "extra" parameter holds complete header lines such
+// as "Sec-WebSocket-Protocol: x". Handshake closes conn on error.
 func Handshake(conn net.Conn, target string, extra ...string) (net.Conn, error) {
 	conn, _, err := HandshakeOffer(conn, target, "", extra...)
 	return conn, err

@@ -50,7 +50,7 @@ func Hostile(l Limits) []Stream {
 const maxSplit = 32
 
 // Check sends the input on a new connection and returns an error if the server responds
-// incorrectly. The patience parameter is the timeout for each response.
+// incorrectly. The "patience" parameter is the timeout for each response.
 func (s Stream) Check(dial Dial, patience time.Duration) error {
 	conn, err := dial()
 	if err != nil {

@@ -59,8 +59,8 @@ func newEpollServer() (s *epollServer, err error) {
 	return s, nil
 }
 
-// open creates the epoll, eventfd and listener descriptors. The caller must call close even
-// if open fails.
+// open creates the epoll, eventfd and listener descriptors. The caller must call the close
+// method even if there is an error.
 func (s *epollServer) open() (err error) {
 	if s.epoll, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
 		return os.NewSyscallError("epoll_create1", err)
@@ -90,7 +90,7 @@ func (s *epollServer) watch(fd int) error {
 	return os.NewSyscallError("epoll_ctl", unix.EpollCtl(s.epoll, unix.EPOLL_CTL_ADD, fd, &event))
 }
 
-// close closes all descriptors. Call it after run has returned.
+// close closes all descriptors. Call it after the run method has returned.
 func (s *epollServer) close() {
 	for fd := range s.conns {
 		_ = unix.Close(fd)
@@ -102,11 +102,11 @@ func (s *epollServer) close() {
 	}
 }
 
-// stop causes the run method to return. It may be called from any goroutine, but not after
-// close.
+// stop causes the run method to return. Any goroutine may call stop, but only before the
+// server is closed.
 func (s *epollServer) stop() { _, _ = unix.Write(s.wake, []byte{1, 0, 0, 0, 0, 0, 0, 0}) }
 
-// run serves clients until stop is called.
+// run serves clients until the stop method is called.
 func (s *epollServer) run() error {
 	events := make([]unix.EpollEvent, 512)
 	for {

@@ -28,7 +28,7 @@ type Usage struct {
 // kernel caches.
 func (u Usage) User() int64 { return u.Heap + u.Stack + u.Runtime }
 
-// add adds the usage in other to u and copies other.Go.
+// add adds the given usage to u and copies its Go field.
 func (u *Usage) add(other Usage) {
 	u.CPU += other.CPU
 	u.RSS += other.RSS

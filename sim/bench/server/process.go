@@ -35,14 +35,14 @@ type Process struct {
 	Exited  chan struct{} // closed by the wait method after it sets err
 	command *exec.Cmd
 	cleanup func()        // called after the process exits
-	found   chan struct{} // closed when Addrs has been set
+	found   chan struct{} // closed once Addrs is set
 	reading sync.WaitGroup
 
 	err error // set by the wait method
 
 	mu    sync.Mutex
 	tail  []string  // guarded by mu; the last lines of output
-	Addrs Addresses // guarded by mu until found is closed, then immutable
+	Addrs Addresses // guarded by mu until the "found" channel is closed, then immutable
 }
 
 // Addresses holds the listen addresses from hawser's "serving" log line or a bare server's

@@ -51,7 +51,7 @@ func (s *Server) Start() error {
 	return nil
 }
 
-// Ready waits until the health check passes and the accepts callback returns true for the
+// Ready waits until the health check passes and the "accepts" callback returns true for the
 // node's metrics.
 func (s *Server) Ready(ctx context.Context, accepts func(map[string]float64) bool) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, serverStart, fmt.Errorf("%s did not become ready within %v", s.Name, serverStart))

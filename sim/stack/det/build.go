@@ -17,9 +17,9 @@ import (
 var ErrUnavailable = errors.New("exact replay is not available here")
 
 // Build compiles the main package pkg, such as "hawser/edge/cmd/hawser", with the patched
-// runtime. It writes the binary to the path given by the out parameter and leaves the
-// overlay files next to the binary. The dir parameter is a directory in the module, or ""
-// for the working directory.
+// runtime. The "out" parameter is the path of the resulting binary. The overlay files are
+// left in the same directory. The "dir" parameter is a directory in the module, or "" for
+// the working directory.
 //
 // The first build also compiles the standard library, which takes about 2 minutes of CPU
 // time. Later builds use the build cache. Use the binary only for simulations, because its

@@ -5,11 +5,11 @@
 //
 // # Terms
 //
-//   - A turn lasts from when a goroutine in a synctest bubble is scheduled until it blocks,
-//     yields or exits. Only one goroutine runs at a time.
+//   - A turn starts when a goroutine in a synctest bubble is scheduled. It ends when the
+//     goroutine blocks, yields or exits. Only one goroutine runs at a time.
 //   - An edit replaces a piece of text that occurs exactly once in a standard library file.
-//   - The overlay consists of the patched files and the JSON file that lists them for go
-//     build -overlay.
+//   - The overlay consists of the patched files and the JSON file that lists them for "go
+//     build -overlay".
 //
 // The scheduler is in turns.go.txt, which is added to package runtime. The edits call into
 // it. If a new Go version breaks an edit, TestToolchain reports which one. The command "go

@@ -9,8 +9,8 @@ import (
 )
 
 // Overlay creates dir and fills it with patched copies of standard library files from
-// goroot. It also writes overlay.json for go build -overlay, and returns that file's path.
-// If an edit does not match, Overlay does not write any files and returns an error that
+// goroot. It also writes overlay.json for "go build -overlay" and returns that file's path.
+// If an edit does not match, Overlay does not write any files. The returned error then
 // identifies the file, the text and the Go version.
 func Overlay(goroot, version, dir string) (string, error) {
 	changed, err := apply(editsFor(version), version, func(name string) ([]byte, error) {

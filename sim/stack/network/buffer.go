@@ -66,7 +66,7 @@ func (q *segmentBuffer) readArrived(p []byte) int {
 	return n
 }
 
-// next returns the time at which data will be readable.
+// next returns the time when data becomes readable.
 func (q *segmentBuffer) next() int64 {
 	switch {
 	case q.ready > 0:

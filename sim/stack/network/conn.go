@@ -34,7 +34,7 @@ type Conn struct {
 	in            stream // inbound direction
 	reader        waiter
 	writer        waiter
-	expiry        int64 // time at which the connection times out; 0 unless the peer is unreachable
+	expiry        int64 // when the connection times out; 0 unless the peer is unreachable
 	unacked       bool  // true if expiry is a retransmission timeout rather than a keepalive timeout
 	errorReported bool  // true once the reset or timeout has been reported; it is reported only once
 	closed        bool
@@ -110,7 +110,7 @@ func (c *Conn) broken(now int64) syscall.Errno {
 	return 0
 }
 
-// readable returns the time at which a blocked Read must retry.
+// readable returns the wakeup time for a blocked Read.
 func (c *Conn) readable() int64 {
 	switch {
 	case c.closed:
@@ -183,7 +183,7 @@ func (c *Conn) unwritable(now int64) error {
 	return nil
 }
 
-// writable returns the time at which a blocked Write must retry.
+// writable returns the wakeup time for a blocked Write.
 func (c *Conn) writable() int64 {
 	if c.closed || c.peer.in.unread() <= maxBlockingBytes/2 { // wait until the buffer is half empty, to limit wakeups
 		return 0

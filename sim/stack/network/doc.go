@@ -36,8 +36,9 @@
 //   - Read, Write and Close return the same errors in the same order after a FIN, a reset,
 //     a deadline or unread data (TestKernel).
 //   - A cut link drops traffic silently. Once the link is restored, a connection resumes at
-//     the next retransmission. Otherwise it fails with ETIMEDOUT after 150 s if it is idle,
-//     or after 924 s if it has unacknowledged data.
+//     the next retransmission. If the link stays cut, the connection fails with ETIMEDOUT.
+//     The timeout is 150 s for an idle connection and 924 s for one with unacknowledged
+//     data.
 //   - A lost reset is not retransmitted, so an idle peer stays half-open (TestLateReset).
 //   - A dial takes one round trip. SYNs are retransmitted after 1 s, 3 s, 7 s and so on,
 //     for up to 127 s.

@@ -46,14 +46,14 @@ type path struct {
 	ends     []*Conn // connection ends that receive over this path, oldest first
 
 	mu   sync.Mutex
-	busy int64 // guarded by mu; time at which queued data finishes transmitting
+	busy int64 // guarded by mu; when the queued data finishes transmitting
 }
 
 // silent reports whether the path blocks all traffic.
 func (p *path) silent() bool { return p.dead() || p.from.paused.Load() }
 
-// dead is like the silent method, but it ignores a paused sender, because the kernel of a
-// paused sender still responds.
+// dead is like path.silent, but it ignores a paused sender, because the kernel of a paused
+// sender still responds.
 func (p *path) dead() bool { return p.cut.Load() || p.from.off.Load() || p.to.off.Load() }
 
 // Segment size limits. Larger writes are split. On a link with limited bandwidth, a segment
@@ -70,8 +70,8 @@ func (p *path) segmentBytes() int {
 	return maxSegmentBytes
 }
 
-// transmit queues size bytes on the link and returns the time at which their transmission
-// ends.
+// transmit queues the given number of bytes on the link and returns the time when their
+// transmission ends.
 func (p *path) transmit(now int64, size, bandwidth int) int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()

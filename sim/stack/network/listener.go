@@ -24,8 +24,8 @@ type Listener struct {
 	queue    []pendingConn // guarded by mu; length is limited by the backlog
 }
 
-// pendingConn is a connection in the accept queue, with the time at which it can be
-// accepted.
+// pendingConn is a connection in the accept queue, together with the earliest time that it
+// can be accepted.
 type pendingConn struct {
 	conn *Conn
 	at   int64
@@ -54,7 +54,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 	}
 }
 
-// acceptable returns the time at which a blocked Accept must retry.
+// acceptable returns the wakeup time for a blocked Accept.
 func (l *Listener) acceptable() int64 {
 	switch {
 	case l.closed:

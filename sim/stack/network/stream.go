@@ -13,11 +13,11 @@ type stream struct {
 	draws      rand.PCG // private random source
 	fate       fate
 	buffer     *segmentBuffer // nil if there is no unread data
-	instant    int64          // data sent at this time arrives without delay; see SetPrompt
+	instant    int64          // timestamp whose writes arrive without delay; see SetPrompt
 	newest     int64          // arrival time of the last segment, used to preserve order
 	fin        int64          // arrival time of the FIN; 0 if not sent
 	rst        int64          // arrival time of the reset; 0 if not sent
-	stalled    int64          // time at which retransmissions began; 0 if not stalled
+	stalled    int64          // when retransmissions began; 0 if not stalled
 	unbuffered int            // bytes sent to a closed end, which are counted but not buffered
 
 	segments, bytes uint64
@@ -58,7 +58,8 @@ func (s *stream) trip(l *Link) int64 {
 	return int64(d)
 }
 
-// arrival returns the arrival time of size bytes sent now.
+// arrival returns the arrival time for the given number of bytes, if they are sent
+// immediately.
 func (s *stream) arrival(now int64, size int) int64 {
 	if s.silent() {
 		if s.stalled == 0 {

@@ -42,8 +42,8 @@ func (w *waiter) leave() {
 	}
 }
 
-// sleep releases mu and waits until the given time. The set method may change that time
-// during the wait. sleep may return early.
+// sleep releases mu and waits until the given time. The set method can reschedule the
+// wakeup during the wait. Callers must allow for early wakeups.
 func (w *waiter) sleep(mu *sync.Mutex, now, at int64) {
 	if w.timer == nil {
 		w.timer, w.now = time.NewTimer(time.Hour), make(chan struct{}, 1)

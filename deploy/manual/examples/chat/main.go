@@ -34,7 +34,7 @@ type chat struct {
 }
 
 func main() {
-	listen := flag.String("listen", "127.0.0.1:3000", "address on which to serve the page")
+	listen := flag.String("listen", "127.0.0.1:3000", "listen address for the web page")
 	hawser := flag.String("hawser", "127.0.0.1:8080", "address of hawser that browsers connect to")
 	natsURL := flag.String("nats", nats.DefaultURL, "URL of hawser's NATS server")
 	secretFile := flag.String("secret", "secret", "file with the token signing secret (auth.hmac_secret_file)")
@@ -89,7 +89,7 @@ func privateChannel(user string) string {
 var userID = regexp.MustCompile(`^[^\pC\pZ]+$`)
 
 // login responds with hawser's address, a token and the user's private channel. A real
-// application takes the user from its session cookie, not from the query.
+// application would read the user ID from its session cookie, not from the query string.
 func (c *chat) login(w http.ResponseWriter, r *http.Request) {
 	user := r.URL.Query().Get("user")
 	if len(user) > 255 || !utf8.ValidString(user) || !userID.MatchString(user) {
@@ -115,8 +115,8 @@ func (c *chat) rooms(m *nats.Msg) {
 	reply(m, []string{"lobby", "support"})
 }
 
-// remind handles the RPC chat.remind, whose data is {text, seconds}. After the delay, it
-// publishes the text to the caller's private channel.
+// remind handles the RPC chat.remind, whose data is {text, seconds}. It waits for the given
+// number of seconds and then publishes the text to the caller's private channel.
 func (c *chat) remind(m *nats.Msg) {
 	user := m.Header.Get("Hw-User") // set by hawser from the verified token
 	var call struct {
