@@ -113,8 +113,8 @@ func (c apiCluster) Sessions(ctx context.Context, tenant, user, after string) (*
 	return response, nil
 }
 
-// InvalidateApprovals implements appapi.Cluster. It does nothing unless the node uses hooks or
-// authentication by RPC, because there are no cached approvals otherwise.
+// InvalidateApprovals implements appapi.Cluster. Only nodes that use hooks or
+// authentication by RPC cache approvals, so it does nothing on other nodes.
 func (c apiCluster) InvalidateApprovals(ctx context.Context, tenant, user, session string) {
 	if c.node.hooks != nil || c.node.system.AuthenticatesByRPC() {
 		c.node.registry.Change(ctx, &clusterv1.ChangeAsk{Tenant: tenant, User: user, Session: session})

@@ -12,9 +12,9 @@ import (
 // capacityExpiry is how long a capacity report from the leader remains valid.
 const capacityExpiry = 10 * time.Second
 
-// capacities holds the leader's latest report of which nodes can accept new clients. If the
-// leader runs an older release that does not send these reports, load balancers continue to
-// send clients to nodes that are full.
+// capacities holds the leader's latest capacity report, which shows whether each node can
+// accept new clients. Older releases do not send these reports. While the leader runs such
+// a release, load balancers continue to send clients to nodes that are full.
 type capacities struct {
 	mu       sync.Mutex
 	loads    *clusterv1.Loads // guarded by mu

@@ -30,7 +30,7 @@ type balancing struct {
 }
 
 // prepareBalancing initializes n.balancing. It must be called before heartbeats start. The
-// previous argument is this node's record in the last stored placement ring, and may be
+// "previous" argument is this node's record in the last stored placement ring. It may be
 // nil.
 func (n *Node) prepareBalancing(cfg config.Config, l listeners, previous *clusterv1.Node, registry prometheus.Registerer) {
 	b := &n.balancing

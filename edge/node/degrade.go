@@ -18,8 +18,7 @@ import (
 const degradeInterval = 200 * time.Millisecond
 
 // degradeLoop notifies clients when this node becomes unable to deliver messages, and again
-// when the node recovers. Operators can find the cause in the response to the readiness
-// check.
+// when the node recovers. The response from /readyz gives operators the cause.
 func (n *Node) degradeLoop(ctx context.Context) {
 	told := n.conditions.New(conditions.Kind{Began: "node is degraded; clients stay connected and have been notified", Over: "node is no longer degraded; clients have been notified",
 		Brief: "node was degraded briefly; clients were notified", Grace: conditions.DefaultGrace}, "node", n.member.Self)

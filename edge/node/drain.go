@@ -13,12 +13,13 @@ import (
 )
 
 // ErrAllStop is the cancellation cause for Run's context when all nodes of a cluster stop
-// together, as they do in hawser dev. In that case, the node does not announce its
+// together, as they do in "hawser dev". In that case, the node does not announce its
 // departure or move its sessions, because the other nodes are stopping too.
 var ErrAllStop = errors.New("node: all nodes in the cluster are stopping")
 
-// drain removes all connections from the node. The why argument is the reason for stopping.
-// /readyz fails as soon as the drain begins, so that load balancers stop sending clients.
+// drain removes all connections from the node. The "why" argument is the reason for
+// stopping. /readyz fails as soon as the drain begins, so that load balancers stop sending
+// clients.
 //
 // In a cluster, the sessions move to other nodes, and the SDKs hide the move from the
 // application. If no other node can take the sessions, drain closes the connections at the
@@ -80,9 +81,9 @@ func (n *Node) leaveRing(ctx context.Context, cfg config.Node) error {
 }
 
 // electionWait returns how long a stopping node waits for a leader before it closes its
-// connections. Voters can take up to two leader timeouts to detect that the leader is gone,
-// and each election round can take two more. The result allows for two rounds, but is
-// capped at half of the drain timeout.
+// connections. Voters can take up to 2*leaderTimeout to detect that the leader is gone, and
+// each election round can take just as long. The result allows for two rounds but is capped
+// at half of the drain timeout.
 func electionWait(leaderTimeout, drainTimeout time.Duration) time.Duration {
 	return min(max(6*leaderTimeout, 3*time.Second), drainTimeout/2)
 }
@@ -130,7 +131,7 @@ func kickPaced(ctx context.Context, conns []*actors.Conn, rate float64) {
 	forEachPaced(ctx, conns, rate, func(c *actors.Conn) { c.Kick(cause.Shutdown, actors.DefaultRetryAfter) })
 }
 
-// forEachPaced calls the do callback for each connection, at the given rate in calls per
+// forEachPaced calls the "do" callback for each connection, at the given rate in calls per
 // second. It returns early if ctx is done.
 func forEachPaced(ctx context.Context, conns []*actors.Conn, rate float64, do func(*actors.Conn)) {
 	const step = 10 * time.Millisecond

@@ -97,7 +97,7 @@ func (l listeners) close() {
 	}
 }
 
-// listen opens the listener for the given configuration key. If the clients argument is
+// listen opens the listener for the given configuration key. If the "clients" argument is
 // true, it applies the socket options for client connections.
 func (h Host) listen(cfg config.Config, key, address string, clients bool) (net.Listener, error) {
 	if h.Listen != nil {

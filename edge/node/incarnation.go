@@ -7,10 +7,10 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// skipTakenSegments handles the case in which an earlier process with the same node ID has
-// already written the journal segment for this incarnation. It skips ahead to an
-// incarnation number that no earlier process has used, without disconnecting any clients.
-// It returns false if the segment belongs to this process.
+// skipTakenSegments is needed if an earlier process with the same node ID has already
+// written this incarnation's journal segment. It skips ahead to an unused incarnation
+// number without disconnecting any clients. It returns false if the segment belongs to this
+// process.
 func (n *Node) skipTakenSegments(ctx context.Context, incarnation uint64) bool {
 	j := n.journal()
 	if !j.IsTaken(incarnation) {

@@ -179,8 +179,8 @@ func (n *Node) reregisterLoop(ctx context.Context) {
 
 // reregister starts a new incarnation after another node has sealed this incarnation's
 // journal segment. It does nothing if the failure detector has already handled the
-// eviction. It also does nothing if the placement ring lists a later incarnation, because
-// another process with the same node ID is then about to replace this process.
+// eviction. It also does nothing if the placement ring lists a later incarnation. In that
+// case, another process with the same node ID is about to replace this one.
 func (n *Node) reregister(ctx context.Context, incarnation uint64) {
 	const grace = 3 * time.Second // three heartbeat intervals
 	if !ticks.Sleep(ctx, grace) || n.member.Incarnation() != incarnation || n.member.HasLeft() ||

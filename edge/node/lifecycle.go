@@ -19,8 +19,8 @@ import (
 )
 
 // Run starts the node and serves clients until ctx is done. It then drains and closes the
-// node and returns nil. Run returns an error if the node cannot start, if a required
-// component fails, or if an operator removes or restarts the node.
+// node and returns nil. Run returns an error if startup or a required component fails. It
+// also returns an error when an operator removes or restarts the node.
 func (n *Node) Run(ctx context.Context) (err error) {
 	cfg := n.currentConfig()
 	defer func() {

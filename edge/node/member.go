@@ -61,9 +61,9 @@ func (n *Node) onEvicted(reason string) {
 	n.log.Error("evicted while running; the node keeps its connections and registers again", "node", n.member.Self, "connections", n.system.Conns(), "reason", reason)
 }
 
-// onReplaced is called when a newer process has registered with this node's ID, for example
-// because two machines share an ID or a data directory. This process stops, because the two
-// processes would otherwise compete for every session.
+// onReplaced is called when a newer process has registered with this node's ID. This can
+// happen if two machines share an ID or a data directory. The current process stops,
+// because the two processes would otherwise compete for every session.
 func (n *Node) onReplaced(incarnation uint64) {
 	n.log.Error("stopping because another process is using the same node ID; give each node its own node.id and node.data_dir",
 		"node", n.member.Self, "incarnation", n.member.Incarnation(), "theirs", incarnation)

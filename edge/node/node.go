@@ -72,7 +72,7 @@ type Node struct {
 
 	lifecycle
 
-	// Set by Run before started is closed.
+	// Set by Run before the "started" channel is closed.
 	addrs  Addrs
 	fabric *fabric.Fabric
 	system *actors.System
@@ -90,8 +90,8 @@ type Node struct {
 	config config.Config // guarded by mu; updated by Reload
 }
 
-// lifecycle holds the state that coordinates startup and shutdown. The started channel is
-// the only channel that is ever closed.
+// lifecycle holds the state that coordinates startup and shutdown. Of its channels, only
+// "started" is ever closed.
 type lifecycle struct {
 	started  chan struct{}           // closed when the node starts serving
 	killed   context.Context         // canceled by Kill
@@ -191,8 +191,8 @@ func NewOn(host Host, cfg config.Config, log *slog.Logger) (*Node, error) {
 // Started returns a channel that is closed when the node starts serving clients.
 func (n *Node) Started() <-chan struct{} { return n.started }
 
-// Addrs returns the node's addresses. It may be called only after the Started channel is
-// closed.
+// Addrs returns the node's addresses. Do not call it until the channel returned by Started
+// is closed.
 func (n *Node) Addrs() Addrs { return n.addrs }
 
 // Kill aborts a drain. Run then closes the remaining connections immediately.

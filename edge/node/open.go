@@ -200,8 +200,8 @@ func (n *Node) newStreamRouter() *streamRouter {
 	return &streamRouter{Self: n.member.Self, View: n.member.View, Fabric: n.fabric, Pending: &n.loops}
 }
 
-// subscribeToPeers subscribes to the NATS subjects on which this node receives messages
-// from other nodes. The stop function ends the subscriptions.
+// subscribeToPeers subscribes to the NATS subjects for messages from other nodes. The
+// "stop" function ends the subscriptions.
 func (n *Node) subscribeToPeers() (stop func(), err error) {
 	return membership.ListenAll(
 		n.member.Listen,

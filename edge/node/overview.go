@@ -11,7 +11,7 @@ import (
 	"hawser/proto/names"
 )
 
-// overview holds state that is used only by the console and the hawser trace command.
+// overview holds state that is used only by the console and the "hawser trace" command.
 type overview struct {
 	traffic  traffic.History
 	tracer   *registry.TracePublisher
@@ -19,7 +19,7 @@ type overview struct {
 }
 
 // openOverview returns the data sources that the registry needs for the console and the
-// hawser trace command.
+// "hawser trace" command.
 func (n *Node) openOverview() registry.Overview {
 	n.overview.tracer = registry.NewTracePublisher(n.member.Self, n.system.SetLiveTraces, registry.NewTraceSender(n.fabric))
 	return registry.Overview{Steps: n.overview.traffic.Steps, Links: n.links, NATS: func() *api.NATS { return n.natsGroup.State() },

@@ -24,8 +24,8 @@ func (n *Node) Ready() error {
 	return n.deliveryErr()
 }
 
-// drainErr returns an error if the node is shutting down or if an operator has removed it
-// from the placement ring.
+// drainErr returns an error if the node is shutting down or an operator has taken it out of
+// the placement ring.
 func (n *Node) drainErr() error {
 	select {
 	case <-n.started:
@@ -79,8 +79,11 @@ func (n *Node) deliveryErr() error {
 	return nil
 }
 
-// brokerErr returns an error if NATS is unavailable, if the disk that stores the JetStream
-// streams is full, or if history is unavailable on this node but works on another.
+// brokerErr returns an error in the following cases:
+//
+//   - NATS is unavailable.
+//   - The disk that stores the JetStream streams is full.
+//   - History is unavailable on this node but works on another node.
 func (n *Node) brokerErr() error {
 	if err := n.fabric.Ready(); err != nil {
 		return err

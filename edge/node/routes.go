@@ -87,8 +87,8 @@ func (n *Node) closeRoutes() {
 }
 
 // reloadAuthAndRoutes reloads the token verifier and the routes. Anonymous clients must
-// never be admitted unless the route that authenticates them is in place. The two reloads
-// are ordered to guarantee this, even if the first one fails.
+// never be admitted unless the route that authenticates them is in place. The order of the
+// two reloads guarantees this, even if the first reload fails.
 func (n *Node) reloadAuthAndRoutes(c config.Config, verifier auth.Config) error {
 	first, second := func() error { return n.verifier.Reload(verifier) }, func() error { return n.reloadRoutes(c) }
 	if slices.ContainsFunc(c.Routes, func(r config.Route) bool { return r.Authenticates }) {

@@ -13,9 +13,9 @@ import (
 	"hawser/edge/transport/sse"
 )
 
-// streamSubject is the suffix of the subject on which a node receives commands for its
-// event streams (SSE). A request contains the tenant, the stream ID and the commands,
-// separated by newlines.
+// streamSubject is the suffix of the NATS subject that carries commands for a node's event
+// streams (SSE). A request contains the tenant, the stream ID and the commands, separated
+// by newlines.
 const streamSubject = ".stream"
 
 const (
@@ -71,7 +71,7 @@ func (n *streamRouter) Command(ctx context.Context, node, tenant, id string, com
 }
 
 // Listen receives commands that other nodes forward to this node's event streams, until
-// stop is called. Each request is passed to the run callback in a new goroutine. The
+// stop is called. Each request is passed to the "run" callback in a new goroutine. The
 // callback must return sse.ErrNoStream if the event stream does not exist.
 func (n *streamRouter) Listen(run func(tenant, id string, commands []byte) error) (stop func(), err error) {
 	places := make(chan struct{}, maxStreamCommands)

@@ -57,7 +57,7 @@ func (n *Node) StartupErr() error {
 }
 
 // FullyReady returns nil if the node is ready and all JetStream streams that store channel
-// history are available. The hawser dev command waits for this state before it prints its
+// history are available. The "hawser dev" command waits for this state before it prints its
 // banner. Load balancers use the less strict Ready check.
 func (n *Node) FullyReady() error {
 	if err := n.StartupErr(); err != nil {

@@ -18,7 +18,7 @@ import (
 // nodes. Nodes use it to bootstrap or join a cluster and to forward requests to the leader.
 //
 // The transport trusts cluster.tls_ca_file in addition to the system's certificate
-// authorities, so certificates from hawser cert also work for admin.listen. It presents the
+// authorities, so certificates from "hawser cert" also work for admin.listen. It presents the
 // node's certificate if the server requests one. Connections are rare, so the files are
 // read for each connection and can be replaced without a restart.
 func adminTransport(c config.Cluster) *http.Transport {

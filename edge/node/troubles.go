@@ -13,8 +13,8 @@ import (
 )
 
 // troubles returns the problems on this node that an operator should fix, including the
-// given readiness error, if any. The problems are sent with each heartbeat, so hawser
-// doctor can query any voter for the problems of all nodes.
+// given readiness error, if any. The problems are sent with each heartbeat, so "hawser
+// doctor" can query any voter for the problems of all nodes.
 func (n *Node) troubles(now time.Time, unready error) []*clusterv1.Trouble {
 	var all []*clusterv1.Trouble
 	if unready != nil {

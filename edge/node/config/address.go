@@ -46,9 +46,9 @@ func isAnyHost(host string) bool {
 	return host == "" || ip != nil && ip.IsUnspecified()
 }
 
-// PublicURL returns the URL at which clients can reach this node directly. It is
-// cluster.public_url if that is set, and is otherwise built from the listener's address. It
-// is empty if the listener binds to all interfaces.
+// PublicURL returns the URL that clients use to reach this node directly. The result is
+// cluster.public_url if that key is set. Otherwise, the URL is built from the listener's
+// address, or is empty if the listener binds to all interfaces.
 func (c Config) PublicURL(listener string) string {
 	if c.Cluster.PublicURL != "" {
 		return c.Cluster.PublicURL
@@ -62,7 +62,7 @@ func (c Config) PublicURL(listener string) string {
 	return "ws://" + listener
 }
 
-// AdminURL returns the URL at which other nodes can reach the admin listener.
+// AdminURL returns the URL that other nodes use to reach the admin listener.
 func (c Config) AdminURL(listener string) string {
 	if c.Cluster.AdminURL != "" {
 		return c.Cluster.AdminURL
@@ -87,9 +87,9 @@ func (c Config) NATSHost() string {
 	return host
 }
 
-// NATSRoute returns the host:port at which other nodes can reach the cluster port of the
-// embedded NATS server. It returns "" if there is no such port or the address is not known
-// until the server starts.
+// NATSRoute returns the host:port that other nodes use to reach the embedded NATS server's
+// cluster port. It returns "" if there is no cluster port. It also returns "" if the
+// address cannot be determined until the server starts.
 func (c Config) NATSRoute() string {
 	if c.NATS.URL != "" || c.NATS.ClusterName == "" {
 		return ""
@@ -106,10 +106,10 @@ func (c Config) NATSRoute() string {
 	return net.JoinHostPort(host, port)
 }
 
-// APIAccess returns the local base URL of the backend API, given the address that the API
-// listens on. It also returns DevAppKey if the API accepts that key. Both results are empty
-// if the API is disabled. They are also empty if edge.listen is public, because the demo
-// page must not reveal the URL or the key to visitors.
+// APIAccess returns the local base URL of the backend API, given the API's listen address.
+// It also returns DevAppKey if the API accepts that key. Both results are empty if the API
+// is disabled or edge.listen is public. A public demo page must not reveal the URL or the
+// key to visitors.
 func (c Config) APIAccess(at string) (base, key string) {
 	host, port, err := net.SplitHostPort(at)
 	if err != nil || !IsLocal(c.Edge.Listen) {
@@ -128,7 +128,7 @@ func (c Config) APIAccess(at string) (base, key string) {
 	return scheme + net.JoinHostPort(host, port), key
 }
 
-// NATSServer returns the given NATS URL without its credentials, for use with the nats
+// NATSServer returns the given NATS URL without its credentials, for use with the "nats"
 // command on this machine. It returns "" if that command uses the same URL by default. It
 // also returns "" if edge.listen is public, because the demo page must not reveal the URL
 // to visitors.

@@ -23,18 +23,17 @@ type Auth struct {
 	// Ed25519 keys for EdDSA. Each entry has the form FILE, or KID=FILE if the tokens
 	// include a key ID. If jwks_url is also set, every entry must specify a key ID.
 	PublicKeys []string `yaml:"public_keys" reload:"live"`
-	// JWKSURL is the URL at which an identity provider publishes its signing keys (RFC
-	// 7517). The URL must use HTTPS unless its host is a loopback address. You can find the
-	// URL in the jwks_uri field of the provider's /.well-known/openid-configuration
-	// document.
+	// JWKSURL is the URL of an identity provider's signing keys (RFC 7517). The URL must
+	// use HTTPS unless its host is a loopback address. You can find the URL in the jwks_uri
+	// field of the provider's /.well-known/openid-configuration document.
 	JWKSURL string `yaml:"jwks_url"`
 	// JWKSRefresh is how often the node fetches the signing keys from jwks_url. Default
 	// 15m. A token with an unknown key ID causes the node to fetch the keys early, but not
 	// more than once every 30s.
 	JWKSRefresh time.Duration `yaml:"jwks_refresh" range:"30s..24h"`
 	// JWKSTimeout is the timeout for each request to jwks_url. Default 5s. If a client's
-	// token has an unknown key ID, the client waits for that request to complete, but no
-	// longer than edge.connect_timeout.
+	// token has an unknown key ID, the client waits while the node fetches the keys. The
+	// wait never exceeds edge.connect_timeout.
 	JWKSTimeout time.Duration `yaml:"jwks_timeout" range:"100ms..1m"`
 	// Audience is the list of accepted values for a token's "aud" claim. Use the name of
 	// your API, or the ID that the identity provider assigned to your application. If a
@@ -72,8 +71,8 @@ type Auth struct {
 	// claims. Default 30s.
 	Leeway time.Duration `yaml:"leeway" range:"0s..5m" reload:"live"`
 	// PublicClaims are the token claims that other clients may see, such as "name" and
-	// "picture". These claims appear in presence lists. If the channel rule sets sender:
-	// true, they are also attached to the user's publications. Their total size is limited
+	// "picture". These claims appear in presence lists. If the channel rule sets "sender:
+	// true", they are also attached to the user's publications. Their total size is limited
 	// to 1KiB per token. Claims that do not fit are omitted, and a metric records the
 	// omission.
 	PublicClaims []string `yaml:"public_claims" reload:"live"`

@@ -14,15 +14,15 @@ type ChannelRule struct {
 	// subscribe. Required.
 	Subscribe Access `yaml:"subscribe" enum:"allow,token,app,refuse"`
 	// Publish controls which clients may publish. Default refuse. The values are the same
-	// as for the subscribe key. With "app", the publish hook must approve each publication,
-	// but publish_to still determines where the publication is sent. Backends can always
-	// publish.
+	// as for the "subscribe" key. With "app", the publish hook must approve each
+	// publication, but publish_to still determines where the publication is sent. Backends
+	// can always publish.
 	Publish Access `yaml:"publish,omitempty" enum:"allow,token,app,refuse"`
 	// PublishTo is the destination of client publications. Default app. With "channel", a
 	// publication is delivered to all subscribers, as in a chat room. With "app", it is
 	// sent to the NATS subject hw.in.TENANT.CHANNEL, and publishing fails if that subject
 	// has no subscriber. With "hook", only the publish hook receives the publication. The
-	// value "hook" requires publish: app.
+	// value "hook" requires "publish: app".
 	PublishTo Target `yaml:"publish_to,omitempty" enum:"app,channel,hook"`
 	// Slow is the policy for a slow client whose send queue reaches edge.outbox_bytes.
 	// Default disconnect. With "disconnect", the connection is closed with code 4413. With
@@ -45,8 +45,8 @@ type ChannelRule struct {
 	// "history". The patterns of two history rules may overlap only if the later pattern is
 	// the more general one, as when "room.*" is followed by ">". The two rules then share
 	// one stream, and only the later rule may set the retention keys (history_messages and
-	// the five keys after it). Changing the pattern of a history rule requires a restart,
-	// after which the history is empty.
+	// the five keys after it). Changing the pattern of a history rule requires a restart.
+	// After the restart, the rule's history is empty.
 	Class Class `yaml:"class,omitempty" enum:"fire,history" reload:"restart"`
 	// Presence enables tracking of each channel's members. Default false. Clients that are
 	// allowed to subscribe can list the members and receive join and leave events. Backends
@@ -54,7 +54,7 @@ type ChannelRule struct {
 	Presence bool `yaml:"presence,omitempty"`
 	// Sender adds the publisher's verified user ID and the claims in auth.public_claims to
 	// each client publication. Default false. This setting applies only to rules with
-	// publish_to: channel. A backend that publishes on behalf of a client can specify the
+	// "publish_to: channel". A backend that publishes on behalf of a client can specify the
 	// sender in the Hw-User and Hw-Claims headers.
 	Sender bool `yaml:"sender,omitempty"`
 	// Tags allows clients to attach tags to their publications. Default false. Subscribers
@@ -67,9 +67,9 @@ type ChannelRule struct {
 	// for text or a number.
 	Data DataForm `yaml:"data,omitempty" enum:"auto,bytes"`
 	// HistoryMessages is the number of publications retained for each channel. Default 256.
-	// This key and the five keys after it apply only to rules with class: history. If a
-	// later history rule has a more general pattern, such as ">", that matches all of this
-	// rule's channels, the two rules share one stream. In that case, either set these six
+	// This key and the five keys after it apply only to rules with "class: history". A
+	// later history rule may have a more general pattern, such as ">", that matches all of
+	// this rule's channels. The two rules then share one stream, so either set these six
 	// keys on the later rule or remove the later rule.
 	HistoryMessages int `yaml:"history_messages,omitempty" range:"1..100000" reload:"restart"`
 	// HistoryAge is the retention period of a publication. Default 24h. Set it to at least

@@ -64,7 +64,8 @@ type Config struct {
 	Webhooks []Webhook `yaml:"webhooks" reload:"live"`
 	// Hooks configures synchronous requests to the backend. With hooks, the backend can
 	// approve connections. It can also approve subscriptions and publications if the
-	// channel rule sets subscribe or publish to "app". See deploy/manual/apps/hooks.md.
+	// channel rule sets "subscribe: app" or "publish: app". See
+	// deploy/manual/apps/hooks.md.
 	Hooks Hooks `yaml:"hooks"`
 	// Routes forwards client RPCs to gRPC services. The first matching route applies. If a
 	// method does not match any route, the call is sent to the NATS subject
@@ -102,17 +103,17 @@ type Node struct {
 	// LogFormat is the format of log messages. Default json. The text format is easier to
 	// read in a terminal.
 	LogFormat string `yaml:"log_format" enum:"json,text"`
-	// DrainTimeout is the time limit for a graceful shutdown. Default 30s. Within this
-	// time, the node asks its clients to reconnect to other nodes and then closes their
+	// DrainTimeout is the time limit for a graceful shutdown. Default 30s. During the
+	// shutdown, the node asks its clients to reconnect to other nodes and then closes their
 	// connections. A longer timeout spreads the reconnections over a longer period. Keep
 	// the value shorter than the time that your process supervisor waits before it kills
 	// the process.
 	DrainTimeout time.Duration `yaml:"drain_timeout" range:"0s..1h" reload:"live"`
 	// DrainRate is the number of connections per second that a node moves or closes during
-	// shutdown. If the value is 0, the node moves 2% of its sessions per second, but at
-	// least 50 sessions per second. If the value is 0 and the sessions cannot move to
-	// another node, the node closes 200 connections per second. The node raises the rate if
-	// necessary to finish within drain_timeout.
+	// shutdown. A value of 0 selects the rate automatically. The node then moves 2% of its
+	// sessions per second, but at least 50 sessions per second. If the sessions cannot move
+	// to another node, the automatic rate is 200 closed connections per second. The node
+	// raises the rate if necessary to finish within drain_timeout.
 	DrainRate int `yaml:"drain_rate" range:"0..1000000" reload:"live"`
 	// Supervised declares that a supervisor restarts the process whenever it exits. Default
 	// false. The "hawser cluster restart" command works only on supervised nodes. Enable
@@ -130,16 +131,16 @@ type Cluster struct {
 	// relayed clients. Default 127.0.0.1:8070. Port 0 selects a free port. A non-loopback
 	// address requires tls_cert_file.
 	Listen string `yaml:"listen"`
-	// Advertise is the host:port at which other nodes can reach cluster.listen. If this
+	// Advertise is the host:port that other nodes use to reach cluster.listen. If this
 	// setting is empty, cluster.listen is used and must include a host.
 	Advertise string `yaml:"advertise"`
-	// PublicURL is the URL at which clients can reach this node directly, such as
+	// PublicURL is the URL that clients use to reach this node directly, such as
 	// wss://node-1.example.org. If this setting is empty, the URL is derived from
-	// edge.listen. The derived URL is not used if the client connected through a proxy or
-	// if edge.listen does not specify a host. In those cases, a client that is asked to
-	// move reconnects to its original URL.
+	// edge.listen, which must then specify a host. The derived URL is not used for clients
+	// that connected through a proxy. Without a usable URL, a client that is asked to move
+	// reconnects to its original URL.
 	PublicURL string `yaml:"public_url"`
-	// AdminURL is the URL at which other nodes and the hawser command can reach
+	// AdminURL is the URL that other nodes and the "hawser" command use to reach
 	// admin.listen, such as https://10.0.0.1:8090. If this setting is empty, the URL is
 	// derived from admin.listen.
 	AdminURL string `yaml:"admin_url"`
@@ -268,8 +269,9 @@ type Admin struct {
 	// admin API. Each record is one line of JSON. If this setting is empty, the node uses
 	// audit.jsonl in node.data_dir.
 	AuditFile string `yaml:"audit_file"`
-	// AuditBytes is the size at which the audit log is rotated. Default 64MiB. The default
-	// size is enough for about 100,000 changes. The node retains four rotated files.
+	// AuditBytes is the file size that triggers a rotation of the audit log. Default 64MiB.
+	// The default size is enough for about 100,000 changes. The node retains four rotated
+	// files.
 	AuditBytes Size `yaml:"audit_bytes" range:"64KiB..1TiB"`
 	// TLSCertFile is the PEM certificate chain for serving HTTPS on admin.listen. If this
 	// setting is empty, the node serves plain HTTP.

@@ -1,7 +1,7 @@
 // Package config defines, loads and validates the configuration of a node.
 //
 // [Config] contains a struct for each section of the YAML file and a field for each key.
-// The comment on a field is the user documentation of its key: the configuration reference,
+// The comment on a field is the user documentation of its key. The configuration reference,
 // the annotated default file and the flag help are all generated from these comments. [Key]
 // provides the description of one key to those generators.
 //

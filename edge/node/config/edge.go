@@ -70,7 +70,7 @@ type Edge struct {
 	// Default off. Compression greatly reduces the size of long JSON messages. Each
 	// publication is compressed only once for all subscribers that use the same protocol.
 	Compression string `yaml:"compression" enum:"off,on"`
-	// CompressionMinBytes is the minimum size at which a message is compressed. Default
+	// CompressionMinBytes is the size of the smallest message that is compressed. Default
 	// 512B. Compressing shorter messages saves very little space.
 	CompressionMinBytes Size `yaml:"compression_min_bytes" range:"0B..64MiB"`
 	// MaxConnections is the maximum number of client connections on this node. Default
@@ -110,12 +110,12 @@ type Edge struct {
 	// ping_interval plus pong_timeout. Otherwise, the load balancer would close idle
 	// connections before the node could ping them.
 	BalancerTimeout time.Duration `yaml:"balancer_timeout" range:"0s..24h"`
-	// BalancerListen is the address, such as :8091, at which load balancers query the
-	// node's health and weight. An empty address disables this listener. The listener
-	// supports HAProxy agent checks, HTTP and gRPC health checks, and xDS for Envoy and
-	// gRPC clients. It does not require a token or expose any secrets. Allow your load
-	// balancers to reach this port through the firewall, and generate their configuration
-	// with "hawser front".
+	// BalancerListen is the address, such as :8091, where load balancers query the node's
+	// health and weight. An empty address disables this listener. The listener supports
+	// HAProxy agent checks, HTTP and gRPC health checks, and xDS for Envoy and gRPC
+	// clients. It does not require a token or expose any secrets. Allow your load balancers
+	// to reach this port through the firewall. You can generate their configuration with
+	// "hawser front".
 	BalancerListen string `yaml:"balancer_listen"`
 	// RateMessages is the maximum number of commands per second on one connection. Default
 	// 100. A value of 0 means no limit. Excess commands fail with error 429. If a client
@@ -126,8 +126,8 @@ type Edge struct {
 	// channels in one burst.
 	RateBurst int `yaml:"rate_burst" range:"1..1000000"`
 	// RateBytes is the maximum number of bytes per second that one connection may send.
-	// Default 1MiB. A value of 0 means no limit. A client may send up to twice this number
-	// of bytes in one burst. As with rate_messages, excess commands fail with error 429.
+	// Default 1MiB. A value of 0 means no limit. A single burst may contain up to 2 ×
+	// rate_bytes. As with rate_messages, excess commands fail with error 429.
 	RateBytes Size `yaml:"rate_bytes" range:"0B..1GiB"`
 	// OutboxBytes is the maximum size of the send queue of one connection. Default 256KiB.
 	// When the queue is full, the node applies the policy in the channel rule's "slow" key.
@@ -170,7 +170,8 @@ type Edge struct {
 	// fan-out. A value of 0 means one group per CPU (GOMAXPROCS).
 	Shards int `yaml:"shards" range:"0..1024"`
 	// PresenceGrace is how long a client remains in presence lists after its connection is
-	// lost. Default 5s. If the client reconnects within this time, no leave event is sent.
+	// lost. Default 5s. If the client reconnects during this grace period, no leave event
+	// is sent.
 	PresenceGrace time.Duration `yaml:"presence_grace" range:"0s..1h"`
 	// Demo enables the demo page at /. Default false. The "hawser dev" command enables this
 	// setting. Whether or not the demo page is enabled, the node serves the JavaScript SDK
@@ -190,13 +191,12 @@ type Edge struct {
 	// It requires tls_cert_file. The node then also listens on UDP, on the same port number
 	// as edge.listen.
 	HTTP3 string `yaml:"http3" enum:"off,on"`
-	// TLSTickets selects the nodes on which a client can resume a TLS session to avoid a
-	// full handshake. Default node. With "node", a session ticket is valid only on the node
-	// that issued it. With "cluster", the ticket is valid on every node, and the leader
-	// rotates the ticket keys. To use "cluster", set this value and the same
-	// auth.resume_secret on all nodes. Shared tickets take effect once every node runs a
-	// release that supports them. After that, nodes cannot be downgraded to an older
-	// release.
+	// TLSTickets selects where a client can resume a TLS session to avoid a full handshake.
+	// Default node. With "node", a session ticket is valid only on the node that issued it.
+	// With "cluster", the ticket is valid on every node, and the leader rotates the ticket
+	// keys. To use "cluster", set it on all nodes and give them the same
+	// auth.resume_secret. Shared tickets take effect once every node runs a release that
+	// supports them. After that, nodes cannot be downgraded to an older release.
 	TLSTickets TLSTickets `yaml:"tls_tickets" enum:"node,cluster"`
 	// EBPF selects whether the node uses eBPF to determine why client TCP connections
 	// failed. Default auto. The results appear in the output of "hawser session autopsy".

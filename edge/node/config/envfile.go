@@ -32,7 +32,7 @@ func parseEnvFile(text string) []assignment {
 // envParser holds the unparsed remainder of an environment file.
 type envParser struct {
 	rest string
-	line int // line number of the first byte of the rest field
+	line int // line number of the first byte of p.rest
 }
 
 // next consumes one byte. It returns 0 at the end of the input.
@@ -54,8 +54,8 @@ func (p *envParser) skip(chars string) {
 	}
 }
 
-// readUntil consumes and returns the input up to the first occurrence of any byte in the
-// ends argument.
+// readUntil consumes and returns the input up to the first occurrence of any byte in
+// "ends".
 func (p *envParser) readUntil(ends string) string {
 	whole := p.rest
 	for p.rest != "" && strings.IndexByte(ends, p.rest[0]) < 0 {
@@ -64,8 +64,8 @@ func (p *envParser) readUntil(ends string) string {
 	return whole[:len(whole)-len(p.rest)]
 }
 
-// value consumes a value. It reads any quoted parts first, and then the rest of the line,
-// in which quotes have no special meaning.
+// value consumes a value. It reads any quoted parts first and then the rest of the line. In
+// the rest of the line, quotes have no special meaning.
 func (p *envParser) value() string {
 	var b strings.Builder
 	for {

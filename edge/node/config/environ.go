@@ -62,10 +62,15 @@ func isForeign(entry string, byEnv map[string]Key) bool {
 }
 
 // detectTypo reports whether an unknown variable was probably meant as a setting. It also
-// returns the name of that setting, or "" if the name is unclear. A variable is considered
-// a typo if it is similar to a known name, starts with a section name, or is a known name
-// without its section. Other variables, such as HAWSER_VERSION or HAWSER_URL, are assumed
-// to belong to a container image, a platform or an application.
+// returns the name of that setting, or "" if the name is unclear. A variable counts as a
+// typo in these cases:
+//
+//   - It is similar to a known name.
+//   - It starts with a section name.
+//   - It is a known name without its section.
+//
+// Other variables, such as HAWSER_VERSION or HAWSER_URL, are assumed to belong to a
+// container image, a platform or an application.
 func detectTypo(entry string, byEnv map[string]Key) (meant string, typo bool) {
 	if !isForeign(entry, byEnv) {
 		return "", false

@@ -110,8 +110,8 @@ type setting struct {
 	origin
 }
 
-// at returns the setting's origin. If the line argument is not 0, it replaces the origin's
-// line number.
+// at returns the setting's origin. If the "line" argument is not 0, it replaces the
+// origin's line number.
 func (s setting) at(line int) origin {
 	if s.layer == layerFile && line > 0 {
 		s.line = line
@@ -170,8 +170,8 @@ func (l *loader) err() error {
 	return errors.Join(all...)
 }
 
-// invisibleHint describes any invisible character on the line at which an error was found.
-// Such a character is the likely cause of the error, but the user cannot see it.
+// invisibleHint describes any invisible character on the line that contains an error. Such
+// a character is the likely cause of the error, but the user cannot see it.
 func (l *loader) invisibleHint(at origin) string {
 	if at.layer != layerFile || at.line < 1 || at.line > len(l.lines) {
 		return ""
@@ -287,9 +287,13 @@ func (f *fileLoader) addSetting(key Key, line int, value *yaml.Node) {
 	f.add(setting{key, value, f.at(line)})
 }
 
-// suggestPath returns a "did you mean" hint for an unknown key. It tries similar keys in
-// the same section, then the same name in other sections, then the name without its first
-// word (origins for allowed_origins), and finally any similar key.
+// suggestPath returns a "did you mean" hint for an unknown key. It tries these candidates
+// in order:
+//
+//   - similar keys in the same section
+//   - the same name in other sections
+//   - the name without its first word ("origins" for "allowed_origins")
+//   - any similar key
 func (f *fileLoader) suggestPath(section, name string) string {
 	var siblings []string
 	for _, k := range f.keys {

@@ -7,13 +7,13 @@ type NATS struct {
 	// URL is the address of an external NATS cluster, such as nats://a:4222,nats://b:4222.
 	// All nodes must use the same NATS cluster. If this setting is empty, the node runs an
 	// embedded NATS server. To connect the embedded servers of several nodes, also set
-	// cluster_name, cluster_listen and routes.
+	// nats.cluster_name, nats.cluster_listen and nats.routes.
 	URL string `yaml:"url"`
-	// Listen is the address at which the embedded server accepts NATS connections from
-	// backends. Default 127.0.0.1:4222. Any connected program can publish to every tenant.
-	// A non-loopback address therefore requires credentials: either nats.user and
-	// nats.password, or nats.token. The credentials are sent unencrypted, so keep the port
-	// on a private network behind a firewall.
+	// Listen is the embedded server's address for NATS connections from backends. Default
+	// 127.0.0.1:4222. Any connected program can publish to every tenant. A non-loopback
+	// address therefore requires credentials: either nats.user and nats.password, or
+	// nats.token. The credentials are sent unencrypted, so keep the port on a private
+	// network behind a firewall.
 	Listen string `yaml:"listen"`
 	// CredentialsFile is the .creds file (JWT and seed) for the external NATS cluster.
 	CredentialsFile string `yaml:"credentials_file"`
@@ -82,16 +82,16 @@ type NATS struct {
 	// MaxStore is the disk limit for the embedded server's streams. Default 10GiB. A value
 	// of 0 selects the NATS default, which is three quarters of the free disk space.
 	MaxStore Size `yaml:"max_store" range:"0B..1PiB"`
-	// SyncInterval is the interval at which the embedded server flushes streams to disk.
-	// Default 2m. An acknowledged publication can be lost if all of its replicas lose power
-	// within this time. If the value is 0s, each publication is flushed before it is
+	// SyncInterval is how often the embedded server flushes streams to disk. Default 2m. An
+	// acknowledged publication can be lost if all of its replicas lose power before the
+	// next flush. If the value is 0s, each publication is flushed before it is
 	// acknowledged, which reduces throughput.
 	SyncInterval time.Duration `yaml:"sync_interval" range:"0s..10m"`
 	// ClusterName is the name of the NATS cluster that the embedded server joins. Use the
 	// same name on all nodes. If this setting is empty, the server runs standalone.
 	ClusterName string `yaml:"cluster_name"`
-	// ClusterListen is the address, such as 10.0.0.1:6222, at which the embedded server
-	// accepts connections from other NATS servers.
+	// ClusterListen is the embedded server's address for connections from other NATS
+	// servers, such as 10.0.0.1:6222.
 	ClusterListen string `yaml:"cluster_listen"`
 	// Routes are the cluster_listen addresses of other nodes, such as nats://10.0.0.2:6222.
 	// A node that has joined the cluster also connects to all current members, so the

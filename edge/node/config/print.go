@@ -27,7 +27,7 @@ Only the auth section is required. Run "hawser config check FILE" to validate a 
 //go:embed reference.md.tmpl
 var referenceIntro string
 
-// commentWidth is the column at which YAML comments are wrapped.
+// commentWidth is the maximum line width of YAML comments.
 const commentWidth = 88
 
 // WriteDefaults writes the annotated default configuration. deploy/hawser.yml is a copy of

@@ -2,8 +2,8 @@ package config
 
 import "reflect"
 
-// WithLive returns a copy of c in which the keys that can be reloaded have their values
-// from next.
+// WithLive returns a copy of c with the reloadable keys taken from the "next"
+// configuration.
 func (c Config) WithLive(next Config) Config {
 	to, from := reflect.ValueOf(&c).Elem(), reflect.ValueOf(next)
 	for _, k := range Keys(c) {
@@ -14,9 +14,9 @@ func (c Config) WithLive(next Config) Config {
 	return c
 }
 
-// Changed returns the keys that differ between c and next, split into keys that can be
-// reloaded and keys that require a restart. A secret is listed under its own name, never
-// under its _file key.
+// Changed returns the keys that differ between c and the "next" configuration. The first
+// result lists the reloadable keys, and the second lists the keys that require a restart. A
+// secret is listed under its own name, never under its _file key.
 func (c Config) Changed(next Config) (live, restart []string) {
 	from, to := reflect.ValueOf(c), reflect.ValueOf(next)
 	for _, k := range Keys(c) {

@@ -52,8 +52,8 @@ func (r ChannelRule) withRetentionDefaults() ChannelRule {
 	return r
 }
 
-// Subject returns the NATS subject on which backends publish to a channel. It depends on
-// the class of the channel's rule.
+// Subject returns the NATS subject that backends use to publish to a channel. The subject
+// depends on the class of the channel's rule.
 func (c Config) Subject(tenant, channel string) string {
 	kind := "fire"
 	if rule, _ := c.RuleOf(channel); rule.Class == History {

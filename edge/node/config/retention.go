@@ -32,8 +32,8 @@ func (k *checker) sharedStreams(c Config) {
 	}
 }
 
-// findRetentionDifference returns the first retention key in which two rules differ, along
-// with its value in each rule.
+// findRetentionDifference returns the first retention key that differs between two rules,
+// along with its value in each rule.
 func findRetentionDifference(a, b ChannelRule) (key string, ofA, ofB any) {
 	switch {
 	case a.HistoryMessages != b.HistoryMessages:

@@ -31,8 +31,8 @@ type Route struct {
 	// name. The node needs permission to publish to the subject. The "descriptor_file",
 	// "token" and "timeout" keys do not apply to a route to NATS.
 	NATS string `yaml:"nats,omitempty"`
-	// DescriptorFile is a file that contains the service's schema. Generate it with protoc
-	// --include_imports --descriptor_set_out. The node rereads the file on SIGHUP. If this
+	// DescriptorFile is a file that contains the service's schema. Generate it with "protoc
+	// --include_imports --descriptor_set_out". The node rereads the file on SIGHUP. If this
 	// key is empty, the node loads the schema through gRPC reflection.
 	DescriptorFile string `yaml:"descriptor_file,omitempty"`
 	// Token is a bearer token that the node sends in the authorization metadata, so that
@@ -49,9 +49,9 @@ type Route struct {
 	// Authenticates makes this route the login call for clients that do not have a user ID.
 	// Default false. These clients must call the route within edge.connect_timeout and
 	// before any other command. If the call fails, the connection is closed with code 4001,
-	// or with code 1013 if a retry may succeed. A gRPC service can set the user ID in the
-	// hw-user metadata of its response. To let clients connect without a token, also enable
-	// auth.allow_anonymous.
+	// or with code 1013 if the failure is worth retrying. A gRPC service can set the user
+	// ID in the hw-user metadata of its response. To let clients connect without a token,
+	// also enable auth.allow_anonymous.
 	Authenticates bool `yaml:"authenticates,omitempty"`
 }
 

@@ -33,8 +33,8 @@ func (r ChannelRule) retention() ChannelRule {
 
 // findStreamOwner returns the index of a later history rule whose pattern includes the
 // pattern of rule i. NATS stores each subject in only one stream, so the two rules must
-// share a stream. The result is 0 if there is no such rule, or if a rule between the two
-// matches some of the same channels.
+// share a stream. The result is 0 if there is no such rule. It is also 0 if a rule between
+// the two overlaps rule i.
 func findStreamOwner(rules []ChannelRule, i int) int {
 	if rules[i].Class != History {
 		return 0
@@ -56,13 +56,13 @@ func findStreamOwner(rules []ChannelRule, i int) int {
 type reservation struct {
 	key        string // configuration key of the limit
 	limit, sum Size
-	of         []string // configuration keys whose sizes add up to the sum field
+	of         []string // configuration keys of the sizes that make up the sum
 }
 
-// reservations returns the reservations that exceed the embedded server's limits. NATS
-// creates a stream only if the size limits of all streams add up to no more than the
-// server's limit (see checkBytesLimits in the NATS server's jetstream.go). If a limit is 0,
-// its actual value depends on the machine, so it is not checked.
+// reservations returns the reservations that exceed the embedded server's limits. NATS adds
+// up the size limits of all streams. It refuses to create a stream if the total would
+// exceed the server's limit (see checkBytesLimits in the NATS server's jetstream.go). A
+// limit of 0 is not checked, because its actual value depends on the machine.
 func (c Config) reservations() (over []reservation) {
 	memory, store := reservation{key: "nats.max_memory", limit: c.NATS.MaxMemory}, reservation{key: "nats.max_store", limit: c.NATS.MaxStore}
 	if c.NATS.URL != "" || !c.NATS.JetStream {

@@ -198,9 +198,9 @@ func (c Config) limitWarnings() (all []string) {
 	return append(all, c.subjectWarning()...)
 }
 
-// subjectWarning warns about rules for which backends must choose correctly between the pub
-// subject and the fire subject. The warning applies only to external NATS. With the
-// embedded server, the node detects publications on the wrong subject.
+// subjectWarning warns about rules that force backends to choose between the "pub" and
+// "fire" subjects. The warning applies only to external NATS. With the embedded server, the
+// node detects publications on the wrong subject.
 func (c Config) subjectWarning() []string {
 	if c.NATS.URL == "" {
 		return nil

@@ -39,9 +39,9 @@ type Webhook struct {
 	Events []string `yaml:"events,omitempty"`
 	// Tenants are the tenants whose events are sent. An empty list selects all tenants.
 	Tenants []string `yaml:"tenants,omitempty"`
-	// Channels are patterns that select the channels for which channel.occupied and
-	// channel.vacated events are sent. If the list is empty, these events are not sent. A
-	// new pattern applies only to subscriptions that start after you add it.
+	// Channels are patterns that select channels for the channel.occupied and
+	// channel.vacated events. If the list is empty, these events are not sent. A new
+	// pattern applies only to subscriptions that start after you add it.
 	Channels []string `yaml:"channels,omitempty"`
 	// Batch is the maximum number of events in one request. Default 1. If the value is 1,
 	// the request body is the event itself. If the value is higher, the body is always a
@@ -53,9 +53,10 @@ type Webhook struct {
 	Concurrency int `yaml:"concurrency,omitempty" range:"1..64"`
 	// Timeout is the time limit for one request. Default 15s.
 	Timeout time.Duration `yaml:"timeout,omitempty" range:"1s..1m"`
-	// GiveUp is the age at which the node stops retrying an event and marks it as a dead
-	// letter. Default 72h. You can resend dead letters with "hawser webhook replay" for as
-	// long as they remain in the journal (see journal.age).
+	// GiveUp is the maximum age for retrying an event. Default 72h. Once an undelivered
+	// event reaches this age, the node marks it as a dead letter. You can resend dead
+	// letters with "hawser webhook replay" for as long as they remain in the journal (see
+	// journal.age).
 	GiveUp time.Duration `yaml:"give_up,omitempty" range:"1m..8760h"`
 }
 

@@ -38,9 +38,10 @@ func InspectRaft(dir string) (*RaftReport, error) { return placement.Inspect(raf
 // majority of the voters is permanently lost. See placement.Recover for the rest of the
 // procedure.
 //
-// The dir argument has the same meaning as in InspectRaft. The id argument is the voter's
-// node ID; if it is empty, the ID is read from the data directory. The peers argument lists
-// the IDs of the new voters; if it is empty, this node becomes the only voter.
+// The "dir" argument has the same meaning as in InspectRaft. The "id" argument is the
+// voter's node ID; if it is empty, the ID is read from the data directory. The "peers"
+// argument lists the IDs of the new voters; if it is empty, this node becomes the only
+// voter.
 func RecoverRaft(dir, id string, peers []string, log *slog.Logger) error {
 	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	if id == "" {

@@ -55,7 +55,7 @@ type certificateState struct {
 	expiring *conditions.Condition
 }
 
-// validity is the period in which a certificate file is valid.
+// validity holds the validity period of a certificate file.
 type validity struct {
 	setting   string
 	from, end time.Time

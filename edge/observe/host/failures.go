@@ -9,9 +9,9 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// Failures are considered sustained once at least sustainedCount failures have occurred and
-// they span at least the duration sustainedFor. The count is reset if the duration
-// failuresQuiet passes without a failure.
+// Failures are considered sustained once there are at least sustainedCount of them over a
+// period of at least sustainedFor. The count is reset after a period of failuresQuiet
+// without a failure.
 const (
 	sustainedCount = 3
 	sustainedFor   = 5 * time.Second
@@ -27,7 +27,7 @@ const (
 
 // FailureKind describes one kind of failure to the operator.
 type FailureKind struct {
-	// Message is the log message. The problem description in hawser doctor also starts with
+	// Message is the log message. The problem description in "hawser doctor" also starts with
 	// this text.
 	Message string
 	// Runbook is the anchor of the section in RUNBOOK.md.

@@ -103,8 +103,8 @@ func (b *GoroutineBudget) expectedCount() int64 {
 	return n
 }
 
-// count returns the expected number of goroutines in this process, and the amount by which
-// the actual number exceeds it.
+// count returns the expected number of goroutines in this process. It also returns the
+// excess, which is the actual number minus the expected number.
 func (b *GoroutineBudget) count() (expected, excess int) {
 	needs := b.expectedCount()
 	expected = int(processExpected.Add(needs - b.expected.Swap(needs)))
@@ -190,7 +190,7 @@ func (b *GoroutineBudget) Describe(ch chan<- *prometheus.Desc) { ch <- expectedD
 // Collect implements prometheus.Collector.
 func (b *GoroutineBudget) Collect(ch chan<- prometheus.Metric) {
 	needs := b.expectedCount()
-	others := processExpected.Load() - b.expected.Load() // goroutines of other nodes in this process, as in hawser dev
+	others := processExpected.Load() - b.expected.Load() // goroutines of other nodes in this process, as in "hawser dev"
 	ch <- prometheus.MustNewConstMetric(expectedDesc, prometheus.GaugeValue, float64(needs))
 	ch <- prometheus.MustNewConstMetric(excessDesc, prometheus.GaugeValue, float64(int64(runtime.NumGoroutine())-needs-others))
 }

@@ -15,10 +15,10 @@ import (
 	"strings"
 )
 
-// maxProfiledGoroutines is the largest number of goroutines for which a profile or a trace
-// is taken. With a million goroutines, a profile takes 2 seconds of CPU time and
-// temporarily uses 220 MB of memory. A trace takes 4 seconds and uses 310 MB. Neither stops
-// the world for more than 3 ms.
+// maxProfiledGoroutines limits profiling and tracing: both are skipped if the process has
+// more goroutines than this. With a million goroutines, a profile takes 2 seconds of CPU
+// time and temporarily uses 220 MB of memory. A trace takes 4 seconds and uses 310 MB.
+// Neither stops the world for more than 3 ms.
 const maxProfiledGoroutines = 500_000
 
 // errTooManyGoroutines is returned if there are more than maxProfiledGoroutines goroutines.

@@ -37,8 +37,8 @@ type History struct {
 	// Others returns the other nodes that may accept clients.
 	Others func() []string
 	// Serves reports whether the given node accepts clients and can use at least one of the
-	// JetStream streams identified by the keys argument. It must not depend on NATS,
-	// because the NATS cluster may be partitioned.
+	// JetStream streams listed in "keys". It must not depend on NATS, because the NATS
+	// cluster may be partitioned.
 	Serves func(ctx context.Context, node string, keys []string) bool
 
 	// Owned by Run.

@@ -28,8 +28,8 @@ const (
 	maxLossGroups = 10
 )
 
-// Losses scans the session journal and reports when many connections are lost for the same
-// reason.
+// Losses scans the session journal and reports when many connections are lost with the same
+// cause.
 type Losses struct {
 	Read     func(context.Context, journal.Cursor) ([]losses.Loss, int, journal.Cursor, error)
 	IsLeader func() bool        // only the leader runs the check
@@ -87,7 +87,7 @@ func (w *Losses) check(ctx context.Context, now time.Time) {
 		key := g.Key()
 		seen[key], most = true, max(most, g.Count)
 		if w.reported[key] == nil {
-			w.reported[key] = w.Log.New(conditions.Kind{Began: "many client connections were lost for the same reason", Over: "client connections are no longer being lost for this reason"}, "group", key)
+			w.reported[key] = w.Log.New(conditions.Kind{Began: "many client connections were lost for the same reason", Over: "the wave of lost client connections has ended"}, "group", key)
 			w.Announce(g)
 		}
 		w.reported[key].Report(errors.New(g.String()))

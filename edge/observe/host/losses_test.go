@@ -57,7 +57,7 @@ func TestLossWatch(t *testing.T) {
 	}
 	text.Reset()
 	w.check(t.Context(), now.Add(lossWindow+time.Second))
-	if got := text.String(); !strings.Contains(got, "client connections are no longer being lost for this reason") || len(w.reported)+len(w.lost)+int(w.Largest.Load()) != 0 {
+	if got := text.String(); !strings.Contains(got, "the wave of lost client connections has ended") || len(w.reported)+len(w.lost)+int(w.Largest.Load()) != 0 {
 		t.Errorf("got %q with %d groups and %d losses left, want the end", got, len(w.reported), len(w.lost))
 	}
 }

@@ -15,7 +15,7 @@ import (
 // A connection storm leaves garbage behind. The garbage collector lets the heap stay at
 // twice its live size until the program allocates again, and idle connections allocate
 // almost nothing. TrimMemory therefore forces a collection when the node is quiet and holds
-// a lot of unused memory. In hawser bench idle, this halves the node's RSS.
+// a lot of unused memory. In "hawser bench idle", this halves the node's RSS.
 func TrimMemory(ctx context.Context) {
 	last := readHeap()
 	calm := 0  // number of intervals since the last burst of allocations

@@ -68,8 +68,7 @@ type Ports struct {
 	once     sync.Once         // creates the requests channel
 }
 
-// ProbeSubject returns the NATS subject, without the prefix, on which a node receives
-// ProbeAsk requests.
+// ProbeSubject returns a node's NATS subject for ProbeAsk requests, without the prefix.
 func ProbeSubject(node string) string { return "node." + node + ".probe" }
 
 // Run requests probes of this node's ports and runs probes for other nodes, until ctx is

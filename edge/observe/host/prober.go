@@ -102,9 +102,9 @@ func (p *Ports) probe(ctx context.Context, ask *clusterv1.ProbeAsk) *clusterv1.P
 	return answer
 }
 
-// advertisedHost returns the host to use when probing the given listener of n, or "" if
-// there is none. It returns only hosts from the node's record in the placement ring, so a
-// request cannot direct a probe anywhere else.
+// advertisedHost returns the host to probe for the given listener of n. The result is "" if
+// there is no suitable host. It returns only hosts from the node's record in the placement
+// ring, so a request cannot direct a probe anywhere else.
 func advertisedHost(ctx context.Context, n *clusterv1.Node, listener netip.Addr) string {
 	peer, _, _ := net.SplitHostPort(n.GetPeerAddr())
 	if listener.IsUnspecified() {

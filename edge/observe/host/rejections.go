@@ -128,7 +128,7 @@ func (r *Rejections) massLoss() []*clusterv1.Trouble {
 // history is shorter than that.
 func (r *Rejections) sampleAgo(n int) sample { return r.samples[max(0, len(r.samples)-1-n)] }
 
-// increase returns the amount by which a counter has grown, or 0 if the counter has
-// decreased. A counter that is summed over NATS subscriptions can decrease when a
-// subscription is replaced.
+// increase returns how much a counter has grown, or 0 if the counter has decreased. A
+// counter that is summed over NATS subscriptions can decrease when a subscription is
+// replaced.
 func increase(before, now uint64) uint64 { return now - min(before, now) }

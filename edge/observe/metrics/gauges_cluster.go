@@ -41,7 +41,7 @@ func (w *gaugeCollector) addCluster() {
 	gauge("nodes_placeable", "Number of cluster members that accept new sessions.", func(c Cluster) float64 { return float64(len(c.View.Ring.Nodes())) })
 	gauge("frozen", "1 if the placement ring is frozen, otherwise 0. Automatic evictions and health adjustments are suspended while the ring is frozen.", func(c Cluster) float64 { return boolToFloat(c.View.State.GetFrozen()) })
 	gauge("weight", "Weight of this node in the placement ring. The nominal weight is 100.", func(c Cluster) float64 { return float64(c.Self.GetWeight()) })
-	gauge("health_ratio", "Factor from 0 to 1 by which this node's weight is multiplied to reflect its health. The value is 1 for a healthy node.", func(c Cluster) float64 { return float64(c.Self.GetHealthPermille()) / 1000 })
+	gauge("health_ratio", "Health factor of this node, from 0 to 1. The node's weight is multiplied by this factor, which is 1 for a healthy node.", func(c Cluster) float64 { return float64(c.Self.GetHealthPermille()) / 1000 })
 	gauge("share_ratio", "Fraction of the placement ring assigned to this node, from 0 to 1.", func(c Cluster) float64 {
 		return float64(ring.PPM(c.View.Ring.Share(c.Self.GetId()))) / 1e6
 	})

@@ -8,8 +8,8 @@ type Evacuation struct {
 	Invitations, Closed, Rejected, Applications uint64
 }
 
-// addEvacuation adds the metrics for evacuation, in which a node that cannot deliver
-// messages moves its clients to other nodes.
+// addEvacuation adds the evacuation metrics. During an evacuation, a node that cannot
+// deliver messages moves its clients to other nodes.
 func (w *gaugeCollector) addEvacuation() {
 	w.gauge("cluster", "evacuating", "1 if this node cannot deliver messages and is asking its clients to move to other nodes, otherwise 0.", func(*scrape) float64 {
 		return boolToFloat(w.sources.Evacuation().Active)
@@ -17,7 +17,7 @@ func (w *gaugeCollector) addEvacuation() {
 	counter := func(name, help string, read func(Evacuation) uint64) {
 		w.add(prometheus.CounterValue, "cluster", name, help, func(*scrape) float64 { return float64(read(w.sources.Evacuation())) })
 	}
-	counter("evacuation_invitations_total", "Number of times that this node asked a client to move to another node because it could not deliver messages.", func(s Evacuation) uint64 { return s.Invitations })
+	counter("evacuation_invitations_total", "Number of times that this node asked a client to move to another node because this node could not deliver messages.", func(s Evacuation) uint64 { return s.Invitations })
 	counter("evacuation_closes_total", "Number of connections closed because this node could not deliver messages and the client did not move to another node.", func(s Evacuation) uint64 { return s.Closed })
 	counter("evacuation_rejected_resumes_total", "Number of attempts to resume a session that were rejected because this node could not deliver messages.", func(s Evacuation) uint64 { return s.Rejected })
 	counter("evacuation_nats_closes_total", "Number of backend connections to the embedded NATS server that this node closed so that the backends would fail over to another node.", func(s Evacuation) uint64 { return s.Applications })

@@ -7,8 +7,8 @@ import (
 )
 
 // addJournal adds the session journal's metrics. The number of opened connections equals
-// the number of closed connections plus the number that are still open. The hawser session
-// audit command verifies this equation across all nodes.
+// the number of closed connections plus the number that are still open. The "hawser session
+// audit" command verifies this equation across all nodes.
 func (w *gaugeCollector) addJournal() {
 	counter := func(name, help string, value func(journal.Stats) uint64) {
 		w.add(prometheus.CounterValue, "journal", name, help, func(s *scrape) float64 { return float64(value(s.journal)) })
@@ -23,7 +23,7 @@ func (w *gaugeCollector) addJournal() {
 	counter("batches_total", "Number of record batches written to the session journal's JetStream stream.", func(s journal.Stats) uint64 { return s.Batches })
 	counter("records_total", "Number of session journal records written for this node's connections.", func(s journal.Stats) uint64 { return s.Records })
 	counter("retries_total", "Number of writes to the session journal that failed and were retried.", func(s journal.Stats) uint64 { return s.Retries })
-	counter("fenced_total", "Number of connection closures that this node did not write to the session journal, because the cluster had declared this node dead and had already recorded its connections as closed.", func(s journal.Stats) uint64 { return s.Fenced })
+	counter("fenced_total", "Number of connection closures that this node did not write to the session journal. The cluster had declared this node dead and had already recorded these connections as closed.", func(s journal.Stats) uint64 { return s.Fenced })
 	counter("sealed_total", "Number of journal segments that this node sealed on behalf of failed nodes.", func(s journal.Stats) uint64 { return s.Sealed })
 	counter("node_lost_total", "Number of connections that this node recorded as closed in the session journal because their node had failed.", func(s journal.Stats) uint64 { return s.NodeLost })
 	counter("events_total", "Number of session events sent to backends.", func(s journal.Stats) uint64 { return s.Events })

@@ -14,7 +14,7 @@ func (w *gaugeCollector) addWebhooks() {
 	}
 	counter("sent_total", "Number of webhook events accepted by a receiver.", func(s webhook.Stats) uint64 { return s.Sent })
 	counter("failed_total", "Number of failed webhook requests.", func(s webhook.Stats) uint64 { return s.Failed })
-	counter("dead_total", "Number of undeliverable webhook events saved as dead letters. Use hawser webhook replay to resend them.", func(s webhook.Stats) uint64 { return s.Dead })
+	counter("dead_total", "Number of undeliverable webhook events saved as dead letters. Use \"hawser webhook replay\" to resend them.", func(s webhook.Stats) uint64 { return s.Dead })
 	counter("lost_total", "Number of record batches that the session journal discarded before their webhook events were delivered.", func(s webhook.Stats) uint64 { return s.Lost })
 	w.gauge("webhook", "waiting", "Number of undelivered webhook events held in memory.", func(s *scrape) float64 { return float64(s.webhooks.Waiting) })
 	w.gauge("webhook", "oldest_seconds", "Age of the oldest undelivered webhook event, in seconds.", func(s *scrape) float64 { return s.webhooks.Oldest.Seconds() })

@@ -17,12 +17,12 @@
 // # Limits
 //
 //   - At most Config.Queue spans are queued. Further spans are dropped with the reason
-//     queue_full.
+//     "queue_full".
 //   - A request contains at most Config.Batch spans.
 //   - A request that exceeds Exporter.Timeout is treated as a retryable failure.
 //   - A delay requested by the collector is capped at maxThrottle.
 //   - At shutdown, spans that cannot be sent within shutdownTimeout are dropped with the
-//     reason stopped.
+//     reason "stopped".
 //
 // A slow or unavailable collector never blocks the rest of the node. It only causes the
 // span queue to fill and further spans to be dropped.

@@ -67,7 +67,8 @@ func (r *envReader) readAll() (c Config) {
 	return c
 }
 
-// envReader reads environment variables and tracks which ones have been read.
+// envReader reads environment variables and records the name of each variable that it
+// reads.
 type envReader struct {
 	vars  map[string]string
 	read  map[string]bool
@@ -205,8 +206,8 @@ func (r *envReader) readExporter(signal string) (x Exporter) {
 	return x
 }
 
-// checkFiles returns an error if a TLS file is missing, or if the client certificate is
-// configured without its key or vice versa.
+// checkFiles returns an error if a TLS file is missing. It also checks that the client
+// certificate and its key are configured together.
 func (r *envReader) checkFiles(x Exporter) error {
 	if (x.CertFile == "") != (x.KeyFile == "") {
 		return fmt.Errorf("OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE and OTEL_EXPORTER_OTLP_CLIENT_KEY must be set together")
@@ -222,7 +223,7 @@ func (r *envReader) checkFiles(x Exporter) error {
 	return nil
 }
 
-// exportURL returns the URL to which a signal is sent. If the endpoint is shared by all
+// exportURL returns the destination URL for a signal. If the endpoint is shared by all
 // signals, the signal's path is appended. A per-signal endpoint is used unchanged. A gRPC
 // endpoint may omit the scheme, and its path is ignored.
 func exportURL(endpoint string, grpc, insecure, own bool, signal string) (string, error) {

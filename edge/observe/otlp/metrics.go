@@ -13,8 +13,8 @@ import (
 )
 
 // convertMetrics converts Prometheus metrics to OTLP, preserving their names and labels.
-// The argument named began is the process start time, which is used for counters that lack
-// a creation time.
+// The "began" argument is the process start time, which is used for counters that lack a
+// creation time.
 func convertMetrics(families []*dto.MetricFamily, began, now time.Time) []*otlpv1.Metric {
 	s := &scrape{began: nanos(began), now: nanos(now)}
 	var all []*otlpv1.Metric

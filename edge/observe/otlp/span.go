@@ -19,9 +19,9 @@ type span struct {
 	began     time.Time
 }
 
-// startSpan starts a child of the span that the carrier argument identifies, or starts a
-// new trace if that argument is not a valid trace context. It returns the zero span if the
-// trace is not sampled.
+// startSpan starts a child of the span that the "carrier" argument identifies. If that
+// argument is not a valid trace context, startSpan starts a new trace. It returns the zero
+// span if the trace is not sampled.
 func (t *Telemetry) startSpan(carrier, name string, kind otlpv1.Span_Kind) span {
 	parent := trace.Parse(carrier)
 	spanCtx := t.cfg.Sampler.sample(parent)

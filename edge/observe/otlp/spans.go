@@ -38,7 +38,7 @@ func (t *Telemetry) nextBatch() []*otlpv1.Span {
 	return batch
 }
 
-// spansLoop exports queued spans in batches, and retries a batch after a retryable failure.
+// spansLoop exports queued spans in batches and resends a batch after a retryable failure.
 // New spans are dropped if the queue fills up in the meantime.
 func (t *Telemetry) spansLoop(ctx context.Context) {
 	c := &client{exporter: t.cfg.Traces, method: "/opentelemetry.proto.collector.trace.v1.TraceService/Export"}

@@ -5,7 +5,7 @@
 // ping carries its own timestamp, so connections do not need to store the time.
 //
 // A client's network is the /16 prefix of its IPv4 address or the /32 prefix of its IPv6
-// address, which roughly corresponds to one internet service provider. A group consists of
+// address. A network roughly corresponds to one internet service provider. A group consists of
 // the clients that share a tenant and a network. There are at most 64 groups; see Other.
 //
 // The package only takes measurements. Package health compares the measurements that all

@@ -58,7 +58,7 @@ func New() *Meter {
 	return m
 }
 
-// Enter adds a client to the group for its tenant and remote address, and returns the
+// Enter adds a client to the group for its tenant and remote address. It returns the
 // group's index. Call Leave when the client disconnects.
 func (m *Meter) Enter(tenant, remote string) (group uint16) {
 	network := networkOf(remote)

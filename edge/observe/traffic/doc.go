@@ -8,6 +8,6 @@
 // A History retains 180 five-second steps (15 minutes) and 288 five-minute steps (one day).
 // Older steps are discarded.
 //
-// History.Run does not start any goroutines, and returns when its context is done.
+// History.Run does not start any goroutines and returns when its context is done.
 // History.Steps is safe for concurrent use.
 package traffic

@@ -47,8 +47,8 @@ type History struct {
 	fine, coarse []*clusterv1.TrafficStep // guarded by mu; steps in the "fine" slice are never modified
 }
 
-// Run calls the totals callback at the end of each step and records the result. It returns
-// when ctx is done.
+// Run calls the "totals" callback at the end of each step and records the result. It
+// returns when ctx is done.
 func (h *History) Run(ctx context.Context, totals func() Totals) {
 	for at := range ticks.Each(ctx, Fine) {
 		h.recordStep(at, totals())

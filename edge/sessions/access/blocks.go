@@ -29,7 +29,7 @@ func (a *Lists) NewUnblock(tenant, user string) (b *clusterv1.Block, wasBlocked 
 }
 
 // Blocked returns one page of the tenant's blocked users, sorted by name. The page starts
-// after the given user, and the limit argument sets its maximum size.
+// after the given user, and the "limit" argument sets its maximum size.
 func (a *Lists) Blocked(tenant, after string, limit int) (blocks []*clusterv1.Block, more bool) {
 	return a.blocks.list(tenant, after, limit, time.Now())
 }

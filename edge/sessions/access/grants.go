@@ -13,9 +13,9 @@ import (
 
 // Sealer signs and verifies grants. Package auth implements it.
 type Sealer interface {
-	// Grant returns a signed grant that embeds the given since timestamp.
+	// Grant returns a signed grant that embeds the "since" timestamp.
 	Grant(tenant, session, channel string, since int64) string
-	// VerifyGrant returns the timestamp that is embedded in the grant. The ok result is
+	// VerifyGrant returns the timestamp that is embedded in the grant. The "ok" result is
 	// false if the grant is not valid for the given session and channel.
 	VerifyGrant(tenant, session, channel, grant string) (since int64, ok bool)
 }
@@ -28,8 +28,8 @@ type Grants struct {
 	window  time.Duration // auth.resume_window
 	revoked *revocationList
 	kicked  *revocationList
-	// trustedMs is the time, in Unix milliseconds, at which this node last accepted an
-	// expired resume token without consulting the issuing node.
+	// trustedMs records when this node last accepted an expired resume token without
+	// consulting the issuing node. The value is in Unix milliseconds.
 	trustedMs atomic.Int64
 }
 
@@ -71,9 +71,9 @@ func (g *Grants) IsGranted(s ports.GrantScope, grant string) bool {
 	return ok && since >= revoked
 }
 
-// revocationTimes returns the time of the latest revocation or cutoff that applies to a
-// subscription, or 0 if there is none. It also returns the timestamp to use for a new
-// grant.
+// revocationTimes returns two timestamps for a subscription. The first is the time of the
+// latest applicable revocation or cutoff, or 0 if there is none. The second is the
+// timestamp to use for a new grant.
 func (g *Grants) revocationTimes(s ports.GrantScope) (revoked, issued int64) {
 	l := g.revoked
 	l.mu.Lock()
@@ -205,9 +205,9 @@ func (r guardedResumer) Open(token string) (ports.ResumeState, error) {
 		return ports.ResumeState{}, errKicked
 	}
 	if _, cutoff := g.revoked.checkSession(s.Tenant, s.Session); s.Issued.UnixMilli() <= max(cutoff, kickCutoff) {
-		// The session may have been revoked, so allow it to resume only if this node or the
-		// node that issued the token still has a record of the session, as happens during a
-		// drain.
+		// The session may have been revoked. Allow it to resume only if this node or the
+		// token's issuer still has a record of it. Such a record exists during a drain, for
+		// example.
 		s.Stale, s.CheckIssuer, s.MustConfirm = true, s.CheckIssuer || !s.Stale, true
 	}
 	if now := time.Now(); !s.Stale && now.Sub(s.Issued) > g.window {

@@ -19,9 +19,9 @@ const blocksPage = 1000
 
 // blockList is a replicated list of blocked users, revoked subscriptions or kicked
 // sessions. Every node stores a full copy. If two entries have the same key, the newer
-// entry wins, so all nodes converge regardless of the order in which they receive entries.
-// The types that embed blockList decide which entries are valid and enforce the size
-// limits.
+// entry wins. All nodes therefore converge, even if they receive entries in different
+// orders. The types that embed blockList decide which entries are valid and enforce the
+// size limits.
 type blockList struct {
 	// Immutable after construction.
 	name                string // used in log messages

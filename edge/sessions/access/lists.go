@@ -25,8 +25,8 @@ const (
 	maxSyncAttempts = 5
 )
 
-// These are the topics on which nodes exchange their lists. Each topic is appended to the
-// NATS subject node.<id>.
+// Nodes use these topics to exchange their lists. Each topic is appended to the NATS
+// subject node.<id>.
 const (
 	BlocksTopic   = ".blocks" // request BlocksAsk, response BlocksAnswer; blocks and revocations
 	KicksTopic    = ".kicks"  // request BlocksAsk with a digest, response BlocksAnswer

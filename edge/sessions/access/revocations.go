@@ -20,8 +20,8 @@ const (
 	maxRevocationsPerTenant = 50_000
 	maxRevocations          = 200_000
 	// minShare is the minimum number of entries that each tenant retains when the list is
-	// full. If there are too many tenants to allow this minimum, the entries of the least
-	// recently active tenants are replaced by cutoffs that apply to all tenants.
+	// full. There may be too many tenants to allow this minimum. In that case, cutoffs that
+	// apply to all tenants replace the entries of the least recently active tenants.
 	minShare = 4
 )
 
@@ -32,12 +32,11 @@ const maxSessionBytes = 64
 // Cutoffs are stored and replicated like other entries, but earlier releases ignore them.
 const (
 	// grantCutoff is the key of the cutoff that replaces all subscription revocations up to
-	// a given time. All of the tenant's grants that were issued before that time are
-	// rejected.
+	// a given time. All of the tenant's grants that are older than the cutoff are rejected.
 	grantCutoff = "\x00\x00>"
 	// resumeCutoff is the key of the cutoff that replaces the entries for sessions that
-	// ended before a given time. A resume token that was issued before that time is
-	// accepted only if a node still has a record of the session.
+	// ended before a given time. A resume token that is older than the cutoff is accepted
+	// only if a node still has a record of the session.
 	resumeCutoff = "\x00\x00*"
 	// allTenants is the tenant name for cutoffs that apply to every tenant.
 	allTenants = "*"
@@ -49,7 +48,7 @@ const (
 // after the issuing node restarts or fails. An entry is removed only when a cutoff makes it
 // redundant.
 //
-// An entry's UntilMs is the latest time at which a resume token could have been issued for
+// An entry's UntilMs is the latest possible issue time of a resume token for
 // an affected session. Nodes keep extending UntilMs as long as such a session exists. An
 // entry is active if it revokes a subscription and its UntilMs is still in the future.
 type revocationList struct{ blockList }
@@ -164,10 +163,10 @@ func (l *revocationList) removeCovered(tenant string, now time.Time) {
 	}
 }
 
-// enforceLimits checks the size limits of the tenant and of the whole list. If a limit is
-// exceeded, it removes entries until the size drops to 95% of that limit. When the whole
-// list is full, entries are removed only from tenants that use more than an equal share.
-// The caller holds mu.
+// enforceLimits checks the size limits of the tenant and of the whole list. For each
+// exceeded limit, it removes entries until the size drops to 95% of the limit. When the
+// whole list is full, entries are removed only from tenants that use more than an equal
+// share. The caller holds mu.
 func (l *revocationList) enforceLimits(tenant string, now time.Time) {
 	if l.sizeOf(tenant) > l.perTenant {
 		l.shrink(tenant, l.perTenant-l.perTenant/20, now)
@@ -185,8 +184,8 @@ func (l *revocationList) enforceLimits(tenant string, now time.Time) {
 	}
 }
 
-// equalShare returns the largest per-tenant limit at which the size of the whole list does
-// not exceed the given total.
+// equalShare returns the largest per-tenant limit that keeps the size of the whole list
+// within the given total.
 func (l *revocationList) equalShare(total int) int {
 	var sizes []int
 	for _, t := range l.tenants {
@@ -202,8 +201,8 @@ func (l *revocationList) equalShare(total int) int {
 	return l.perTenant
 }
 
-// shrink replaces a tenant's oldest entries with cutoffs until the number of entries does
-// not exceed the keep argument. Inactive entries are replaced first.
+// shrink replaces a tenant's oldest entries with cutoffs until at most "keep" entries
+// remain. Inactive entries are replaced first.
 func (l *revocationList) shrink(tenant string, keep int, now time.Time) {
 	if l.sizeOf(tenant) <= keep {
 		return
@@ -236,9 +235,9 @@ func (l *revocationList) shrink(tenant string, keep int, now time.Time) {
 	}
 }
 
-// recentCutoff determines when a new resume cutoff is reported as an overflow: only a
-// cutoff that is more recent than this age is reported. Replacing older entries is routine,
-// and affects only connections that have been open for at least this long.
+// recentCutoff determines whether a new resume cutoff is reported as an overflow. Only
+// cutoffs younger than recentCutoff are reported. Replacing older entries is routine and
+// affects only connections that have been open for at least that long.
 const recentCutoff = 24 * time.Hour
 
 // removeIdleTenants removes the least recently active tenants until the list has shrunk to

@@ -1,4 +1,4 @@
-// Package place decides which node serves a session, and moves sessions between nodes. The
+// Package place decides which node serves a session and moves sessions between nodes. The
 // placement rules are in package cluster/home. This package applies those rules to the
 // placement ring, the load reports and the connections of a running node.
 //

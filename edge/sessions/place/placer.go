@@ -20,8 +20,8 @@ type Placer struct {
 	Loads *Loads
 	Open  func(token string) (ports.ResumeState, error)
 	// Redirects is true if clients are redirected rather than relayed. In that case, this
-	// node redirects a client only after reaching its own load limit, because the target
-	// node may calculate each node's share of the load differently.
+	// node redirects a client only after reaching its own load limit. The reason is that
+	// the target node may calculate each node's share of the load differently.
 	Redirects bool
 }
 

@@ -19,9 +19,9 @@ import (
 // resolveInterval is how often the nodes' host names are resolved again.
 const resolveInterval = 30 * time.Second
 
-// Listeners holds the host:port addresses at which a node receives traffic from load
-// balancers. An empty string means that there is no such listener. If the host is not a
-// specific IP address, the node's peer address is used instead.
+// Listeners holds a node's host:port addresses for traffic from load balancers. An empty
+// string means that there is no such listener. If the host is not a specific IP address,
+// the node's peer address is used instead.
 type Listeners struct{ Clients, Applications string }
 
 // RingPublisher sends the placement ring to load balancers that use xDS.
@@ -37,9 +37,9 @@ type RingPublisher struct {
 	hosts map[string]netip.Addr // cache of resolved host names (Envoy accepts only IP addresses); owned by Run
 }
 
-// Run passes the current placement ring to the given callback, and does so again after each
-// change until ctx is done. The callback is not called until the node has received a ring,
-// so load balancers keep their existing configuration in the meantime.
+// Run passes the current placement ring to the given callback, first at startup and then
+// after each change, until ctx is done. The callback is not called until the node has
+// received a ring, so load balancers keep their existing configuration in the meantime.
 func (t *RingPublisher) Run(ctx context.Context, tell func(xds.Ring)) {
 	t.hosts = map[string]netip.Addr{}
 	again := time.NewTicker(resolveInterval)
@@ -60,7 +60,7 @@ func (t *RingPublisher) Run(ctx context.Context, tell func(xds.Ring)) {
 	}
 }
 
-// ring returns the active and draining nodes in xDS form. If the fresh argument is true,
+// ring returns the active and draining nodes in xDS form. If the "fresh" argument is true,
 // host names are resolved again even if they are cached.
 func (t *RingPublisher) ring(ctx context.Context, view *ring.View, fresh bool) xds.Ring {
 	told := xds.Ring{Proxy: t.Proxy}
@@ -87,9 +87,9 @@ func (t *RingPublisher) ring(ctx context.Context, view *ring.View, fresh bool) x
 	return told
 }
 
-// endpoint returns the address at which a load balancer can reach the given listener. The
-// peer argument is the IP address of the listener's node. If the listener argument is
-// empty, endpoint returns the zero value.
+// endpoint returns the address that a load balancer uses to reach the given listener. The
+// "peer" argument is the IP address of the listener's node. If "listener" is empty,
+// endpoint returns the zero value.
 func endpoint(listener string, peer netip.Addr) netip.AddrPort {
 	host, text, _ := net.SplitHostPort(listener)
 	port, err := strconv.ParseUint(text, 10, 16)

@@ -14,9 +14,8 @@ import (
 //
 // A token is issued only once per connection, and a connection may stay open for days. The
 // resume window, however, starts when the connection ends, so a token cannot be rejected
-// merely because it is older than the window. Instead, the token may be marked Stale, in
-// which case a node must confirm that the connection ended recently. See
-// home.ClassifyOldToken.
+// merely because it is older than the window. Instead, an old token may be marked Stale. A
+// node must then confirm that the connection ended recently. See home.ClassifyOldToken.
 type Tokens struct {
 	Resumer *auth.Resumer
 	Window  time.Duration

@@ -30,8 +30,7 @@ func (r *Registry) handleBusiest(ask *clusterv1.BusiestAsk) *clusterv1.BusiestAn
 }
 
 // Busiest implements admin.Overview. It requests more channels from each node than it
-// returns, because a channel can be among the busiest in the cluster without being among
-// the busiest on any one node.
+// returns. A channel can rank high across the cluster without ranking high on any one node.
 func (r *Registry) Busiest(ctx context.Context, tenant string, limit int) (*api.Channels, error) {
 	answers, unanswered := requestAll(ctx, r, r.nodes(), busiestTopic, &clusterv1.BusiestAsk{Tenant: tenant}, decode[*clusterv1.BusiestAnswer])
 	type key struct{ tenant, channel string }

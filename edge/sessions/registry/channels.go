@@ -97,9 +97,9 @@ func (r *Registry) readHistoryInfo(ctx context.Context, tenant, channel string) 
 }
 
 // channelNotes returns the possible reasons why a client might not receive messages on
-// channel c. The argument named lost is the error, if any, from reading the channel's
-// history. The argument named forwarded is true if messages that are published to the wrong
-// NATS subject (see otherSubject) are forwarded to the correct subject.
+// channel c. The "lost" argument is the error, if any, from reading the channel's history.
+// The "forwarded" argument is true if the cluster forwards messages from the wrong NATS
+// subject (see otherSubject) to the correct subject.
 func channelNotes(c *api.Channel, answers []*clusterv1.ChannelAnswer, lost error, forwarded bool) (notes []string) {
 	note := func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }
 	if c.Rule == nil {

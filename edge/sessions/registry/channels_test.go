@@ -21,11 +21,11 @@ func TestChannelNotes(t *testing.T) {
 		rule   api.ChannelRule
 		answer *clusterv1.ChannelAnswer
 	}{
-		"no client is subscribed":             {rule, same},
-		"does not allow clients to subscribe": {refused, same},
-		"only if their token grants":          {byToken, same},
-		"n2 uses a different channel rule (no rule":   {rule, &clusterv1.ChannelAnswer{Node: "n2"}},
-		"n2 has read only up to offset 5 of 7":     {rule, &clusterv1.ChannelAnswer{Node: "n2", ReadSeq: 5, Rule: ruleText(&rule)}},
+		"no client is subscribed":                   {rule, same},
+		"does not allow clients to subscribe":       {refused, same},
+		"only if their token grants":                {byToken, same},
+		"n2 uses a different channel rule (no rule": {rule, &clusterv1.ChannelAnswer{Node: "n2"}},
+		"n2 has read only up to offset 5 of 7":      {rule, &clusterv1.ChannelAnswer{Node: "n2", ReadSeq: 5, Rule: ruleText(&rule)}},
 	} {
 		c := &api.Channel{Subject: "hw.pub.acme.news", Rule: &given.rule, History: &api.ChannelHistory{LastSeq: 7}}
 		notes := channelNotes(c, []*clusterv1.ChannelAnswer{given.answer}, nil, false)

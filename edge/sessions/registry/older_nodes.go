@@ -23,9 +23,9 @@ func (r *Registry) isOlder(node string) bool {
 	return n != nil && n.GetCommandSet() < ring.TicketSet // the release that added TicketSet also added the newer requests
 }
 
-// findOnOlderNodes looks for matching sessions on those nodes in the unanswered list that
-// run an older release. It also returns the nodes that still have not responded: all
-// up-to-date nodes in the list, plus any older node that did not respond to this query
+// findOnOlderNodes looks for matching sessions on the nodes in the "unanswered" list that
+// run an older release. It also returns the nodes that still have not responded. These are
+// the up-to-date nodes in the list and any older nodes that did not respond to this query
 // either.
 func (r *Registry) findOnOlderNodes(ctx context.Context, unanswered []string, ask *clusterv1.SessionsAsk) (sessions []*clusterv1.SessionsAnswer, left []string) {
 	older := slices.DeleteFunc(slices.Clone(unanswered), func(node string) bool { return !r.isOlder(node) })

@@ -36,7 +36,7 @@ type Deps struct {
 	Overview
 }
 
-// Overview holds the data sources for the console and the hawser trace command.
+// Overview holds the data sources for the console and the "hawser trace" command.
 type Overview struct {
 	Steps    func(length time.Duration, after int64) []*clusterv1.TrafficStep // this node's traffic history
 	Links    func() *clusterv1.LinksAnswer                                    // this node's connections to other components
@@ -135,7 +135,7 @@ func (r *Registry) runConcurrently(answer func()) bool {
 	return true
 }
 
-// subscribeTopic passes each request on the given topic to the queue callback, until stop
+// subscribeTopic passes each request on the given topic to the "queue" callback, until stop
 // is called. If the callback rejects a request, no response is sent. The requesting node
 // then reports this node as unresponsive.
 func (r *Registry) subscribeTopic(topic string, answer func([]byte) []byte, queue func(func()) bool) (stop func(), err error) {

@@ -88,8 +88,8 @@ func (r *Registry) request(ctx context.Context, node, topic string, request prot
 }
 
 // requestRemote sends a request to another node. It stops waiting if that node's heartbeats
-// have stopped, because a failed node can stay in the placement ring for a long time, for
-// example while the ring is frozen.
+// have stopped. This check is needed because a failed node can stay in the placement ring
+// for a long time, for example while the ring is frozen.
 func (r *Registry) requestRemote(ctx context.Context, node, topic string, request []byte) ([]byte, error) {
 	var watching sync.WaitGroup
 	defer watching.Wait()

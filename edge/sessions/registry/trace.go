@@ -80,7 +80,7 @@ func (f *traceRequest) receiveBatch(_ string, data []byte, _ func([]byte)) {
 	}
 }
 
-// run passes events to the show callback until ctx is done.
+// run passes events to the "show" callback until ctx is done.
 func (f *traceRequest) run(ctx context.Context, show func(api.TraceEvent)) {
 	defer f.tasks.Wait()
 	again := time.NewTicker(traceRenewInterval)

@@ -23,7 +23,7 @@ const (
 )
 
 // TracePublisher sends live events about a user, session or channel on this node to the
-// node that is serving the hawser trace command. While no traces are active, it does not
+// node that is serving the "hawser trace" command. While no traces are active, it does not
 // buffer events or run a timer. Create a TracePublisher with NewTracePublisher.
 //
 // The requesting node renews each trace every few seconds. If that node fails or becomes
@@ -54,9 +54,9 @@ type activeTrace struct {
 	omitted uint64
 }
 
-// NewTracePublisher returns a publisher for the given node. The follow callback passes the
-// users, sessions and channels that are being traced to the actors. The send callback
-// delivers a batch of events for one trace.
+// NewTracePublisher returns a publisher for the given node. The "follow" callback tells the
+// actors which users, sessions and channels are being traced. The "send" callback delivers
+// a batch of events for one trace.
 func NewTracePublisher(node string, follow func([]ports.LiveTrace), send func(id string, news *clusterv1.FollowNews)) *TracePublisher {
 	return &TracePublisher{node: node, follow: follow, send: send, wake: make(chan struct{}, 1), traces: map[string]*activeTrace{}}
 }
@@ -111,9 +111,9 @@ func (t *TracePublisher) recordEvent(f *activeTrace, h ports.TraceEvent) {
 		What: h.Kind, Detail: h.Detail, Seq: h.Seq, Reached: uint32(h.Reached), Missed: uint32(h.Missed)})
 }
 
-// merge looks for a recent event in which another shard delivered the same publication. If
-// it finds such an event, merge adds h to it and returns true. Events are matched by
-// offset, so they are never merged for channels without history.
+// merge looks for a recent event that records another shard's delivery of the same
+// publication. If it finds such an event, merge adds h to it and returns true. Events are
+// matched by offset, so they are never merged for channels without history.
 func (f *activeTrace) merge(h ports.TraceEvent) bool {
 	if h.Seq == 0 || h.Session != "" {
 		return false

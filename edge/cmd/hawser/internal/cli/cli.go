@@ -14,7 +14,7 @@ import (
 )
 
 // Main runs the command in p.Args and returns its exit code. It blocks until the command
-// finishes. The serve and dev commands finish when the node has drained after a signal.
+// finishes. The "serve" and "dev" commands finish when the node has drained after a signal.
 func Main(p command.Process) int { return command.Run(p, commands(p)...) }
 
 func commands(p command.Process) []*cobra.Command {

@@ -22,7 +22,7 @@ func newConfigCheck(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check [file]",
 		Short: "Validate a configuration file",
-		Long: "Load the configuration in the same way as hawser serve, and report every error with its\n" +
+		Long: "Load the configuration in the same way as \"hawser serve\". Every error is reported with its\n" +
 			"location. The check includes the node.env file in the same directory, the HAWSER_ environment\n" +
 			"variables, and all files that the configuration refers to.\n\n" +
 			"The exit code is 0 if the configuration is valid, and 2 otherwise.",

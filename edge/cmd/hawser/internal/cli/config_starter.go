@@ -98,7 +98,7 @@ func createSecretFile(w io.Writer, path, text string) (created bool, err error) 
 }
 
 // readAPIKey reads the API key that an earlier run of the command saved. It rejects any key
-// that is shorter than a generated key, such as the key that hawser dev uses.
+// that is shorter than a generated key, such as the key that "hawser dev" uses.
 func readAPIKey(path string, minBytes int) (string, error) {
 	text, err := textfile.Read(path)
 	if err != nil {

@@ -36,7 +36,7 @@ const (
 	frontPause = 2 * time.Second
 )
 
-// balancerFile holds the state of one hawser front command.
+// balancerFile holds the state of one "hawser front" command.
 type balancerFile struct {
 	remote    *remote.Access
 	sources   *command.Sources
@@ -63,9 +63,9 @@ func newFront(p command.Process) *cobra.Command {
 		Long: "Print a complete configuration for HAProxy, nginx or Envoy. The nodes and their weights come\n" +
 			"from the running cluster. Ports and timeouts come from the nodes' configuration file. With\n" +
 			"--check FILE, the command reports problems in an existing load balancer configuration instead.\n\n" +
-			"The haproxy and envoy-xds configurations track weights and drains automatically. For nginx and\n" +
-			"envoy, use --follow to rewrite the file whenever the cluster changes, and --run to reload the\n" +
-			"load balancer. For nginx, --follow also checks each node's client port and marks full or\n" +
+			"The \"haproxy\" and \"envoy-xds\" configurations track weights and drains automatically. For \"nginx\"\n" +
+			"and \"envoy\", use --follow to rewrite the file whenever the cluster changes, and --run to reload\n" +
+			"the load balancer. For nginx, --follow also checks each node's client port and marks full or\n" +
 			"unreachable nodes as backup servers.\n\n" +
 			"Regenerating a file with --out discards any manual edits. See deploy/manual/operate/balancers.md.",
 		Example: "  hawser front haproxy --config hawser.yml\n" +
@@ -180,9 +180,9 @@ func (b *balancerFile) writeGiven(ctx context.Context) error {
 	return b.write(ctx, state, hosts)
 }
 
-// writeRing waits for a placement ring whose modify index is greater than the from
-// argument, and then writes the configuration for that ring. The wait argument limits how
-// long it waits. It returns the latest modify index.
+// writeRing waits for a placement ring with a modify index greater than "from" and writes
+// the configuration for that ring. The "wait" argument is the timeout. writeRing returns
+// the latest modify index.
 func (b *balancerFile) writeRing(ctx context.Context, from uint64, wait time.Duration) (uint64, error) {
 	var update *clusterv1.RingUpdate
 	err := b.remote.Call(ctx, func(ctx context.Context, c *adminclient.Client) (err error) {
@@ -207,8 +207,8 @@ func (b *balancerFile) writeRing(ctx context.Context, from uint64, wait time.Dur
 }
 
 // catchUpWithLeader waits until the node that sent the update has caught up with the
-// leader, and returns that node's ring. Without the wait, the ring might lack a node that
-// has just become ready. If the wait takes too long, for example because there is no
+// leader. It then returns that node's ring. Without the wait, the ring might lack a node
+// that has just become ready. If the wait takes too long, for example because there is no
 // quorum, the original update is returned.
 func catchUpWithLeader(ctx context.Context, c *adminclient.Client, update *clusterv1.RingUpdate) *clusterv1.RingUpdate {
 	const patience = time.Second

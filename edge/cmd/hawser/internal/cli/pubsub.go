@@ -25,7 +25,7 @@ const (
 	clientTimeout = 10 * time.Second // timeout for connecting and for closing
 )
 
-// cliClient is the WebSocket client of the pub and sub commands. It has the same
+// cliClient is the WebSocket client of the "pub" and "sub" commands. It has the same
 // permissions as any other client with the same token.
 type cliClient struct {
 	url, tokenFile string
@@ -37,7 +37,7 @@ type cliClient struct {
 func newCLIClient(p command.Process, cmd *cobra.Command) *cliClient {
 	v := &cliClient{stderr: p.Stderr}
 	cmd.Flags().StringVar(&v.url, "url", defaultSocket, "WebSocket URL of a node, without a path")
-	cmd.Flags().StringVar(&v.tokenFile, "token-file", "", "`file` that contains a client token, such as one from hawser token gen (not required for hawser dev)")
+	cmd.Flags().StringVar(&v.tokenFile, "token-file", "", "`file` that contains a client token, such as one from \"hawser token gen\" (not required for \"hawser dev\")")
 	return v
 }
 
@@ -46,9 +46,9 @@ func (v *cliClient) printStatus(format string, args ...any) {
 	fmt.Fprintln(v.stderr, "hawser:", command.Printable(fmt.Sprintf(format, args...)))
 }
 
-// connect returns a connected client, which the caller must close. It calls the end
-// callback if the client should not retry, either because the node rejected the client
-// permanently or because the first dial failed.
+// connect returns a connected client, which the caller must close. It calls the "end"
+// callback when the client should stop retrying. That happens if the first dial fails or
+// the node rejects the client permanently.
 func (v *cliClient) connect(ctx context.Context, tenant string, end context.CancelCauseFunc) (*client.Client, error) {
 	if err := names.CheckTenant(tenant); err != nil {
 		return nil, command.Usage(err)
@@ -102,7 +102,7 @@ func (v *cliClient) handleStateChange(change client.StateChange, end context.Can
 	}
 }
 
-// errCounted stops the sub command once it has printed the number of publications set by
+// errCounted stops "hawser sub" once it has printed the number of publications set by
 // --count.
 var errCounted = errors.New("publication count reached")
 
@@ -118,10 +118,9 @@ func newPub(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "pub TENANT CHANNEL DATA",
 		Short: "Publish a message to a channel as a client",
-		Long: "Publish DATA over a WebSocket connection. The channel rule and the token must allow the client\n" +
-			"to publish, which is always the case with the defaults of hawser dev. Backends normally publish\n" +
-			"through NATS or the HTTP API instead. To find a channel's NATS subject, run hawser explain\n" +
-			"channel.",
+		Long: "Publish DATA over a WebSocket connection. The channel rule and the token must allow the client to\n" +
+			"publish. The defaults of \"hawser dev\" always allow it. Backends normally publish through NATS or\n" +
+			"the HTTP API instead. To find a channel's NATS subject, run \"hawser explain channel\".",
 		Example: `  hawser pub demo chat '{"text":"hello"}'`,
 		Args:    cobra.ExactArgs(3),
 	}
@@ -185,8 +184,8 @@ func newSub(p command.Process) *cobra.Command {
 	return cmd
 }
 
-// subExitError returns the error that the sub command exits with. Reaching the --count
-// limit is not an error.
+// subExitError returns the error that "hawser sub" exits with. Reaching the --count limit
+// is not an error.
 func subExitError(err error) error {
 	if errors.Is(err, errCounted) {
 		return nil

@@ -58,7 +58,7 @@ func takesNext(flags *pflag.FlagSet, arg string) bool {
 	return f != nil && f.NoOptDefVal == ""
 }
 
-// normalizeSimFlags lets the sim commands accept long flags with a single dash, such as
+// normalizeSimFlags lets the "sim" commands accept long flags with a single dash, such as
 // -seed. It rewrites only flags that the command defines, so -o and misspelled flags behave
 // as usual.
 func normalizeSimFlags(root *cobra.Command, args []string) []string {

@@ -16,6 +16,6 @@
 //
 // The exit code is 0 on success, which includes a node that stops after draining. It is 1
 // if the command ran and failed. It is 2 if a flag, an argument or the configuration is
-// invalid, in which case nothing was changed. The serve command uses 78 instead of 2, and
-// 75 to request a restart. The sim commands have additional exit codes.
+// invalid. Nothing has been changed in that case. "hawser serve" uses 78 instead of 2, and
+// 75 to request a restart. The "sim" commands have additional exit codes.
 package command

@@ -22,8 +22,8 @@ func ReadSecret(flag, path string) (string, error) {
 	return text, nil
 }
 
-// WriteNew creates a file that contains text. It fails if the file already exists, because
-// the existing file may be the only copy of a key.
+// WriteNew creates a file that contains text. It never overwrites an existing file, which
+// could be the only copy of a key.
 func WriteNew(path, text string, mode os.FileMode) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, mode)
 	if err != nil {

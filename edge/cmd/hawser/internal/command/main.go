@@ -17,9 +17,9 @@ const (
 	ExitOK     = 0
 	ExitFailed = 1 // the command ran and failed
 	ExitUsage  = 2 // invalid flag, argument or configuration; nothing was changed
-	// exitConfig (EX_CONFIG in sysexits.h) replaces ExitUsage for serve, because the Go
-	// runtime also exits with 2 after a panic or a watchdog abort. A supervisor must be
-	// able to tell the two cases apart: it should restart the process after a crash, but
+	// exitConfig (EX_CONFIG in sysexits.h) replaces ExitUsage for "hawser serve", because
+	// the Go runtime also exits with 2 after a panic or a watchdog abort. A supervisor must
+	// be able to tell the two cases apart. It should restart the process after a crash, but
 	// not after a configuration error.
 	exitConfig = 78
 	// ExitRestart (EX_TEMPFAIL) indicates that an operator requested a restart. It is
@@ -51,8 +51,8 @@ func Usagef(format string, args ...any) error { return usageError{fmt.Errorf(for
 func IsUsage(err error) bool { return errors.As(err, new(usageError)) }
 
 // Run executes the command selected by p.Args, prints any error, and returns the exit code.
-// It blocks until the command finishes. The serve and dev commands finish when the node has
-// drained after a signal.
+// It blocks until the command finishes. The "serve" and "dev" commands finish when the node
+// has drained after a signal.
 func Run(p Process, commands ...*cobra.Command) int {
 	ran := false
 	root := Root(p, commands...)
@@ -69,7 +69,7 @@ func Run(p Process, commands ...*cobra.Command) int {
 	}
 	switch misused := !ran || IsUsage(err); {
 	case misused && command.Name() == ServeName:
-		return exitConfig // the flags of serve are configuration keys
+		return exitConfig // the flags of "hawser serve" are configuration keys
 	case misused:
 		return ExitUsage
 	}

@@ -22,7 +22,7 @@ type Cluster struct {
 	program Program
 }
 
-// Cluster returns a three-node cluster whose leader is n1. If the change function is not
+// Cluster returns a three-node cluster whose leader is n1. If the "change" callback is not
 // nil, it is called to modify the configuration of each admin endpoint.
 func (p Program) Cluster(t *testing.T, change func(*admin.Config)) *Cluster {
 	t.Helper()

@@ -10,8 +10,8 @@ import (
 	"hawser/edge/cmd/hawser/internal/command"
 )
 
-// Running represents a long-running command, such as serve, that stops when it receives a
-// signal.
+// Running represents a long-running command, such as "hawser serve", that stops when it
+// receives a signal.
 type Running struct {
 	Signals chan<- os.Signal
 	Stdout  *bufio.Scanner
@@ -53,7 +53,7 @@ func Pipe(t *testing.T) (read, write *os.File) {
 	return read, write
 }
 
-// LogLine reads the log until a line contains text, and returns that line.
+// LogLine reads the log and returns the first line that contains the given text.
 func (r *Running) LogLine(t *testing.T, text string) string {
 	t.Helper()
 	for r.Log.Scan() {

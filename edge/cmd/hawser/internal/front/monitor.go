@@ -13,8 +13,7 @@ const (
 	// CheckInterval is how often Monitor.Check should be called.
 	CheckInterval = time.Second
 	checkTimeout  = 2 * time.Second
-	// checkFailures is the number of consecutive failed checks after which a node is marked
-	// as failing.
+	// checkFailures is the number of consecutive failed checks that mark a node as failing.
 	checkFailures = 2
 
 	// A failing node recovers once it has passed every check for a full recovery period.
@@ -37,8 +36,8 @@ type nodeHealth struct {
 	recovery    time.Duration
 }
 
-// Check runs a health check on each node in p that accepts clients, and updates the node's
-// Failing field.
+// Check runs a health check on each node in p that accepts clients. It stores the result in
+// the node's Failing field.
 func (m *Monitor) Check(ctx context.Context, p Plan) {
 	passed := make([]bool, len(p.Nodes))
 	var checks sync.WaitGroup

@@ -6,5 +6,5 @@ import (
 	"hawser/edge/cmd/hawser/internal/command"
 )
 
-// New returns the token and cert commands.
+// New returns the "token" and "cert" commands.
 func New(p command.Process) []*cobra.Command { return []*cobra.Command{newToken(p), newCert()} }

@@ -27,8 +27,8 @@ func newToken(p command.Process) *cobra.Command {
 	}, newTokenGen(p), newTokenKeygen(), newTokenCheck(p), newTokenJoin(p), newTokenList(p), newTokenRevoke(p), newTokenAdmin(), newTokenApp(), newTokenWebhook())
 }
 
-// keySources returns the configuration sources for the token commands. Unlike a node, these
-// commands accept a configuration that does not include a signing key.
+// keySources returns the configuration sources for the "hawser token" commands. Unlike a
+// node, these commands accept a configuration that does not include a signing key.
 func keySources(p command.Process) *command.Sources {
 	base := config.Default()
 	base.Auth.AllowAnonymous = true
@@ -177,8 +177,7 @@ func writeFiles(w io.Writer, name string, files []keyFile) error {
 	return nil
 }
 
-// inspectTimeout is how long the token check command waits to fetch keys from
-// auth.jwks_url.
+// inspectTimeout is how long "hawser token check" waits to fetch keys from auth.jwks_url.
 const inspectTimeout = 10 * time.Second
 
 func newTokenCheck(p command.Process) *cobra.Command {
@@ -200,8 +199,7 @@ func newTokenCheck(p command.Process) *cobra.Command {
 				return command.Usage(err)
 			}
 			// Log warnings so that the user can see why keys could not be fetched. The
-			// verification error does not include that reason, because it is meant for
-			// clients.
+			// verification error is meant for clients, so it omits such details.
 			log := slog.New(slog.NewTextHandler(command.Lines(cmd.ErrOrStderr()), &slog.HandlerOptions{Level: slog.LevelWarn}))
 			in, err := inspect(cmd.Context(), s, log, tenant, token)
 			if err != nil {
@@ -219,7 +217,7 @@ func newTokenCheck(p command.Process) *cobra.Command {
 	return cmd
 }
 
-// maxTokenInput limits the input of the token check command. It leaves room for the largest
+// maxTokenInput limits the input of "hawser token check". It leaves room for the largest
 // token that auth.max_token_bytes can allow, even if the token is in UTF-16 and has a line
 // ending.
 const maxTokenInput = 2<<20 + 1<<10 // bytes

@@ -19,8 +19,8 @@ func TestTokenApp(t *testing.T) {
 		t.Errorf("got %+v, %v", made, err)
 	}
 	for want, args := range map[string][]string{
-		"--tenant is required":  {"shop"},
-		`--scope "write"`:       {"shop", "--tenant", "demo", "--scope", "write"},
+		"--tenant is required":      {"shop"},
+		`--scope "write"`:           {"shop", "--tenant", "demo", "--scope", "write"},
 		"the name may contain only": {"a:b", "--tenant", "demo"},
 	} {
 		if r := run(append([]string{"token", "app"}, args...)...); r.Code != command.ExitUsage || !strings.Contains(r.Stderr, want) {

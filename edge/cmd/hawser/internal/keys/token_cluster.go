@@ -60,8 +60,8 @@ func newTokenList(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ls",
 		Short: "List the valid join tokens",
-		Long: "List the valid tokens created by hawser token join. Their secrets are not shown. Admin tokens are\n" +
-			"not listed, because they are configured in admin.tokens.",
+		Long: "List the valid tokens created by \"hawser token join\". Their secrets are not shown. Admin tokens\n" +
+			"are not listed, because they are configured in admin.tokens.",
 		Args: cobra.NoArgs,
 	}
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.Tokens, error) {
@@ -79,7 +79,7 @@ func newTokenRevoke(p command.Process) *cobra.Command {
 		Use:   "revoke ID",
 		Short: "Revoke a join token",
 		Long: "Revoke a join token. Nodes that have already joined with the token remain in the cluster. You can\n" +
-			"find the ID with hawser token ls, or in the token itself, which has the form hwj_ID_SECRET.",
+			"find the ID with \"hawser token ls\", or in the token itself, which has the form hwj_ID_SECRET.",
 		Args: cobra.ExactArgs(1),
 	}
 	return remote.Change(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string, opts []adminclient.Option) (*api.Outcome, error) {

@@ -136,7 +136,7 @@ func newClusterFreeze(p command.Process) *cobra.Command {
 		Use:   "freeze",
 		Short: "Suspend automatic evictions and health-based weight changes",
 		Long: "Stop the cluster from changing the placement ring automatically, for example during network\n" +
-			"maintenance. Operators can still make changes manually. Use hawser cluster unfreeze to resume.",
+			"maintenance. Operators can still make changes manually. Use \"hawser cluster unfreeze\" to resume.",
 		Example: "  hawser cluster freeze --reason \"switch maintenance\"",
 		Args:    cobra.NoArgs,
 	}
@@ -260,8 +260,8 @@ func (f *follower) write(e api.Event) error {
 	})
 }
 
-// writeEvent writes an event as JSON or YAML. For the table format, it calls the line
-// function instead.
+// writeEvent writes an event as JSON or YAML. For the table format, it calls the "line"
+// callback instead.
 func writeEvent(w io.Writer, format string, e any, line func(io.Writer) error) error {
 	switch format {
 	case "json":

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// quickCheck is how long the doctor command waits for the remaining --admin URLs if one
+	// quickCheck is how long "hawser doctor" waits for the remaining --admin URLs if one
 	// URL responds quickly.
 	quickCheck = 700 * time.Millisecond
 	// patientCheck is used instead of quickCheck by commands that abort when they find a

@@ -48,7 +48,7 @@ func explanationTable(w io.Writer, e *ring.Explanation) {
 	}
 }
 
-// bound formats the session count at which a node stops accepting new sessions.
+// bound formats a node's limit for accepting new sessions.
 func bound(c ring.Candidate) string {
 	switch {
 	case c.Bound > 0 && c.MaxSessions > 0:

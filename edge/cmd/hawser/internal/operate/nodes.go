@@ -55,8 +55,8 @@ func status(n api.Node, field func(*api.NodeStatus) string) string {
 	return field(n.Status)
 }
 
-// health formats the node's health level. It returns "-" if the node is down or has left,
-// because the level is no longer updated.
+// health formats the node's health level. The level is not updated for nodes that are down
+// or have left, so their result is "-".
 func health(n api.Node) string {
 	if n.State == "down" || n.State == "left" {
 		return "-"
@@ -156,7 +156,7 @@ func newNodeWeight(p command.Process) *cobra.Command {
 		Short: "Set a node's weight",
 		Long: "Set a node's relative share of new sessions. The normal weight is 100, and a node with weight 0\n" +
 			"does not receive any new sessions. Existing sessions are not moved. To move existing sessions,\n" +
-			"use hawser rebalance or hawser node drain.",
+			"use \"hawser rebalance\" or \"hawser node drain\".",
 		Example: "  hawser node weight node-2 50 --dry-run",
 		Args:    cobra.ExactArgs(2),
 	}
@@ -198,7 +198,7 @@ func newNodeRemove(p command.Process) *cobra.Command {
 		Use:   "remove ID",
 		Short: "Remove a node from the cluster permanently",
 		Long: "Remove a node and its pinned sessions from the placement ring. The command also removes the node\n" +
-			"from the Raft group, and removes its NATS server from the JetStream cluster. The stream replicas\n" +
+			"from the Raft group and removes its NATS server from the JetStream cluster. The stream replicas\n" +
 			"that the node held are rebuilt on other nodes. Drain the node before you remove it. A removed\n" +
 			"node needs a new join token to rejoin.\n\n" +
 			"If the node is the leader, leadership is transferred first. You cannot remove the only node of a\n" +

@@ -106,7 +106,7 @@ func newRaftMember(p command.Process, verb, short string,
 	var member api.RaftMember
 	cmd := &cobra.Command{Use: verb + " ID", Short: short, Args: cobra.ExactArgs(1)}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "validate the request without making changes")
-	cmd.Flags().Uint64Var(&member.Index, "index", 0, "apply the change only if the configuration index shown by hawser raft servers equals this `index`")
+	cmd.Flags().Uint64Var(&member.Index, "index", 0, "apply the change only if this `index` is the current configuration index, as shown by \"hawser raft servers\"")
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (*api.RaftDone, error) {
 		member.ID = args[0]
 		return request(c, ctx, member, remote.DryRun(dryRun)...)
@@ -134,7 +134,7 @@ func newSnapshotSave(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "save FILE",
 		Short: "Save a backup of the cluster state to a file",
-		Long: "Save a backup that you can restore with hawser raft restore. The backup contains the nodes,\n" +
+		Long: "Save a backup that you can restore with \"hawser raft restore\". The backup contains the nodes,\n" +
 			"weights, pins and the hashes of join tokens, so protect it like a secret. An existing file is\n" +
 			"never overwritten.",
 		Example: "  hawser raft snapshot save cluster.snapshot",
@@ -175,9 +175,9 @@ func newRaftRestore(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore FILE --yes",
 		Short: "Restore weights, pins, settings and join tokens from a backup",
-		Long: "Restore the weights, pins, ring settings and join tokens from a file written by hawser raft\n" +
-			"snapshot save. The cluster keeps its ID and its current members. Nodes that exist only in the\n" +
-			"backup are skipped.",
+		Long: "Restore the weights, pins, ring settings and join tokens from a file written by\n" +
+			"\"hawser raft snapshot save\". The cluster keeps its ID and its current members. Nodes that exist\n" +
+			"only in the backup are skipped.",
 		Example: "  hawser raft restore cluster.snapshot --yes",
 		Args:    cobra.ExactArgs(1),
 	}

@@ -19,11 +19,11 @@ func newRaftInspect() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "inspect DIR",
 		Short: "Show the Raft log of a stopped voter",
-		Long: "Read the Raft state in DIR without changing it. DIR is a voter's node.data_dir or the raft\n" +
+		Long: "Read the Raft state in DIR without changing it. DIR is a voter's node.data_dir or the \"raft\"\n" +
 			"subdirectory of that directory.\n\n" +
-			"After a permanent loss of quorum, use this command to find the most up-to-date voter for hawser\n" +
-			"raft recover. Choose the voter with the highest last term. If the terms are equal, choose the\n" +
-			"voter with the highest last index.",
+			"After a permanent loss of quorum, use this command to find the most up-to-date voter for\n" +
+			"\"hawser raft recover\". Choose the voter with the highest last term. If the terms are equal,\n" +
+			"choose the voter with the highest last index.",
 		Example: "  hawser raft inspect /var/lib/hawser",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -75,8 +75,8 @@ func newRaftRecover(p command.Process) *cobra.Command {
 		Short: "Recover from a permanent loss of quorum",
 		Long: "Replace the Raft membership in DIR, which must be the node.data_dir of a stopped voter on this\n" +
 			"machine. Every entry in that voter's log is then treated as committed. Run the command on only\n" +
-			"one voter. Use hawser raft inspect to find the most up-to-date voter. Afterward, start all other\n" +
-			"voters with an empty data directory and let them rejoin.\n\n" +
+			"one voter. Use \"hawser raft inspect\" to find the most up-to-date voter. Afterward, start all\n" +
+			"other voters with an empty data directory and let them rejoin.\n\n" +
 			"The --peers file lists the IDs of the new voters, one per line. The list must include this node.\n" +
 			"Without --peers, this node becomes the only voter.",
 		Example: "  hawser raft recover /var/lib/hawser --yes",

@@ -59,9 +59,9 @@ func newRebalanceApply(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "apply",
 		Short: "Start a rebalance",
-		Long: "Compute a new plan in the same way as hawser rebalance plan, and start moving sessions. Clients\n" +
-			"that use an SDK move transparently. To make sure that the cluster has not changed since you\n" +
-			"reviewed a plan, pass the plan's modify_index to --if-match.",
+		Long: "Compute a new plan and start moving sessions. The plan is computed in the same way as in\n" +
+			"\"hawser rebalance plan\". Clients that use an SDK move transparently. To make sure that the\n" +
+			"cluster has not changed since you reviewed a plan, pass the plan's modify_index to --if-match.",
 		Example: "  hawser rebalance plan\n" +
 			"  hawser rebalance apply --rate 500",
 		Args: cobra.NoArgs,

@@ -22,8 +22,8 @@ const (
 	// restartWait is the default time limit for a node to restart and for its stream
 	// replicas to catch up.
 	restartWait = 10 * time.Minute
-	// replicaSettleTime is slightly longer than the 30-second interval at which nodes check
-	// their stream replicas. Until the next check, a replica that fell behind during a
+	// replicaSettleTime is slightly longer than the 30 seconds between a node's checks of
+	// its stream replicas. Until the next check, a replica that fell behind during a
 	// restart may still appear to be up to date.
 	replicaSettleTime = 35 * time.Second
 	restartNote       = "hawser cluster restart"
@@ -115,7 +115,7 @@ func (x *restart) run(ctx context.Context, ids []string) error {
 	return nil
 }
 
-// withResumeAdvice adds instructions for continuing the restart to err. The left argument
+// withResumeAdvice adds instructions for continuing the restart to err. The "left" argument
 // lists the remaining nodes, starting with the current node.
 func (x *restart) withResumeAdvice(err error, left []string) error {
 	err = fmt.Errorf("stopped at %s: %w", left[0], err)
@@ -203,8 +203,9 @@ var harmless = []string{"certificates", "a-clock-is-wrong", "rolling-upgrade", "
 // the release is not deployed to more nodes.
 var errJitters = errors.New("the new release degrades client latency")
 
-// check returns an error if it is unsafe to restart the node with the given ID. A restart
-// is unsafe if the cluster cannot tolerate a failure or if another node has a problem.
+// check returns an error if it is unsafe to restart the node with the given ID. For a safe
+// restart, the cluster must be able to tolerate a failure, and the other nodes must have no
+// problems.
 func (x *restart) check(state *clusterReport, next string) error {
 	if x.force {
 		return nil

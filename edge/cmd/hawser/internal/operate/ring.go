@@ -25,8 +25,9 @@ func newRingShow(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "show",
 		Short: "Show the placement ring",
-		Long: "Show the placement ring with each node's state, weight and share, and list the pinned sessions.\n" +
-			"Save the output of -o json if you want to compare rings later with hawser ring diff.",
+		Long: "Show the placement ring with each node's state, weight and share. The output also lists the\n" +
+			"pinned sessions. Save the output of -o json if you want to compare rings later with\n" +
+			"\"hawser ring diff\".",
 		Args: cobra.NoArgs,
 	}
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.Ring, error) {
@@ -83,7 +84,7 @@ func newRingPin(p command.Process) *cobra.Command {
 		Short: "Pin a session to a node, overriding the placement ring",
 		Long: "Pin a session to a node. The pin applies while that node is active. If the session is currently\n" +
 			"on another node, it moves during the next rebalance. Use pins only for exceptions, and use\n" +
-			"weights to distribute the overall load. To list the pins, run hawser ring show.",
+			"weights to distribute the overall load. To list the pins, run \"hawser ring show\".",
 		Args: cobra.ExactArgs(3),
 	}
 	return remote.Change(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string, opts []adminclient.Option) (*api.Outcome, error) {

@@ -34,10 +34,10 @@ func newRingDiff(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "diff BEFORE [AFTER]",
 		Short: "Compare two versions of the placement ring",
-		Long: "Compare two files written by hawser ring show -o json, and show the share of keys that moved to\n" +
-			"another node. If you omit AFTER, the command compares BEFORE with the cluster's current ring.\n" +
-			"The result describes only which node owns each key. Existing sessions stay on their nodes until\n" +
-			"a drain or rebalance moves them.",
+		Long: "Compare two files written by \"hawser ring show -o json\". The output shows the share of keys that\n" +
+			"moved to another node. If you omit AFTER, the command compares BEFORE with the cluster's current\n" +
+			"ring. The result describes only which node owns each key. Existing sessions stay on their nodes\n" +
+			"until a drain or rebalance moves them.",
 		Example: "  hawser ring show -o json > before.json\n  hawser ring diff before.json",
 		Args:    cobra.RangeArgs(1, 2),
 	}
@@ -65,7 +65,7 @@ func newRingDiff(p command.Process) *cobra.Command {
 	})
 }
 
-// readRing reads a file written by hawser ring show -o json.
+// readRing reads a file written by "hawser ring show -o json".
 func readRing(path string) (*api.Ring, error) {
 	text, err := textfile.Read(path)
 	if err != nil {

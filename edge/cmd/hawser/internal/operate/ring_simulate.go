@@ -21,8 +21,8 @@ func newRingSimulate(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "simulate",
 		Short: "Preview the effect of changes to the placement ring",
-		Long: "Apply changes to a copy of the placement ring, in the order given, and show the share of keys\n" +
-			"that would move between nodes. The cluster is not changed.",
+		Long: "Apply changes to a copy of the placement ring, in the order given. The output shows the share of\n" +
+			"keys that would move between nodes. The cluster is not changed.",
 		Example: "  hawser ring simulate --weight node-1=50 --remove node-2 --add node-4=200",
 		Args:    cobra.NoArgs,
 	}

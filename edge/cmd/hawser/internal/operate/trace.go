@@ -33,7 +33,7 @@ func newTraceUser(p command.Process) *cobra.Command {
 		Example: "  hawser trace user ann --tenant demo",
 		Args:    cobra.ExactArgs(1),
 	}
-	cmd.Flags().StringVar(&tenant, "tenant", "", "`tenant` of the user (default: the tenant in which the user is connected)")
+	cmd.Flags().StringVar(&tenant, "tenant", "", "`tenant` of the user (default: the tenant of the user's current sessions)")
 	return followLive(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (api.TraceQuery, error) {
 		var err error
 		if tenant == "" {
@@ -43,7 +43,7 @@ func newTraceUser(p command.Process) *cobra.Command {
 	})
 }
 
-// tenantOf returns the tenant in which the given user is connected. It fails unless there
+// tenantOf returns the tenant of the given user's current sessions. It fails unless there
 // is exactly one such tenant.
 func tenantOf(ctx context.Context, c *adminclient.Client, user string) (string, error) {
 	list, err := c.Sessions(ctx, api.SessionQuery{User: user, Limit: 1000})
@@ -172,7 +172,7 @@ func newTraceMessage(p command.Process) *cobra.Command {
 			"and how many filtered it out. SEQ is the publication's sequence number in the channel. With --id,\n" +
 			"SEQ is instead the publication's Nats-Msg-Id or idempotency key.\n\n" +
 			"Nodes retain delivery counts only for the recent publications that fit in edge.hot_bytes. To see\n" +
-			"deliveries as they happen, use hawser trace channel.",
+			"deliveries as they happen, use \"hawser trace channel\".",
 		Example: "  hawser trace message demo chat 42",
 		Args:    cobra.ExactArgs(3),
 	}

@@ -180,14 +180,14 @@ func clientPair(certFile, keyFile string) (tls.Certificate, error) {
 	return pair, nil
 }
 
-// Call runs the request function with a deadline of --timeout. It prefers a node that is in
-// contact with a leader.
+// Call runs the "request" callback with a deadline of --timeout. It prefers a node that is
+// in contact with a leader.
 func (r *Access) Call(ctx context.Context, request func(context.Context, *adminclient.Client) error) error {
 	return r.call(ctx, nil, request)
 }
 
-// call implements Call. If none of the nodes is in contact with a leader and the "warnings"
-// writer is not nil, call writes a warning to that writer.
+// call implements Call. If none of the nodes is in contact with a leader, call writes a
+// warning to the "warnings" writer, which may be nil.
 func (r *Access) call(ctx context.Context, warnings io.Writer, request func(context.Context, *adminclient.Client) error) error {
 	c, done, err := r.Client()
 	if err != nil {

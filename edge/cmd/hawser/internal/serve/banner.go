@@ -30,7 +30,7 @@ func writeStarting(w io.Writer, nodes int) {
 	fmt.Fprintf(w, "hawser dev is starting %s; this takes a few seconds...\n", what)
 }
 
-// writeBanner prints the addresses and example commands for hawser dev. The examples use
+// writeBanner prints the addresses and example commands for "hawser dev". The examples use
 // the first node.
 func writeBanner(w io.Writer, members []member) {
 	cfg, at := members[0].cfg, members[0].at

@@ -16,8 +16,8 @@ import (
 	"hawser/proto/origin"
 )
 
-// The default and maximum number of nodes for the dev command. With more than nine nodes,
-// the port ranges would overlap.
+// The default and maximum number of nodes for "hawser dev". With more than nine nodes, the
+// port ranges would overlap.
 const (
 	defaultDevNodes = 3
 	maxDevNodes     = 9
@@ -30,11 +30,11 @@ func newDev(p command.Process, open opener) *cobra.Command {
 		Use:   "dev",
 		Short: "Run a local development cluster with a demo page",
 		Long: "Run a cluster with defaults for development. The demo page is enabled, NATS is embedded, and logs\n" +
-			"are plain text. Clients do not need a token and may publish to any channel in any tenant. For\n" +
-			"that reason, all listeners must use loopback addresses.\n\n" +
+			"are plain text. Clients do not need a token and may publish to any channel in any tenant. Because\n" +
+			"access is unrestricted, all listeners must use loopback addresses.\n\n" +
 			"Web pages served from this machine may connect. Pages opened directly from a file are rejected,\n" +
-			"because their origin is null. Adding file:// to --edge.origins does not help, because that entry\n" +
-			"matches only Electron and Cordova apps.\n\n" +
+			"because their origin is \"null\". Adding file:// to --edge.origins does not help, because that\n" +
+			"entry matches only Electron and Cordova apps.\n\n" +
 			"All nodes run in this process. They are named node-1, node-2 and so on, and each has its own\n" +
 			"subdirectory in node.data_dir. The first node uses the configured ports, and the other nodes use\n" +
 			"the ports that follow: 8080, 8081, ... for clients, 8090, 8091, ... for the admin API, and 4222,\n" +
@@ -80,8 +80,8 @@ func adaptDev() func(*config.Config) {
 }
 
 // chooseAppListen returns the listen address for the backend API, which is normally
-// appListen. It returns an address with port 0 instead if appListen is in use or if the
-// client listener uses port 0.
+// appListen. It uses port 0 instead in two cases: appListen is in use, or the client
+// listener also uses port 0.
 func chooseAppListen(clients string) string {
 	if _, port, err := net.SplitHostPort(clients); err == nil && port == "0" {
 		return "127.0.0.1:0"
@@ -152,9 +152,9 @@ var (
 // external NATS cluster may not support JetStream at all.
 const streamsWithin = 20 * time.Second
 
-// whenReady returns a poll function that calls the greet callback once the server is fully
-// working. Users try the banner's examples immediately, so the examples must work as soon
-// as they are printed.
+// whenReady returns a poll function that calls the "greet" callback once the server is
+// fully working. Users try the banner's examples immediately, so the examples must work as
+// soon as they are printed.
 func whenReady(greet func(server)) func(server) bool {
 	var ready time.Time
 	return func(n server) bool {

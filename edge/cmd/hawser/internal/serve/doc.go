@@ -1,9 +1,9 @@
-// Package serve implements the serve, dev and ready commands. It runs one node as a
+// Package serve implements the "serve", "dev" and "ready" commands. It runs one node as a
 // service, or several nodes in one process for development. It loads their configuration,
 // handles signals, and reports their state to systemd and to health checks.
 //
 // A service runs a server and handles the signals that the process receives. The server is
-// either a single node or, for dev, a fleet of nodes. A plan assigns each node in a fleet
+// either a single node or, for "dev", a fleet of nodes. A plan assigns each node in a fleet
 // its own name, addresses and directory.
 //
 // # Goroutines

@@ -12,7 +12,7 @@ import (
 	"hawser/edge/node/config"
 )
 
-// fleet runs the nodes of hawser dev as a single server. The nodes start together. All of
+// fleet runs the nodes of "hawser dev" as a single server. The nodes start together. All of
 // them stop if one fails or if the context is canceled.
 type fleet struct {
 	// Immutable after openFleet.

@@ -32,8 +32,8 @@ type plan struct {
 	resume   config.Secret // shared, so that a session can resume on any node
 }
 
-// routesListen is the preferred address on which the first node accepts connections from
-// other NATS servers.
+// routesListen is the first node's preferred listen address for connections from other NATS
+// servers.
 const routesListen = "127.0.0.1:6222"
 
 // devCluster is the cluster name of the embedded NATS servers.
@@ -234,9 +234,8 @@ func allocateAPIAddresses(r *freeport.Reservation, first string, nodes int) ([]s
 }
 
 // chooseRoutesListen returns the default for nats.cluster_listen. It selects port 0 if
-// nats.listen uses port 0 or if the preferred ports are in use. Any port works, because
-// only the nodes connect to it and, unlike cluster.listen, the address is not stored on
-// disk.
+// nats.listen uses port 0 or the preferred ports are in use. Any port works, because only
+// the nodes connect to it. Unlike cluster.listen, the address is not stored on disk.
 func chooseRoutesListen(r *freeport.Reservation, clients string, nodes int) string {
 	if host, number, err := net.SplitHostPort(clients); err == nil && number == "0" {
 		return net.JoinHostPort(host, "0")

@@ -51,7 +51,7 @@ func newReady(p command.Process) *cobra.Command {
 					return command.Usagef("configuration file: %w", err)
 				}
 			}
-			cfg, _ := config.Load(s.Settings()) // configuration errors are left for the serve command to report
+			cfg, _ := config.Load(s.Settings()) // configuration errors are left for "hawser serve" to report
 			url, err := ownAdmin(cfg.Admin)
 			if err != nil {
 				return command.Usage(err)
@@ -60,7 +60,7 @@ func newReady(p command.Process) *cobra.Command {
 		},
 	}
 	s.AddFileFlag(cmd)
-	cmd.Flags().StringVar(&listen, "admin.listen", "", "admin `address` of the node; required if hawser serve was started with --admin.listen")
+	cmd.Flags().StringVar(&listen, "admin.listen", "", "admin `address` of the node; required if \"hawser serve\" was started with --admin.listen")
 	cmd.Flags().BoolVar(&live, "live", false, "check only that the process responds (/livez)")
 	return cmd
 }

@@ -34,7 +34,7 @@ type server interface {
 
 var _ server = (*node.Node)(nil)
 
-// New returns the dev, serve and ready commands.
+// New returns the "dev", "serve" and "ready" commands.
 func New(p command.Process) []*cobra.Command {
 	return []*cobra.Command{newDev(p, openNode), newServe(p, openNode), newReady(p)}
 }
@@ -53,8 +53,8 @@ func newServe(p command.Process, open opener) *cobra.Command {
 			"keys that require a restart.\n\n" +
 			"Every configuration key is also a flag. Flags override environment variables, which override the\n" +
 			"configuration file. See deploy/manual/reference/configuration.md.\n\n" +
-			"The exit code is 78 if the configuration or a flag is invalid, in which case a restart will not\n" +
-			"help. The exit code is 1 if the node failed, 2 after a crash, and 75 if hawser cluster restart\n" +
+			"The exit code is 78 if the configuration or a flag is invalid. A restart will not fix such an\n" +
+			"error. The exit code is 1 if the node failed, 2 after a crash, and 75 if \"hawser cluster restart\"\n" +
 			"stopped the node.",
 		Example: "  hawser serve --config /etc/hawser/hawser.yml\n" +
 			"  hawser serve --config hawser.yml --edge.listen :8080 --node.log_level debug",
@@ -120,12 +120,12 @@ var errKilled = errors.New("drain aborted by a second signal")
 
 // Intervals used by run.
 const (
-	startPollInterval = 100 * time.Millisecond // interval between calls to the started callback
+	startPollInterval = 100 * time.Millisecond // interval between calls to the "started" callback
 	killWait          = time.Second            // time allowed for cleanup after a second signal
 )
 
 // run serves until a signal stops the server. Once the server is listening, run calls the
-// started callback periodically until the callback returns true. The first SIGTERM or
+// "started" callback periodically until the callback returns true. The first SIGTERM or
 // SIGINT starts a drain, and a second one stops the server immediately. SIGHUP reloads the
 // configuration.
 func (s *service) run(ctx context.Context, started func(server) bool) error {

@@ -15,7 +15,7 @@ import (
 	"hawser/sim/scenario"
 )
 
-// chaosFlags holds the flags of sim chaos.
+// chaosFlags holds the flags of "hawser sim chaos".
 type chaosFlags struct {
 	engine   engine
 	config   *command.Sources
@@ -31,11 +31,11 @@ func newChaos(e engine) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "chaos SCENARIO",
 		Short: "Run a scenario with real processes on this machine",
-		Long: "Run a scenario in real time, like hawser sim run --tier S3. The nodes run as separate processes\n" +
+		Long: "Run a scenario in real time, like \"hawser sim run --tier S3\". The nodes run as separate processes\n" +
 			"on loopback addresses and use a three-server NATS cluster. The faults are SIGKILL, SIGSTOP and\n" +
 			"network failures between the processes. Set --bin and --bin-new to see how an upgrade from one\n" +
 			"binary to the other affects clients.\n\n" +
-			"The exit codes are the same as for hawser sim run.",
+			"The exit codes are the same as for \"hawser sim run\".",
 		Example: "  hawser sim chaos rolling-deploy --bin ./hawser --bin-new ./next --for 60s",
 		Args:    cobra.ExactArgs(1),
 		RunE:    func(cmd *cobra.Command, args []string) error { return f.run(cmd, args[0]) },
@@ -117,11 +117,11 @@ func (f *chaosFlags) prepare(name string) (s *scenario.Scenario, replay string, 
 	return s, f.config.Replay(words), nil
 }
 
-// newNATS returns the hidden command that runs one NATS server for sim chaos.
+// newNATS returns the hidden command that runs one NATS server for "hawser sim chaos".
 func newNATS() *cobra.Command {
 	return &cobra.Command{
 		Use:    "nats-server SPEC",
-		Short:  "Run a NATS server for sim chaos until standard input is closed",
+		Short:  "Run a NATS server for \"sim chaos\" until standard input is closed",
 		Hidden: true,
 		Args:   cobra.ExactArgs(1),
 		RunE:   func(cmd *cobra.Command, args []string) error { return chaos.ServeNATS(args[0], cmd.InOrStdin()) },

@@ -25,7 +25,7 @@ var errHung = errors.New("timed out waiting for a result")
 
 // spawn runs the given program with args and waits for it to exit. If program is empty,
 // spawn runs the current executable. It writes the input bytes to the child's standard
-// input and closes that pipe when the done channel is closed or ctx is canceled. A hung
+// input. That pipe is closed when the "done" channel is closed or ctx is canceled. A hung
 // child is sent SIGQUIT, so that it prints its goroutine stacks.
 func spawn(ctx context.Context, program string, environ, args []string, input []byte, done <-chan struct{}, stdout, stderr io.Writer) error {
 	if program == "" {
@@ -112,8 +112,8 @@ func (l *stderrTail) Write(b []byte) (int, error) {
 
 func panicked(text []byte) bool { return bytes.Contains(text, []byte("\ngoroutine ")) }
 
-// cause returns the line that explains why the process died, along with the text that
-// follows that line.
+// cause returns the line that explains why the process died. Its second result is the rest
+// of the output after that line.
 func (l *stderrTail) cause() (first, rest string) {
 	text := string(l.text)
 	for _, mark := range []string{"panic: ", "fatal error: ", "SIGQUIT"} {

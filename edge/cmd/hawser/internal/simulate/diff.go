@@ -15,9 +15,9 @@ func newDiff() *cobra.Command {
 	return &cobra.Command{
 		Use:   "diff BEFORE AFTER",
 		Short: "Compare the results of two versions or configurations",
-		Long: "Compare two files written by hawser sim run or hawser sim soak with -o json. The comparison of\n" +
-			"each metric allows for random variation. Use the same seeds for both files. Inconclusive runs are\n" +
-			"excluded, but an increase in the number of inconclusive runs counts as a regression.\n\n" +
+		Long: "Compare two files written by \"hawser sim run\" or \"hawser sim soak\" with -o json. The comparison\n" +
+			"of each metric allows for random variation. Use the same seeds for both files. Inconclusive runs\n" +
+			"are excluded, but an increase in the number of inconclusive runs counts as a regression.\n\n" +
 			"The exit code is 1 if there is a regression, and 2 if there is nothing to compare.",
 		Example: "  hawser sim run rolling-deploy --seeds 50 -o json > before.json",
 		Args:    cobra.ExactArgs(2),

@@ -1,4 +1,4 @@
-// Package simulate implements hawser sim, which runs failure scenarios and reports whether
+// Package simulate implements "hawser sim", which runs failure scenarios and reports whether
 // hawser's guarantees held. Package sim and its subpackages run and check the scenarios.
 // This package provides the flags, the child processes that run the seeds, and the
 // summaries.

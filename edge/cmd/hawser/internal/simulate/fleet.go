@@ -15,7 +15,7 @@ import (
 	"hawser/sim/fleet"
 )
 
-// fleetFlags holds the flags of the sim fleet command. If a flag is not set, the value from
+// fleetFlags holds the flags of "hawser sim fleet". If a flag is not set, the value from
 // the configuration file or the default value applies.
 type fleetFlags struct {
 	sources command.Sources
@@ -49,7 +49,7 @@ func newFleet(p command.Process) *cobra.Command {
 			"model runs the production logic for placement, health, admission and drains, but represents\n" +
 			"connections only as counts. The results are estimates. The same seed always produces the same\n" +
 			"results.\n\n" +
-			"Pass your hawser.yml with --config, and change one parameter at a time. Modeling a week with\n" +
+			"Pass your hawser.yml with --config and change one parameter at a time. Modeling a week with\n" +
 			"1.27 million connections takes about a minute. A week with 1000 nodes takes about an hour.",
 		Example: "  hawser sim fleet --conns 1.27M --nodes 32 --days 7\n" +
 			"  hawser sim fleet --clients lab --seeds 20\n" +
@@ -80,11 +80,11 @@ func (f *fleetFlags) add(cmd *cobra.Command) {
 	flags.IntVar(&f.acceptRate, "accept-rate", d.Edge.AcceptRate, "maximum number of new connections per second on each node (0 means no limit)")
 	flags.Float64Var(&f.deploys, "deploys-per-day", d.Operations.DeploysPerDay, "number of rolling restarts of the whole cluster per day")
 	flags.IntVar(&f.batch, "deploy-batch", d.Operations.DeployBatch, "number of nodes to restart at a time (0 means 1% of the nodes)")
-	flags.Var(&f.moves, "moves", "whether planned maintenance moves sessions (on) or closes them (off)")
+	flags.Var(&f.moves, "moves", "whether planned maintenance moves sessions (\"on\") or closes them (\"off\")")
 	flags.Var(&f.detector, "detector", "whether the failure detector evicts dead nodes")
 	flags.Var(&f.rebalance, "rebalance", "whether to rebalance after deployments and crashes")
 	flags.Var(&f.crashMTBF, "crash-mtbf", "mean time between crashes of a node, such as 12h, 30d or 32w (0 means never)")
-	flags.Float64Var(&f.machineShare, "machine-share", d.Faults.MachineShare, "fraction of crashes in which the whole machine fails, from 0 to 1")
+	flags.Float64Var(&f.machineShare, "machine-share", d.Faults.MachineShare, "fraction of crashes that take down the whole machine, from 0 to 1")
 	flags.Float64Var(&f.storm, "storm", 0, "fraction of connections, from 0 to 1, that drop simultaneously halfway through the run")
 	flags.StringVarP(&f.format, "output", "o", "text", "output format: text, json, html")
 }

@@ -120,7 +120,7 @@ func (pl *player) compile(ctx context.Context) (err error) {
 	return err
 }
 
-// runFlags holds the flags of sim run.
+// runFlags holds the flags of "hawser sim run".
 type runFlags struct {
 	player
 	seed   uint64
@@ -135,9 +135,9 @@ func newRun(e engine) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run SCENARIO…",
 		Short: "Run scenarios and check that the guarantees hold",
-		Long: "Run each scenario once for every seed. SCENARIO is a file or the name of a built-in scenario\n" +
-			"from hawser sim ls. The seed determines all random choices. Each failure is printed with a\n" +
-			"command that reproduces it. See deploy/manual/operate/simulator.md.\n\n" +
+		Long: "Run each scenario once for every seed. SCENARIO is a file or the name of a built-in scenario from\n" +
+			"\"hawser sim ls\". The seed determines all random choices. Each failure is printed with a command\n" +
+			"that reproduces it. See deploy/manual/operate/simulator.md.\n\n" +
 			"Exit codes:\n\n" +
 			"  0  all checks passed\n" +
 			"  1  an invariant was broken\n" +

@@ -11,7 +11,7 @@ import (
 	"hawser/sim/scenario"
 )
 
-// shrinkFlags holds the flags of sim shrink.
+// shrinkFlags holds the flags of "hawser sim shrink".
 type shrinkFlags struct {
 	player
 	seed   uint64

@@ -14,7 +14,7 @@ import (
 	"hawser/sim/report"
 )
 
-// soakFlags holds the flags of sim soak.
+// soakFlags holds the flags of "hawser sim soak".
 type soakFlags struct {
 	player
 	seed   uint64
@@ -31,14 +31,14 @@ func newSoak(e engine) *cobra.Command {
 		Long: "Run all scenarios in DIR, or all built-in scenarios if you omit DIR. The scenarios take turns,\n" +
 			"running a few seeds at a time. If a scenario breaks an invariant, the command prints how to\n" +
 			"reproduce the failure and continues with the other scenarios. The exit codes are the same as for\n" +
-			"hawser sim run.",
+			"\"hawser sim run\".",
 		Example: "  hawser sim soak --for 8h\n  hawser sim soak scenarios --seeds 10000 -o json > results.json",
 		Args:    cobra.MaximumNArgs(1),
 		RunE:    func(_ *cobra.Command, args []string) error { return f.run(args) },
 	}
 	cmd.Flags().Uint64Var(&f.seed, "seed", 1, "first seed")
 	cmd.Flags().IntVar(&f.seeds, "seeds", 0, "number of seeds per scenario (0 means run until the time set by --for has elapsed)")
-	cmd.Flags().DurationVar(&f.length, "for", 0, "stop after this time (0 means stop after the number of seeds set by --seeds)")
+	cmd.Flags().DurationVar(&f.length, "for", 0, "how long to run (0 means stop after the number of seeds set by --seeds)")
 	f.addFlags(cmd)
 	cmd.Flags().StringVarP(&f.format, "output", "o", "text", "output format: text, json")
 	return cmd
@@ -50,8 +50,8 @@ type soakScenario struct {
 	summary
 }
 
-// ended reports whether the scenario has failed, in which case no more of its seeds are
-// run.
+// ended reports whether the scenario has failed. The remaining seeds of a failed scenario
+// are skipped.
 func (s *soakScenario) ended() bool {
 	return s.exit == report.ExitBroken || s.exit == report.ExitIrreplicable
 }

@@ -36,7 +36,7 @@ func (a *amount) String() string { return strconv.Itoa(int(*a)) }
 // Type returns the placeholder that follows the flag's name in the help.
 func (a *amount) Type() string { return "number" }
 
-// onOff is a boolean flag that takes the value on or off.
+// onOff is a boolean flag that takes the value "on" or "off".
 type onOff bool
 
 // Set implements pflag.Value.
