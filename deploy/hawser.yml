@@ -38,17 +38,18 @@ node:
   # The format of log messages. Default json. The text format is easier to read in a
   # terminal. Accepts json or text.
   log_format: json
-  # The time limit for a graceful shutdown. Default 30s. Within this time, the node asks
-  # its clients to reconnect to other nodes and then closes their connections. A longer
-  # timeout spreads the reconnections over a longer period. Keep the value shorter than
-  # the time that your process supervisor waits before it kills the process. Accepts 0s
-  # to 1h. (live)
+  # The time limit for a graceful shutdown. Default 30s. During the shutdown, the node
+  # asks its clients to reconnect to other nodes and then closes their connections. A
+  # longer timeout spreads the reconnections over a longer period. Keep the value
+  # shorter than the time that your process supervisor waits before it kills the
+  # process. Accepts 0s to 1h. (live)
   drain_timeout: 30s
-  # The number of connections per second that a node moves or closes during shutdown. If
-  # the value is 0, the node moves 2% of its sessions per second, but at least 50
-  # sessions per second. If the value is 0 and the sessions cannot move to another node,
-  # the node closes 200 connections per second. The node raises the rate if necessary to
-  # finish within drain_timeout. Accepts 0 to 1000000. (live)
+  # The number of connections per second that a node moves or closes during shutdown. A
+  # value of 0 selects the rate automatically. The node then moves 2% of its sessions
+  # per second, but at least 50 sessions per second. If the sessions cannot move to
+  # another node, the automatic rate is 200 closed connections per second. The node
+  # raises the rate if necessary to finish within drain_timeout. Accepts 0 to 1000000.
+  # (live)
   drain_rate: 0
   # Declares that a supervisor restarts the process whenever it exits. Default false.
   # The "hawser cluster restart" command works only on supervised nodes. Enable this
@@ -123,8 +124,8 @@ edge:
   # compressed only once for all subscribers that use the same protocol. Accepts off or
   # on.
   compression: "off"
-  # The minimum size at which a message is compressed. Default 512B. Compressing shorter
-  # messages saves very little space. Accepts 0B to 64MiB.
+  # The size of the smallest message that is compressed. Default 512B. Compressing
+  # shorter messages saves very little space. Accepts 0B to 64MiB.
   compression_min_bytes: 512B
   # The maximum number of client connections on this node. Default 100000. Additional
   # clients are rejected with status 503. Each connection uses one file descriptor, so
@@ -163,11 +164,11 @@ edge:
   # pong_timeout. Otherwise, the load balancer would close idle connections before the
   # node could ping them. Accepts 0s to 24h.
   balancer_timeout: 0s
-  # The address, such as :8091, at which load balancers query the node's health and
-  # weight. An empty address disables this listener. The listener supports HAProxy agent
-  # checks, HTTP and gRPC health checks, and xDS for Envoy and gRPC clients. It does not
-  # require a token or expose any secrets. Allow your load balancers to reach this port
-  # through the firewall, and generate their configuration with "hawser front".
+  # The address, such as :8091, where load balancers query the node's health and weight.
+  # An empty address disables this listener. The listener supports HAProxy agent checks,
+  # HTTP and gRPC health checks, and xDS for Envoy and gRPC clients. It does not require
+  # a token or expose any secrets. Allow your load balancers to reach this port through
+  # the firewall. You can generate their configuration with "hawser front".
   balancer_listen: ""
   # The maximum number of commands per second on one connection. Default 100. A value of
   # 0 means no limit. Excess commands fail with error 429. If a client keeps exceeding
@@ -178,9 +179,8 @@ edge:
   # burst. Accepts 1 to 1000000.
   rate_burst: 200
   # The maximum number of bytes per second that one connection may send. Default 1MiB. A
-  # value of 0 means no limit. A client may send up to twice this number of bytes in one
-  # burst. As with rate_messages, excess commands fail with error 429. Accepts 0B to
-  # 1GiB.
+  # value of 0 means no limit. A single burst may contain up to 2 × rate_bytes. As with
+  # rate_messages, excess commands fail with error 429. Accepts 0B to 1GiB.
   rate_bytes: 1MiB
   # The maximum size of the send queue of one connection. Default 256KiB. When the queue
   # is full, the node applies the policy in the channel rule's "slow" key. The default
@@ -223,8 +223,8 @@ edge:
   # of 0 means one group per CPU (GOMAXPROCS). Accepts 0 to 1024.
   shards: 0
   # How long a client remains in presence lists after its connection is lost. Default
-  # 5s. If the client reconnects within this time, no leave event is sent. Accepts 0s to
-  # 1h.
+  # 5s. If the client reconnects during this grace period, no leave event is sent.
+  # Accepts 0s to 1h.
   presence_grace: 5s
   # Enables the demo page at /. Default false. The "hawser dev" command enables this
   # setting. Whether or not the demo page is enabled, the node serves the JavaScript SDK
@@ -245,13 +245,13 @@ edge:
   # requires tls_cert_file. The node then also listens on UDP, on the same port number
   # as edge.listen. Accepts off or on.
   http3: "off"
-  # Selects the nodes on which a client can resume a TLS session to avoid a full
-  # handshake. Default node. With "node", a session ticket is valid only on the node
-  # that issued it. With "cluster", the ticket is valid on every node, and the leader
-  # rotates the ticket keys. To use "cluster", set this value and the same
-  # auth.resume_secret on all nodes. Shared tickets take effect once every node runs a
-  # release that supports them. After that, nodes cannot be downgraded to an older
-  # release. Accepts node or cluster.
+  # Selects where a client can resume a TLS session to avoid a full handshake. Default
+  # node. With "node", a session ticket is valid only on the node that issued it. With
+  # "cluster", the ticket is valid on every node, and the leader rotates the ticket
+  # keys. To use "cluster", set it on all nodes and give them the same
+  # auth.resume_secret. Shared tickets take effect once every node runs a release that
+  # supports them. After that, nodes cannot be downgraded to an older release. Accepts
+  # node or cluster.
   tls_tickets: node
   # Selects whether the node uses eBPF to determine why client TCP connections failed.
   # Default auto. The results appear in the output of "hawser session autopsy". They
@@ -281,17 +281,17 @@ auth:
   # EdDSA. Each entry has the form FILE, or KID=FILE if the tokens include a key ID. If
   # jwks_url is also set, every entry must specify a key ID. (live)
   public_keys: []
-  # The URL at which an identity provider publishes its signing keys (RFC 7517). The URL
-  # must use HTTPS unless its host is a loopback address. You can find the URL in the
-  # jwks_uri field of the provider's /.well-known/openid-configuration document.
+  # The URL of an identity provider's signing keys (RFC 7517). The URL must use HTTPS
+  # unless its host is a loopback address. You can find the URL in the jwks_uri field of
+  # the provider's /.well-known/openid-configuration document.
   jwks_url: ""
   # How often the node fetches the signing keys from jwks_url. Default 15m. A token with
   # an unknown key ID causes the node to fetch the keys early, but not more than once
   # every 30s. Accepts 30s to 24h.
   jwks_refresh: 15m
   # The timeout for each request to jwks_url. Default 5s. If a client's token has an
-  # unknown key ID, the client waits for that request to complete, but no longer than
-  # edge.connect_timeout. Accepts 100ms to 1m.
+  # unknown key ID, the client waits while the node fetches the keys. The wait never
+  # exceeds edge.connect_timeout. Accepts 100ms to 1m.
   jwks_timeout: 5s
   # The list of accepted values for a token's "aud" claim. Use the name of your API, or
   # the ID that the identity provider assigned to your application. If a token has no
@@ -329,7 +329,7 @@ auth:
   # Default 30s. Accepts 0s to 5m. (live)
   leeway: 30s
   # The token claims that other clients may see, such as "name" and "picture". These
-  # claims appear in presence lists. If the channel rule sets sender: true, they are
+  # claims appear in presence lists. If the channel rule sets "sender: true", they are
   # also attached to the user's publications. Their total size is limited to 1KiB per
   # token. Claims that do not fit are omitted, and a metric records the omission. (live)
   public_claims: []
@@ -372,14 +372,14 @@ channels:
   # channel. With "app", the subscribe hook must approve the request. With "refuse", no
   # client may subscribe. Required. Accepts allow, token, app or refuse. (live)
   # publish: Controls which clients may publish. Default refuse. The values are the same
-  # as for the subscribe key. With "app", the publish hook must approve each
+  # as for the "subscribe" key. With "app", the publish hook must approve each
   # publication, but publish_to still determines where the publication is sent. Backends
   # can always publish. Accepts allow, token, app or refuse. (live)
   # publish_to: The destination of client publications. Default app. With "channel", a
   # publication is delivered to all subscribers, as in a chat room. With "app", it is
   # sent to the NATS subject hw.in.TENANT.CHANNEL, and publishing fails if that subject
   # has no subscriber. With "hook", only the publish hook receives the publication. The
-  # value "hook" requires publish: app. Accepts app, channel or hook. (live)
+  # value "hook" requires "publish: app". Accepts app, channel or hook. (live)
   # slow: The policy for a slow client whose send queue reaches edge.outbox_bytes.
   # Default disconnect. With "disconnect", the connection is closed with code 4413. With
   # "drop_oldest", the oldest queued publications are dropped. With "conflate", only the
@@ -400,15 +400,16 @@ channels:
   # is the more general one, as when "room.*" is followed by ">". The two rules then
   # share one stream, and only the later rule may set the retention keys
   # (history_messages and the five keys after it). Changing the pattern of a history
-  # rule requires a restart, after which the history is empty. Accepts fire or history.
+  # rule requires a restart. After the restart, the rule's history is empty. Accepts
+  # fire or history.
   # presence: Enables tracking of each channel's members. Default false. Clients that
   # are allowed to subscribe can list the members and receive join and leave events.
   # Backends can list the members with a NATS request to hw.presence.TENANT.CHANNEL.
   # (live)
   # sender: Adds the publisher's verified user ID and the claims in auth.public_claims
   # to each client publication. Default false. This setting applies only to rules with
-  # publish_to: channel. A backend that publishes on behalf of a client can specify the
-  # sender in the Hw-User and Hw-Claims headers. (live)
+  # "publish_to: channel". A backend that publishes on behalf of a client can specify
+  # the sender in the Hw-User and Hw-Claims headers. (live)
   # tags: Allows clients to attach tags to their publications. Default false.
   # Subscribers can filter publications by tag. Backends can always set tags, either in
   # the Hw-Tags header or in an API request. (live)
@@ -417,9 +418,9 @@ channels:
   # text, and anything else as bytes. Choose "bytes" for binary payloads that could be
   # mistaken for text or a number. Accepts auto or bytes. (live)
   # history_messages: The number of publications retained for each channel. Default 256.
-  # This key and the five keys after it apply only to rules with class: history. If a
-  # later history rule has a more general pattern, such as ">", that matches all of this
-  # rule's channels, the two rules share one stream. In that case, either set these six
+  # This key and the five keys after it apply only to rules with "class: history". A
+  # later history rule may have a more general pattern, such as ">", that matches all of
+  # this rule's channels. The two rules then share one stream, so either set these six
   # keys on the later rule or remove the later rule. Accepts 1 to 100000.
   # history_age: The retention period of a publication. Default 24h. Set it to at least
   # auth.resume_window. Otherwise, missed publications may expire before a client
@@ -470,13 +471,13 @@ nats:
   # The address of an external NATS cluster, such as nats://a:4222,nats://b:4222. All
   # nodes must use the same NATS cluster. If this setting is empty, the node runs an
   # embedded NATS server. To connect the embedded servers of several nodes, also set
-  # cluster_name, cluster_listen and routes.
+  # nats.cluster_name, nats.cluster_listen and nats.routes.
   url: ""
-  # The address at which the embedded server accepts NATS connections from backends.
-  # Default 127.0.0.1:4222. Any connected program can publish to every tenant. A
-  # non-loopback address therefore requires credentials: either nats.user and
-  # nats.password, or nats.token. The credentials are sent unencrypted, so keep the port
-  # on a private network behind a firewall.
+  # The embedded server's address for NATS connections from backends. Default
+  # 127.0.0.1:4222. Any connected program can publish to every tenant. A non-loopback
+  # address therefore requires credentials: either nats.user and nats.password, or
+  # nats.token. The credentials are sent unencrypted, so keep the port on a private
+  # network behind a firewall.
   listen: 127.0.0.1:4222
   # The .creds file (JWT and seed) for the external NATS cluster.
   credentials_file: ""
@@ -550,16 +551,16 @@ nats:
   # selects the NATS default, which is three quarters of the free disk space. Accepts 0B
   # to 1PiB.
   max_store: 10GiB
-  # The interval at which the embedded server flushes streams to disk. Default 2m. An
-  # acknowledged publication can be lost if all of its replicas lose power within this
-  # time. If the value is 0s, each publication is flushed before it is acknowledged,
-  # which reduces throughput. Accepts 0s to 10m.
+  # How often the embedded server flushes streams to disk. Default 2m. An acknowledged
+  # publication can be lost if all of its replicas lose power before the next flush. If
+  # the value is 0s, each publication is flushed before it is acknowledged, which
+  # reduces throughput. Accepts 0s to 10m.
   sync_interval: 2m
   # The name of the NATS cluster that the embedded server joins. Use the same name on
   # all nodes. If this setting is empty, the server runs standalone.
   cluster_name: ""
-  # The address, such as 10.0.0.1:6222, at which the embedded server accepts connections
-  # from other NATS servers.
+  # The embedded server's address for connections from other NATS servers, such as
+  # 10.0.0.1:6222.
   cluster_listen: ""
   # The cluster_listen addresses of other nodes, such as nats://10.0.0.2:6222. A node
   # that has joined the cluster also connects to all current members, so the machines
@@ -581,16 +582,16 @@ cluster:
   # clients. Default 127.0.0.1:8070. Port 0 selects a free port. A non-loopback address
   # requires tls_cert_file.
   listen: 127.0.0.1:8070
-  # The host:port at which other nodes can reach cluster.listen. If this setting is
+  # The host:port that other nodes use to reach cluster.listen. If this setting is
   # empty, cluster.listen is used and must include a host.
   advertise: ""
-  # The URL at which clients can reach this node directly, such as
+  # The URL that clients use to reach this node directly, such as
   # wss://node-1.example.org. If this setting is empty, the URL is derived from
-  # edge.listen. The derived URL is not used if the client connected through a proxy or
-  # if edge.listen does not specify a host. In those cases, a client that is asked to
-  # move reconnects to its original URL.
+  # edge.listen, which must then specify a host. The derived URL is not used for clients
+  # that connected through a proxy. Without a usable URL, a client that is asked to move
+  # reconnects to its original URL.
   public_url: ""
-  # The URL at which other nodes and the hawser command can reach admin.listen, such as
+  # The URL that other nodes and the "hawser" command use to reach admin.listen, such as
   # https://10.0.0.1:8090. If this setting is empty, the URL is derived from
   # admin.listen.
   admin_url: ""
@@ -717,9 +718,9 @@ admin:
   # Each record is one line of JSON. If this setting is empty, the node uses audit.jsonl
   # in node.data_dir.
   audit_file: ""
-  # The size at which the audit log is rotated. Default 64MiB. The default size is
-  # enough for about 100,000 changes. The node retains four rotated files. Accepts 64KiB
-  # to 1TiB.
+  # The file size that triggers a rotation of the audit log. Default 64MiB. The default
+  # size is enough for about 100,000 changes. The node retains four rotated files.
+  # Accepts 64KiB to 1TiB.
   audit_bytes: 64MiB
   # The PEM certificate chain for serving HTTPS on admin.listen. If this setting is
   # empty, the node serves plain HTTP.
@@ -751,9 +752,9 @@ applications:
   keys_file: ""
   # The maximum number of concurrent API calls on this node. Default 512. Additional
   # calls are rejected with status 503. A single API key can use up to three quarters of
-  # this capacity for any one tenant. Authenticated and unauthenticated connections are
-  # each limited to four times this value. Each request can use up to 2MiB of memory.
-  # Accepts 1 to 65536.
+  # this capacity for any one tenant. The node allows 4 × max_calls authenticated
+  # connections and the same number of unauthenticated connections. Each request can use
+  # up to 2MiB of memory. Accepts 1 to 65536.
   max_calls: 512
   # The PEM certificate chain for the API. If this setting is empty, the API accepts
   # HTTP and gRPC requests without TLS.
@@ -780,9 +781,9 @@ webhooks:
   # types. (live)
   # tenants: The tenants whose events are sent. An empty list selects all tenants.
   # (live)
-  # channels: Patterns that select the channels for which channel.occupied and
-  # channel.vacated events are sent. If the list is empty, these events are not sent. A
-  # new pattern applies only to subscriptions that start after you add it. (live)
+  # channels: Patterns that select channels for the channel.occupied and channel.vacated
+  # events. If the list is empty, these events are not sent. A new pattern applies only
+  # to subscriptions that start after you add it. (live)
   # batch: The maximum number of events in one request. Default 1. If the value is 1,
   # the request body is the event itself. If the value is higher, the body is always a
   # JSON array. Accepts 1 to 100. (live)
@@ -790,14 +791,15 @@ webhooks:
   # each tenant is limited to a share of this capacity. The events of one session are
   # always sent in order. Accepts 1 to 64. (live)
   # timeout: The time limit for one request. Default 15s. Accepts 1s to 1m. (live)
-  # give_up: The age at which the node stops retrying an event and marks it as a dead
-  # letter. Default 72h. You can resend dead letters with "hawser webhook replay" for as
-  # long as they remain in the journal (see journal.age). Accepts 1m to 8760h. (live)
+  # give_up: The maximum age for retrying an event. Default 72h. Once an undelivered
+  # event reaches this age, the node marks it as a dead letter. You can resend dead
+  # letters with "hawser webhook replay" for as long as they remain in the journal (see
+  # journal.age). Accepts 1m to 8760h. (live)
   []
 
 # Configures synchronous requests to the backend. With hooks, the backend can approve
 # connections. It can also approve subscriptions and publications if the channel rule
-# sets subscribe or publish to "app". See deploy/manual/apps/hooks.md.
+# sets "subscribe: app" or "publish: app". See deploy/manual/apps/hooks.md.
 hooks:
   # The backend's hook endpoint, such as https://app.example.org/hawser. An empty URL
   # disables hooks. The node posts JSON to URL/connect, URL/subscribe and so on. If the
@@ -849,9 +851,9 @@ routes:
   # gRPC service. A final "*" is replaced by the last segment of the client's method
   # name. The node needs permission to publish to the subject. The "descriptor_file",
   # "token" and "timeout" keys do not apply to a route to NATS. (live)
-  # descriptor_file: A file that contains the service's schema. Generate it with protoc
-  # --include_imports --descriptor_set_out. The node rereads the file on SIGHUP. If this
-  # key is empty, the node loads the schema through gRPC reflection. (live)
+  # descriptor_file: A file that contains the service's schema. Generate it with "protoc
+  # --include_imports --descriptor_set_out". The node rereads the file on SIGHUP. If
+  # this key is empty, the node loads the schema through gRPC reflection. (live)
   # token: A bearer token that the node sends in the authorization metadata, so that the
   # service can authenticate the node. (live)
   # timeout: The time limit for a unary call. Default 5s. Streaming RPCs have no
@@ -864,7 +866,7 @@ routes:
   # authenticates: Makes this route the login call for clients that do not have a user
   # ID. Default false. These clients must call the route within edge.connect_timeout and
   # before any other command. If the call fails, the connection is closed with code
-  # 4001, or with code 1013 if a retry may succeed. A gRPC service can set the user ID
-  # in the hw-user metadata of its response. To let clients connect without a token,
-  # also enable auth.allow_anonymous. (live)
+  # 4001, or with code 1013 if the failure is worth retrying. A gRPC service can set the
+  # user ID in the hw-user metadata of its response. To let clients connect without a
+  # token, also enable auth.allow_anonymous. (live)
   []

@@ -88,7 +88,7 @@ func (d described) scrape(t *testing.T) {
 		if rest, ok := strings.CutPrefix(line, "# HELP "); ok {
 			m = metric{}
 			m.name, m.help, _ = strings.Cut(rest, " ")
-			m.help = strings.ReplaceAll(m.help, `\"`, `"`) // undo the escaping of the OpenMetrics format
+			m.help = strings.ReplaceAll(m.help, `\"`, `"`) // the exposition escapes quotes
 		} else if rest, ok := strings.CutPrefix(line, "# TYPE "); ok {
 			_, m.kind, _ = strings.Cut(rest, " ")
 		} else if _, known := d[m.name]; !known && (strings.HasPrefix(line, "hawser_") || strings.HasPrefix(line, "conn_")) {

@@ -178,10 +178,13 @@ func writeDescription(b *strings.Builder, long string) {
 		case strings.HasPrefix(paragraph, " ") || strings.Contains(paragraph, "\n "):
 			fmt.Fprintf(b, "\n```text\n%s\n```\n", paragraph)
 		default:
-			fmt.Fprintf(b, "\n%s\n", linkPages(escapeText(paragraph)))
+			fmt.Fprintf(b, "\n%s\n", linkPages(quotedCommand.ReplaceAllString(escapeText(paragraph), "`$1`")))
 		}
 	}
 }
+
+// quotedCommand matches a command that the help quotes. The reference formats it as code.
+var quotedCommand = regexp.MustCompile(`"(hawser [\w -]+)"`)
 
 var pagePath = regexp.MustCompile(`deploy/[\w/-]+\.md`)
 
