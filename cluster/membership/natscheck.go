@@ -79,10 +79,11 @@ func (m *Member) serveHears(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// canVerifyNATS reports whether this node can be trusted when it fails to reach another
-// node over NATS. Two conditions must be met. First, the node's own canary message must get
-// through NATS. Second, the node must either be registered or have bootstrapped a cluster
-// that has no other nodes yet.
+// canVerifyNATS reports whether this node's own NATS connection is known to be correct. If
+// it is, a failure to reach another node over NATS can be blamed on the other node. Two
+// conditions must be met. First, this node's test message (canary) must get through NATS.
+// Second, this node must either be registered or have bootstrapped a cluster that has no
+// other nodes yet.
 func (m *Member) canVerifyNATS() bool {
 	return (m.registered.Load() || m.isAloneAsFounder()) && m.fabric.Ready() == nil
 }

@@ -2534,7 +2534,7 @@ var Tokens = class {
 };
 function clean(token) {
   if (token === void 0 || token === null) return void 0;
-  if (typeof token !== "string") throw usageError(`token: got an ${typeof token} instead of a JWT string; pass the token itself, not the whole JSON response`);
+  if (typeof token !== "string") throw usageError(`token: got a value of type ${typeof token} instead of a JWT string; pass the token itself, not the whole JSON response`);
   return token.trim();
 }
 function tokenError(what, cause) {

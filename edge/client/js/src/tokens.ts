@@ -114,7 +114,7 @@ export class Tokens {
 /** Endpoints and files end with a line break that is no part of the token. */
 function clean(token: string | null | undefined): string | undefined {
   if (token === undefined || token === null) return undefined;
-  if (typeof token !== "string") throw usageError(`token: got an ${typeof token} instead of a JWT string; pass the token itself, not the whole JSON response`);
+  if (typeof token !== "string") throw usageError(`token: got a value of type ${typeof token} instead of a JWT string; pass the token itself, not the whole JSON response`);
   return token.trim();
 }
 

@@ -184,7 +184,7 @@ func (h *Home) serveTrunk(nc net.Conn, entryNode string) {
 		err = NewTrunk(nc, h.config.StallTimeout, func(l *Line, request []byte) { h.acceptLine(nc, l, request) }).Run()
 	}
 	nc.Close()
-	h.deps.Logger.Debug("relay trunk closed", "peer", entryNode, "err", err)
+	h.deps.Logger.Debug("shared relay connection (trunk) closed", "peer", entryNode, "err", err)
 }
 
 // admitClient validates a relay request for one client and reserves an admission slot in

@@ -242,7 +242,7 @@ func (t *Trunk) handleFrame(k frameKind, id uint32, body []byte) error {
 			return nil // the line is already closed on this side
 		}
 		if l.uncredited.Add(int32(len(body))) > Window {
-			return fmt.Errorf("%w: line %d exceeded its flow control window", ErrProtocol, id)
+			return fmt.Errorf("%w: relayed connection %d exceeded its flow control window", ErrProtocol, id)
 		}
 		l.handler.HandleData(body)
 	case kindEnd:
@@ -268,7 +268,7 @@ func (t *Trunk) handleOpen(id uint32, first []byte) error {
 	}
 	t.mu.Unlock()
 	if known || t.accept == nil {
-		return fmt.Errorf("%w: unexpected open frame for line %d", ErrProtocol, id)
+		return fmt.Errorf("%w: unexpected open frame for relayed connection %d", ErrProtocol, id)
 	}
 	t.accept(l, first)
 	return nil

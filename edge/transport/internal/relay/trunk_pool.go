@@ -121,7 +121,7 @@ func (e *Entry) runTrunk(key TrunkKey, d *trunkDial) {
 	close(d.done)
 	err = d.trunk.Run()
 	e.removeTrunk(key, d.trunk)
-	e.log.Debug("relay trunk closed", "peer", key.node, "err", err)
+	e.log.Debug("shared relay connection (trunk) closed", "peer", key.node, "err", err)
 }
 
 // removeTrunk removes t from the pool, so that a new trunk is opened for the next client.
