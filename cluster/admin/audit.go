@@ -50,9 +50,9 @@ type window struct {
 	lines  int
 }
 
-// at returns w if its number equals the given number. Otherwise, it returns a new, empty
+// currentOrNew returns w if its number equals the given number. Otherwise, it returns a new, empty
 // window.
-func (w window) at(number int64) window {
+func (w window) currentOrNew(number int64) window {
 	if w.number == number {
 		return w
 	}
@@ -131,16 +131,16 @@ func (a *auditLog) close() error {
 	return err
 }
 
-// begin records that a change is about to be attempted.
-func (a *auditLog) begin(c *call) error { return a.write(a.line(c, "begin")) }
+// recordBegin records that a change is about to be attempted.
+func (a *auditLog) recordBegin(c *call) error { return a.write(a.newLine(c, "begin")) }
 
-// end records the outcome of a change. The outcome reaches the node's log even if the audit
+// recordEnd records the outcome of a change. The outcome reaches the node's log even if the audit
 // file cannot be written.
-func (a *auditLog) end(c *call, fail *api.Error) {
-	line := a.line(c, "end")
+func (a *auditLog) recordEnd(c *call, fail *api.Error) {
+	line := a.newLine(c, "end")
 	line.ForwardedTo, line.Outcome = c.sentTo, "done"
 	if fail == nil || c.actor.Role > access.None { // omit the input of rejected joins, so that a join token holder cannot fill the log
-		line.Input = redact(c.detail)
+		line.Input = redactSecrets(c.detail)
 	}
 	if c.result != nil {
 		line.Outcome, line.ModifyIndex = c.result.Outcome, c.result.ModifyIndex
@@ -160,8 +160,8 @@ func (a *auditLog) end(c *call, fail *api.Error) {
 	}
 }
 
-// refused records that a request was denied access.
-func (a *auditLog) refused(c *call, fail *api.Error) {
+// recordRefusal records that a request was denied access.
+func (a *auditLog) recordRefusal(c *call, fail *api.Error) {
 	if fail.Code != 401 && fail.Code != 403 {
 		return // other errors are not relevant to security
 	}
@@ -169,7 +169,7 @@ func (a *auditLog) refused(c *call, fail *api.Error) {
 	if !write {
 		return
 	}
-	line := a.line(c, "refused")
+	line := a.newLine(c, "refused")
 	line.Reason, line.Message, line.Suppressed = string(fail.Reason), fail.Message, suppressed
 	a.warnRefused(line)
 	if err := a.write(line); err != nil {
@@ -191,7 +191,7 @@ func (a *auditLog) admitRefusal() (write bool, suppressed int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	now := a.now().Unix()
-	a.second, a.hour = a.second.at(now), a.hour.at(now/3600)
+	a.second, a.hour = a.second.currentOrNew(now), a.hour.currentOrNew(now/3600)
 	if a.second.lines >= maxRefusals || a.hour.lines >= maxHourRefusals {
 		a.suppressed++
 		return false, 0
@@ -202,7 +202,7 @@ func (a *auditLog) admitRefusal() (write bool, suppressed int) {
 	return true, suppressed
 }
 
-func (a *auditLog) line(c *call, event string) auditLine {
+func (a *auditLog) newLine(c *call, event string) auditLine {
 	h := c.r.Header
 	return auditLine{
 		Time: a.now().UTC(), Event: event, Request: c.id, Node: c.s.cfg.NodeID,
@@ -250,8 +250,8 @@ func (a *auditLog) write(line auditLine) error {
 	return err
 }
 
-// redact removes secrets from a request body.
-func redact(input any) any {
+// redactSecrets removes secrets from a request body.
+func redactSecrets(input any) any {
 	if join, ok := input.(*api.Join); ok {
 		copied := *join
 		copied.Token = tokenID(join.Token)

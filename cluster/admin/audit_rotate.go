@@ -20,14 +20,14 @@ func (a *auditLog) rotate() error {
 	}
 	_ = a.file.Close() // Windows cannot rename an open file
 	a.file = nil
-	if err := a.shift(); err != nil {
+	if err := a.shiftFiles(); err != nil {
 		a.log.Error("cannot rotate the audit file, so it will keep growing; give hawser write access to the file's directory, or rotate the file with an external tool", "err", err)
 	}
 	return a.reopen()
 }
 
-// shift renames each audit file to the next higher number, overwriting the oldest file.
-func (a *auditLog) shift() error {
+// shiftFiles renames each audit file to the next higher number, overwriting the oldest file.
+func (a *auditLog) shiftFiles() error {
 	name := func(n int) string { return fmt.Sprintf("%s.%d", a.path, n) }
 	for n := keptAuditFiles; n > 1; n-- {
 		if err := os.Rename(name(n-1), name(n)); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -56,11 +56,11 @@ func (s *Server) handle(o *operation, w http.ResponseWriter, r *http.Request) {
 	stop := c.setDeadlines()
 	defer stop()
 	if err := c.admit(); err != nil {
-		s.audit.refused(c, err)
+		s.audit.recordRefusal(c, err)
 		c.fail(err)
 		return
 	}
-	if o.writes() && c.awaitsJoinAuth() {
+	if o.isWrite() && c.awaitsJoinAuth() {
 		leave, err := c.enterJoin()
 		if err != nil {
 			c.fail(c.errorOf(err))
@@ -68,7 +68,7 @@ func (s *Server) handle(o *operation, w http.ResponseWriter, r *http.Request) {
 		}
 		defer leave()
 	}
-	if o.writes() && !c.awaitsJoinAuth() {
+	if o.isWrite() && !c.awaitsJoinAuth() {
 		if err := c.beginAudit(); err != nil {
 			c.fail(err)
 			return
@@ -104,7 +104,7 @@ func (c *call) beginAudit() *api.Error {
 	if c.auditBegun {
 		return nil
 	}
-	if err := c.s.audit.begin(c); err != nil {
+	if err := c.s.audit.recordBegin(c); err != nil {
 		return api.Errorf(api.ReasonAuditFailed, "%s cannot write to its audit file, so nothing was changed: %v; free up disk space, or set admin.audit_file to a path on another disk and restart the node", c.s.cfg.NodeID, err)
 	}
 	c.auditBegun = true
@@ -119,7 +119,7 @@ func (c *call) setDeadlines() (stop func()) {
 		_ = control.SetWriteDeadline(time.Time{})
 		return func() { _ = control.SetWriteDeadline(time.Now().Add(writeGrace)) } // the previous write deadline may have expired while the stream was idle
 	}
-	end := time.Now().Add(c.s.cfg.Timeout + c.wait())
+	end := time.Now().Add(c.s.cfg.Timeout + c.waitParam())
 	_ = control.SetReadDeadline(end)
 	_ = control.SetWriteDeadline(end.Add(writeGrace))
 	ctx, cancel := context.WithDeadline(c.r.Context(), end)
@@ -187,7 +187,7 @@ func (c *call) run() (any, error) {
 	case onLeader:
 		return c.onLeader()
 	case reading:
-		return c.read()
+		return c.serveRead()
 	}
 	return c.op.serve(c.s, c)
 }
@@ -199,11 +199,11 @@ func (c *call) finish(value any, err error) {
 		fail = c.errorOf(err)
 	}
 	switch {
-	case !c.op.writes():
+	case !c.op.isWrite():
 	case c.auditBegun || fail == nil: // a forwarded join was authorized by the leader
-		c.s.audit.end(c, fail)
+		c.s.audit.recordEnd(c, fail)
 	default:
-		c.s.audit.refused(c, fail)
+		c.s.audit.recordRefusal(c, fail)
 	}
 	switch {
 	case c.wrote:
@@ -308,9 +308,9 @@ func (c *call) decode(into any) error {
 // param returns the value of a query parameter, or "" if it is absent.
 func (c *call) param(name string) string { return c.r.URL.Query().Get(name) }
 
-// number returns the value of an integer query parameter, or 0 if the parameter is absent.
+// uintParam returns the value of an integer query parameter, or 0 if the parameter is absent.
 // checkQuery has already validated the value.
-func (c *call) number(name string) uint64 {
+func (c *call) uintParam(name string) uint64 {
 	n, _ := strconv.ParseUint(c.param(name), 10, 64)
 	return n
 }

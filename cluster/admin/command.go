@@ -16,9 +16,9 @@ import (
 // Any other cluster rejects the command.
 const headerCluster = "Hawser-Cluster"
 
-// command proposes cmd to the Raft log. In a dry run, it only returns the effect that cmd
+// submitCommand proposes cmd to the Raft log. In a dry run, it only returns the effect that cmd
 // would have. An If-Match header overrides the modify_index condition in cmd.
-func (c *call) command(cmd *clusterv1.Command) (*api.Outcome, error) {
+func (c *call) submitCommand(cmd *clusterv1.Command) (*api.Outcome, error) {
 	cmd.CommandSet = max(cmd.CommandSet, 1)
 	cmd.Actor = c.actor.Name
 	cmd.ClusterId = c.r.Header.Get(headerCluster)
@@ -39,7 +39,7 @@ func (c *call) command(cmd *clusterv1.Command) (*api.Outcome, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.outcome(cmd, result)
+	return c.toOutcome(cmd, result)
 }
 
 // propose submits cmd to the Raft group. It fails if this node is not the leader.
@@ -53,11 +53,11 @@ func (c *call) propose(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.
 
 // dryRunCommand applies cmd to a copy of the leader's state and returns the effect.
 func (c *call) dryRunCommand(cmd *clusterv1.Command) (*api.Outcome, error) {
-	state, result, err := c.apply(c.view.State, cmd)
+	state, result, err := c.applyToState(c.view.State, cmd)
 	if err != nil {
 		return nil, err
 	}
-	outcome, err := c.outcome(cmd, result)
+	outcome, err := c.toOutcome(cmd, result)
 	if err != nil {
 		return nil, err
 	}
@@ -67,8 +67,8 @@ func (c *call) dryRunCommand(cmd *clusterv1.Command) (*api.Outcome, error) {
 	return outcome, nil
 }
 
-// apply calls ring.Apply as if cmd were the next entry in the Raft log.
-func (c *call) apply(s *clusterv1.State, cmd *clusterv1.Command) (after *clusterv1.State, result *clusterv1.Result, err error) {
+// applyToState calls ring.Apply as if cmd were the next entry in the Raft log.
+func (c *call) applyToState(s *clusterv1.State, cmd *clusterv1.Command) (after *clusterv1.State, result *clusterv1.Result, err error) {
 	defer func() {
 		var halt *ring.HaltError
 		switch what := recover().(type) {
@@ -96,8 +96,8 @@ var outcomeReasons = map[clusterv1.Code]api.Reason{
 	clusterv1.Code_CODE_UNSUPPORTED: api.ReasonUnsupported,
 }
 
-// outcome converts the result of a Raft command to an API response or error.
-func (c *call) outcome(cmd *clusterv1.Command, r *clusterv1.Result) (*api.Outcome, error) {
+// toOutcome converts the result of a Raft command to an API response or error.
+func (c *call) toOutcome(cmd *clusterv1.Command, r *clusterv1.Result) (*api.Outcome, error) {
 	word := "ok"
 	switch r.GetCode() {
 	case clusterv1.Code_CODE_OK:
@@ -166,11 +166,11 @@ const maxIdempotencyKey = 255 // bytes
 func effectOf(before, after *ring.View) api.Effect {
 	e := api.Effect{Moves: []api.Move{}, Shares: []api.Share{}}
 	for _, m := range ring.Diff(before.Ring, after.Ring) {
-		e.Moves = append(e.Moves, api.Move{From: m.From, To: m.To, Percent: percent(m.Share)})
-		e.MovedPercent += percent(m.Share)
+		e.Moves = append(e.Moves, api.Move{From: m.From, To: m.To, Percent: sharePercent(m.Share)})
+		e.MovedPercent += sharePercent(m.Share)
 	}
 	for _, id := range ring.NodeIDs(before, after) {
-		e.Shares = append(e.Shares, api.Share{Node: id, BeforePercent: percent(before.Ring.Share(id)), AfterPercent: percent(after.Ring.Share(id))})
+		e.Shares = append(e.Shares, api.Share{Node: id, BeforePercent: sharePercent(before.Ring.Share(id)), AfterPercent: sharePercent(after.Ring.Share(id))})
 	}
 	return e
 }

@@ -106,16 +106,16 @@ func (c Config) Validate() error {
 	return c.validateLimits()
 }
 
-// callers returns the authentication settings of c.
-func (c Config) callers() access.Config {
+// accessConfig returns the authentication settings of c.
+func (c Config) accessConfig() access.Config {
 	return access.Config{Tokens: c.Tokens, TokensFile: c.TokensFile, Certificates: c.Certificates, PeerCluster: c.PeerCluster}
 }
 
 func (c Config) validateAccess() error {
-	if c.callers().Open() && !isLoopback(c.Listen) {
+	if c.accessConfig().Open() && !isLoopback(c.Listen) {
 		return fmt.Errorf("admin: Listen %q is not a loopback address, and authentication is not configured; configure tokens or client certificates, or listen on 127.0.0.1", c.Listen)
 	}
-	if err := c.callers().Validate(); err != nil {
+	if err := c.accessConfig().Validate(); err != nil {
 		return err
 	}
 	for _, o := range c.Origins {

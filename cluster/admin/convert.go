@@ -15,15 +15,15 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// percent converts a share of 2^64 to a percentage with four decimal places, which matches
+// sharePercent converts a share of 2^64 to a percentage with four decimal places, which matches
 // the resolution of a ring with a million points.
-func percent(share uint64) float64 {
+func sharePercent(share uint64) float64 {
 	return math.Round(float64(share)/(1<<64)*1e6) / 1e4
 }
 
-// ratio returns 100*part/whole, rounded to two decimal places. It returns 100 if whole is
+// percentOf returns 100*part/whole, rounded to two decimal places. It returns 100 if whole is
 // zero.
-func ratio(part, whole uint64) float64 {
+func percentOf(part, whole uint64) float64 {
 	if whole == 0 {
 		return 100
 	}
@@ -51,9 +51,9 @@ func (c *call) setView(v *ring.View, info placement.ReadInfo, consistency placem
 		ModifyIndex: v.State.GetModifyIndex(), AgeMS: info.Age.Milliseconds()}
 }
 
-// statuses returns the failure detector's status of each node, keyed by node ID. The result
+// statusByNode returns the failure detector's status of each node, keyed by node ID. The result
 // is empty if this node does not receive heartbeats.
-func (s *Server) statuses() map[string]health.Status {
+func (s *Server) statusByNode() map[string]health.Status {
 	if s.deps.Fleet == nil {
 		return nil
 	}
@@ -64,18 +64,18 @@ func (s *Server) statuses() map[string]health.Status {
 	return all
 }
 
-// load returns the session counts from the latest heartbeats, for bounded-load placement.
-func (s *Server) load() ring.Load {
-	statuses := s.statuses()
+// ringLoad returns the session counts from the latest heartbeats, for bounded-load placement.
+func (s *Server) ringLoad() ring.Load {
+	statuses := s.statusByNode()
 	return func(node string) (sessions, most int) { return int(statuses[node].Heartbeat.GetSessions()), 0 }
 }
 
-// node converts a node record to its API representation.
-func (s *Server) node(v *ring.View, n *clusterv1.Node, leader string) api.Node {
+// toAPINode converts a node record to its API representation.
+func (s *Server) toAPINode(v *ring.View, n *clusterv1.Node, leader string) api.Node {
 	return api.Node{
 		ID: n.GetId(), Incarnation: n.GetIncarnation(),
 		State: ring.StateName(n.GetState()), StateSince: timeFromMillis(n.GetStateSinceMs()), Reason: n.GetReason(),
-		Weight: n.GetWeight(), HealthPermille: n.GetHealthPermille(), HealthReason: recordedHealthReason(n), SharePercent: percent(v.Ring.Share(n.GetId())), MaxSessions: n.GetMaxSessions(),
+		Weight: n.GetWeight(), HealthPermille: n.GetHealthPermille(), HealthReason: recordedHealthReason(n), SharePercent: sharePercent(v.Ring.Share(n.GetId())), MaxSessions: n.GetMaxSessions(),
 		PublicURL: n.GetPublicUrl(), PeerAddr: n.GetPeerAddr(), AdminURL: n.GetAdminUrl(),
 		Zone: n.GetZone(), Program: n.GetProgram(), CommandSet: n.GetCommandSet(), VoterEligible: n.GetVoterEligible(),
 		Leader: n.GetId() == leader, Joined: timeFromMillis(n.GetJoinedMs()), ModifyIndex: n.GetModifyIndex(), Drain: drainOf(n.GetDrain()),
@@ -98,17 +98,17 @@ func recordedHealthReason(n *clusterv1.Node) string {
 // nodeWithStatus converts a node record to its API representation and adds the failure
 // detector's status.
 func (s *Server) nodeWithStatus(v *ring.View, n *clusterv1.Node, leader string, st health.Status) api.Node {
-	node := s.node(v, n, leader)
-	node.Status = s.status(st)
+	node := s.toAPINode(v, n, leader)
+	node.Status = s.toAPIStatus(st)
 	if node.HealthReason != "" && st.Penalty != "" {
 		node.HealthReason = st.Penalty
 	}
 	return node
 }
 
-// status converts a failure detector status to its API representation. It returns nil if no
+// toAPIStatus converts a failure detector status to its API representation. It returns nil if no
 // heartbeat has been received.
-func (s *Server) status(st health.Status) *api.NodeStatus {
+func (s *Server) toAPIStatus(st health.Status) *api.NodeStatus {
 	h := st.Heartbeat
 	if h == nil {
 		return nil
@@ -152,9 +152,9 @@ func rebalanceOf(r *clusterv1.Rebalance) *api.Rebalance {
 		out.Sessions += uint64(t.GetSessions())
 		out.Moved += uint64(t.GetMoved())
 	}
-	out.Percent = ratio(out.Moved, out.Sessions)
+	out.Percent = percentOf(out.Moved, out.Sessions)
 	if r.GetState() == clusterv1.RebalanceState_REBALANCE_STATE_RUNNING {
-		out.ETASeconds = seconds(out.Sessions-out.Moved, r.GetRate())
+		out.ETASeconds = secondsToMove(out.Sessions-out.Moved, r.GetRate())
 	}
 	return out
 }
@@ -167,8 +167,8 @@ func transfersOf(transfers []*clusterv1.Transfer) []api.Transfer {
 	return out
 }
 
-// seconds returns the time needed to move n sessions at the given rate, rounded up.
-func seconds(n uint64, rate uint32) uint64 {
+// secondsToMove returns the time needed to move n sessions at the given rate, rounded up.
+func secondsToMove(n uint64, rate uint32) uint64 {
 	if rate == 0 {
 		return 0
 	}

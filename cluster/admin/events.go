@@ -35,8 +35,8 @@ func newEvents(keep int, deps Deps) *events {
 	return &events{boot: strconv.FormatInt(deps.Now().UnixNano(), 36), capacity: keep, now: deps.Now, next: 1, added: make(chan struct{})}
 }
 
-// id returns the SSE event ID for event number n.
-func (e *events) id(n uint64) string { return e.boot + "-" + strconv.FormatUint(n, 10) }
+// formatID returns the SSE event ID for event number n.
+func (e *events) formatID(n uint64) string { return e.boot + "-" + strconv.FormatUint(n, 10) }
 
 // add appends an event and drops the oldest event if the buffer is full. It never blocks.
 func (e *events) add(kind string, data any) {
@@ -46,7 +46,7 @@ func (e *events) add(kind string, data any) {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.buffer = append(e.buffer, api.Event{ID: e.id(e.next), Kind: kind, Time: e.now().UTC(), Data: body})
+	e.buffer = append(e.buffer, api.Event{ID: e.formatID(e.next), Kind: kind, Time: e.now().UTC(), Data: body})
 	if len(e.buffer) > e.capacity {
 		e.buffer = append(e.buffer[:0:0], e.buffer[len(e.buffer)-e.capacity:]...)
 	}
@@ -55,10 +55,10 @@ func (e *events) add(kind string, data any) {
 	e.added = make(chan struct{})
 }
 
-// since returns the events numbered n and higher. It also returns a channel that is closed
+// listSince returns the events numbered n and higher. It also returns a channel that is closed
 // when another event is added. If event n has been dropped, the list starts at the oldest
 // retained event, and the "lost" result is true.
-func (e *events) since(n uint64) (list []api.Event, next uint64, lost bool, added <-chan struct{}) {
+func (e *events) listSince(n uint64) (list []api.Event, next uint64, lost bool, added <-chan struct{}) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	oldest := e.next - uint64(len(e.buffer))
@@ -68,10 +68,10 @@ func (e *events) since(n uint64) (list []api.Event, next uint64, lost bool, adde
 	return e.buffer[n-oldest : len(e.buffer) : len(e.buffer)], e.next, lost, e.added
 }
 
-// position returns the number n of the event that follows the given Last-Event-ID. If this
+// resumePosition returns the number n of the event that follows the given Last-Event-ID. If this
 // process did not issue that ID, the "known" result is false. In that case, n is the number
 // of the first event to replay. The "recent" argument limits how many events are replayed.
-func (e *events) position(last string, recent uint64) (n uint64, known bool) {
+func (e *events) resumePosition(last string, recent uint64) (n uint64, known bool) {
 	boot, number, _ := strings.Cut(last, "-")
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -121,7 +121,7 @@ func (s *Server) emitChanges(before, after *ring.View) {
 	was, is := before.State, after.State
 	if was.GetVersion() != is.GetVersion() {
 		moved := ring.Moved(ring.Diff(before.Ring, after.Ring))
-		s.events.add(api.EventRing, api.RingEvent{Version: is.GetVersion(), RingHash: hex16(is.GetRingHash()), MovedPercent: percent(moved)})
+		s.events.add(api.EventRing, api.RingEvent{Version: is.GetVersion(), RingHash: hex16(is.GetRingHash()), MovedPercent: sharePercent(moved)})
 	}
 	if was.GetFrozen() != is.GetFrozen() {
 		s.events.add(api.EventFrozen, api.FrozenEvent{Frozen: is.GetFrozen(), Reason: is.GetFrozenReason()})
@@ -137,6 +137,6 @@ func (s *Server) emitNodeChange(id string, before, after *ring.View) {
 	case is == nil:
 		s.events.add(api.EventNodeRemoved, api.NodeRef{ID: id})
 	case was == nil || was.GetModifyIndex() != is.GetModifyIndex():
-		s.events.add(api.EventNode, s.node(after, is, s.leader()))
+		s.events.add(api.EventNode, s.toAPINode(after, is, s.leaderID()))
 	}
 }

@@ -20,7 +20,7 @@ func NewSpec(t *testing.T) *Spec {
 func (s *Spec) Check(t *testing.T, server *Server, r *http.Request, status int, mediaType string, body []byte) string {
 	t.Helper()
 	_, pattern := server.mux.Handler(r)
-	for _, o := range operations() {
+	for _, o := range operationTable() {
 		if o.method+" "+o.path == pattern {
 			s.d.checkAnswer(t, &o, status, mediaType, body)
 			return o.id
@@ -40,7 +40,7 @@ func (s *Spec) CheckEvent(t *testing.T, name string, value any) {
 // OperationIDs returns the IDs of all operations.
 func OperationIDs() []string {
 	var ids []string
-	for _, o := range operations() {
+	for _, o := range operationTable() {
 		ids = append(ids, o.id)
 	}
 	return ids

@@ -47,9 +47,9 @@ func (c *call) onLeader() (any, error) {
 	return nil, c.forward()
 }
 
-// read serves a read request at the requested consistency level.
-func (c *call) read() (any, error) {
-	if c.wait() > 0 {
+// serveRead serves a read request at the requested consistency level.
+func (c *call) serveRead() (any, error) {
+	if c.waitParam() > 0 {
 		return c.readHere()
 	}
 	switch c.param("consistency") {
@@ -61,14 +61,14 @@ func (c *call) read() (any, error) {
 		return c.readLeader(placement.Linearizable)
 	}
 	value, err := c.readLeader(placement.Leader)
-	if err != nil && !c.wrote && c.r.Context().Err() == nil && leaderless(c.errorOf(err)) {
+	if err != nil && !c.wrote && c.r.Context().Err() == nil && isNoLeaderError(c.errorOf(err)) {
 		return c.readHere()
 	}
 	return value, err
 }
 
-// leaderless reports whether e indicates that no leader could be reached.
-func leaderless(e *api.Error) bool {
+// isNoLeaderError reports whether e indicates that no leader could be reached.
+func isNoLeaderError(e *api.Error) bool {
 	switch e.Reason {
 	case api.ReasonNoLeader, api.ReasonLeaderChanged, api.ReasonForwardFailed, api.ReasonNotLeader:
 		return true
@@ -103,7 +103,7 @@ func (c *call) readHere() (any, error) {
 // forward sends the request to the leader. A request is forwarded only once, because it
 // could otherwise loop between two nodes that each consider the other to be the leader.
 func (c *call) forward() error {
-	leader := c.s.leader()
+	leader := c.s.leaderID()
 	target := c.s.deps.Feed.View().Node(leader).GetAdminUrl()
 	if c.r.Header.Get(headerForwarded) != "" {
 		e := api.Errorf(api.ReasonNotLeader, "%s is no longer the leader; retry the request", c.s.cfg.NodeID)
@@ -117,10 +117,10 @@ func (c *call) forward() error {
 		return api.Errorf(api.ReasonForwardFailed, "the leader %s has no admin URL; set cluster.admin_url on the leader, or send the request directly to the leader", leader)
 	}
 	c.sentTo = leader
-	return c.relay(leader, target)
+	return c.relayToLeader(leader, target)
 }
 
-func (c *call) relay(leader, target string) error {
+func (c *call) relayToLeader(leader, target string) error {
 	request, err := c.forwardRequest(target)
 	if err != nil {
 		return api.Errorf(api.ReasonForwardFailed, "invalid admin_url for %s: %v", leader, err)
@@ -169,7 +169,7 @@ func (c *call) watchLeader(ctx context.Context, leader string, cancel context.Ca
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		for ticks.Sleep(ctx, leaderCheck) {
-			if c.s.leader() != leader {
+			if c.s.leaderID() != leader {
 				cancel(errNotLeader)
 			}
 		}

@@ -44,7 +44,7 @@ func (c *call) groupError(err error) *api.Error {
 // timeoutError returns the error for a request that timed out. For a change, the error
 // states that the outcome is unknown.
 func (c *call) timeoutError() *api.Error {
-	if c.op.writes() {
+	if c.op.isWrite() {
 		return api.Errorf(api.ReasonUnknownOutcome, "request timed out after %v, so the command may or may not have been applied; retry with the same Idempotency-Key", c.s.cfg.Timeout)
 	}
 	return api.Errorf(api.ReasonUnavailable, "request timed out after %v; retry, or use consistency=stale", c.s.cfg.Timeout)

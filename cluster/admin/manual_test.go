@@ -44,7 +44,7 @@ func replaceTable(t *testing.T, page, name, table string) string {
 func routeTable() string {
 	var b strings.Builder
 	b.WriteString("| Route | Role | Kind | Description |\n|---|---|---|---|\n")
-	for _, o := range operations() {
+	for _, o := range operationTable() {
 		kind := map[place]string{here: "local", reading: "read", onLeader: "leader"}[o.place]
 		if o.command {
 			kind = "command"

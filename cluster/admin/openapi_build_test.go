@@ -82,7 +82,7 @@ func (b *builder) components() object {
 
 func (b *builder) paths() object {
 	paths := object{}
-	for _, o := range operations() {
+	for _, o := range operationTable() {
 		if paths[o.path] == nil {
 			paths[o.path] = object{}
 		}
@@ -121,7 +121,7 @@ func (b *builder) parameters(o *operation) []any {
 	for _, m := range pathParameter.FindAllStringSubmatch(o.path, -1) {
 		all = append(all, object{"name": m[1], "in": "path", "required": true, "schema": object{"type": "string"}, "description": pathParameterText[m[1]]})
 	}
-	for _, p := range o.parameters() {
+	for _, p := range o.allParameters() {
 		schema := object{"type": p.kind}
 		if p.kind == "duration" {
 			schema["type"] = "string"

@@ -38,7 +38,7 @@ func TestOpenAPI(t *testing.T) {
 // is documented.
 func TestOpenAPIRoutes(t *testing.T) {
 	s := &Server{mux: http.NewServeMux()}
-	s.routes()
+	s.registerRoutes()
 	documented := map[string]bool{}
 	for path, methods := range loadDocument(t).Paths {
 		for method := range methods {
@@ -50,7 +50,7 @@ func TestOpenAPIRoutes(t *testing.T) {
 			}
 		}
 	}
-	for _, o := range operations() {
+	for _, o := range operationTable() {
 		if route := o.method + " " + o.path; !documented[route] {
 			t.Errorf("%s is served, and not documented", route)
 		}
@@ -60,7 +60,7 @@ func TestOpenAPIRoutes(t *testing.T) {
 // TestOperations verifies that each row of the route table is complete.
 func TestOperations(t *testing.T) {
 	seen := map[string]bool{}
-	for _, o := range operations() {
+	for _, o := range operationTable() {
 		if seen[o.id] {
 			t.Errorf("two operations %s", o.id)
 		}

@@ -38,8 +38,8 @@ type operation struct {
 	serve      func(s *Server, c *call) (any, error)
 }
 
-// writes reports whether the operation makes a change and must therefore be audited.
-func (o *operation) writes() bool {
+// isWrite reports whether the operation makes a change and must therefore be audited.
+func (o *operation) isWrite() bool {
 	return o.method != http.MethodGet && (o.place == onLeader || o.audited)
 }
 
@@ -60,8 +60,8 @@ var (
 	paramSession = parameter{name: "session", kind: "string", required: true, text: "The session ID."}
 )
 
-// parameters returns all query parameters that o accepts.
-func (o *operation) parameters() []parameter {
+// allParameters returns all query parameters that o accepts.
+func (o *operation) allParameters() []parameter {
 	all := o.query
 	if o.place == reading {
 		all = append(all[:len(all):len(all)], paramConsistency)
@@ -72,8 +72,8 @@ func (o *operation) parameters() []parameter {
 	return all
 }
 
-// operations returns the route table in documentation order.
-func operations() []operation {
+// operationTable returns the route table in documentation order.
+func operationTable() []operation {
 	var all []operation
 	for _, part := range [][]operation{clusterOperations, ringOperations, nodeOperations, sessionOperations, channelOperations, webhookOperations, rebalanceOperations, raftOperations, tokenOperations, otherOperations} {
 		all = append(all, part...)
@@ -87,7 +87,7 @@ func operations() []operation {
 // The hawser command matches the error prefix "unknown parameter " to detect an older node,
 // so do not change the prefix.
 func (o *operation) checkQuery(r *http.Request) *api.Error {
-	known := o.parameters()
+	known := o.allParameters()
 	values := r.URL.Query()
 	for name := range values {
 		if !hasParameter(known, name) {

@@ -83,7 +83,7 @@ func (s *Server) listChannels(c *call) (any, error) {
 	if s.deps.Overview == nil {
 		return nil, errNoOverview
 	}
-	limit := c.number("limit")
+	limit := c.uintParam("limit")
 	if limit == 0 {
 		limit = usual
 	}
@@ -94,7 +94,7 @@ func (s *Server) getChannel(c *call) (any, error) {
 	if s.deps.Channels == nil {
 		return nil, errNoChannels
 	}
-	tenant, channel, err := c.channel()
+	tenant, channel, err := c.channelFromPath()
 	if err != nil {
 		return nil, err
 	}
@@ -103,8 +103,8 @@ func (s *Server) getChannel(c *call) (any, error) {
 
 var errNoChannels = api.Errorf(api.ReasonUnsupported, "channel operations are not available on this node")
 
-// channel returns the validated tenant and channel from the request path.
-func (c *call) channel() (tenant, channel string, err error) {
+// channelFromPath returns the validated tenant and channel from the request path.
+func (c *call) channelFromPath() (tenant, channel string, err error) {
 	tenant, channel = c.r.PathValue("tenant"), c.r.PathValue("channel")
 	if err := names.CheckTenant(tenant); err != nil {
 		return "", "", api.Errorf(api.ReasonBadRequest, "%v", err)
@@ -115,23 +115,23 @@ func (c *call) channel() (tenant, channel string, err error) {
 	return tenant, channel, nil
 }
 
-// messages returns the Messages dependency, together with the tenant and channel from the
+// messagesForChannel returns the Messages dependency, together with the tenant and channel from the
 // request path.
-func (c *call) messages() (all Messages, tenant, channel string, err error) {
+func (c *call) messagesForChannel() (all Messages, tenant, channel string, err error) {
 	if c.s.deps.Messages == nil {
 		return nil, "", "", errNoChannels
 	}
-	tenant, channel, err = c.channel()
+	tenant, channel, err = c.channelFromPath()
 	return c.s.deps.Messages, tenant, channel, err
 }
 
 func (s *Server) getMessages(c *call) (any, error) {
 	const usual, most = 20, 100
-	all, tenant, channel, err := c.messages()
+	all, tenant, channel, err := c.messagesForChannel()
 	if err != nil {
 		return nil, err
 	}
-	limit := c.number("limit")
+	limit := c.uintParam("limit")
 	if limit == 0 {
 		limit = usual
 	}
@@ -148,7 +148,7 @@ func (s *Server) publish(c *call) (any, error) {
 		return nil, err
 	}
 	c.detail = map[string]int{"bytes": len(message.Data)} // keep payloads out of the audit log
-	all, tenant, channel, err := c.messages()
+	all, tenant, channel, err := c.messagesForChannel()
 	if err != nil {
 		return nil, err
 	}
@@ -159,7 +159,7 @@ func (s *Server) publish(c *call) (any, error) {
 }
 
 func (s *Server) watchMessages(c *call) (any, error) {
-	all, tenant, channel, err := c.messages()
+	all, tenant, channel, err := c.messagesForChannel()
 	if err != nil {
 		return nil, err
 	}
@@ -170,11 +170,11 @@ func (s *Server) traceMessage(c *call) (any, error) {
 	if s.deps.Tracer == nil {
 		return nil, errNoChannels
 	}
-	tenant, channel, err := c.channel()
+	tenant, channel, err := c.channelFromPath()
 	if err != nil {
 		return nil, err
 	}
-	seq, id := c.number("seq"), c.param("message_id")
+	seq, id := c.uintParam("seq"), c.param("message_id")
 	if (seq == 0) == (id == "") {
 		return nil, api.Errorf(api.ReasonBadRequest, "specify either the \"seq\" parameter (1 or greater) or the \"message_id\" parameter")
 	}

@@ -53,10 +53,10 @@ var clusterOperations = []operation{
 
 func (s *Server) getCluster(c *call) (any, error) {
 	state := c.view.State
-	out := api.Cluster{ClusterID: state.GetClusterId(), Leader: s.leader(), Term: state.GetTerm(), Version: state.GetVersion(),
+	out := api.Cluster{ClusterID: state.GetClusterId(), Leader: s.leaderID(), Term: state.GetTerm(), Version: state.GetVersion(),
 		ModifyIndex: state.GetModifyIndex(), RingHash: hex16(state.GetRingHash()), CommandSet: state.GetCommandSet(),
 		Frozen: state.GetFrozen(), FrozenReason: state.GetFrozenReason(), Nodes: map[string]int{}, Source: c.source}
-	statuses := s.statuses()
+	statuses := s.statusByNode()
 	for _, n := range state.GetNodes() {
 		out.Nodes[ring.StateName(n.GetState())]++
 		out.Sessions += uint64(statuses[n.GetId()].Heartbeat.GetSessions())
@@ -125,7 +125,7 @@ func (s *Server) getTraffic(c *call) (any, error) {
 	if c.r.URL.Query().Get("step") == "5m" {
 		step = 5 * time.Minute
 	}
-	return s.deps.Overview.Traffic(c.r.Context(), step, int64(min(c.number("after"), math.MaxInt64)))
+	return s.deps.Overview.Traffic(c.r.Context(), step, int64(min(c.uintParam("after"), math.MaxInt64)))
 }
 
 func (s *Server) getTopology(c *call) (any, error) {
@@ -145,7 +145,7 @@ func (c *call) setFrozen(on bool) (any, error) {
 	if err := c.decode(&note); err != nil {
 		return nil, err
 	}
-	return c.command(&clusterv1.Command{Body: &clusterv1.Command_Freeze{Freeze: &clusterv1.Freeze{On: on, Reason: note.Reason}}})
+	return c.submitCommand(&clusterv1.Command{Body: &clusterv1.Command_Freeze{Freeze: &clusterv1.Freeze{On: on, Reason: note.Reason}}})
 }
 
 func (s *Server) setRingConfig(c *call) (any, error) {
@@ -153,7 +153,7 @@ func (s *Server) setRingConfig(c *call) (any, error) {
 	if err := c.decode(&config); err != nil {
 		return nil, err
 	}
-	return c.command(setRingConfig(config))
+	return c.submitCommand(setRingConfig(config))
 }
 
 func setRingConfig(config api.RingConfig) *clusterv1.Command {
@@ -165,7 +165,7 @@ func (s *Server) setHealthPolicy(c *call) (any, error) {
 	if err := c.decode(&policy); err != nil {
 		return nil, err
 	}
-	return c.command(&clusterv1.Command{Body: &clusterv1.Command_SetHealthPolicy{SetHealthPolicy: &clusterv1.SetHealthPolicy{Health: healthTo(policy)}}})
+	return c.submitCommand(&clusterv1.Command{Body: &clusterv1.Command_SetHealthPolicy{SetHealthPolicy: &clusterv1.SetHealthPolicy{Health: healthTo(policy)}}})
 }
 
 func (s *Server) setCommandSet(c *call) (any, error) {
@@ -177,7 +177,7 @@ func (s *Server) setCommandSet(c *call) (any, error) {
 		// A voter that does not support the command set would halt. See ring.HaltError.
 		return nil, api.Errorf(api.ReasonUnsupported, "this node supports only command set %d; upgrade every node before you enable command set %d", ring.CommandSet, set.CommandSet)
 	}
-	return c.command(&clusterv1.Command{Body: &clusterv1.Command_SetCommandSet{SetCommandSet: &clusterv1.SetCommandSet{CommandSet: set.CommandSet}}})
+	return c.submitCommand(&clusterv1.Command{Body: &clusterv1.Command_SetCommandSet{SetCommandSet: &clusterv1.SetCommandSet{CommandSet: set.CommandSet}}})
 }
 
 var errNoTickets = api.Errorf(api.ReasonUnsupported, "TLS session ticket keys are not shared between nodes; see edge.tls_tickets")
@@ -209,5 +209,5 @@ func (c *call) setTicketKeys(make func(Tickets) (*clusterv1.Command, error)) (an
 	if err != nil {
 		return nil, api.Errorf(api.ReasonConflict, "%v", err)
 	}
-	return c.command(command)
+	return c.submitCommand(command)
 }

@@ -40,7 +40,7 @@ var nodeOperations = []operation{
 }
 
 func (s *Server) listNodes(c *call) (any, error) {
-	leader, statuses := s.leader(), s.statuses()
+	leader, statuses := s.leaderID(), s.statusByNode()
 	out := api.Nodes{Nodes: []api.Node{}, Source: c.source}
 	for _, n := range c.view.State.GetNodes() {
 		out.Nodes = append(out.Nodes, s.nodeWithStatus(c.view, n, leader, statuses[n.GetId()]))
@@ -49,16 +49,16 @@ func (s *Server) listNodes(c *call) (any, error) {
 }
 
 func (s *Server) getNode(c *call) (any, error) {
-	n, err := c.node()
+	n, err := c.nodeFromPath()
 	if err != nil {
 		return nil, err
 	}
 	c.source.ModifyIndex = n.GetModifyIndex() // use the node record's index as the ETag
-	return s.nodeWithStatus(c.view, n, s.leader(), s.statuses()[n.GetId()]), nil
+	return s.nodeWithStatus(c.view, n, s.leaderID(), s.statusByNode()[n.GetId()]), nil
 }
 
-// node returns the record of the node specified in the request path.
-func (c *call) node() (*clusterv1.Node, error) {
+// nodeFromPath returns the record of the node specified in the request path.
+func (c *call) nodeFromPath() (*clusterv1.Node, error) {
 	id := c.r.PathValue("id")
 	if n := c.view.Node(id); n != nil {
 		return n, nil
@@ -74,7 +74,7 @@ func (s *Server) setNodeWeight(c *call) (any, error) {
 	if input.Weight == nil {
 		return nil, api.Errorf(api.ReasonInvalid, "the \"weight\" field is required and must be between 0 and %d", ring.MaxWeight)
 	}
-	return c.command(setWeight(c.r.PathValue("id"), *input.Weight))
+	return c.submitCommand(setWeight(c.r.PathValue("id"), *input.Weight))
 }
 
 func setWeight(id string, weight uint32) *clusterv1.Command {
@@ -96,7 +96,7 @@ func (s *Server) startDrain(c *call) (any, error) {
 	}
 	s.fillDrain(drain, input)
 	cmd.Body = &clusterv1.Command_StartDrain{StartDrain: &clusterv1.StartDrain{Id: id, Drain: drain, Reason: input.Reason}}
-	return c.command(cmd)
+	return c.submitCommand(cmd)
 }
 
 // fillDrain copies the fields that are set in input to drain.
@@ -120,7 +120,7 @@ func (s *Server) cancelDrain(c *call) (any, error) {
 	if err := c.decode(&api.Note{}); err != nil {
 		return nil, err
 	}
-	return c.command(&clusterv1.Command{Body: &clusterv1.Command_CancelDrain{CancelDrain: &clusterv1.CancelDrain{Id: c.r.PathValue("id")}}})
+	return c.submitCommand(&clusterv1.Command{Body: &clusterv1.Command_CancelDrain{CancelDrain: &clusterv1.CancelDrain{Id: c.r.PathValue("id")}}})
 }
 
 func (s *Server) setDown(c *call) (any, error) {
@@ -128,22 +128,22 @@ func (s *Server) setDown(c *call) (any, error) {
 	if err := c.decode(&note); err != nil {
 		return nil, err
 	}
-	n, err := c.node()
+	n, err := c.nodeFromPath()
 	if err != nil {
 		return nil, err
 	}
 	down := &clusterv1.SetNodeState{Id: n.GetId(), Incarnation: n.GetIncarnation(), State: clusterv1.NodeState_NODE_STATE_DOWN, Reason: note.Reason}
-	return c.command(&clusterv1.Command{Body: &clusterv1.Command_SetNodeState{SetNodeState: down}})
+	return c.submitCommand(&clusterv1.Command{Body: &clusterv1.Command_SetNodeState{SetNodeState: down}})
 }
 
 func (s *Server) getDrain(c *call) (any, error) {
-	n, err := c.node()
+	n, err := c.nodeFromPath()
 	if err != nil {
 		return nil, err
 	}
 	c.source.ModifyIndex = n.GetModifyIndex()
 	p := api.DrainProgress{Node: n.GetId(), State: ring.StateName(n.GetState()), Drain: drainOf(n.GetDrain()), Source: c.source}
-	if st, known := s.statuses()[n.GetId()]; known && st.Heartbeat != nil && st.Heartbeat.GetIncarnation() == n.GetIncarnation() {
+	if st, known := s.statusByNode()[n.GetId()]; known && st.Heartbeat != nil && st.Heartbeat.GetIncarnation() == n.GetIncarnation() {
 		s.fillDrainProgress(&p, n, st.Heartbeat)
 	}
 	return p, nil
@@ -160,13 +160,13 @@ func (s *Server) fillDrainProgress(p *api.DrainProgress, n *clusterv1.Node, h *c
 	if p.Drain != nil && p.Pending == 0 {
 		p.Pending = uint64(h.GetSessions())
 	}
-	p.Percent = ratio(p.Done, p.Done+p.Pending)
+	p.Percent = percentOf(p.Done, p.Done+p.Pending)
 	p.Rate = uint32(ring.DrainRate(n.GetDrain(), int(p.Done+p.Pending)))
 	own := p.Pending - p.Relayed
 	p.Waiting = min(own, uint64(h.GetMoveStatus().GetWaiting()))
-	p.ETASeconds = seconds(own, p.Rate)
+	p.ETASeconds = secondsToMove(own, p.Rate)
 	if own > 0 && p.Waiting == own {
-		p.ETASeconds = seconds(uint64(h.GetMoveStatus().GetWaitMs()), 1000)
+		p.ETASeconds = secondsToMove(uint64(h.GetMoveStatus().GetWaitMs()), 1000)
 	}
 	if p.Drain != nil && p.Drain.Deadline != nil {
 		left := max(0, p.Drain.Deadline.Sub(s.deps.Now()))

@@ -35,7 +35,7 @@ func (s *Server) getEvents(c *call) (any, error) {
 	defer leave()
 	c.beginStream()
 	st := stream{events: s.events, w: c.w, control: http.NewResponseController(c.w)}
-	st.resume(c.r.Header.Get("Last-Event-ID"), c.number("recent"))
+	st.resume(c.r.Header.Get("Last-Event-ID"), c.uintParam("recent"))
 	st.run(c.r.Context(), s.lifetime)
 	return nil, nil
 }

@@ -41,9 +41,9 @@ var raftOperations = []operation{
 		summary: "Restore weights, pins, settings and join tokens from a snapshot. Cluster membership does not change.", inputMedia: mediaSnapshot, output: api.RaftDone{}, serve: (*Server).restoreSnapshot},
 }
 
-// voter returns this node's interfaces to the Raft group, or an error if the node is not a
+// requireVoter returns this node's interfaces to the Raft group, or an error if the node is not a
 // member.
-func (s *Server) voter() (*Voter, error) {
+func (s *Server) requireVoter() (*Voter, error) {
 	if v := s.deps.Voter(); v != nil {
 		return v, nil
 	}
@@ -51,7 +51,7 @@ func (s *Server) voter() (*Voter, error) {
 }
 
 func (s *Server) getServers(c *call) (any, error) {
-	v, err := s.voter()
+	v, err := s.requireVoter()
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func (s *Server) getServers(c *call) (any, error) {
 		return nil, err
 	}
 	out := api.RaftServers{Servers: []api.RaftServer{}, Index: index, Source: c.source}
-	health, leader, voters := s.healthOfMembers(v), s.leader(), 0
+	health, leader, voters := s.healthOfMembers(v), s.leaderID(), 0
 	for _, m := range members {
 		if m.Voter {
 			voters++
@@ -82,7 +82,7 @@ func (s *Server) healthOfMembers(v *Voter) map[string]bool {
 }
 
 func (s *Server) getStats(c *call) (any, error) {
-	v, err := s.voter()
+	v, err := s.requireVoter()
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +91,7 @@ func (s *Server) getStats(c *call) (any, error) {
 }
 
 func (s *Server) getAutopilot(c *call) (any, error) {
-	v, err := s.voter()
+	v, err := s.requireVoter()
 	if err != nil {
 		return nil, err
 	}
@@ -262,8 +262,8 @@ func (s *Server) getSnapshot(c *call) (any, error) {
 	return nil, nil
 }
 
-// peers returns the addresses of the voters, to be sent to a joining node.
-func (c *call) peers(members []placement.Server) []api.Peer {
+// voterAddresses returns the addresses of the voters, to be sent to a joining node.
+func (c *call) voterAddresses(members []placement.Server) []api.Peer {
 	peers := []api.Peer{}
 	for _, m := range members {
 		if n := c.s.deps.Feed.View().Node(m.ID); m.Voter && n != nil {

@@ -35,21 +35,21 @@ var rebalanceOperations = []operation{
 
 func (s *Server) getRebalance(c *call) (any, error) {
 	r := rebalanceOf(c.view.State.GetRebalance())
-	if sessions, err := s.sessions(); r != nil && err == nil {
+	if sessions, err := s.sessionCounts(); r != nil && err == nil {
 		r.Nodes = planNodes(c.view, sessions, nil)
 		if r.State == "done" && len(ring.PlanRebalance(c.view, sessions)) > 0 {
-			r.Shortfall = s.shortfall(c.view, r.ID)
+			r.Shortfall = s.shortfallReasons(c.view, r.ID)
 		}
 	}
 	return api.RebalanceStatus{Rebalance: r, Source: c.source}, nil
 }
 
-// shortfall returns the reasons that nodes reported for ending a rebalance early, or "" if
+// shortfallReasons returns the reasons that nodes reported for ending a rebalance early, or "" if
 // there are none.
-func (s *Server) shortfall(v *ring.View, id string) string {
+func (s *Server) shortfallReasons(v *ring.View, id string) string {
 	const most = 3 // other nodes usually report one of the same reasons
 	var reasons []string
-	statuses := s.statuses()
+	statuses := s.statusByNode()
 	for _, n := range v.State.GetNodes() {
 		if m := statuses[n.GetId()].Heartbeat.GetMoveStatus(); m.GetRebalance() == id && len(reasons) < most {
 			reasons = append(reasons, n.GetId()+": "+m.GetShortfall())
@@ -58,10 +58,10 @@ func (s *Server) shortfall(v *ring.View, id string) string {
 	return strings.Join(reasons, "; ")
 }
 
-// sessions returns the number of sessions on each node. It returns an error if no
+// sessionCounts returns the number of sessions on each node. It returns an error if no
 // heartbeats have been received.
-func (s *Server) sessions() (map[string]int, error) {
-	statuses := s.statuses()
+func (s *Server) sessionCounts() (map[string]int, error) {
+	statuses := s.statusByNode()
 	if len(statuses) == 0 {
 		return nil, api.Errorf(api.ReasonUnavailable, "session counts are unknown because no heartbeats have arrived yet; retry shortly")
 	}
@@ -77,7 +77,7 @@ func (s *Server) planRebalance(c *call) (any, error) {
 	if err := c.decode(&input); err != nil {
 		return nil, err
 	}
-	sessions, err := s.sessions()
+	sessions, err := s.sessionCounts()
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +89,7 @@ func (s *Server) planRebalance(c *call) (any, error) {
 	for _, t := range transfers {
 		plan.Sessions += uint64(t.GetSessions())
 	}
-	plan.ETASeconds = seconds(plan.Sessions, plan.Rate)
+	plan.ETASeconds = secondsToMove(plan.Sessions, plan.Rate)
 	plan.Nodes = planNodes(c.view, sessions, transfers)
 	return plan, nil
 }
@@ -155,7 +155,7 @@ func (s *Server) startRebalance(c *call) (any, error) {
 	}
 	transfers := transfersTo(input.Transfers)
 	if len(transfers) == 0 {
-		sessions, err := s.sessions()
+		sessions, err := s.sessionCounts()
 		if err != nil {
 			return nil, err
 		}
@@ -167,7 +167,7 @@ func (s *Server) startRebalance(c *call) (any, error) {
 		}
 	}
 	start := &clusterv1.Rebalance{Id: "r" + s.randomID(6), Rate: cmp.Or(input.Rate, defaultRebalanceRate), Reason: input.Reason, Transfers: transfers}
-	return c.command(&clusterv1.Command{Body: &clusterv1.Command_StartRebalance{StartRebalance: &clusterv1.StartRebalance{Rebalance: start}}})
+	return c.submitCommand(&clusterv1.Command{Body: &clusterv1.Command_StartRebalance{StartRebalance: &clusterv1.StartRebalance{Rebalance: start}}})
 }
 
 func (s *Server) pauseRebalance(c *call) (any, error) {
@@ -191,5 +191,5 @@ func (c *call) setRebalance(to clusterv1.RebalanceState) (any, error) {
 	if id == "" {
 		return nil, api.Errorf(api.ReasonNotFound, "no rebalance has been started; start one with hawser rebalance apply")
 	}
-	return c.command(&clusterv1.Command{Body: &clusterv1.Command_SetRebalance{SetRebalance: &clusterv1.SetRebalance{Id: id, State: to}}})
+	return c.submitCommand(&clusterv1.Command{Body: &clusterv1.Command_SetRebalance{SetRebalance: &clusterv1.SetRebalance{Id: id, State: to}}})
 }

@@ -31,7 +31,7 @@ var ringOperations = []operation{
 		summary: "List the nodes that own a session's key, in ring order.",
 		query: []parameter{paramTenant, paramSession,
 			{name: "n", kind: "integer", text: "The number of owners to return. The default is 3 and the maximum is 100."}},
-		output: api.Lookup{}, serve: (*Server).lookup},
+		output: api.Lookup{}, serve: (*Server).lookupRing},
 	{id: "simulate", method: http.MethodPost, path: "/v1/ring/simulate", role: access.Viewer, place: reading, tag: "ring",
 		summary: "Compute how many keys a list of changes would move, without applying the changes.", input: api.Simulate{}, output: api.Simulation{}, serve: (*Server).simulate},
 	{id: "setPin", method: http.MethodPut, path: "/v1/pins", role: access.Operator, place: onLeader, tag: "ring",
@@ -41,15 +41,15 @@ var ringOperations = []operation{
 		summary: "Delete a pin.", query: []parameter{paramTenant, paramSession}, output: api.Outcome{}, command: true, serve: (*Server).deletePin},
 	{id: "explain", method: http.MethodGet, path: "/v1/explain", role: access.Viewer, place: reading, tag: "ring",
 		summary: "Explain why a session is placed on its node. The response includes the ring version, ring point, weight, health and alternative nodes.",
-		query:   []parameter{paramTenant, paramSession}, output: ring.Explanation{}, serve: (*Server).explain},
+		query:   []parameter{paramTenant, paramSession}, output: ring.Explanation{}, serve: (*Server).explainPlacement},
 }
 
 // getRing returns the ring, optionally after waiting for a change. A waiting request uses
 // this node's own copy of the ring and works without a leader, because other nodes rely on
 // such requests as a fallback.
 func (s *Server) getRing(c *call) (any, error) {
-	from := c.number("from")
-	if wait := c.wait(); wait > 0 {
+	from := c.uintParam("from")
+	if wait := c.waitParam(); wait > 0 {
 		if err := s.waitFor(c, from, wait); err != nil {
 			return nil, err
 		}
@@ -61,8 +61,8 @@ func (s *Server) getRing(c *call) (any, error) {
 	return s.ringOf(c, from), nil
 }
 
-// wait returns the value of the "wait" query parameter, capped at Config.MaxWait.
-func (c *call) wait() time.Duration {
+// waitParam returns the value of the "wait" query parameter, capped at Config.MaxWait.
+func (c *call) waitParam() time.Duration {
 	d, _ := parseWait(c.param("wait")) // validated by checkQuery
 	return min(d, c.s.cfg.MaxWait)
 }
@@ -120,22 +120,22 @@ func (s *Server) ringOf(c *call, from uint64) api.Ring {
 		CommandSet: state.GetCommandSet(), Config: ringConfigOf(state.GetConfig()), Health: healthOf(state.GetHealth()),
 		Frozen: state.GetFrozen(), FrozenReason: state.GetFrozenReason(), Nodes: []api.Node{}, Pins: pinsOf(state.GetPins()),
 		Rebalance: rebalanceOf(state.GetRebalance())}
-	leader := s.leader()
+	leader := s.leaderID()
 	for _, n := range state.GetNodes() {
-		out.State.Nodes = append(out.State.Nodes, s.node(c.view, n, leader))
+		out.State.Nodes = append(out.State.Nodes, s.toAPINode(c.view, n, leader))
 	}
 	return out
 }
 
-func (s *Server) lookup(c *call) (any, error) {
+func (s *Server) lookupRing(c *call) (any, error) {
 	n := 3
 	if c.param("n") != "" {
-		n = int(min(c.number("n"), 100))
+		n = int(min(c.uintParam("n"), 100))
 	}
 	if n == 0 {
 		return nil, api.Errorf(api.ReasonBadRequest, "parameter \"n\" is 0, but must be between 1 and 100")
 	}
-	tenant, session, err := c.key()
+	tenant, session, err := c.sessionFromQuery()
 	if err != nil {
 		return nil, err
 	}
@@ -144,8 +144,8 @@ func (s *Server) lookup(c *call) (any, error) {
 		Pinned: c.view.Pin(text), Owners: append([]string{}, c.view.Ring.Owners(hash, n)...), Source: c.source}, nil
 }
 
-// key returns the validated tenant and session query parameters.
-func (c *call) key() (tenant, session string, err error) {
+// sessionFromQuery returns the validated tenant and session query parameters.
+func (c *call) sessionFromQuery() (tenant, session string, err error) {
 	tenant, session = c.param("tenant"), c.param("session")
 	if err := names.CheckTenant(tenant); err != nil {
 		return "", "", api.Errorf(api.ReasonInvalid, "%v", err)
@@ -164,11 +164,11 @@ func (s *Server) setPin(c *call) (any, error) {
 	if pin.Node == "" {
 		return nil, api.Errorf(api.ReasonInvalid, "the \"node\" field is required; to remove a pin, use the DELETE method")
 	}
-	return c.command(setPin(pin))
+	return c.submitCommand(setPin(pin))
 }
 
 func (s *Server) deletePin(c *call) (any, error) {
-	return c.command(setPin(api.Pin{Tenant: c.param("tenant"), Session: c.param("session")}))
+	return c.submitCommand(setPin(api.Pin{Tenant: c.param("tenant"), Session: c.param("session")}))
 }
 
 func setPin(p api.Pin) *clusterv1.Command {
@@ -176,8 +176,8 @@ func setPin(p api.Pin) *clusterv1.Command {
 	return &clusterv1.Command{Body: &clusterv1.Command_SetPin{SetPin: &clusterv1.SetPin{Pin: pin}}}
 }
 
-func (s *Server) explain(c *call) (any, error) {
-	tenant, session, err := c.key()
+func (s *Server) explainPlacement(c *call) (any, error) {
+	tenant, session, err := c.sessionFromQuery()
 	if err != nil {
 		return nil, err
 	}
@@ -185,5 +185,5 @@ func (s *Server) explain(c *call) (any, error) {
 	if s.deps.Home != nil {
 		home = s.deps.Home(c.r.Context(), tenant, session)
 	}
-	return c.view.Explain(tenant, session, s.load(), home), nil
+	return c.view.Explain(tenant, session, s.ringLoad(), home), nil
 }

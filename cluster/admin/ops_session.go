@@ -38,8 +38,8 @@ var sessionOperations = []operation{
 		output:  api.Losses{}, serve: (*Server).getLosses},
 }
 
-// registry returns the Sessions dependency, or an error if there is none.
-func (s *Server) registry() (Sessions, error) {
+// requireSessions returns the Sessions dependency, or an error if there is none.
+func (s *Server) requireSessions() (Sessions, error) {
 	if s.deps.Sessions == nil {
 		return nil, api.Errorf(api.ReasonUnsupported, "session operations are not available on this node")
 	}
@@ -53,7 +53,7 @@ const (
 )
 
 func (s *Server) listSessions(c *call) (any, error) {
-	sessions, err := s.registry()
+	sessions, err := s.requireSessions()
 	if err != nil {
 		return nil, err
 	}
@@ -66,8 +66,8 @@ func (s *Server) listSessions(c *call) (any, error) {
 		After: q.Get("after"), Limit: min(limit, maxPage)})
 }
 
-// session returns the validated tenant and session ID from the request path.
-func (c *call) session() (tenant, id string, err error) {
+// sessionFromPath returns the validated tenant and session ID from the request path.
+func (c *call) sessionFromPath() (tenant, id string, err error) {
 	tenant, id = c.r.PathValue("tenant"), c.r.PathValue("id")
 	if err := names.CheckTenant(tenant); err != nil {
 		return "", "", api.Errorf(api.ReasonBadRequest, "%v", err)
@@ -93,10 +93,10 @@ func (s *Server) getSession(c *call) (any, error) {
 // sessionTarget returns the Sessions dependency, together with the tenant and session ID
 // from the request path.
 func (c *call) sessionTarget() (sessions Sessions, tenant, id string, err error) {
-	if sessions, err = c.s.registry(); err != nil {
+	if sessions, err = c.s.requireSessions(); err != nil {
 		return nil, "", "", err
 	}
-	tenant, id, err = c.session()
+	tenant, id, err = c.sessionFromPath()
 	return sessions, tenant, id, err
 }
 
@@ -129,7 +129,7 @@ func (s *Server) getAutopsy(c *call) (any, error) {
 const defaultSince = time.Hour
 
 func (s *Server) getLosses(c *call) (any, error) {
-	sessions, err := s.registry()
+	sessions, err := s.requireSessions()
 	if err != nil {
 		return nil, err
 	}
@@ -149,7 +149,7 @@ func (s *Server) getLosses(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, st := range s.statuses() {
+	for _, st := range s.statusByNode() {
 		if what := st.ReleaseJitter; what != "" && !slices.Contains(l.Releases, what) {
 			l.Releases = append(l.Releases, what)
 		}
@@ -159,7 +159,7 @@ func (s *Server) getLosses(c *call) (any, error) {
 }
 
 func (s *Server) auditJournal(c *call) (any, error) {
-	sessions, err := s.registry()
+	sessions, err := s.requireSessions()
 	if err != nil {
 		return nil, err
 	}

@@ -100,11 +100,11 @@ func (c *call) simulateOne(s *clusterv1.State, change api.Change) (*clusterv1.St
 		return nil, err
 	}
 	cmd.CommandSet = 1
-	after, result, err := c.apply(s, cmd)
+	after, result, err := c.applyToState(s, cmd)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := c.outcome(cmd, result); err != nil {
+	if _, err := c.toOutcome(cmd, result); err != nil {
 		return nil, err
 	}
 	if change.Op == "add" && change.Weight != nil && v.Node(change.Node) != nil { // a node that re-registers keeps its old weight

@@ -66,7 +66,7 @@ func (s *Server) createToken(c *call) (any, error) {
 	}
 	secret, token := s.newJoinToken()
 	token.ExpiresMs, token.UsesLeft, token.Voter = s.deps.Now().Add(ttl).UnixMilli(), uses, input.Voter
-	outcome, err := c.command(&clusterv1.Command{Body: &clusterv1.Command_PutJoinToken{PutJoinToken: &clusterv1.PutJoinToken{Token: token}}})
+	outcome, err := c.submitCommand(&clusterv1.Command{Body: &clusterv1.Command_PutJoinToken{PutJoinToken: &clusterv1.PutJoinToken{Token: token}}})
 	if err != nil {
 		return nil, err
 	}
@@ -127,7 +127,7 @@ func (s *Server) listTokens(c *call) (any, error) {
 }
 
 func (s *Server) deleteToken(c *call) (any, error) {
-	return c.command(&clusterv1.Command{Body: &clusterv1.Command_DeleteJoinToken{DeleteJoinToken: &clusterv1.DeleteJoinToken{Id: c.r.PathValue("id")}}})
+	return c.submitCommand(&clusterv1.Command{Body: &clusterv1.Command_DeleteJoinToken{DeleteJoinToken: &clusterv1.DeleteJoinToken{Id: c.r.PathValue("id")}}})
 }
 
 // join registers a node. If the node asks to be a voter, join also adds it to the Raft
@@ -143,7 +143,7 @@ func (s *Server) join(c *call) (any, error) {
 		return nil, err
 	}
 	register := &clusterv1.RegisterNode{Node: recordOf(input.Node, input.Voter), JoinToken: token.GetId()}
-	outcome, err := c.command(&clusterv1.Command{Body: &clusterv1.Command_RegisterNode{RegisterNode: register}})
+	outcome, err := c.submitCommand(&clusterv1.Command{Body: &clusterv1.Command_RegisterNode{RegisterNode: register}})
 	if err != nil {
 		return nil, err
 	}
@@ -160,7 +160,7 @@ func (s *Server) join(c *call) (any, error) {
 		return nil, err
 	}
 	return api.Joined{ClusterID: c.view.State.GetClusterId(), ModifyIndex: outcome.ModifyIndex, Version: outcome.Version,
-		Leader: s.leader(), Member: member, Voters: c.peers(members), DryRun: outcome.DryRun}, nil
+		Leader: s.leaderID(), Member: member, Voters: c.voterAddresses(members), DryRun: outcome.DryRun}, nil
 }
 
 // admitJoin authorizes a join and returns the join token that was used. The token is nil

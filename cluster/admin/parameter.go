@@ -21,13 +21,13 @@ func (p parameter) check(values []string) *api.Error {
 	if len(values) > 1 {
 		return api.Errorf(api.ReasonBadRequest, "parameter %q appears %d times, but may appear only once", p.name, len(values))
 	}
-	if values[0] == "" && p.required || !p.accepts(values[0]) {
-		return api.Errorf(api.ReasonBadRequest, "parameter %q is %q, but must be %s", p.name, access.Clip(values[0]), p.expected())
+	if values[0] == "" && p.required || !p.isValidValue(values[0]) {
+		return api.Errorf(api.ReasonBadRequest, "parameter %q is %q, but must be %s", p.name, access.Clip(values[0]), p.describeValidValues())
 	}
 	return nil
 }
 
-func (p parameter) accepts(value string) bool {
+func (p parameter) isValidValue(value string) bool {
 	var err error
 	switch {
 	case len(p.enum) > 0:
@@ -42,8 +42,8 @@ func (p parameter) accepts(value string) bool {
 	return err == nil
 }
 
-// expected describes the accepted values, for error messages.
-func (p parameter) expected() string {
+// describeValidValues describes the accepted values, for error messages.
+func (p parameter) describeValidValues() string {
 	switch {
 	case len(p.enum) > 0:
 		return "one of " + strings.Join(p.enum, ", ")

@@ -58,7 +58,7 @@ func (s *Server) removeNode(c *call) (any, error) {
 	if err := s.evacuateNATS(c, id, input.Abandon, c.dryRun()); err != nil {
 		return nil, err
 	}
-	outcome, err := c.command(cmd)
+	outcome, err := c.submitCommand(cmd)
 	if err != nil || outcome.DryRun {
 		return outcome, err
 	}
@@ -100,7 +100,7 @@ func (s *Server) removeLeader(c *call, input api.RemoveNode) (relayed bool, err 
 	c.r.Body, c.r.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
 	c.r.Header.Set("Content-Type", "application/json")
 	c.sentTo = leader
-	return true, c.relay(leader, c.view.Node(leader).GetAdminUrl())
+	return true, c.relayToLeader(leader, c.view.Node(leader).GetAdminUrl())
 }
 
 // explainNoSuccessor explains why no node can replace the leader and how to fix the
@@ -115,7 +115,7 @@ func explainNoSuccessor(view *ring.View, leader string) string {
 // isDrained reports whether a draining node has no sessions left. Such a node can be
 // removed without the force option.
 func (s *Server) isDrained(n *clusterv1.Node) bool {
-	h := s.statuses()[n.GetId()].Heartbeat
+	h := s.statusByNode()[n.GetId()].Heartbeat
 	return n.GetState() == clusterv1.NodeState_NODE_STATE_DRAINING && h.GetIncarnation() == n.GetIncarnation() && h != nil &&
 		h.GetSessions() == 0 && h.GetMovesPending() == 0
 }
@@ -123,9 +123,9 @@ func (s *Server) isDrained(n *clusterv1.Node) bool {
 // checkRemoval verifies that the ring's rules and the Raft quorum allow the removal. It
 // does not change any state.
 func (s *Server) checkRemoval(c *call, cmd *clusterv1.Command, id string) error {
-	_, result, err := c.apply(c.view.State, proto.CloneOf(cmd))
+	_, result, err := c.applyToState(c.view.State, proto.CloneOf(cmd))
 	if err == nil {
-		_, err = c.outcome(cmd, result)
+		_, err = c.toOutcome(cmd, result)
 	}
 	c.result = nil // the result was only simulated
 	if err != nil {

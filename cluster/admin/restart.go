@@ -20,7 +20,7 @@ func (s *Server) restartNode(c *call) (any, error) {
 		return nil, err
 	}
 	c.view = s.deps.Feed.View()
-	n, err := c.node()
+	n, err := c.nodeFromPath()
 	if err != nil {
 		return nil, err
 	}
@@ -30,7 +30,7 @@ func (s *Server) restartNode(c *call) (any, error) {
 		}
 		c.r.Body, c.r.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
 		c.sentTo = n.GetId()
-		return nil, c.relay(n.GetId(), n.GetAdminUrl())
+		return nil, c.relayToLeader(n.GetId(), n.GetAdminUrl())
 	}
 	if input.Incarnation != 0 && input.Incarnation != n.GetIncarnation() {
 		return nil, api.Errorf(api.ReasonConflict, "%s has already restarted and is now running as incarnation %d", n.GetId(), n.GetIncarnation())

@@ -48,7 +48,7 @@ func Open(_ context.Context, cfg Config, deps Deps) (*Server, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	callers, err := access.New(cfg.callers())
+	callers, err := access.New(cfg.accessConfig())
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +65,7 @@ func Open(_ context.Context, cfg Config, deps Deps) (*Server, error) {
 	s.events = newEvents(cfg.History, deps)
 	s.callers.Store(callers)
 	s.lifetime, s.cancel = context.WithCancelCause(context.Background())
-	s.routes()
+	s.registerRoutes()
 	go s.watchLoop(s.lifetime, deps.Feed.View())
 	return s, nil
 }
@@ -100,7 +100,7 @@ func (s *Server) Reload(cfg Config) error {
 	if err := next.Validate(); err != nil {
 		return err
 	}
-	callers, err := access.New(next.callers())
+	callers, err := access.New(next.accessConfig())
 	if err != nil {
 		return err
 	}
@@ -119,9 +119,9 @@ func (s *Server) Close() error {
 // ServeHTTP handles requests for /v1/ and /console/.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.mux.ServeHTTP(w, r) }
 
-// routes registers the operations and the console with the mux.
-func (s *Server) routes() {
-	for _, o := range operations() {
+// registerRoutes registers the operations and the console with the mux.
+func (s *Server) registerRoutes() {
+	for _, o := range operationTable() {
 		s.mux.HandleFunc(o.method+" "+o.path, func(w http.ResponseWriter, r *http.Request) { s.handle(&o, w, r) })
 	}
 	s.mux.HandleFunc("/v1/", s.noRoute)
@@ -159,8 +159,8 @@ func (s *Server) methodsOf(r *http.Request) []string {
 	return allowed
 }
 
-// leader returns the ID of the leader according to this node, or "" if there is none.
-func (s *Server) leader() string {
+// leaderID returns the ID of the leader according to this node, or "" if there is none.
+func (s *Server) leaderID() string {
 	if v := s.deps.Voter(); v != nil {
 		id, _ := v.Group.Leader()
 		return id
@@ -173,7 +173,7 @@ func (s *Server) leader() string {
 // and nil otherwise.
 func (s *Server) voterIfLeader() *Voter {
 	v := s.deps.Voter()
-	if v == nil || s.leader() != s.cfg.NodeID {
+	if v == nil || s.leaderID() != s.cfg.NodeID {
 		return nil
 	}
 	return v

@@ -35,7 +35,7 @@ type stream struct {
 // the stream starts with a reset event, followed by up to the given number of recent
 // events.
 func (st *stream) resume(last string, recent uint64) {
-	n, known := st.events.position(last, recent)
+	n, known := st.events.resumePosition(last, recent)
 	st.next = n
 	if !known {
 		st.reset()
@@ -44,7 +44,7 @@ func (st *stream) resume(last string, recent uint64) {
 
 // reset sends a reset event, which signals that the caller should reload the cluster state.
 func (st *stream) reset() {
-	_ = st.send(api.Event{ID: st.events.id(st.next - 1), Kind: api.EventReset, Time: st.events.now().UTC(), Data: json.RawMessage("{}")})
+	_ = st.send(api.Event{ID: st.events.formatID(st.next - 1), Kind: api.EventReset, Time: st.events.now().UTC(), Data: json.RawMessage("{}")})
 }
 
 // run sends events. It stops when the caller disconnects, the caller reads too slowly, or
@@ -74,7 +74,7 @@ func (st *stream) run(ctx, lifetime context.Context) {
 // flush sends all pending events.
 func (st *stream) flush() (added <-chan struct{}, err error) {
 	for {
-		list, next, lost, added := st.events.since(st.next)
+		list, next, lost, added := st.events.listSince(st.next)
 		if lost {
 			st.next = next - uint64(len(list))
 			st.reset()

@@ -91,7 +91,7 @@ func (f *Fabric) Ready() error {
 	if err := f.server.Ready(now); err != nil {
 		return err
 	}
-	for _, l := range f.links() {
+	for _, l := range f.allLinks() {
 		if err := l.Ready(now); err != nil {
 			return err
 		}

@@ -59,9 +59,9 @@ func (c *chain) advance(seq uint64, time string) {
 	c.through = max(c.through, seq)
 }
 
-// anchor returns the sequence number where reading should resume. If a message is expected
-// at that position, anchor also returns the message's timestamp.
-func (c *chain) anchor() (seq uint64, time string) {
+// resumePoint returns the sequence number where reading should resume. If a message is expected
+// at that position, it also returns the message's timestamp.
+func (c *chain) resumePoint() (seq uint64, time string) {
 	if c.last == 0 {
 		return c.through, ""
 	}

@@ -199,9 +199,9 @@ func (c Config) serverOptions() embedded.Options {
 	return embedded.Options{Config: c.Embedded, NodeID: c.NodeID, User: c.User, Password: c.Password, Token: c.Token, PeerTimeout: c.CanaryTimeout}
 }
 
-// access returns the connection settings for the links. The server parameter is nil if NATS
+// busAccess returns the connection settings for the links. The server parameter is nil if NATS
 // is external.
-func (c Config) access(server *embedded.Server) bus.Access {
+func (c Config) busAccess(server *embedded.Server) bus.Access {
 	return bus.Access{NodeID: c.NodeID, Server: server, URL: c.URL, CredentialsFile: c.CredentialsFile,
 		User: c.User, Password: c.Password, Token: c.Token, TLS: c.TLS, Dialer: c.Dialer}
 }
@@ -218,11 +218,11 @@ func (c Config) leaderFunc() func() bool {
 func (c Config) historyConfig() history.Config {
 	return history.Config{Prefix: c.Prefix, JetStreamDomain: c.JetStreamDomain, Classes: c.Classes, RecoveryMessages: c.RecoveryMessages,
 		RecoveryBytes: c.RecoveryBytes, FetchRate: c.FetchRate, PendingFetches: c.PendingFetches,
-		IsLeader: c.leaderFunc(), Now: c.clock(), Removable: c.removable}
+		IsLeader: c.leaderFunc(), Now: c.nowFunc(), Removable: c.removable}
 }
 
-// clock returns the time source for the components that a Manual can drive.
-func (c Config) clock() func() time.Time {
+// nowFunc returns the time source for the components that a Manual can drive.
+func (c Config) nowFunc() func() time.Time {
 	if c.now == nil {
 		return time.Now
 	}

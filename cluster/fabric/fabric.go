@@ -141,7 +141,7 @@ func newFabric(cfg Config, receiver Receiver) *Fabric {
 	f.requests = bus.NewRequests(f.publisher, cfg.PendingRequests, cfg.RPCTimeout, f.wakeExpiry)
 	f.requests.Archives = &bus.Archives{FetchInfo: f.fetchStreamInfo, Streams: make(map[bus.StreamID]*bus.Archive)}
 	f.nodes = bus.NewNodes(f.ctx, cfg.Prefix, f.control, f.publisher)
-	tuning := bus.LaneConfig{Linger: cfg.InterestLinger, Wait: cfg.interestWait, Pending: cfg.PendingMessages, Now: cfg.clock()}
+	tuning := bus.LaneConfig{Linger: cfg.InterestLinger, Wait: cfg.interestWait, Pending: cfg.PendingMessages, Now: cfg.nowFunc()}
 	for i := range cfg.DataConns {
 		l := &bus.Link{Name: "data " + strconv.Itoa(i), Log: f.limitedLog, Outage: f.outage}
 		f.lanes = append(f.lanes, bus.NewLane(f.ctx, tuning, l, f.count))
@@ -163,11 +163,11 @@ func (f *Fabric) open(ctx context.Context) (err error) {
 			return fmt.Errorf("fabric: open: %w", err)
 		}
 	}
-	for _, l := range f.links() {
+	for _, l := range f.allLinks() {
 		if err := ctx.Err(); err != nil {
 			return fmt.Errorf("fabric: open: %w", context.Cause(ctx))
 		}
-		if err := l.Open(f.cfg.access(f.server)); err != nil {
+		if err := l.Open(f.cfg.busAccess(f.server)); err != nil {
 			return err
 		}
 	}
@@ -278,13 +278,13 @@ func (f *Fabric) shutdown(ctx context.Context) {
 }
 
 func (f *Fabric) closeLinks() {
-	for _, l := range f.links() {
+	for _, l := range f.allLinks() {
 		l.Close()
 	}
 }
 
-// links returns all links, starting with the control link.
-func (f *Fabric) links() []*bus.Link {
+// allLinks returns all links, starting with the control link.
+func (f *Fabric) allLinks() []*bus.Link {
 	links := append(make([]*bus.Link, 0, 1+len(f.lanes)), f.control)
 	for _, n := range f.lanes {
 		links = append(links, n.Link)

@@ -50,11 +50,11 @@ type story struct {
 
 	mu       sync.Mutex
 	changed  *sync.Cond
-	channels map[string]*chapter
+	channels map[string]*channelLog
 }
 
-// chapter holds the publications that a story has received for one channel.
-type chapter struct {
+// channelLog holds the publications that a story has received for one channel.
+type channelLog struct {
 	at    *clientv1.Position // nil until subscribed
 	texts []string           // payloads received since the subscription or the last loss
 	seqs  []uint64
@@ -62,15 +62,15 @@ type chapter struct {
 }
 
 func newStory(t *testing.T) *story {
-	s := &story{t: t, channels: make(map[string]*chapter)}
+	s := &story{t: t, channels: make(map[string]*channelLog)}
 	s.changed = sync.NewCond(&s.mu)
 	return s
 }
 
-func (s *story) chapter(channel string) *chapter {
+func (s *story) logFor(channel string) *channelLog {
 	c := s.channels[channel]
 	if c == nil {
-		c = &chapter{}
+		c = &channelLog{}
 		s.channels[channel] = c
 	}
 	return c
@@ -80,7 +80,7 @@ func (s *story) Deliver(_ string, p *clientv1.Publication) {
 	channel, seq, data := p.Channel, p.Seq, p.Data
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c := s.chapter(channel)
+	c := s.logFor(channel)
 	if c.at == nil || seq <= c.at.Seq {
 		return
 	}
@@ -94,7 +94,7 @@ func (s *story) Deliver(_ string, p *clientv1.Publication) {
 func (s *story) Lost(_, channel string, p *clientv1.Position) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c := s.chapter(channel)
+	c := s.logFor(channel)
 	c.at, c.seqs, c.texts = p, nil, nil
 	c.lost++
 	s.changed.Broadcast()
@@ -105,13 +105,13 @@ func (s *story) Lost(_, channel string, p *clientv1.Position) {
 func (s *story) joined(channel string, p *clientv1.Position) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.chapter(channel).at = p
+	s.logFor(channel).at = p
 }
 
-func (s *story) snapshot(channel string) chapter {
+func (s *story) snapshot(channel string) channelLog {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c := *s.chapter(channel)
+	c := *s.logFor(channel)
 	c.texts, c.seqs = append([]string(nil), c.texts...), append([]uint64(nil), c.seqs...)
 	return c
 }

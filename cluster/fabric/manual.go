@@ -62,7 +62,7 @@ func (m *Manual) Fabric() *Fabric { return m.fabric }
 
 // Connect simulates connecting or reconnecting to NATS.
 func (m *Manual) Connect() {
-	for _, l := range m.fabric.links() {
+	for _, l := range m.fabric.allLinks() {
 		l.SetConnected(true)
 	}
 	m.lane.Connect()
@@ -72,7 +72,7 @@ func (m *Manual) Connect() {
 // Disconnect simulates the loss of the NATS connection. Requests in flight do not receive a
 // response.
 func (m *Manual) Disconnect() {
-	for _, l := range m.fabric.links() {
+	for _, l := range m.fabric.allLinks() {
 		l.SetConnected(false)
 	}
 	m.lane.Disconnect()
@@ -107,15 +107,15 @@ func (m *Manual) Step(now time.Time) (next time.Time) {
 		next = m.history.Step(now)
 		busy = m.lane.IsPosted() || m.history.HasTasks()
 	}
-	next = earlier(next, m.lane.Expire(now))
-	next = earlier(next, now.Add(m.fabric.expirePending(now)))
+	next = earlierOf(next, m.lane.Expire(now))
+	next = earlierOf(next, now.Add(m.fabric.expirePending(now)))
 	for _, o := range m.fabric.publisher.Take(nil) {
 		m.publish(&o)
 	}
 	return next
 }
 
-func earlier(a, b time.Time) time.Time {
+func earlierOf(a, b time.Time) time.Time {
 	if b.Before(a) {
 		return b
 	}

@@ -16,7 +16,7 @@ func (l *tracker) fetchMissing(c *channel, target uint64) {
 	c.target = max(c.target, target)
 	l.count.repairs.Add(1)
 	request := c.nextRequest()
-	since, sinceTime := c.chain.anchor()
+	since, sinceTime := c.chain.resumePoint()
 	q := &history.FetchRequest{
 		Stream: c.stream, Subject: c.storedSubject, Channel: c.name, Epoch: c.epoch,
 		Since: since, SinceTime: sinceTime, Through: c.chain.through, Target: c.target, Splice: c.splicePoint(),

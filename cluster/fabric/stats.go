@@ -96,7 +96,7 @@ func (f *Fabric) Stats() Stats {
 	if f.historyClient != nil {
 		f.historyClient.addStats(&s)
 	}
-	for _, l := range f.links() {
+	for _, l := range f.allLinks() {
 		s.Links++
 		if l.IsConfirmed() {
 			s.LinksUp++

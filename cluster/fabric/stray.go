@@ -209,10 +209,10 @@ func expectsStream(h nats.Header) bool {
 // A mapping is a NATS subject mapping, which rewrites the subject of published messages.
 type mapping struct{ from, to string }
 
-// mappings returns the subject mappings that separate strays from regular traffic on
+// strayMappings returns the subject mappings that separate strays from regular traffic on
 // overlapping patterns. As with classes, the first match wins. Mappings add a small cost to
 // every publication, so they are created only if classes with and without history overlap.
-func (f *Fabric) mappings() (all []mapping) {
+func (f *Fabric) strayMappings() (all []mapping) {
 	classes := f.cfg.Classes
 	seen := make(map[string]bool)
 	for i, class := range classes {
@@ -255,7 +255,7 @@ func (f *Fabric) mapStrays() error {
 	if f.server == nil || f.Held() { // Admit calls mapStrays again
 		return nil
 	}
-	for _, m := range f.mappings() {
+	for _, m := range f.strayMappings() {
 		if err := f.server.NATS().GlobalAccount().AddMapping(m.from, m.to); err != nil {
 			return err
 		}

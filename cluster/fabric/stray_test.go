@@ -264,7 +264,7 @@ func checkMappings(t *testing.T, classes history.Classes) {
 	cfg.Classes = classes
 	f := newFabric(cfg, newHearer())
 	defer f.cancel(nil)
-	mappings := f.mappings()
+	mappings := f.strayMappings()
 	subjects := f.straySubjects()
 	for _, a := range []string{"a", "b", "c"} {
 		for _, b := range []string{"", ".a", ".b", ".c"} {

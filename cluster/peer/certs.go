@@ -123,7 +123,7 @@ func (f Files) read(want Identity) (*credentials, error) {
 func (v *certStore) serverConfig() *tls.Config {
 	m := v.get()
 	return &tls.Config{
-		MinVersion: tls.VersionTLS13, NextProtos: alpns(), Time: v.now, SessionTicketsDisabled: true,
+		MinVersion: tls.VersionTLS13, NextProtos: allALPNNames(), Time: v.now, SessionTicketsDisabled: true,
 		Certificates: []tls.Certificate{m.pair}, ClientCAs: m.roots, ClientAuth: tls.RequireAndVerifyClientCert,
 	}
 }
@@ -132,18 +132,18 @@ func (v *certStore) serverConfig() *tls.Config {
 func (v *certStore) clientConfig(node, protocol string) *tls.Config {
 	m := v.get()
 	return &tls.Config{
-		MinVersion: tls.VersionTLS13, NextProtos: []string{alpn(protocol)}, Time: v.now,
+		MinVersion: tls.VersionTLS13, NextProtos: []string{alpnName(protocol)}, Time: v.now,
 		Certificates: []tls.Certificate{m.pair},
 		// crypto/tls would verify the host name, but a node's identity is independent of
 		// its address. VerifyConnection verifies the chain and the identity instead.
 		InsecureSkipVerify: true,
-		VerifyConnection:   func(s tls.ConnectionState) error { return v.verify(m, s, node) },
+		VerifyConnection:   func(s tls.ConnectionState) error { return v.verifyServer(m, s, node) },
 	}
 }
 
-// verify checks the server's certificate chain in the same way as crypto/tls, but checks
+// verifyServer checks the server's certificate chain in the same way as crypto/tls, but checks
 // the node identity instead of the host name.
-func (v *certStore) verify(m *credentials, s tls.ConnectionState, node string) error {
+func (v *certStore) verifyServer(m *credentials, s tls.ConnectionState, node string) error {
 	if len(s.PeerCertificates) == 0 {
 		return errors.New("the server did not present a certificate")
 	}

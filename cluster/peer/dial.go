@@ -63,7 +63,7 @@ func (p *Port) clientHandshake(ctx context.Context, raw net.Conn, node, protocol
 			return nil, fmt.Errorf("TLS handshake: %w", err)
 		}
 		conn = secure
-	} else if err := writeMessage(raw, p.hello(node, protocol)); err != nil {
+	} else if err := writeMessage(raw, p.newHello(node, protocol)); err != nil {
 		return nil, err
 	}
 	var w clusterv1.PeerWelcome
@@ -80,7 +80,7 @@ func (p *Port) clientHandshake(ctx context.Context, raw net.Conn, node, protocol
 	return &Conn{conn, node, w.Incarnation}, nil
 }
 
-func (p *Port) hello(to, protocol string) *clusterv1.PeerHello {
+func (p *Port) newHello(to, protocol string) *clusterv1.PeerHello {
 	return &clusterv1.PeerHello{ClusterId: p.config.ClusterID, Node: p.config.NodeID, Incarnation: p.Incarnation(),
 		Protocol: protocol, To: to}
 }

@@ -28,19 +28,19 @@ type refusal struct {
 	err    error // human-readable details
 }
 
-func refuse(r Reason, format string, args ...any) *refusal {
+func newRefusal(r Reason, format string, args ...any) *refusal {
 	return &refusal{r, fmt.Errorf(format, args...)}
 }
 
-// greet runs the server side of the handshake and passes the connection to its layer.
-func (p *Port) greet(raw net.Conn) {
+// serveHandshake runs the server side of the handshake and passes the connection to its layer.
+func (p *Port) serveHandshake(raw net.Conn) {
 	raw.SetDeadline(p.now().Add(p.config.HandshakeTimeout))
-	conn, from, bad := p.identify(raw)
+	conn, from, bad := p.identifyCaller(raw)
 	if bad == nil {
 		bad = p.checkCaller(from)
 	}
 	if bad == nil {
-		bad = p.welcome(raw, &Conn{conn, from.node, from.incarnation}, from.protocol)
+		bad = p.sendWelcome(raw, &Conn{conn, from.node, from.incarnation}, from.protocol)
 	}
 	if bad == nil {
 		return
@@ -55,13 +55,13 @@ func (p *Port) greet(raw net.Conn) {
 	}
 }
 
-// identify performs the TLS handshake or reads the hello message. The returned connection
+// identifyCaller performs the TLS handshake or reads the hello message. The returned connection
 // is nil if a response cannot be sent to the remote node.
-func (p *Port) identify(raw net.Conn) (conn net.Conn, from caller, bad *refusal) {
+func (p *Port) identifyCaller(raw net.Conn) (conn net.Conn, from caller, bad *refusal) {
 	if p.certs == nil {
 		var hello clusterv1.PeerHello
 		if err := readMessage(raw, &hello); err != nil {
-			return nil, from, refuse(reasonOf(err, RefusedHello), "read hello message: %w", err)
+			return nil, from, newRefusal(reasonOf(err, RefusedHello), "read hello message: %w", err)
 		}
 		return raw, caller{hello.ClusterId, hello.Node, hello.Incarnation, hello.Protocol, hello.To}, nil
 	}
@@ -69,12 +69,12 @@ func (p *Port) identify(raw net.Conn) (conn net.Conn, from caller, bad *refusal)
 	ctx, cancel := context.WithTimeout(context.Background(), p.config.HandshakeTimeout)
 	defer cancel()
 	if err := secure.HandshakeContext(ctx); err != nil {
-		return nil, from, refuse(reasonOf(err, RefusedTLS), "TLS handshake: %w", err)
+		return nil, from, newRefusal(reasonOf(err, RefusedTLS), "TLS handshake: %w", err)
 	}
 	state := secure.ConnectionState()
 	id, err := identityOf(state.PeerCertificates[0])
 	if err != nil {
-		return secure, from, refuse(RefusedIdentity, "%w", err)
+		return secure, from, newRefusal(RefusedIdentity, "%w", err)
 	}
 	return secure, caller{cluster: id.Cluster, node: id.Node, protocol: protocolFromALPN(state.NegotiatedProtocol)}, nil
 }
@@ -83,20 +83,20 @@ func (p *Port) identify(raw net.Conn) (conn net.Conn, from caller, bad *refusal)
 func (p *Port) checkCaller(from caller) *refusal {
 	switch {
 	case from.cluster != p.config.ClusterID:
-		return refuse(RefusedCluster, "node %q belongs to cluster %q, but this node belongs to cluster %q", from.node, from.cluster, p.config.ClusterID)
+		return newRefusal(RefusedCluster, "node %q belongs to cluster %q, but this node belongs to cluster %q", from.node, from.cluster, p.config.ClusterID)
 	case !isID(from.node):
-		return refuse(RefusedHello, "invalid node ID %q", from.node)
+		return newRefusal(RefusedHello, "invalid node ID %q", from.node)
 	case p.certs == nil && from.to != p.config.NodeID:
-		return refuse(RefusedNode, "the connection was intended for node %q, but it reached node %q; check the peer address", from.to, p.config.NodeID)
+		return newRefusal(RefusedNode, "the connection was intended for node %q, but it reached node %q; check the peer address", from.to, p.config.NodeID)
 	case !isKnownProtocol(from.protocol):
-		return refuse(RefusedProtocol, "unknown protocol %q", from.protocol)
+		return newRefusal(RefusedProtocol, "unknown protocol %q", from.protocol)
 	}
 	return nil
 }
 
-// welcome sends the welcome message and then passes the connection to its layer. This order
+// sendWelcome sends the welcome message and then passes the connection to its layer. This order
 // ensures that the message precedes anything that the layer writes.
-func (p *Port) welcome(raw net.Conn, c *Conn, protocol string) *refusal {
+func (p *Port) sendWelcome(raw net.Conn, c *Conn, protocol string) *refusal {
 	if protocol == probe {
 		return p.serveProbes(raw, c)
 	}
@@ -105,25 +105,25 @@ func (p *Port) welcome(raw net.Conn, c *Conn, protocol string) *refusal {
 	p.mu.Unlock()
 	switch {
 	case l == nil || l.isClosed():
-		return refuse(RefusedProtocol, "protocol %s is not available on this node; the node does not have that role or is still starting", protocol)
+		return newRefusal(RefusedProtocol, "protocol %s is not available on this node; the node does not have that role or is still starting", protocol)
 	case !l.reserve():
-		return refuse(RefusedBusy, "too many connections are waiting to be accepted (limit %d)", p.config.MaxWaiting)
+		return newRefusal(RefusedBusy, "too many connections are waiting to be accepted (limit %d)", p.config.MaxWaiting)
 	}
 	if bad := p.completeGreeting(raw, c, protocol); bad != nil {
 		l.unreserve()
 		return bad
 	}
-	l.offer(c)
+	l.enqueueConn(c)
 	return nil
 }
 
 // completeGreeting sends the welcome message and ends the handshake.
 func (p *Port) completeGreeting(raw net.Conn, c *Conn, protocol string) *refusal {
 	if err := writeMessage(c, p.welcomeMessage(nil)); err != nil {
-		return refuse(reasonOf(err, RefusedHello), "send welcome message: %w", err)
+		return newRefusal(reasonOf(err, RefusedHello), "send welcome message: %w", err)
 	}
 	if !p.removeGreeting(raw) {
-		return refuse(RefusedCrowded, "too many concurrent handshakes")
+		return newRefusal(RefusedCrowded, "too many concurrent handshakes")
 	}
 	c.SetDeadline(time.Time{})
 	p.counters.accepted[protocol].Add(1)

@@ -37,7 +37,7 @@ func NewCA(name string, now time.Time, valid time.Duration) (*CA, error) {
 	}
 	template := &x509.Certificate{Subject: pkix.Name{CommonName: name}, NotBefore: now.Add(-clockSkew), NotAfter: now.Add(valid),
 		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign}
-	cert, err := sign(template, template, key.Public(), key)
+	cert, err := signCertificate(template, template, key.Public(), key)
 	if err != nil {
 		return nil, fmt.Errorf("peer: create CA: %w", err)
 	}
@@ -81,7 +81,7 @@ func LoadCA(certFile, keyFile string) (*CA, error) {
 type Pair struct{ Cert, Key []byte }
 
 // Pair returns the CA's own certificate and key.
-func (a *CA) Pair() (Pair, error) { return encode(a.cert, a.key) }
+func (a *CA) Pair() (Pair, error) { return encodePair(a.cert, a.key) }
 
 // IssueNode issues a node certificate that is valid for the given duration. The certificate
 // never expires later than the CA. The hosts parameter lists the DNS names and IP addresses
@@ -128,14 +128,14 @@ func (a *CA) issue(template *x509.Certificate, now time.Time, valid time.Duratio
 	if err != nil {
 		return Pair{}, fmt.Errorf("peer: cannot issue a certificate for %s: %w", name, err)
 	}
-	cert, err := sign(template, a.cert, key.Public(), a.key)
+	cert, err := signCertificate(template, a.cert, key.Public(), a.key)
 	if err != nil {
 		return Pair{}, fmt.Errorf("peer: cannot issue a certificate for %s: %w", name, err)
 	}
-	return encode(cert, key)
+	return encodePair(cert, key)
 }
 
-func sign(template, parent *x509.Certificate, key crypto.PublicKey, by crypto.Signer) (*x509.Certificate, error) {
+func signCertificate(template, parent *x509.Certificate, key crypto.PublicKey, by crypto.Signer) (*x509.Certificate, error) {
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127)) // RFC 5280 §4.1.2.2: at most 20 bytes
 	if err != nil {
 		return nil, err
@@ -148,7 +148,7 @@ func sign(template, parent *x509.Certificate, key crypto.PublicKey, by crypto.Si
 	return x509.ParseCertificate(der)
 }
 
-func encode(cert *x509.Certificate, key crypto.Signer) (Pair, error) {
+func encodePair(cert *x509.Certificate, key crypto.Signer) (Pair, error) {
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		return Pair{}, fmt.Errorf("peer: encode key: %w", err)

@@ -105,8 +105,8 @@ func (l *Layer) reserve() bool {
 
 func (l *Layer) unreserve() { <-l.slots }
 
-// offer queues a connection. The caller must have reserved a slot for it.
-func (l *Layer) offer(c *Conn) {
+// enqueueConn queues a connection. The caller must have reserved a slot for it.
+func (l *Layer) enqueueConn(c *Conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {

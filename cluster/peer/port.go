@@ -230,7 +230,7 @@ func (p *Port) startGreeting(c net.Conn) {
 		p.counters.refused[RefusedCrowded].Add(1)
 	}
 	p.greetings = append(p.greetings, c)
-	p.tasks.Go(func() { p.greet(c) })
+	p.tasks.Go(func() { p.serveHandshake(c) })
 }
 
 // removeGreeting removes a connection from the list of handshakes in progress. It returns

@@ -121,7 +121,7 @@ func (p *Port) evictIdleConns() {
 // closed.
 func (p *Port) serveProbes(raw net.Conn, c *Conn) *refusal {
 	if !p.addProber(raw) {
-		return refuse(RefusedBusy, "too many probe connections (limit %d)", p.config.MaxProbers)
+		return newRefusal(RefusedBusy, "too many probe connections (limit %d)", p.config.MaxProbers)
 	}
 	defer p.removeProber(raw)
 	if bad := p.completeGreeting(raw, c, probe); bad != nil {

@@ -13,23 +13,23 @@ const (
 // protocols lists all supported protocols.
 var protocols = []string{Raft, Relay, Admin, probe}
 
-// alpn returns the ALPN name (RFC 7301) of a protocol.
-func alpn(protocol string) string { return "hawser-" + protocol + "/1" }
+// alpnName returns the ALPN name (RFC 7301) of a protocol.
+func alpnName(protocol string) string { return "hawser-" + protocol + "/1" }
 
 // protocolFromALPN returns the protocol with the given ALPN name, or "" if there is none.
 func protocolFromALPN(name string) string {
 	for _, p := range protocols {
-		if alpn(p) == name {
+		if alpnName(p) == name {
 			return p
 		}
 	}
 	return ""
 }
 
-func alpns() []string {
+func allALPNNames() []string {
 	all := make([]string, len(protocols))
 	for i, p := range protocols {
-		all[i] = alpn(p)
+		all[i] = alpnName(p)
 	}
 	return all
 }

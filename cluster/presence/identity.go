@@ -39,8 +39,8 @@ func (p identity) publicClaims() []byte {
 	return nil
 }
 
-// member returns the RollMember for a session of this user.
-func (p identity) member(session string) *clusterv1.RollMember {
+// toRollMember returns the RollMember for a session of this user.
+func (p identity) toRollMember(session string) *clusterv1.RollMember {
 	return &clusterv1.RollMember{Session: session, User: p.user(), Claims: p.publicClaims()}
 }
 
@@ -71,7 +71,7 @@ type memberList struct {
 
 // add appends a member. It returns false if the list is full.
 func (a *memberList) add(session string, p identity, most int) bool {
-	m := p.member(session)
+	m := p.toRollMember(session)
 	if a.claims += len(m.Claims); len(a.list) == most || a.claims > maxResponseClaims {
 		return false
 	}

@@ -33,9 +33,9 @@ func (k key) compare(other key) int {
 	return 0
 }
 
-// point returns the key's position on the placement ring. The hashed name contains a slash,
+// ringPosition returns the key's position on the placement ring. The hashed name contains a slash,
 // so it cannot collide with a session ID.
-func (k key) point() uint64 {
+func (k key) ringPosition() uint64 {
 	if k.channel == "" {
 		return ring.Key(k.tenant, "user/"+k.user)
 	}
@@ -58,8 +58,8 @@ type checksum struct {
 func (f *checksum) add(hash uint64)    { f.count, f.sum = f.count+1, f.sum+hash }
 func (f *checksum) remove(hash uint64) { f.count, f.sum = f.count-1, f.sum-hash }
 
-// digest hashes a list of strings, separating them so that the encoding is unambiguous.
-func digest(texts ...string) uint64 {
+// hashStrings hashes a list of strings, separating them so that the encoding is unambiguous.
+func hashStrings(texts ...string) uint64 {
 	var d xxhash.Digest
 	d.Reset()
 	for _, text := range texts {
@@ -73,12 +73,12 @@ func digest(texts ...string) uint64 {
 // the start time, which determines the order of the user's sessions.
 func (e entry) digest(since int64) uint64 {
 	if e.user == "" {
-		return digest("claim", e.tenant, e.channel, e.user, e.session)
+		return hashStrings("claim", e.tenant, e.channel, e.user, e.session)
 	}
-	return digest("claim", e.tenant, e.channel, e.user, e.session, strconv.FormatInt(since, 10))
+	return hashStrings("claim", e.tenant, e.channel, e.user, e.session, strconv.FormatInt(since, 10))
 }
 
-func (k key) digest() uint64 { return digest("watch", k.tenant, k.channel) }
+func (k key) digest() uint64 { return hashStrings("watch", k.tenant, k.channel) }
 
 // memberDigest returns a session's contribution to the checksum of a channel.
-func memberDigest(session, user string) uint64 { return digest(session, user) }
+func memberDigest(session, user string) uint64 { return hashStrings(session, user) }

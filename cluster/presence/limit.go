@@ -44,7 +44,7 @@ func (r *registry) retryEvictions(now time.Time, p *outbox) {
 	}
 	r.overLimitAt = now
 	for _, k := range slices.SortedFunc(maps.Keys(r.overLimit), key.compare) {
-		if ro := r.overLimit[k]; ro.ready && r.owns(k) {
+		if ro := r.overLimit[k]; ro.ready && r.isOwnerOf(k) {
 			r.enforceLimit(p, k, ro)
 		} else {
 			delete(r.overLimit, k)

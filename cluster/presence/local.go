@@ -83,9 +83,9 @@ func (l *local) feedFor(k key) *feed {
 	return new(feed)
 }
 
-// enter records a connection's claim. For a user key, each new connection makes the session
+// addClaim records a connection's claim. For a user key, each new connection makes the session
 // the user's newest session, even if an older connection still exists.
-func (l *local) enter(e entry, id identity, generation uint64, now time.Time) {
+func (l *local) addClaim(e entry, id identity, generation uint64, now time.Time) {
 	h, s := l.held[e], l.feedFor(e.key)
 	switch {
 	case h == nil:
@@ -110,9 +110,9 @@ func (l *local) enter(e entry, id identity, generation uint64, now time.Time) {
 	s.queueClaim(claimOf(e, h, clusterv1.ClaimState_CLAIM_STATE_UNSPECIFIED))
 }
 
-// leave removes a connection's claim. The state parameter indicates whether the session
+// removeClaim removes a connection's claim. The state parameter indicates whether the session
 // left deliberately or lost its connection.
-func (l *local) leave(e entry, generation uint64, state clusterv1.ClaimState) {
+func (l *local) removeClaim(e entry, generation uint64, state clusterv1.ClaimState) {
 	h := l.held[e]
 	if h == nil {
 		return
@@ -153,15 +153,15 @@ func (l *local) unwatch(k key) (last bool) {
 	return last
 }
 
-// rewatch requests the full member list of a watched channel from its owner.
-func (l *local) rewatch(k key) {
+// requestFullList requests the full member list of a watched channel from its owner.
+func (l *local) requestFullList(k key) {
 	if l.watched[k] > 0 {
 		l.feedFor(k).queueWatch(l.watchOf(k))
 	}
 }
 
-// resend schedules all of this node's claims and watches for an owner to be sent again.
-func (l *local) resend(owner string) {
+// scheduleResend schedules all of this node's claims and watches for an owner to be sent again.
+func (l *local) scheduleResend(owner string) {
 	if s := l.feeds[owner]; s != nil {
 		s.resendAll = true
 	}
@@ -200,15 +200,15 @@ func (l *local) flush(now time.Time) (out []envelope[*clusterv1.Claims]) {
 		if !s.isDue(now, l.owners.index(), l.config) {
 			continue
 		}
-		parts := pack(s.claims, s.watches)
+		parts := splitIntoMessages(s.claims, s.watches)
 		if s.resendAll {
 			left := slices.DeleteFunc(s.claims, func(c *clusterv1.Claim) bool { return c.GetState() != clusterv1.ClaimState_CLAIM_STATE_LEFT })
-			first := len(pack(left, nil))
+			first := len(splitIntoMessages(left, nil))
 			if len(left) == 0 {
 				first = 0
 			}
 			all := everything[node]
-			parts = append(pack(left, nil)[:first], pack(all.claims, all.watches)...)
+			parts = append(splitIntoMessages(left, nil)[:first], splitIntoMessages(all.claims, all.watches)...)
 			parts[first].Begin = true
 		}
 		s.repeat = s.resendAll || len(s.claims)+len(s.watches) > 0
@@ -246,8 +246,8 @@ func (l *local) fullState() map[string]*feed {
 	return all
 }
 
-// pack splits claims and watches into messages. It returns at least one message.
-func pack(claims []*clusterv1.Claim, watches []*clusterv1.Watch) []*clusterv1.Claims {
+// splitIntoMessages splits claims and watches into messages. It returns at least one message.
+func splitIntoMessages(claims []*clusterv1.Claim, watches []*clusterv1.Watch) []*clusterv1.Claims {
 	part, bytes := new(clusterv1.Claims), 0
 	parts := []*clusterv1.Claims{part}
 	room := func(size int) {

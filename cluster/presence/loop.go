@@ -52,7 +52,7 @@ func (s *Service) shutdown() {
 	now := s.deps.Now()
 	s.flush(now)
 	for id := range s.requests {
-		s.finish(id, nil, 0, errClosing)
+		s.finishRequest(id, nil, 0, errClosing)
 	}
 }
 
@@ -71,7 +71,7 @@ func (s *Service) tick(now time.Time) {
 	s.mu.Lock()
 	changes, lacking := s.mirror.tick(now)
 	for _, k := range lacking {
-		s.local.rewatch(k)
+		s.local.requestFullList(k)
 	}
 	s.mu.Unlock()
 	for _, c := range changes {
@@ -86,7 +86,7 @@ func (s *Service) handleReconnect(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for node := range s.local.feeds {
-		s.local.resend(node)
+		s.local.scheduleResend(node)
 	}
 }
 
@@ -198,7 +198,7 @@ func (s *Service) handleRoll(now time.Time, m *clusterv1.Roll) {
 	}
 	if m.GetAgain() {
 		s.mu.Lock()
-		s.local.resend(m.GetNode())
+		s.local.scheduleResend(m.GetNode())
 		s.mu.Unlock()
 		s.wake()
 	}
@@ -207,7 +207,7 @@ func (s *Service) handleRoll(now time.Time, m *clusterv1.Roll) {
 		change, lacks := s.mirror.applyUpdate(now, m.GetNode(), c)
 		if lacks {
 			s.repairs.Add(1)
-			s.local.rewatch(change.key)
+			s.local.requestFullList(change.key)
 		}
 		s.mu.Unlock()
 		if lacks {
@@ -223,7 +223,7 @@ func (s *Service) handleRoll(now time.Time, m *clusterv1.Roll) {
 
 // deliver reports a change to the Sink.
 func (s *Service) deliver(c change) {
-	if !c.empty() {
+	if !c.isEmpty() {
 		s.deps.Sink.PresenceChanged(c.tenant, c.channel, forClients(c.joined), forClients(c.left))
 	}
 }

@@ -17,17 +17,17 @@ const maxMembers = 1000
 // Additional requests fail with code 503.
 const maxPendingRequests = 16384
 
-// unavailable returns an error that wraps a temporary status.Error with code 503. The client
+// unavailableError returns an error that wraps a temporary status.Error with code 503. The client
 // receives the message without the package prefix.
-func unavailable(message string) error {
+func unavailableError(message string) error {
 	return fmt.Errorf("presence: %w", status.Temporary(status.Unavailable, message))
 }
 
 // Predefined errors.
 var (
-	errTimeout = unavailable("the node that tracks this channel's presence is not responding")
-	errTooMany = unavailable("too many pending presence requests")
-	errClosing = unavailable("the node is shutting down")
+	errTimeout = unavailableError("the node that tracks this channel's presence is not responding")
+	errTooMany = unavailableError("too many pending presence requests")
+	errClosing = unavailableError("the node is shutting down")
 )
 
 // A membersRequest is a pending request for the members of a channel.
@@ -77,14 +77,14 @@ func (s *Service) processRequests(now time.Time) {
 	}
 	for id, q := range s.requests { // the order of independent requests does not matter
 		if members, total, ok := s.findMembers(now, id, q); ok {
-			s.finish(id, members, total, nil)
+			s.finishRequest(id, members, total, nil)
 		} else if !now.Before(q.due) {
-			s.finish(id, nil, 0, errTimeout)
+			s.finishRequest(id, nil, 0, errTimeout)
 		}
 	}
 }
 
-func (s *Service) finish(id uint64, members []*clusterv1.RollMember, total int, err error) {
+func (s *Service) finishRequest(id uint64, members []*clusterv1.RollMember, total int, err error) {
 	q := s.requests[id]
 	delete(s.requests, id)
 	s.waiting.Add(-1)
@@ -105,7 +105,7 @@ func (s *Service) findMembers(now time.Time, id uint64, q *membersRequest) (memb
 	}
 	owner := s.registry.owners.owner(q.key)
 	if owner == s.config.NodeID {
-		return s.registry.members(q.key, maxMembers)
+		return s.registry.listMembers(q.key, maxMembers)
 	}
 	if q.sentAt.IsZero() || now.Sub(q.sentAt) >= retryInterval {
 		q.sentAt = now
@@ -118,7 +118,7 @@ func (s *Service) findMembers(now time.Time, id uint64, q *membersRequest) (memb
 // handleGet responds to another node's request for the members of a channel.
 func (s *Service) handleGet(m *clusterv1.RollGet) {
 	k := key{tenant: m.GetTenant(), channel: m.GetChannel()}
-	members, total, ok := s.registry.members(k, maxMembers)
+	members, total, ok := s.registry.listMembers(k, maxMembers)
 	r := &clusterv1.Roll{Answer: m.GetId()}
 	if ok {
 		r.Channels = []*clusterv1.RollChannel{{Tenant: k.tenant, Channel: k.channel, Joined: members, Total: uint32(total)}}
@@ -135,5 +135,5 @@ func (s *Service) handleResponse(r *clusterv1.Roll) {
 		return
 	}
 	c := r.GetChannels()[0]
-	s.finish(r.GetAnswer(), c.GetJoined(), int(c.GetTotal()), nil)
+	s.finishRequest(r.GetAnswer(), c.GetJoined(), int(c.GetTotal()), nil)
 }

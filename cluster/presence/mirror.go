@@ -44,7 +44,7 @@ type change struct {
 	joined, left []*clusterv1.RollMember
 }
 
-func (c change) empty() bool { return len(c.joined)+len(c.left) == 0 }
+func (c change) isEmpty() bool { return len(c.joined)+len(c.left) == 0 }
 
 func newMirror(c Config, ch *ownership) *mirror {
 	return &mirror{config: c, owners: ch, channels: map[key]*mirroredRoll{}}
@@ -134,7 +134,7 @@ func (m *mirror) installStaged(now time.Time, from string, r *mirroredRoll, fres
 		if fresh {
 			r.absent[session] = absentee{id, now.Add(m.config.Grace)}
 		} else {
-			ch.left = append(ch.left, id.member(session))
+			ch.left = append(ch.left, id.toRollMember(session))
 		}
 	}
 	before, known := r.members, r.known
@@ -159,7 +159,7 @@ func (r *mirroredRoll) apply(c *clusterv1.RollChannel, ch *change) {
 		if id, had := r.members[session]; had {
 			delete(r.members, session)
 			r.remove(memberDigest(session, id.user()))
-			ch.left = append(ch.left, id.member(session))
+			ch.left = append(ch.left, id.toRollMember(session))
 		}
 	}
 }
@@ -174,7 +174,7 @@ func (r *mirroredRoll) join(session string, id identity, had bool, ch *change) {
 		had = true
 	}
 	if !had {
-		ch.joined = append(ch.joined, id.member(session))
+		ch.joined = append(ch.joined, id.toRollMember(session))
 	}
 }
 
@@ -186,10 +186,10 @@ func (m *mirror) tick(now time.Time) (changes []change, lacking []key) {
 		for _, session := range slices.Sorted(maps.Keys(r.absent)) {
 			if a := r.absent[session]; !now.Before(a.expires) && r.current {
 				delete(r.absent, session)
-				ch.left = append(ch.left, a.member(session))
+				ch.left = append(ch.left, a.toRollMember(session))
 			}
 		}
-		if !ch.empty() {
+		if !ch.isEmpty() {
 			changes = append(changes, ch)
 		}
 		if !r.current && now.Sub(r.requestedAt) >= 2*retryInterval {

@@ -30,7 +30,7 @@ func newOwnership(self string, v *ring.View) *ownership {
 		c.live = append(c.live, self)
 		slices.Sort(c.live)
 	}
-	c.fingerprint = digest(texts...)
+	c.fingerprint = hashStrings(texts...)
 	return c
 }
 
@@ -44,7 +44,7 @@ func (c *ownership) index() uint64 { return c.view.State.GetModifyIndex() }
 // example because all nodes are draining. In that case, owner returns the first live node,
 // so that all nodes choose the same owner.
 func (c *ownership) owner(k key) string {
-	if node, ok := c.view.Ring.Owner(k.point()); ok {
+	if node, ok := c.view.Ring.Owner(k.ringPosition()); ok {
 		return node
 	}
 	return c.live[0]

@@ -166,7 +166,7 @@ func (s *Service) Enter(tenant, channel, session, user string, claims []byte, ge
 		return
 	}
 	now := s.deps.Now()
-	s.updateLocal(func() { s.local.enter(entry{k, session}, identityOf(user, claims), generation, now) })
+	s.updateLocal(func() { s.local.addClaim(entry{k, session}, identityOf(user, claims), generation, now) })
 }
 
 // Leave reverses a call to Enter. It does nothing if there was no such call. The forGood
@@ -181,7 +181,7 @@ func (s *Service) Leave(tenant, channel, session, user string, generation uint64
 	if forGood {
 		state = clusterv1.ClaimState_CLAIM_STATE_LEFT
 	}
-	s.updateLocal(func() { s.local.leave(entry{k, session}, generation, state) })
+	s.updateLocal(func() { s.local.removeClaim(entry{k, session}, generation, state) })
 }
 
 // keyOf returns the key for a claim. The second result is false for a user key if there is

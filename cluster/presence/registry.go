@@ -118,7 +118,7 @@ func (r *registry) hasOwnedSinceSettled(k key) bool {
 	return true
 }
 
-func (r *registry) owns(k key) bool { return r.owners.owner(k) == r.owners.self }
+func (r *registry) isOwnerOf(k key) bool { return r.owners.owner(k) == r.owners.self }
 
 // applyClaims applies a message from a node and reports whether the caller should request a
 // full resend.
@@ -344,7 +344,7 @@ func (r *registry) setOwnership(now time.Time, ch *ownership) {
 	}
 	r.changedAt, r.index, r.stable = now, ch.index(), false
 	for k, ro := range r.rolls {
-		if !r.owns(k) {
+		if !r.isOwnerOf(k) {
 			ro.ready = false
 			clear(ro.watchers) // the watchers switch to the new owner
 			r.dirty[k] = ro
@@ -382,7 +382,7 @@ func (r *registry) tick(now time.Time) {
 	if !r.stable && r.isSettled(now) {
 		r.stable, r.views = true, []*ownership{r.owners}
 		for k, ro := range r.rolls {
-			if !ro.ready && r.owns(k) {
+			if !ro.ready && r.isOwnerOf(k) {
 				ro.ready = true
 				r.dirty[k] = ro
 			}
@@ -413,10 +413,10 @@ func (r *registry) expireLost(now time.Time) {
 	r.losses = slices.Delete(r.losses, 0, n)
 }
 
-// members returns the total member count of k and at most the given number of members,
+// listMembers returns the total member count of k and at most the given number of members,
 // sorted by session ID. The boolean result is false if this node does not own the key or is
 // still waiting for other nodes' claims.
-func (r *registry) members(k key, most int) (first []*clusterv1.RollMember, total int, ok bool) {
+func (r *registry) listMembers(k key, most int) (first []*clusterv1.RollMember, total int, ok bool) {
 	if !r.hasOwnedSinceSettled(k) {
 		return nil, 0, false
 	}

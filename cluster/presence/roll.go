@@ -35,9 +35,9 @@ func (r *registry) flush(now time.Time) []envelope[*clusterv1.Roll] {
 	p := &outbox{open: map[string]int{}, bytes: map[string]int{}}
 	for _, k := range slices.SortedFunc(maps.Keys(r.dirty), key.compare) {
 		ro := r.dirty[k]
-		joined, left := ro.changes()
+		joined, left := ro.changesSinceFlush()
 		clear(ro.was)
-		if ro.ready && r.owns(k) {
+		if ro.ready && r.isOwnerOf(k) {
 			r.updateWatchers(now, p, k, ro, joined, left)
 			r.enforceLimit(p, k, ro)
 		}
@@ -53,14 +53,14 @@ func (r *registry) flush(now time.Time) []envelope[*clusterv1.Roll] {
 	return p.out
 }
 
-// changes returns the sessions that have joined and left since the last flush, in sorted
+// changesSinceFlush returns the sessions that have joined and left since the last flush, in sorted
 // order. A session whose public claims have changed is listed as joined.
-func (ro *roll) changes() (joined []*clusterv1.RollMember, left []string) {
+func (ro *roll) changesSinceFlush() (joined []*clusterv1.RollMember, left []string) {
 	for _, session := range slices.Sorted(maps.Keys(ro.was)) {
 		was, p := ro.was[session], ro.members[session]
 		switch {
 		case p != nil && (!was.wasMember || was.identity != p.identity):
-			joined = append(joined, p.member(session))
+			joined = append(joined, p.toRollMember(session))
 		case p == nil && was.wasMember:
 			left = append(left, session)
 		}
@@ -105,7 +105,7 @@ func (r *registry) repeatChecksums(now time.Time, p *outbox) {
 	slices.SortFunc(due, key.compare)
 	for _, k := range due {
 		ro := r.recent[k]
-		if !ro.ready || !r.owns(k) || ro.repeats == maxRepeats {
+		if !ro.ready || !r.isOwnerOf(k) || ro.repeats == maxRepeats {
 			delete(r.recent, k)
 			continue
 		}
@@ -123,7 +123,7 @@ func (r *registry) repeatChecksums(now time.Time, p *outbox) {
 func (ro *roll) sortedMembers() []*clusterv1.RollMember {
 	all := make([]*clusterv1.RollMember, 0, len(ro.members))
 	for session, p := range ro.members {
-		all = append(all, p.member(session))
+		all = append(all, p.toRollMember(session))
 	}
 	slices.SortFunc(all, func(a, b *clusterv1.RollMember) int { return cmp.Compare(a.GetSession(), b.GetSession()) })
 	return all

@@ -140,9 +140,9 @@ func (m Certificate) validate() error {
 	return fmt.Errorf("match %q must have the form KIND:VALUE, where KIND is one of %s", m.Match, strings.Join(certificateKinds, ", "))
 }
 
-// matches reports whether c matches m. If it does, matches also returns the actor name for
+// matchActor reports whether c matches m. If it does, it also returns the actor name for
 // the audit log.
-func (m Certificate) matches(c *x509.Certificate) (string, bool) {
+func (m Certificate) matchActor(c *x509.Certificate) (string, bool) {
 	kind, value, _ := strings.Cut(m.Match, ":")
 	for _, name := range certificateNames(c, kind) {
 		if name == value {

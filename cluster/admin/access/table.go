@@ -21,7 +21,7 @@ const (
 	headerRole  = "Hawser-Role"
 )
 
-// nodeActor is the prefix of a node's actor name. Certificate.matches appends a suffix to
+// nodeActor is the prefix of a node's actor name. Certificate.matchActor appends a suffix to
 // the names of other certificates, so they cannot be mistaken for a node's name.
 const nodeActor = "node:"
 
@@ -165,7 +165,7 @@ func (a *Table) byCertificate(r *http.Request, c *x509.Certificate, forwarded bo
 		return a.forwardedActor(r, node), true
 	}
 	for _, m := range a.certificates {
-		if name, ok := m.matches(c); ok {
+		if name, ok := m.matchActor(c); ok {
 			return Actor{Name: name, Role: m.Role}, true
 		}
 	}

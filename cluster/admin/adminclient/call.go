@@ -73,7 +73,7 @@ func call[T any](ctx context.Context, c *Client, method, path string, query url.
 // do sends r and retries until it succeeds, fails permanently or runs out of attempts. The
 // caller must close the response body.
 func (c *Client) do(ctx context.Context, r *request) (*http.Response, error) {
-	at := c.current()
+	at := c.currentURL()
 	attempts, patience := cmp.Or(r.attempts, c.cfg.Attempts), headStart
 	var last error
 	for try := 1; ; try++ {
@@ -86,7 +86,7 @@ func (c *Client) do(ctx context.Context, r *request) (*http.Response, error) {
 			response, err = c.tryChange(ctx, r, at)
 		}
 		if err == nil {
-			c.remember(at)
+			c.preferURL(at)
 			return response, nil
 		}
 		if isResponseError(err) || !isResponseError(last) { // an error response is more informative than a connection error
@@ -96,7 +96,7 @@ func (c *Client) do(ctx context.Context, r *request) (*http.Response, error) {
 		switch {
 		case errors.Is(err, ErrUnknownOutcome):
 			return nil, err
-		case ctx.Err() != nil || !temporary(err) || len(c.urls) == 1 && untrusted(err):
+		case ctx.Err() != nil || !isTemporary(err) || len(c.urls) == 1 && isUntrustedCertificate(err):
 			return nil, last
 		case try == attempts && r.attempts > 0:
 			return nil, last
@@ -107,18 +107,18 @@ func (c *Client) do(ctx context.Context, r *request) (*http.Response, error) {
 			continue
 		}
 		at = c.nextAddress(at, err)
-		if !ticks.Sleep(ctx, c.pause(try, last)) {
+		if !ticks.Sleep(ctx, c.retryDelay(try, last)) {
 			return nil, errors.Join(last, context.Cause(ctx))
 		}
 	}
 }
 
-// current returns the address that most recently responded.
-func (c *Client) current() string { return c.urls[int(c.next.Load())%len(c.urls)] }
+// currentURL returns the address that most recently responded.
+func (c *Client) currentURL() string { return c.urls[int(c.next.Load())%len(c.urls)] }
 
-// try sends one request to one address.
-func (c *Client) try(ctx context.Context, r *request, at string) (*http.Response, error) {
-	request, err := c.build(ctx, r, at)
+// sendOnce sends one request to one address.
+func (c *Client) sendOnce(ctx context.Context, r *request, at string) (*http.Response, error) {
+	request, err := c.buildRequest(ctx, r, at)
 	if err != nil {
 		return nil, err
 	}
@@ -133,10 +133,10 @@ func (c *Client) try(ctx context.Context, r *request, at string) (*http.Response
 	return nil, readError(response)
 }
 
-// build creates the HTTP request for one attempt.
-func (c *Client) build(ctx context.Context, r *request, at string) (*http.Request, error) {
+// buildRequest creates the HTTP request for one attempt.
+func (c *Client) buildRequest(ctx context.Context, r *request, at string) (*http.Request, error) {
 	target := at + r.path
-	if query := r.values().Encode(); query != "" {
+	if query := r.queryValues().Encode(); query != "" {
 		target += "?" + query
 	}
 	var body io.Reader
@@ -174,8 +174,8 @@ func (c *Client) build(ctx context.Context, r *request, at string) (*http.Reques
 	return request, nil
 }
 
-// values returns the request's query parameters, including those set by options.
-func (r *request) values() url.Values {
+// queryValues returns the request's query parameters, including those set by options.
+func (r *request) queryValues() url.Values {
 	query := url.Values{}
 	for name, values := range r.query {
 		query[name] = values
@@ -231,9 +231,9 @@ func isResponseError(err error) bool {
 	return errors.As(err, &f)
 }
 
-// temporary reports whether a request is worth retrying after err. That is the case for
+// isTemporary reports whether a request is worth retrying after err. That is the case for
 // transport errors and for responses that are marked as temporary.
-func temporary(err error) bool {
+func isTemporary(err error) bool {
 	var f *responseError
 	if errors.As(err, &f) {
 		return f.apiErr.Temporary
@@ -241,9 +241,9 @@ func temporary(err error) bool {
 	return true
 }
 
-// untrusted reports whether the server's certificate failed verification. Retrying the same
+// isUntrustedCertificate reports whether the server's certificate failed verification. Retrying the same
 // address does not help in that case.
-func untrusted(err error) bool {
+func isUntrustedCertificate(err error) bool {
 	var certificate *tls.CertificateVerificationError
 	return errors.As(err, &certificate)
 }
@@ -252,30 +252,30 @@ func untrusted(err error) bool {
 // err includes that address.
 func (c *Client) nextAddress(at string, err error) string {
 	var f *responseError
-	if errors.As(err, &f) && f.apiErr.LeaderURL != "" && f.apiErr.LeaderURL != at && c.trusts(f.apiErr.LeaderURL) {
+	if errors.As(err, &f) && f.apiErr.LeaderURL != "" && f.apiErr.LeaderURL != at && c.canSendTokenTo(f.apiErr.LeaderURL) {
 		return strings.TrimSuffix(f.apiErr.LeaderURL, "/")
 	}
 	i := slices.Index(c.urls, at)
 	return c.urls[(i+1)%len(c.urls)]
 }
 
-// trusts reports whether the token may be sent to target. Plain HTTP is allowed only if one
+// canSendTokenTo reports whether the token may be sent to target. Plain HTTP is allowed only if one
 // of the configured addresses already uses it.
-func (c *Client) trusts(target string) bool {
+func (c *Client) canSendTokenTo(target string) bool {
 	return strings.HasPrefix(target, "https://") || slices.ContainsFunc(c.urls, func(u string) bool { return strings.HasPrefix(u, "http://") })
 }
 
-// remember makes the next call start at the given address.
-func (c *Client) remember(at string) {
+// preferURL makes the next call start at the given address.
+func (c *Client) preferURL(at string) {
 	if i := slices.Index(c.urls, at); i >= 0 {
 		c.next.Store(uint32(i))
 	}
 }
 
-// pause returns the delay before the next attempt. The delay grows exponentially and is
+// retryDelay returns the delay before the next attempt. The delay grows exponentially and is
 // capped by Retry-After. Half of the delay is randomized, so that clients do not retry in
 // lockstep.
-func (c *Client) pause(try int, last error) time.Duration {
+func (c *Client) retryDelay(try int, last error) time.Duration {
 	pause := min(maxPause, c.cfg.Pause<<(try-1))
 	var f *responseError
 	if errors.As(last, &f) && f.retryAfter > 0 {

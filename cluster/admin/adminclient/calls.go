@@ -18,11 +18,11 @@ const (
 	del  = http.MethodDelete
 )
 
-func key(tenant, session string) url.Values {
+func sessionQuery(tenant, session string) url.Values {
 	return url.Values{"tenant": {tenant}, "session": {session}}
 }
 
-func node(id, rest string) string { return "/v1/nodes/" + url.PathEscape(id) + rest }
+func nodePath(id, rest string) string { return "/v1/nodes/" + url.PathEscape(id) + rest }
 
 // Cluster returns a summary of the cluster.
 func (c *Client) Cluster(ctx context.Context, opts ...Option) (*api.Cluster, error) {
@@ -50,7 +50,7 @@ func ringQuery(from uint64, wait time.Duration) url.Values {
 // Lookup returns the first n nodes that own a session's key, in order of preference. If n
 // is 0, it returns up to three nodes.
 func (c *Client) Lookup(ctx context.Context, tenant, session string, n int, opts ...Option) (*api.Lookup, error) {
-	query := key(tenant, session)
+	query := sessionQuery(tenant, session)
 	if n > 0 {
 		query.Set("n", strconv.Itoa(n))
 	}
@@ -65,7 +65,7 @@ func (c *Client) Simulate(ctx context.Context, changes []api.Change, opts ...Opt
 
 // Explain returns an explanation of why a session is placed on its node.
 func (c *Client) Explain(ctx context.Context, tenant, session string, opts ...Option) (*ring.Explanation, error) {
-	return call[ring.Explanation](ctx, c, get, "/v1/explain", key(tenant, session), nil, opts)
+	return call[ring.Explanation](ctx, c, get, "/v1/explain", sessionQuery(tenant, session), nil, opts)
 }
 
 // SetPin pins a session to a node.
@@ -75,7 +75,7 @@ func (c *Client) SetPin(ctx context.Context, pin api.Pin, opts ...Option) (*api.
 
 // DeletePin deletes a session's pin.
 func (c *Client) DeletePin(ctx context.Context, tenant, session string, opts ...Option) (*api.Outcome, error) {
-	return call[api.Outcome](ctx, c, del, "/v1/pins", key(tenant, session), nil, opts)
+	return call[api.Outcome](ctx, c, del, "/v1/pins", sessionQuery(tenant, session), nil, opts)
 }
 
 // Nodes returns all nodes in the cluster.
@@ -85,37 +85,37 @@ func (c *Client) Nodes(ctx context.Context, opts ...Option) (*api.Nodes, error) 
 
 // Node returns the node with the given ID.
 func (c *Client) Node(ctx context.Context, id string, opts ...Option) (*api.Node, error) {
-	return call[api.Node](ctx, c, get, node(id, ""), nil, nil, opts)
+	return call[api.Node](ctx, c, get, nodePath(id, ""), nil, nil, opts)
 }
 
 // SetWeight changes a node's weight.
 func (c *Client) SetWeight(ctx context.Context, id string, weight uint32, opts ...Option) (*api.Outcome, error) {
-	return call[api.Outcome](ctx, c, put, node(id, "/weight"), nil, api.SetWeight{Weight: &weight}, opts)
+	return call[api.Outcome](ctx, c, put, nodePath(id, "/weight"), nil, api.SetWeight{Weight: &weight}, opts)
 }
 
 // StartDrain starts moving a node's sessions to other nodes.
 func (c *Client) StartDrain(ctx context.Context, id string, drain api.StartDrain, opts ...Option) (*api.Outcome, error) {
-	return call[api.Outcome](ctx, c, post, node(id, "/drain"), nil, drain, opts)
+	return call[api.Outcome](ctx, c, post, nodePath(id, "/drain"), nil, drain, opts)
 }
 
 // Drain returns the progress of a node's drain.
 func (c *Client) Drain(ctx context.Context, id string, opts ...Option) (*api.DrainProgress, error) {
-	return call[api.DrainProgress](ctx, c, get, node(id, "/drain"), nil, nil, opts)
+	return call[api.DrainProgress](ctx, c, get, nodePath(id, "/drain"), nil, nil, opts)
 }
 
 // CancelDrain cancels a drain and returns the node to the ring.
 func (c *Client) CancelDrain(ctx context.Context, id string, opts ...Option) (*api.Outcome, error) {
-	return call[api.Outcome](ctx, c, post, node(id, "/undrain"), nil, nil, opts)
+	return call[api.Outcome](ctx, c, post, nodePath(id, "/undrain"), nil, nil, opts)
 }
 
 // RestartNode drains and stops a node so that its supervisor restarts it.
 func (c *Client) RestartNode(ctx context.Context, id string, how api.RestartNode, opts ...Option) (*api.Outcome, error) {
-	return call[api.Outcome](ctx, c, post, node(id, "/restart"), nil, how, opts)
+	return call[api.Outcome](ctx, c, post, nodePath(id, "/restart"), nil, how, opts)
 }
 
 // SetDown evicts a failed node.
 func (c *Client) SetDown(ctx context.Context, id, reason string, opts ...Option) (*api.Outcome, error) {
-	return call[api.Outcome](ctx, c, post, node(id, "/down"), nil, api.Note{Reason: reason}, opts)
+	return call[api.Outcome](ctx, c, post, nodePath(id, "/down"), nil, api.Note{Reason: reason}, opts)
 }
 
 // RemoveNode removes a node from the cluster.
@@ -125,7 +125,7 @@ func (c *Client) RemoveNode(ctx context.Context, id string, force bool, opts ...
 
 // ForgetNode is like RemoveNode but accepts all removal options.
 func (c *Client) ForgetNode(ctx context.Context, id string, how api.RemoveNode, opts ...Option) (*api.Outcome, error) {
-	return call[api.Outcome](ctx, c, post, node(id, "/remove"), nil, how, opts)
+	return call[api.Outcome](ctx, c, post, nodePath(id, "/remove"), nil, how, opts)
 }
 
 // Freeze suspends automatic evictions and health adjustments.

@@ -77,9 +77,9 @@ func (c *Client) Restore(ctx context.Context, backup io.Reader) (*api.RaftDone, 
 		return nil, fmt.Errorf("adminclient: cannot read the backup: %w", err)
 	}
 	r := request{method: put, path: "/v1/raft/snapshot", body: body, media: "application/octet-stream"}
-	at := c.findResponsive(ctx, c.current(), headStart)
-	c.remember(at)
-	response, err := c.try(ctx, &r, at)
+	at := c.findResponsive(ctx, c.currentURL(), headStart)
+	c.preferURL(at)
+	response, err := c.sendOnce(ctx, &r, at)
 	if err != nil {
 		return nil, err
 	}
@@ -106,12 +106,12 @@ func (c *Client) RingUpdate(ctx context.Context, from uint64, wait time.Duration
 	var errs []error
 	for i := range c.urls {
 		at := c.urls[(int(c.next.Load())+i)%len(c.urls)]
-		response, err := c.try(ctx, &r, at)
+		response, err := c.sendOnce(ctx, &r, at)
 		if err != nil {
 			errs = append(errs, err)
 			continue
 		}
-		c.remember(at)
+		c.preferURL(at)
 		return readUpdate(response.Body)
 	}
 	return nil, errors.Join(errs...)

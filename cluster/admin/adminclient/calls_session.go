@@ -9,7 +9,7 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-func session(tenant, id, rest string) string {
+func sessionPath(tenant, id, rest string) string {
 	return "/v1/sessions/" + url.PathEscape(tenant) + "/" + url.PathEscape(id) + rest
 }
 
@@ -29,17 +29,17 @@ func (c *Client) Sessions(ctx context.Context, q api.SessionQuery, opts ...Optio
 
 // Session returns a connected session.
 func (c *Client) Session(ctx context.Context, tenant, id string, opts ...Option) (*api.Session, error) {
-	return call[api.Session](ctx, c, get, session(tenant, id, ""), nil, nil, opts)
+	return call[api.Session](ctx, c, get, sessionPath(tenant, id, ""), nil, nil, opts)
 }
 
 // KickSession ends a session and prevents it from being resumed.
 func (c *Client) KickSession(ctx context.Context, tenant, id, reason string, opts ...Option) (*api.Kicked, error) {
-	return call[api.Kicked](ctx, c, post, session(tenant, id, "/kick"), nil, api.Note{Reason: reason}, opts)
+	return call[api.Kicked](ctx, c, post, sessionPath(tenant, id, "/kick"), nil, api.Note{Reason: reason}, opts)
 }
 
 // Autopsy returns the connection history of a session.
 func (c *Client) Autopsy(ctx context.Context, tenant, id string, opts ...Option) (*api.Autopsy, error) {
-	return call[api.Autopsy](ctx, c, get, session(tenant, id, "/autopsy"), nil, nil, opts)
+	return call[api.Autopsy](ctx, c, get, sessionPath(tenant, id, "/autopsy"), nil, nil, opts)
 }
 
 // Losses groups recently lost connections by what they have in common. The "since" argument

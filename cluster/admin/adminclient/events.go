@@ -23,7 +23,7 @@ const maxEvent = 8 << 20 // bytes
 // Events again with that argument set to the ID of the most recent event received. Event
 // IDs are specific to one node. A reset event indicates that events may have been missed.
 func (c *Client) Events(ctx context.Context, last string, fn func(api.Event) error, opts ...Option) error {
-	return stream(ctx, c, "/v1/events", nil, last, fn, opts)
+	return readEventStream(ctx, c, "/v1/events", nil, last, fn, opts)
 }
 
 // Trace calls fn for each event that concerns the given user, session or channel. It runs
@@ -36,12 +36,12 @@ func (c *Client) Trace(ctx context.Context, q api.TraceQuery, fn func(api.TraceE
 			query.Set(name, value)
 		}
 	}
-	return stream(ctx, c, "/v1/trace", query, "", fn, opts)
+	return readEventStream(ctx, c, "/v1/trace", query, "", fn, opts)
 }
 
-// stream reads server-sent events from one node. It starts after the event whose ID is
+// readEventStream reads server-sent events from one node. It starts after the event whose ID is
 // given in the "last" argument.
-func stream[E any](ctx context.Context, c *Client, path string, query url.Values, last string, fn func(E) error, opts []Option) error {
+func readEventStream[E any](ctx context.Context, c *Client, path string, query url.Values, last string, fn func(E) error, opts []Option) error {
 	r := request{method: get, path: path, query: query, accept: "text/event-stream", lastEvent: last, attempts: len(c.urls)}
 	for _, o := range opts {
 		o(&r.option)

@@ -29,10 +29,10 @@ func (c *Client) PreferLeader(ctx context.Context) (leaderless string) {
 		fallback string
 		limit    *time.Timer
 	)
-	at := c.findFirst(ctx, c.current(), headStart, func(ctx context.Context, at string) bool {
+	at := c.findFirst(ctx, c.currentURL(), headStart, func(ctx context.Context, at string) bool {
 		cluster, err := c.readOwnView(ctx, at)
 		if err != nil {
-			return !temporary(err) // the other nodes would also reject the credentials
+			return !isTemporary(err) // the other nodes would also reject the credentials
 		}
 		if cluster.Leader == "" {
 			first.Do(func() { leaderless, fallback, limit = cluster.Source.Node, at, time.AfterFunc(leaderPatience, cancel) })
@@ -43,17 +43,17 @@ func (c *Client) PreferLeader(ctx context.Context) (leaderless string) {
 		limit.Stop()
 	}
 	if at != "" {
-		c.remember(at)
+		c.preferURL(at)
 		return ""
 	}
-	c.remember(fallback)
+	c.preferURL(fallback)
 	return leaderless
 }
 
 // readOwnView returns one node's own view of the cluster. The node does not forward the
 // request, so a hung leader cannot delay it.
 func (c *Client) readOwnView(ctx context.Context, at string) (*api.Cluster, error) {
-	response, err := c.try(ctx, &request{method: get, path: "/v1/cluster", option: options{consistency: "stale"}}, at)
+	response, err := c.sendOnce(ctx, &request{method: get, path: "/v1/cluster", option: options{consistency: "stale"}}, at)
 	if err != nil {
 		return nil, err
 	}

@@ -115,7 +115,7 @@ func (c *Client) isAlive(ctx context.Context, at string) bool {
 // to abandon the request, because some reads take a long time.
 func (c *Client) tryRead(ctx context.Context, r *request, at string, patience time.Duration) (*http.Response, error) {
 	if len(c.urls) == 1 {
-		return c.try(ctx, r, at)
+		return c.sendOnce(ctx, r, at)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	body := &watchedBody{ctx: ctx, cancel: cancel}
@@ -128,14 +128,14 @@ func (c *Client) tryRead(ctx context.Context, r *request, at string, patience ti
 			}
 			other := c.findResponsive(ctx, at, patience)
 			if other != at && ctx.Err() == nil && wasBegun == begun.Load() {
-				c.remember(other)
+				c.preferURL(other)
 				cancel(&unresponsiveError{at: at, instead: other})
 			}
 		}
 	})
-	response, err := c.try(ctx, r, at)
+	response, err := c.sendOnce(ctx, r, at)
 	if err != nil {
-		err = body.explain(err)
+		err = body.wrapIfUnresponsive(err)
 		body.stop()
 		return nil, err
 	}
@@ -157,7 +157,7 @@ type watchedBody struct {
 func (b *watchedBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	if err != nil && err != io.EOF {
-		err = b.explain(err)
+		err = b.wrapIfUnresponsive(err)
 	}
 	return n, err
 }
@@ -173,9 +173,9 @@ func (b *watchedBody) stop() {
 	b.watcher.Wait()
 }
 
-// explain returns an error that wraps ErrUnresponsive if the request was abandoned.
+// wrapIfUnresponsive returns an error that wraps ErrUnresponsive if the request was abandoned.
 // Otherwise, it returns err.
-func (b *watchedBody) explain(err error) error {
+func (b *watchedBody) wrapIfUnresponsive(err error) error {
 	if cause := context.Cause(b.ctx); errors.Is(cause, ErrUnresponsive) {
 		return cause
 	}

@@ -36,11 +36,11 @@ func isIdempotent(path string, input any) bool {
 // and may have been executed, the error wraps ErrUnknownOutcome.
 func (c *Client) tryChange(ctx context.Context, r *request, at string) (*http.Response, error) {
 	if !r.once {
-		return c.try(ctx, r, at)
+		return c.sendOnce(ctx, r, at)
 	}
 	var connected atomic.Bool
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
-	response, err := c.try(ctx, r, at)
+	response, err := c.sendOnce(ctx, r, at)
 	if err == nil || !connected.Load() {
 		return response, err
 	}

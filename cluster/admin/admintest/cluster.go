@@ -43,22 +43,22 @@ type Cluster struct {
 func New(ids ...string) *Cluster {
 	c := &Cluster{view: ring.NewView(nil), changed: make(chan struct{}), leader: ids[0], config: 1,
 		sessions: map[string]uint32{}, done: map[string]uint64{}, troubles: map[string][]*clusterv1.Trouble{}, jitter: map[string]string{}, now: time.Now}
-	c.must(&clusterv1.Command{Body: &clusterv1.Command_Bootstrap{Bootstrap: &clusterv1.Bootstrap{ClusterId: "c1"}}})
+	c.mustApply(&clusterv1.Command{Body: &clusterv1.Command_Bootstrap{Bootstrap: &clusterv1.Bootstrap{ClusterId: "c1"}}})
 	for _, id := range ids {
-		c.must(&clusterv1.Command{Body: &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{Node: record(id, "http://"+id+".invalid:8090")}}})
+		c.mustApply(&clusterv1.Command{Body: &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{Node: newNodeRecord(id, "http://"+id+".invalid:8090")}}})
 		c.voters = append(c.voters, placement.Server{ID: id, Addr: id, Voter: true})
 		c.sessions[id] = 1000
 	}
 	return c
 }
 
-func record(id, adminURL string) *clusterv1.Node {
+func newNodeRecord(id, adminURL string) *clusterv1.Node {
 	return &clusterv1.Node{Id: id, Incarnation: 1, PublicUrl: "ws://" + id + ".invalid:8080", PeerAddr: id + ".invalid:7946", AdminUrl: adminURL,
 		Zone: "zone-" + id, Program: "test", Weight: 100, CommandSet: ring.CommandSet, VoterEligible: true}
 }
 
-// must applies a command and panics if it fails.
-func (c *Cluster) must(cmd *clusterv1.Command) {
+// mustApply applies a command and panics if it fails.
+func (c *Cluster) mustApply(cmd *clusterv1.Command) {
 	if r := c.Apply(cmd); r.GetCode() != clusterv1.Code_CODE_OK && r.GetCode() != clusterv1.Code_CODE_UNCHANGED {
 		panic(fmt.Sprintf("admintest: %v", r))
 	}
@@ -100,8 +100,8 @@ func (c *Cluster) setView(v *ring.View) {
 
 // SetAdminURL sets the URL of a node's admin API.
 func (c *Cluster) SetAdminURL(id, url string) {
-	n := record(id, url)
-	c.must(&clusterv1.Command{Body: &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{Node: n}}})
+	n := newNodeRecord(id, url)
+	c.mustApply(&clusterv1.Command{Body: &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{Node: n}}})
 }
 
 // SetLeader sets the leader. An empty id leaves the cluster without a leader.
@@ -139,7 +139,7 @@ func (m *Member) restart(dry bool) error {
 		n := proto.CloneOf(m.View().Node(m.id))
 		n.Incarnation, n.Program = n.GetIncarnation()+1, "newer"
 		m.cluster.SetJitter(m.id, "")
-		m.cluster.must(&clusterv1.Command{Body: &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{Node: n}}})
+		m.cluster.mustApply(&clusterv1.Command{Body: &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{Node: n}}})
 	}
 	return nil
 }
@@ -245,8 +245,8 @@ func (m *Member) Servers() ([]placement.Server, uint64, error) {
 	return slices.Clone(m.cluster.voters), m.cluster.config, nil
 }
 
-// change adds or replaces a member of the Raft group.
-func (m *Member) change(member placement.Server) error {
+// putMember adds or replaces a member of the Raft group.
+func (m *Member) putMember(member placement.Server) error {
 	m.cluster.mu.Lock()
 	defer m.cluster.mu.Unlock()
 	if err := m.checkLeader(); err != nil {
@@ -260,22 +260,22 @@ func (m *Member) change(member placement.Server) error {
 
 // AddVoter implements admin.Members.
 func (m *Member) AddVoter(_ context.Context, id, addr string, _ uint64) error {
-	return m.change(placement.Server{ID: id, Addr: addr, Voter: true})
+	return m.putMember(placement.Server{ID: id, Addr: addr, Voter: true})
 }
 
 // AddNonvoter implements admin.Members.
 func (m *Member) AddNonvoter(_ context.Context, id, addr string, _ uint64) error {
-	return m.change(placement.Server{ID: id, Addr: addr})
+	return m.putMember(placement.Server{ID: id, Addr: addr})
 }
 
 // Demote implements admin.Members.
 func (m *Member) Demote(_ context.Context, id string, _ uint64) error {
-	return m.change(placement.Server{ID: id, Addr: id})
+	return m.putMember(placement.Server{ID: id, Addr: id})
 }
 
 // Remove implements admin.Members.
 func (m *Member) Remove(_ context.Context, id string, _ uint64) error {
-	if err := m.change(placement.Server{ID: id}); err != nil {
+	if err := m.putMember(placement.Server{ID: id}); err != nil {
 		return err
 	}
 	m.cluster.mu.Lock()

@@ -13,15 +13,15 @@ func (c *Cluster) Tick() {
 	defer c.mu.Unlock()
 	for _, n := range c.view.State.GetNodes() {
 		if n.GetState() == clusterv1.NodeState_NODE_STATE_DRAINING {
-			c.drain(n)
+			c.advanceDrain(n)
 		}
 	}
 	if r := c.view.State.GetRebalance(); r.GetState() == clusterv1.RebalanceState_REBALANCE_STATE_RUNNING {
-		c.rebalance(r)
+		c.advanceRebalance(r)
 	}
 }
 
-func (c *Cluster) drain(n *clusterv1.Node) {
+func (c *Cluster) advanceDrain(n *clusterv1.Node) {
 	rate := ring.DrainRate(n.GetDrain(), int(c.done[n.GetId()])+int(c.sessions[n.GetId()]))
 	moved := min(uint32(rate), c.sessions[n.GetId()])
 	c.sessions[n.GetId()] -= moved
@@ -38,7 +38,7 @@ func (c *Cluster) drain(n *clusterv1.Node) {
 	}
 }
 
-func (c *Cluster) rebalance(r *clusterv1.Rebalance) {
+func (c *Cluster) advanceRebalance(r *clusterv1.Rebalance) {
 	budget := r.GetRate()
 	report := &clusterv1.ReportRebalance{Id: r.GetId()}
 	for _, t := range r.GetTransfers() {

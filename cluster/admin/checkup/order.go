@@ -26,10 +26,10 @@ var causalOrder = [][]string{
 // Sort orders findings so that causes come before their effects. Within a rank, node
 // findings come before cluster-wide findings. The sort is stable.
 func Sort(all []api.Finding) {
-	slices.SortStableFunc(all, func(a, b api.Finding) int { return cmp.Compare(rank(a), rank(b)) })
+	slices.SortStableFunc(all, func(a, b api.Finding) int { return cmp.Compare(findingRank(a), findingRank(b)) })
 }
 
-func rank(f api.Finding) int {
+func findingRank(f api.Finding) int {
 	row := rowOf(f.Runbook)
 	if row < 0 {
 		row = rowOf("")

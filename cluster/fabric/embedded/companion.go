@@ -25,7 +25,7 @@ const companionInterval = time.Second
 func (e *Server) companionLoop(ctx context.Context) {
 	stuck := e.log.New(conditions.Kind{Began: "embedded NATS server has no peers and cannot elect a JetStream leader", Over: "embedded NATS server is running without peers"})
 	var companion *server.Server
-	defer func() { stop(companion) }()
+	defer func() { stopServer(companion) }()
 	for range ticks.Each(ctx, companionInterval) {
 		if companion == nil && (!e.running.Load() || e.server.NumRoutes() > 0) {
 			continue // usually the server has peers
@@ -36,7 +36,7 @@ func (e *Server) companionLoop(ctx context.Context) {
 			companion, err = e.startCompanion()
 			stuck.Report(err)
 		case !alone && companion != nil:
-			stop(companion)
+			stopServer(companion)
 			companion = nil
 		}
 	}
@@ -84,8 +84,8 @@ type denyAll struct{}
 // Check implements server.Authentication.
 func (denyAll) Check(server.ClientAuthentication) bool { return false }
 
-// stop shuts down s and waits for it to exit. It does nothing if s is nil.
-func stop(s *server.Server) {
+// stopServer shuts down s and waits for it to exit. It does nothing if s is nil.
+func stopServer(s *server.Server) {
 	if s != nil {
 		s.Shutdown()
 		s.WaitForShutdown()

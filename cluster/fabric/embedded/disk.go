@@ -141,11 +141,11 @@ func (e *Server) guardDisk(now time.Time, space Space) bool {
 	if full || d.config == nil || now.Sub(d.stoppedAt) < max(d.backoff, reopenAfter) {
 		return false
 	}
-	return e.reopen()
+	return e.restartJetStream()
 }
 
-// reopen restarts JetStream with its original configuration.
-func (e *Server) reopen() bool {
+// restartJetStream restarts JetStream with its original configuration.
+func (e *Server) restartJetStream() bool {
 	d := &e.disk
 	config := *d.config
 	config.StoreDir = e.store.dir

@@ -37,8 +37,8 @@ func (g *Group) Up() (n int) {
 // Spare returns the number of servers that can fail before the quorum is lost.
 func (g *Group) Spare() int { return max(0, g.Up()-g.Quorum) }
 
-// find returns the server with the given peer ID, or nil.
-func (g *Group) find(peer string) *GroupServer {
+// findServer returns the server with the given peer ID, or nil.
+func (g *Group) findServer(peer string) *GroupServer {
 	i := slices.IndexFunc(g.Servers, func(s GroupServer) bool { return s.Peer == peer })
 	if i < 0 {
 		return nil
@@ -77,7 +77,7 @@ func (e *Server) Group(nodes []string) *Group {
 		}
 		g.Servers = append(g.Servers, GroupServer{Node: node, Peer: r.Peer, Up: up, Ours: e.servers.isOurs(node)})
 	}
-	if own := PeerID(e.cfg.NodeID); g.find(own) == nil && len(g.Servers) < js.Meta.Size { // the leader does not list itself
+	if own := PeerID(e.cfg.NodeID); g.findServer(own) == nil && len(g.Servers) < js.Meta.Size { // the leader does not list itself
 		g.Servers = append(g.Servers, GroupServer{Node: e.cfg.NodeID, Peer: own, Up: true, Ours: true})
 	}
 	slices.SortFunc(g.Servers, func(a, b GroupServer) int {

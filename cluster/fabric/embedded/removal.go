@@ -50,7 +50,7 @@ func (e *Server) RemoveServer(ctx context.Context, user *nats.Conn, node string,
 	if group == nil {
 		return nil
 	}
-	target := group.find(peer)
+	target := group.findServer(peer)
 	if target == nil {
 		return nil
 	}
@@ -149,7 +149,7 @@ func (x *removal) checkSafe(streams []listedStream) error {
 	}
 	var lost []string
 	for _, s := range streams {
-		if !s.survives(x.peer, x.group) {
+		if !s.canSurviveRemoval(x.peer, x.group) {
 			lost = append(lost, s.Config.Name)
 		}
 	}
@@ -284,10 +284,10 @@ func (s listedStream) replicaPeers() (peers []string) {
 	return peers
 }
 
-// survives reports whether all acknowledged messages would remain after the removal of the
+// canSurviveRemoval reports whether all acknowledged messages would remain after the removal of the
 // offline server with the given peer ID.
-func (s listedStream) survives(peer string, group *Group) bool {
-	up := func(peer string) bool { server := group.find(peer); return server != nil && server.Up }
+func (s listedStream) canSurviveRemoval(peer string, group *Group) bool {
+	up := func(peer string) bool { server := group.findServer(peer); return server != nil && server.Up }
 	if s.Cluster.Leader != "" && up(PeerID(s.Cluster.Leader)) {
 		return true // the leader stores every acknowledged message
 	}

@@ -100,7 +100,7 @@ func (e *Server) start(ctx context.Context) error {
 	}
 	s, err := e.run(ctx)
 	if err != nil {
-		stop(s)
+		stopServer(s)
 		return err
 	}
 	e.server = s
@@ -302,7 +302,7 @@ func (e *Server) Close() {
 	if e.reservedPort != nil {
 		_ = e.reservedPort.Close()
 	}
-	stop(e.server)
+	stopServer(e.server)
 	if e.store != nil {
 		e.store.release()
 	}

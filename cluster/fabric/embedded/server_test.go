@@ -94,7 +94,7 @@ func TestSurvives(t *testing.T) {
 				Peer string `json:"peer"`
 			}{PeerID(node)})
 		}
-		if got := s.survives(PeerID("x"), group); got != c.want {
+		if got := s.canSurviveRemoval(PeerID("x"), group); got != c.want {
 			t.Errorf("leader %q, copies %q: got %v, want %v", c.leader, c.copies, got, c.want)
 		}
 	}

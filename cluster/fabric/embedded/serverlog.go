@@ -27,7 +27,9 @@ type serverLog struct {
 var _ server.Logger = (*serverLog)(nil)
 
 // Noticef logs at debug level.
-func (l *serverLog) Noticef(format string, v ...any) { l.log.Debug("nats server", line(format, v)) }
+func (l *serverLog) Noticef(format string, v ...any) {
+	l.log.Debug("nats server", lazyLineAttr(format, v))
+}
 
 // harmless matches the warnings and errors of nats-server 2.15.2 that do not require any
 // action. These messages occur whenever a clustered server starts or stops, and more often
@@ -133,13 +135,17 @@ func (l *serverLog) reportUnreachable(why string) {
 }
 
 // Debugf logs at debug level. The server calls it only if debugging is enabled.
-func (l *serverLog) Debugf(format string, v ...any) { l.log.Debug("nats server", line(format, v)) }
+func (l *serverLog) Debugf(format string, v ...any) {
+	l.log.Debug("nats server", lazyLineAttr(format, v))
+}
 
 // Tracef logs at debug level. The server calls it only if tracing is enabled.
-func (l *serverLog) Tracef(format string, v ...any) { l.log.Debug("nats server", line(format, v)) }
+func (l *serverLog) Tracef(format string, v ...any) {
+	l.log.Debug("nats server", lazyLineAttr(format, v))
+}
 
-// line returns an attribute that is formatted only if the record is actually logged.
-func line(format string, v []any) slog.Attr { return slog.Any("line", lazyLine{format, v}) }
+// lazyLineAttr returns an attribute that is formatted only if the record is actually logged.
+func lazyLineAttr(format string, v []any) slog.Attr { return slog.Any("line", lazyLine{format, v}) }
 
 type lazyLine struct {
 	format string

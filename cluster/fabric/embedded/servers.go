@@ -63,14 +63,14 @@ func (e *Server) checkMajority(now time.Time) error {
 	if e == nil {
 		return nil
 	}
-	err := e.servers.ready(now)
+	err := e.servers.checkMajority(now)
 	if err == nil || e.lastLeader.Load() == nil { // the group may be incomplete until there has been a leader
 		return err
 	}
 	if group := e.Group(nil); group != nil {
 		e.servers.pruneRemoved(group, now)
 	}
-	return e.servers.ready(now)
+	return e.servers.checkMajority(now)
 }
 
 // IsUp reports whether a node's server is sending heartbeats. The second result is false if
@@ -88,7 +88,7 @@ func (s *Servers) pruneRemoved(group *Group, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for node, at := range s.lastHeartbeat {
-		if now.Sub(at) > s.timeout && group.find(PeerID(node)) == nil {
+		if now.Sub(at) > s.timeout && group.findServer(PeerID(node)) == nil {
 			delete(s.lastHeartbeat, node)
 			delete(s.foreign, node)
 		}
@@ -115,9 +115,9 @@ func (s *Servers) RecordHeartbeat(node, cluster string, now time.Time) (back boo
 	return known && now.Sub(before) > s.timeout
 }
 
-// ready returns nil if a majority of the servers are sending heartbeats. The local server
+// checkMajority returns nil if a majority of the servers are sending heartbeats. The local server
 // counts toward the majority.
-func (s *Servers) ready(now time.Time) error {
+func (s *Servers) checkMajority(now time.Time) error {
 	if s == nil {
 		return nil
 	}

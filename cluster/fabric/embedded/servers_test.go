@@ -19,7 +19,7 @@ func TestServersCountAMajority(t *testing.T) {
 	}
 	want := func(at time.Duration, text string) {
 		t.Helper()
-		if err := s.ready(start.Add(at)); fmt.Sprint(err) != "<nil>" && text == "" || !strings.Contains(fmt.Sprint(err), text) {
+		if err := s.checkMajority(start.Add(at)); fmt.Sprint(err) != "<nil>" && text == "" || !strings.Contains(fmt.Sprint(err), text) {
 			t.Errorf("after %v: got %v, want %q", at, err, text)
 		}
 	}
@@ -35,7 +35,7 @@ func TestServersCountAMajority(t *testing.T) {
 	want(12*time.Second, "")
 	want(14*time.Second, "only 1 of 4")
 	want(20*time.Minute, "") // the servers have expired; JetStream's state is reliable by now
-	if err := (*Servers)(nil).ready(start); err != nil {
+	if err := (*Servers)(nil).checkMajority(start); err != nil {
 		t.Errorf("without a cluster: got %v", err)
 	}
 }

@@ -52,7 +52,7 @@ func openStore(e Config) (*store, error) {
 		return nil, fmt.Errorf("fabric: NATS store %s is in use by another process; stop that process or give each node its own data directory: %w", dir, err)
 	}
 	s := &store{dir: dir, lock: lock}
-	if err := s.check(mode, filepath.Join(e.StoreDir, other), e.AcceptFreshStore); err != nil {
+	if err := s.checkStamp(mode, filepath.Join(e.StoreDir, other), e.AcceptFreshStore); err != nil {
 		s.release()
 		return nil, err
 	}
@@ -62,9 +62,9 @@ func openStore(e Config) (*store, error) {
 // release unlocks the store.
 func (s *store) release() { _ = s.lock.Close() }
 
-// check compares the mode recorded in the stamp file with the current mode. If the store is
-// new, check writes the stamp file.
-func (s *store) check(mode, other string, accept bool) error {
+// checkStamp compares the mode recorded in the stamp file with the current mode. If the store is
+// new, it writes the stamp file.
+func (s *store) checkStamp(mode, other string, accept bool) error {
 	have, err := readStamp(s.dir)
 	if err != nil {
 		return err

@@ -30,15 +30,15 @@ func (h *History) Faults(isUp func(server string) (up, known bool)) (all []Fault
 		return nil
 	}
 	for _, s := range h.All() {
-		if fault := s.fault(isUp); fault.Err != nil {
+		if fault := s.currentFault(isUp); fault.Err != nil {
 			all = append(all, fault)
 		}
 	}
 	return all
 }
 
-func (s *Stream) fault(isUp func(server string) (up, known bool)) Fault {
-	state, age := s.Report(), s.age()
+func (s *Stream) currentFault(isUp func(server string) (up, known bool)) Fault {
+	state, age := s.Report(), s.timeSinceCheck()
 	copies := state.Replicas.WithLiveness(isUp)
 	_, heard := isUp(copies.Leader)
 	external := len(copies.Replicas) > 1 && !heard // external servers do not send heartbeats, so they must be polled
@@ -63,7 +63,7 @@ func (h *History) Serves(key string, isUp func(server string) (up, known bool)) 
 	for _, s := range h.All() {
 		if s.key() == key {
 			s.ScheduleCheck()
-			return s.fault(isUp).Err == nil && s.age() < evidenceAge
+			return s.currentFault(isUp).Err == nil && s.timeSinceCheck() < evidenceAge
 		}
 	}
 	return false

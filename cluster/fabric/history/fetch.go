@@ -150,15 +150,15 @@ func (f *fetch) reset(seq uint64) {
 
 // readPage requests the next page, which overlaps the previous page by one message.
 func (f *fetch) readPage() {
-	request := streams.Query{Seq: max(1, f.cursor()), NextFor: f.subject, Batch: streams.PageMessages, MaxBytes: streams.PageBytes}
+	request := streams.Query{Seq: max(1, f.nextPageSeq()), NextFor: f.subject, Batch: streams.PageMessages, MaxBytes: streams.PageBytes}
 	if f.unlimited {
 		request.MaxBytes = 0
 	}
-	f.reader.get(f.stream, request, f.handleResponse)
+	f.reader.queueGet(f.stream, request, f.handleResponse)
 }
 
-// cursor returns the starting sequence number of the next page.
-func (f *fetch) cursor() uint64 {
+// nextPageSeq returns the starting sequence number of the next page.
+func (f *fetch) nextPageSeq() uint64 {
 	if len(f.messages) > 0 {
 		return f.messages[len(f.messages)-1].Seq
 	}
@@ -168,7 +168,7 @@ func (f *fetch) cursor() uint64 {
 func (f *fetch) handleResponse(a streams.Response) {
 	page := a.Messages
 	if a.Err == nil && len(f.messages) > 0 {
-		if len(page) == 0 || page[0].Seq != f.cursor() {
+		if len(page) == 0 || page[0].Seq != f.nextPageSeq() {
 			a.Err = status.ErrReadBroken
 		} else {
 			page = page[1:]
@@ -188,7 +188,7 @@ func (f *fetch) handleResponse(a streams.Response) {
 		f.handleOverflow()
 	case a.Pending > 0:
 		f.readPage()
-	case f.cursor() < f.target:
+	case f.nextPageSeq() < f.target:
 		f.retryPage(nil)
 	default:
 		f.completeRound(false)
@@ -240,10 +240,10 @@ func (f *fetch) retryPage(err *status.Error) {
 func (f *fetch) handleOverflow() {
 	f.round = slices.DeleteFunc(f.round, func(q *FetchRequest) bool {
 		switch splices := q.Splice > 0 && f.isAnchored(); {
-		case q.Since > f.from, splices && f.cursor() < q.Splice && !f.isFull(0):
+		case q.Since > f.from, splices && f.nextPageSeq() < q.Splice && !f.isFull(0):
 			return false
-		case splices && f.cursor() >= q.Splice:
-			f.serve(q, f.publications(), false)
+		case splices && f.nextPageSeq() >= q.Splice:
+			f.completeRequest(q, f.buildPublications(), false)
 		default:
 			q.finish(FetchResult{})
 		}
@@ -270,8 +270,8 @@ func (f *fetch) restartPosition() uint64 {
 	return f.round[i].Since
 }
 
-// publications converts the messages read so far to publications.
-func (f *fetch) publications() []*clientv1.Publication {
+// buildPublications converts the messages read so far to publications.
+func (f *fetch) buildPublications() []*clientv1.Publication {
 	pubs := make([]*clientv1.Publication, len(f.messages))
 	for i, m := range f.messages {
 		pubs[i] = &clientv1.Publication{Channel: f.channel, Seq: m.Seq, Sender: m.From, Tags: m.Tags, Data: m.Data}
@@ -282,7 +282,7 @@ func (f *fetch) publications() []*clientv1.Publication {
 // completeRound uses the messages read so far to complete as many requests as possible. It
 // queues the other requests for the next round.
 func (f *fetch) completeRound(short bool) {
-	pubs := f.publications()
+	pubs := f.buildPublications()
 	round := f.round
 	f.round = nil
 	for _, q := range round {
@@ -290,13 +290,13 @@ func (f *fetch) completeRound(short bool) {
 			f.waiting = append(f.waiting, q)
 			continue
 		}
-		f.serve(q, pubs, short)
+		f.completeRequest(q, pubs, short)
 	}
 	f.endRound()
 }
 
-// serve completes one request from the messages read so far.
-func (f *fetch) serve(q *FetchRequest, pubs []*clientv1.Publication, short bool) {
+// completeRequest completes one request from the messages read so far.
+func (f *fetch) completeRequest(q *FetchRequest, pubs []*clientv1.Publication, short bool) {
 	i := sort.Search(len(f.messages), func(i int) bool { return f.messages[i].Seq >= q.Since })
 	a := FetchResult{Short: short}
 	if len(pubs) > 0 {

@@ -89,7 +89,7 @@ func (q *findQuery) handleResponse(a streams.Response) {
 		return
 	}
 	for i, m := range a.Messages {
-		if q.matches(m.Seq, q.pageIDs[i]) {
+		if q.isMatch(m.Seq, q.pageIDs[i]) {
 			q.complete(StoredPublication{Stream: q.stream.Name, Seq: m.Seq, Time: storedAt(m.Time), ID: q.pageIDs[i], Sender: m.From.GetUser(), Bytes: len(m.Data)}, nil)
 			return
 		}
@@ -103,8 +103,8 @@ func (q *findQuery) handleResponse(a streams.Response) {
 	q.read()
 }
 
-// matches reports whether a message satisfies the query.
-func (q *findQuery) matches(seq uint64, id string) bool {
+// isMatch reports whether a message satisfies the query.
+func (q *findQuery) isMatch(seq uint64, id string) bool {
 	if len(q.ids) == 0 {
 		return seq == q.seq
 	}

@@ -77,7 +77,7 @@ func New(cfg Config, f Node) *History {
 		k.IsLeader, k.Replicas = cfg.IsLeader, f.Replicas(h.Link)
 		k.API = func() jetstream.JetStream { return h.api }
 		k.Check = func() error { return streams.CheckVersion(h.Link.Connection) }
-		k.FreeSubjects = func(ctx context.Context) error { return retirer.retire(ctx, h.api) }
+		k.FreeSubjects = func(ctx context.Context) error { return retirer.retireStreams(ctx, h.api) }
 		if want := k.Want; cfg.Removable {
 			k.Want = func(have jetstream.StreamConfig) jetstream.StreamConfig {
 				c := want(have)
@@ -166,7 +166,7 @@ func (h *History) States(isUp func(server string) (up, known bool)) (all []Strea
 	}
 	for _, s := range h.All() {
 		state := s.Report()
-		found, age := state.Replicas, s.age()
+		found, age := state.Replicas, s.timeSinceCheck()
 		if state.Replicas = found.WithLiveness(isUp); state.Err == nil && state.Replicas.IsWorse(found, age) {
 			s.wake()
 		}

@@ -94,7 +94,7 @@ func (q *lastBatcher) send(batch []lastRequest, epoch string, err *status.Error)
 	if q.knownSubject != "" && !asked[q.knownSubject] {
 		request.MultiLast = append(request.MultiLast, q.knownSubject)
 	}
-	q.reader.get(q.stream, request, func(a streams.Response) { q.handleResponse(batch, epoch, a) })
+	q.reader.queueGet(q.stream, request, func(a streams.Response) { q.handleResponse(batch, epoch, a) })
 }
 
 func (q *lastBatcher) handleResponse(batch []lastRequest, epoch string, a streams.Response) {

@@ -77,9 +77,9 @@ func (m *Manual) Step(now time.Time) (next time.Time) {
 	}
 	m.now = now
 	for _, l := range m.checkers {
-		next = sooner(next, m.stepChecker(l))
+		next = earlierOf(next, m.stepChecker(l))
 	}
-	return sooner(next, now.Add(m.history.Reader.step(now)))
+	return earlierOf(next, now.Add(m.history.Reader.step(now)))
 }
 
 // HasTasks reports whether any functions are waiting to run on the reader.
@@ -90,7 +90,7 @@ func (m *Manual) HasTasks() bool {
 	return m.history.Reader.WaitingTasks() > 0
 }
 
-func sooner(a, b time.Time) time.Time {
+func earlierOf(a, b time.Time) time.Time {
 	if b.Before(a) {
 		return b
 	}
@@ -103,7 +103,7 @@ func (m *Manual) stepChecker(l *manualChecker) time.Time {
 	if !l.due.IsZero() {
 		if m.now.Before(l.due) {
 			l.waiters = l.stream.expireWaiters(l.waiters)
-			return sooner(l.due, m.now.Add(l.stream.timeUntilExpiry(l.waiters)))
+			return earlierOf(l.due, m.now.Add(l.stream.timeUntilExpiry(l.waiters)))
 		}
 		m.finishCheck(l, CheckResult{}, status.ErrNoStream)
 	}
@@ -157,7 +157,7 @@ func (m *Manual) read(g *get) error {
 			if r.inFlight[id] == nil {
 				return // the request has already timed out
 			}
-			r.finish(g, a)
+			r.finishGet(g, a)
 		})
 	})
 	return nil

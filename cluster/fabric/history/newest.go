@@ -45,7 +45,7 @@ func (p *page) findNewest() {
 			p.readFrom(a.Seq, 0)
 		default:
 			p.span = span{lo: 1, hi: a.Seq, countHi: 1, want: uint64(p.query.limit)}
-			p.probe(1)
+			p.requestCountFrom(1)
 		}
 	})
 }
@@ -55,27 +55,27 @@ func (p *page) findNewest() {
 // large messages could read a thousand messages and return only a few.
 func (p *page) countBeyond() {
 	request := streams.Query{Seq: p.query.before, NextFor: p.query.subject, Batch: 1}
-	p.reader.get(p.stream, request, func(a streams.Response) {
+	p.reader.queueGet(p.stream, request, func(a streams.Response) {
 		if a.Err != nil || len(a.Messages) == 0 {
 			p.retryStep(cmp.Or(a.Err, status.ErrReadBroken), p.findNewest)
 			return
 		}
 		fitting := pageBytes/(len(a.Messages[0].Data)+1) + 1
 		p.span = span{lo: 1, hi: p.query.before, want: uint64(min(p.query.limit, fitting)), beyond: a.Pending + 1}
-		p.probe(1)
+		p.requestCountFrom(1)
 	})
 }
 
-// probe requests the number of messages in the channel from seq onward.
-func (p *page) probe(seq uint64) {
+// requestCountFrom requests the number of messages in the channel from seq onward.
+func (p *page) requestCountFrom(seq uint64) {
 	p.span.probes++
 	request := streams.Query{Seq: seq, NextFor: p.query.subject, Batch: 1}
-	p.reader.get(p.stream, request, func(a streams.Response) { p.handleProbe(seq, a) })
+	p.reader.queueGet(p.stream, request, func(a streams.Response) { p.handleProbe(seq, a) })
 }
 
 func (p *page) handleProbe(seq uint64, a streams.Response) {
 	if a.Err != nil {
-		p.retryStep(a.Err, func() { p.probe(seq) })
+		p.retryStep(a.Err, func() { p.requestCountFrom(seq) })
 		return
 	}
 	if len(a.Messages) == 0 { // the messages were just removed, or the replica is lagging
@@ -94,7 +94,7 @@ func (p *page) handleProbe(seq uint64, a streams.Response) {
 		p.readFrom(begin, 0)
 		return
 	}
-	p.probe(begin)
+	p.requestCountFrom(begin)
 }
 
 // narrow updates the span with the result of a probe at seq. That result consists of the

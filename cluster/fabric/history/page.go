@@ -177,7 +177,7 @@ func (p *page) read() {
 	if p.unlimited {
 		request.Batch, request.MaxBytes = 2, 0
 	}
-	p.reader.get(p.stream, request, p.handleResponse)
+	p.reader.queueGet(p.stream, request, p.handleResponse)
 }
 
 // handleResponse processes one read response. Every response after the first must start
@@ -233,7 +233,7 @@ func (p *page) addMessages(messages []streams.Message, pending uint64) {
 		return
 	}
 	for i, m := range messages {
-		if !p.fits(m) || p.isPastBound(m.Seq) {
+		if !p.hasRoomFor(m) || p.isPastBound(m.Seq) {
 			p.more = true
 			p.finish()
 			return
@@ -258,9 +258,9 @@ func (p *page) addMessages(messages []streams.Message, pending uint64) {
 // isPastBound reports whether a message is excluded by query.before.
 func (p *page) isPastBound(seq uint64) bool { return p.query.before > 0 && seq >= p.query.before }
 
-// fits reports whether the page has room for m. A page of the newest messages always has
+// hasRoomFor reports whether the page has room for m. A page of the newest messages always has
 // room, because it evicts its oldest messages.
-func (p *page) fits(m streams.Message) bool {
+func (p *page) hasRoomFor(m streams.Message) bool {
 	return p.query.newest || len(p.messages) == 0 || len(p.messages) < p.query.limit && p.bytes+len(m.Data) <= pageBytes
 }
 

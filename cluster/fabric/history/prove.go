@@ -64,7 +64,7 @@ func (r *Reader) evaluateProof(s *Stream, v CheckResult, err *status.Error, posi
 		done(true, nil)
 	default:
 		next := streams.Query{Seq: position + 1, Batch: 1}
-		r.get(s, next, func(a streams.Response) { done(isFarFromExpiry(a, v.maxAge, r.Now())) })
+		r.queueGet(s, next, func(a streams.Response) { done(isFarFromExpiry(a, v.maxAge, r.Now())) })
 	}
 }
 
@@ -86,7 +86,7 @@ func isFarFromExpiry(a streams.Response, maxAge time.Duration, now time.Time) (b
 // unchanged or removed message. Compare must be called on readLoop, and the callback also
 // runs there.
 func (r *Reader) Compare(s *Stream, subject string, seq uint64, time string, done func(same bool, err *status.Error)) {
-	r.get(s, streams.Query{Seq: seq, NextFor: subject, Batch: 1}, func(a streams.Response) {
+	r.queueGet(s, streams.Query{Seq: seq, NextFor: subject, Batch: 1}, func(a streams.Response) {
 		other := len(a.Messages) > 0 && a.Messages[0].Seq == seq && a.Messages[0].Time != time
 		done(!other, a.Err)
 	})

@@ -146,7 +146,7 @@ func (r *Reader) step(now time.Time) time.Duration {
 		fn()
 	}
 	r.timers.run(now)
-	r.expire(now)
+	r.expireGets(now)
 	r.maybeStartSweep()
 	for r.rounds < maxRounds && len(r.waiting) > 0 {
 		f := r.waiting[0]
@@ -217,12 +217,12 @@ func (r *Reader) parseHeaders(h nats.Header) (*clientv1.Sender, map[string]strin
 	return bus.ReadHeaders(h, r.link.Log)
 }
 
-// get queues a direct get request. The done callback is called on readLoop.
-func (r *Reader) get(s *Stream, request streams.Query, done func(streams.Response)) {
+// queueGet queues a direct get request. The done callback is called on readLoop.
+func (r *Reader) queueGet(s *Stream, request streams.Query, done func(streams.Response)) {
 	r.getWithParser(s, request, r.parseHeaders, done)
 }
 
-// getWithParser is like get, but uses a custom function to parse the headers of each
+// getWithParser is like queueGet, but uses a custom function to parse the headers of each
 // message.
 func (r *Reader) getWithParser(s *Stream, request streams.Query, headers func(nats.Header) (*clientv1.Sender, map[string]string), done func(streams.Response)) {
 	r.queue = append(r.queue, &get{stream: s, request: request, done: done, reply: streams.ResponseBuilder{Headers: headers}})
@@ -234,14 +234,14 @@ func (r *Reader) sendQueued(now time.Time) {
 		g := r.queue[0]
 		r.queue[0] = nil
 		r.queue = r.queue[1:]
-		r.start(g, now)
+		r.startGet(g, now)
 	}
 }
 
-func (r *Reader) start(g *get, now time.Time) {
+func (r *Reader) startGet(g *get, now time.Time) {
 	r.Gets.Add(1)
 	if !r.link.IsConnected() {
-		r.finish(g, streams.Response{Err: status.ErrDown})
+		r.finishGet(g, streams.Response{Err: status.ErrDown})
 		return
 	}
 	r.next++
@@ -249,7 +249,7 @@ func (r *Reader) start(g *get, now time.Time) {
 	r.inFlight[g.id] = g
 	r.started = append(r.started, g)
 	if err := r.request(g); err != nil {
-		r.finish(g, streams.Response{Err: status.OfPublish(err)})
+		r.finishGet(g, streams.Response{Err: status.OfPublish(err)})
 	}
 }
 
@@ -270,11 +270,11 @@ func (r *Reader) handleReply(m *nats.Msg) {
 		return // the request has already timed out
 	}
 	if a, whole := g.reply.Add(m); whole {
-		r.finish(g, a)
+		r.finishGet(g, a)
 	}
 }
 
-func (r *Reader) finish(g *get, a streams.Response) {
+func (r *Reader) finishGet(g *get, a streams.Response) {
 	if g.ended {
 		return
 	}
@@ -290,13 +290,13 @@ func (r *Reader) finish(g *get, a streams.Response) {
 	g.done(a)
 }
 
-// expire fails the requests whose deadline has passed.
-func (r *Reader) expire(now time.Time) {
+// expireGets fails the requests whose deadline has passed.
+func (r *Reader) expireGets(now time.Time) {
 	for len(r.started) > 0 && (r.started[0].ended || !r.started[0].due.After(now)) {
 		g := r.started[0]
 		r.started[0] = nil
 		r.started = r.started[1:]
-		r.finish(g, streams.Response{Err: status.ErrReadTimeout})
+		r.finishGet(g, streams.Response{Err: status.ErrReadTimeout})
 	}
 }
 
@@ -305,7 +305,7 @@ func (r *Reader) failAll(why *status.Error) {
 	all := append(r.started, r.queue...)
 	r.started, r.queue = nil, nil
 	for _, g := range all {
-		r.finish(g, streams.Response{Err: why})
+		r.finishGet(g, streams.Response{Err: why})
 	}
 }
 

@@ -68,7 +68,7 @@ func (q *retainedQuery) start() {
 		}
 		q.retained.LastSeq, q.retained.LastTime = a.Seq, storedAt(a.Time)
 		// The response for the oldest message also includes the number of later messages.
-		q.reader.get(q.stream, streams.Query{Seq: 1, NextFor: q.subject, Batch: 1}, q.handleOldest)
+		q.reader.queueGet(q.stream, streams.Query{Seq: 1, NextFor: q.subject, Batch: 1}, q.handleOldest)
 	})
 }
 

@@ -45,7 +45,7 @@ func (r *Retirer) Loop(ctx context.Context, connection *nats.Conn) {
 	defer ticker.Stop()
 	for done := false; ; {
 		if leads := r.isLeader(); !leads || !done {
-			done = leads && r.retire(ctx, api) == nil // retried on failure, for example if JetStream is disabled
+			done = leads && r.retireStreams(ctx, api) == nil // retried on failure, for example if JetStream is disabled
 		}
 		select {
 		case <-ctx.Done():
@@ -55,14 +55,14 @@ func (r *Retirer) Loop(ctx context.Context, connection *nats.Conn) {
 	}
 }
 
-// retire removes the subjects from streams whose class no longer exists. Otherwise those
+// retireStreams removes the subjects from streams whose class no longer exists. Otherwise those
 // streams would continue to acknowledge publications that are never delivered. They would
 // also prevent other streams from using the subjects.
 //
 // The stored messages remain until an operator deletes the stream. If the class is
 // restored, the stream is reused with a new epoch, because it has missed publications in
 // the meantime.
-func (r *Retirer) retire(ctx context.Context, api jetstream.JetStream) error {
+func (r *Retirer) retireStreams(ctx context.Context, api jetstream.JetStream) error {
 	ctx, cancel := context.WithTimeout(ctx, streams.CheckTimeout)
 	defer cancel()
 	wanted := make(map[string]bool)

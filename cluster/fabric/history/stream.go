@@ -186,8 +186,8 @@ func (s *Stream) ScheduleCheck() {
 	}
 }
 
-// age returns the time since the last successful check.
-func (s *Stream) age() time.Duration {
+// timeSinceCheck returns the time since the last successful check.
+func (s *Stream) timeSinceCheck() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.now().Sub(s.checkedAt)

@@ -106,7 +106,7 @@ func (w *sweep) readFrom(i int) {
 // later message.
 func (w *sweep) readPage() {
 	request := streams.Query{Seq: max(1, w.cursor), Batch: sweepPage, MaxBytes: streams.PageBytes}
-	w.reader.get(w.stream, request, w.handleResponse)
+	w.reader.queueGet(w.stream, request, w.handleResponse)
 }
 
 func (w *sweep) handleResponse(a streams.Response) {
@@ -126,13 +126,13 @@ func (w *sweep) handleResponse(a streams.Response) {
 	case len(page) == 0 && a.Pending > 0:
 		w.readIndividually() // a message is larger than a page
 	default:
-		w.distribute(page)
+		w.distributePage(page)
 		w.advance(a.Pending > 0)
 	}
 }
 
-// distribute adds the messages of a page to the fetches of their channels.
-func (w *sweep) distribute(page []streams.Message) {
+// distributePage adds the messages of a page to the fetches of their channels.
+func (w *sweep) distributePage(page []streams.Message) {
 	for _, m := range page {
 		w.cursor, w.started = m.Seq, true
 		f := w.bySubject[m.Subject]
@@ -203,5 +203,5 @@ func (w *sweep) end() {
 // messages than the limit, none are missing.
 func (f *fetch) isCompleteAfterSweep() bool {
 	n, limit := len(f.messages), f.reader.limit
-	return int64(n) < f.stream.messageLimit() && n <= limit.messages && f.bytes <= limit.bytes && f.cursor() >= f.target
+	return int64(n) < f.stream.messageLimit() && n <= limit.messages && f.bytes <= limit.bytes && f.nextPageSeq() >= f.target
 }

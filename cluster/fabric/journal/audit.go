@@ -44,7 +44,7 @@ func (j *Journal) Audit(ctx context.Context) ([]*SegmentReport, error) {
 			books[c] = newAuditor(c, b.batch)
 		}
 		books[c].addBatch(b.batch)
-		for prior, r := range amendments(b.batch) {
+		for prior, r := range amendingRecords(b.batch) {
 			amended[prior.Segment] = append(amended[prior.Segment], amendedCause(r))
 		}
 		return nil
@@ -54,7 +54,7 @@ func (j *Journal) Audit(ctx context.Context) ([]*SegmentReport, error) {
 	}
 	var all []*SegmentReport
 	for _, b := range books {
-		b.finish()
+		b.verifyTotals()
 		b.amendCauses(amended[b.Segment])
 		all = append(all, &b.SegmentReport)
 	}
@@ -163,8 +163,8 @@ func (b *auditor) markClosed(conn uint64) (before bool) {
 	return before
 }
 
-// finish verifies the totals.
-func (b *auditor) finish() {
+// verifyTotals verifies the totals.
+func (b *auditor) verifyTotals() {
 	if b.Closed+b.Forgotten > b.Opened {
 		b.addFault("only %d connections were opened, but %d were closed and another %d expired from the journal", b.Opened, b.Closed, b.Forgotten)
 	}
@@ -216,21 +216,21 @@ func (j *Journal) SessionHistory(ctx context.Context, tenant, session string) (f
 	breaks := make(map[connKey]cause.Break) // only for this session's connections
 	amended := make(map[connKey]*clusterv1.JournalRecord)
 	err = j.scanAll(ctx, func(b *storedBatch) error {
-		chapter := Segment{b.batch.GetNode(), b.batch.GetIncarnation()}
+		segment := Segment{b.batch.GetNode(), b.batch.GetIncarnation()}
 		for _, r := range b.batch.GetRecords() {
 			if r.GetTenant() == tenant && r.GetSession() == session {
-				found = append(found, SessionRecord{Segment: chapter, Writer: b.batch.GetWriter(), Record: r})
-				c := connKey{chapter, r.GetConn()}
+				found = append(found, SessionRecord{Segment: segment, Writer: b.batch.GetWriter(), Record: r})
+				c := connKey{segment, r.GetConn()}
 				breaks[c] = max(breaks[c], cause.BreakNone) // a TCP failure may be recorded before the close record
 			}
 		}
 		for _, one := range b.batch.GetBreaks() {
-			c := connKey{chapter, one.GetConn()}
+			c := connKey{segment, one.GetConn()}
 			if _, ours := breaks[c]; ours {
 				breaks[c] = cause.BreakNumber(one.GetTcp())
 			}
 		}
-		for prior, r := range amendments(b.batch) {
+		for prior, r := range amendingRecords(b.batch) {
 			if r.GetTenant() == tenant && r.GetSession() == session {
 				amended[prior] = r
 			}

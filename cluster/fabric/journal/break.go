@@ -24,7 +24,7 @@ func (j *Journal) RecordBreak(t *Ticket, how cause.Break) {
 		j.count.unexplained.Add(1)
 		return
 	}
-	wake(j.kick)
+	wakeLoop(j.kick)
 }
 
 // takeBreaks removes and returns the TCP failure records for one batch. The caller must

@@ -48,6 +48,6 @@ func TestExplain(t *testing.T) {
 	j.Begin(2)
 	j.RecordBreak(tickets["whole"], cause.BreakUnread)
 	if n := j.Stats().Unexplained; n != 1 {
-		t.Errorf("%d breaks of an earlier chapter were dropped, want 1", n)
+		t.Errorf("%d breaks of an earlier segment were dropped, want 1", n)
 	}
 }

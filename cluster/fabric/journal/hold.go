@@ -42,7 +42,7 @@ func (j *Journal) RecordSubscription(tenant, channel string, follows bool) {
 		delete(j.holds.due, key)
 	}
 	j.mu.Unlock()
-	wake(j.kick)
+	wakeLoop(j.kick)
 }
 
 // startSegment schedules all current subscriptions to be written to a new segment.
@@ -77,8 +77,8 @@ func (h *holds) takeDue(most int) (all []*clusterv1.JournalHold) {
 	return all
 }
 
-// undo reverts takeDue for changes that could not be written.
-func (h *holds) undo(all []*clusterv1.JournalHold) {
+// undoTakeDue reverts takeDue for changes that could not be written.
+func (h *holds) undoTakeDue(all []*clusterv1.JournalHold) {
 	for _, one := range all {
 		key := holdKey{one.GetTenant(), one.GetChannel()}
 		if one.GetEnded() {
@@ -103,6 +103,6 @@ func (j *Journal) refreshHolds(first, last uint64) {
 	if len(j.holds.current) > 0 && first > 1 && j.holds.since < first+(last-first)/2 {
 		j.holds.rewriteAll()
 		j.holds.since = last
-		wake(j.kick)
+		wakeLoop(j.kick)
 	}
 }

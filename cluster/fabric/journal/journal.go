@@ -264,7 +264,7 @@ func (j *Journal) Begin(incarnation uint64) {
 	j.holds.startSegment()
 	j.breaks = nil // these records belong to the previous segment
 	j.mu.Unlock()
-	wake(j.kick)
+	wakeLoop(j.kick)
 }
 
 // RecordOpen records the opening of a connection. The journal assigns a connection number
@@ -297,13 +297,13 @@ func (j *Journal) RecordOpen(r *clusterv1.JournalRecord, done func(error)) *Tick
 	first := len(j.waiting) == 1
 	j.mu.Unlock()
 	j.count.opened.Add(1)
-	wake(j.kick)
+	wakeLoop(j.kick)
 	switch {
 	case futile:
 		j.count.late.Add(1)
 		done(nil)
 	case first:
-		wake(j.timeoutKick)
+		wakeLoop(j.timeoutKick)
 	}
 	return t
 }
@@ -329,7 +329,7 @@ func (j *Journal) RecordClose(t *Ticket, r *clusterv1.JournalRecord) {
 	j.mu.Lock()
 	j.queue = append(j.queue, &queuedRecord{ticket: t, record: r})
 	j.mu.Unlock()
-	wake(j.kick)
+	wakeLoop(j.kick)
 }
 
 // Close writes the queued records, seals the segment, and waits for the goroutines to exit.
@@ -360,13 +360,13 @@ func (j *Journal) subjectOf(node string, incarnation uint64) string {
 
 // handleConnect triggers an immediate write attempt and stream check.
 func (j *Journal) handleConnect() {
-	wake(j.retryKick)
-	wake(j.checkKick)
+	wakeLoop(j.retryKick)
+	wakeLoop(j.checkKick)
 }
 
-// wake signals a loop without blocking. A loop that is already running performs another
+// wakeLoop signals a loop without blocking. A loop that is already running performs another
 // iteration.
-func wake(c chan struct{}) {
+func wakeLoop(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:

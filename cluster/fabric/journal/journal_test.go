@@ -200,15 +200,15 @@ func TestSealOfTheDead(t *testing.T) {
 	}
 	natstest.Eventually(t, "all is written", func() bool { return dead.Stats().Records == 3000 })
 	die(dead)
-	chapter := Segment{"n1", 7}
-	if open, err := a.Unsealed(t.Context()); err != nil || len(open) != 1 || open[0] != chapter {
-		t.Fatalf("unsealed: got %v, %v, want %v", open, err, chapter)
+	segment := Segment{"n1", 7}
+	if open, err := a.Unsealed(t.Context()); err != nil || len(open) != 1 || open[0] != segment {
+		t.Fatalf("unsealed: got %v, %v, want %v", open, err, segment)
 	}
 	var closed atomic.Int64
 	var race sync.WaitGroup
 	for _, j := range []*Journal{a, b, a, b} {
 		race.Go(func() {
-			n, err := j.Seal(t.Context(), chapter)
+			n, err := j.Seal(t.Context(), segment)
 			if err != nil {
 				t.Errorf("seal: %v", err)
 			}
@@ -219,7 +219,7 @@ func TestSealOfTheDead(t *testing.T) {
 	if closed.Load() != 2000 {
 		t.Errorf("the survivors closed %d accounts, want 2000", closed.Load())
 	}
-	wantAccount(t, b, chapter, "sealed", 2500, 2500, map[string]uint64{"node_lost": 2000, "peer_lost": 500})
+	wantAccount(t, b, segment, "sealed", 2500, 2500, map[string]uint64{"node_lost": 2000, "peer_lost": 500})
 	if open, err := a.Unsealed(t.Context()); err != nil || len(open) != 0 {
 		t.Errorf("unsealed: got %v, %v, want none", open, err)
 	}
@@ -386,7 +386,7 @@ func TestJournalWithoutLeader(t *testing.T) {
 				t.Errorf("got %d answers at once", got)
 			}
 			away.Store(false)
-			wake(j.checkKick)
+			wakeLoop(j.checkKick)
 			natstest.Eventually(t, "all is written", func() bool { return j.Stats().Pending == 0 })
 			if late, want := j.Stats().Late-before, map[bool]uint64{false: 2}[require]; late != want {
 				t.Errorf("got %d that went on without their record, want %d", late, want)

@@ -49,7 +49,7 @@ func (j *Journal) readLosses(ctx context.Context, from Cursor, onReplaced func(n
 	survived := make(map[connKey]bool)
 	err = j.scanLimited(ctx, q, func(b *storedBatch) error {
 		next = Cursor{seq: b.seq + 1}
-		for prior, r := range amendments(b.batch) {
+		for prior, r := range amendingRecords(b.batch) {
 			if r.GetKind() == clusterv1.JournalKind_JOURNAL_KIND_OPEN || !losses.IsLoss(cause.Code(r.GetCause())) {
 				survived[prior] = true
 			}

@@ -125,7 +125,7 @@ func (m *Marks) State() (stream string, copies streams.ReplicaSet, err error) {
 	defer m.mu.Unlock()
 	copies = m.replicas.WithLiveness(m.journal.isUp)
 	if m.err == nil && copies.IsWorse(m.replicas, time.Since(m.checkedAt)) {
-		wake(m.checkKick)
+		wakeLoop(m.checkKick)
 	}
 	return m.stream, copies, m.err
 }

@@ -75,7 +75,7 @@ func TestHold(t *testing.T) {
 	j.RecordSubscription("acme", "early", false)
 	natstest.Eventually(t, "a channel is taken out", func() bool { return followed(1) == "room" })
 	j.Begin(2)
-	natstest.Eventually(t, "the next chapter has what is left", func() bool { return followed(2) == "room" })
+	natstest.Eventually(t, "the next segment has what is left", func() bool { return followed(2) == "room" })
 	j.refreshHolds(10, 100)
 	j.RecordSubscription("acme", "other", true)
 	natstest.Eventually(t, "all is there after a refresh", func() bool { return followed(2) == "other room" })

@@ -1,7 +1,7 @@
 package journal
 
 // Refresh schedules an immediate check of the journal stream. It does not block.
-func (j *Journal) Refresh() { wake(j.checkKick) }
+func (j *Journal) Refresh() { wakeLoop(j.checkKick) }
 
 // Refresh schedules an immediate check of the marks stream. It does not block.
-func (m *Marks) Refresh() { wake(m.checkKick) }
+func (m *Marks) Refresh() { wakeLoop(m.checkKick) }

@@ -24,7 +24,7 @@ func (j *Journal) Restore(t *Ticket, r *clusterv1.JournalRecord) {
 	j.mu.Lock()
 	j.queue = append(j.queue, &queuedRecord{ticket: t, record: r, restores: true})
 	j.mu.Unlock()
-	wake(j.kick)
+	wakeLoop(j.kick)
 }
 
 // prepareRestore converts an entry queued by Restore to an ordinary record of a new
@@ -70,9 +70,9 @@ type connKey struct {
 	number uint64
 }
 
-// amendments returns the records in a batch that supersede a node_lost record in an earlier
+// amendingRecords returns the records in a batch that supersede a node_lost record in an earlier
 // segment. Each record is paired with the connection's key in the earlier segment.
-func amendments(b *clusterv1.JournalBatch) iter.Seq2[connKey, *clusterv1.JournalRecord] {
+func amendingRecords(b *clusterv1.JournalBatch) iter.Seq2[connKey, *clusterv1.JournalRecord] {
 	return func(yield func(connKey, *clusterv1.JournalRecord) bool) {
 		for _, records := range [][]*clusterv1.JournalRecord{b.GetRecords(), b.GetCorrections()} {
 			for _, r := range records {

@@ -57,7 +57,7 @@ func (j *Journal) Stats() Stats {
 	s.Pending, s.Usable, s.Err = len(j.queue)+j.inFlight, j.problem == nil, j.problem
 	s.Stream, s.Replicas = j.stream, j.replicas.WithLiveness(j.isUp)
 	if s.Usable && s.Replicas.IsWorse(j.replicas, time.Since(j.checkedAt)) {
-		wake(j.checkKick)
+		wakeLoop(j.checkKick)
 	}
 	for _, w := range j.waiting {
 		if w.ticket.done != nil {

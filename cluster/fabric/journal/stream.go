@@ -31,7 +31,7 @@ func (j *Journal) checkLoop() {
 			j.setReplicas(copies)
 			j.setProblem(nil)
 			retry = streams.RetryFirst
-			wake(j.retryKick)
+			wakeLoop(j.retryKick)
 		}
 		timer.Reset(wait)
 	}

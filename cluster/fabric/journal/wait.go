@@ -60,7 +60,7 @@ func (j *Journal) stopWaiting() {
 	j.mu.Lock()
 	j.skipWait = !j.cfg.Require && len(j.replicas.Replicas) > 0
 	j.mu.Unlock()
-	wake(j.timeoutKick)
+	wakeLoop(j.timeoutKick)
 }
 
 // dropWaiting removes the oldest waiter. The caller must hold mu.
@@ -69,8 +69,8 @@ func (j *Journal) dropWaiting() {
 	j.waiting = j.waiting[1:]
 }
 
-// release calls the callback of a connection whose opening has been recorded.
-func (j *Journal) release(t *Ticket) {
+// releaseTicket calls the callback of a connection whose opening has been recorded.
+func (j *Journal) releaseTicket(t *Ticket) {
 	j.mu.Lock()
 	done := t.done
 	t.done = nil

@@ -312,7 +312,7 @@ func (j *Journal) append(ctx context.Context, subject string, seq uint64, m *clu
 		return 0, errConflict
 	case errors.Is(err, jetstream.ErrNoStreamResponse):
 		j.stopWaiting()
-		wake(j.checkKick)
+		wakeLoop(j.checkKick)
 		return 0, fmt.Errorf("stream %s is not available yet; waiting for the leader node to create it", j.stream)
 	}
 	return 0, streams.ExplainError(err)
@@ -327,7 +327,7 @@ func (j *Journal) finishBatch(b *batch) {
 	j.mu.Unlock()
 	for _, e := range b.entries {
 		if e.isOpen() {
-			j.release(e.ticket)
+			j.releaseTicket(e.ticket)
 		}
 	}
 	j.sendEvents(b.message)
@@ -345,7 +345,7 @@ func (j *Journal) requeue(b *batch) {
 	j.queue, j.inFlight = append(b.entries, j.queue...), 0
 	j.corrections = append(b.message.GetCorrections(), j.corrections...)
 	if b.segment == j.current {
-		j.holds.undo(b.message.GetHolds())
+		j.holds.undoTakeDue(b.message.GetHolds())
 		j.breaks = append(b.message.GetBreaks(), j.breaks...)
 	}
 }

@@ -121,7 +121,7 @@ func (b *Log) Logger() *slog.Logger {
 // StacksWith returns the number of goroutines whose stack trace contains the given text.
 func StacksWith(part string) int {
 	n := 0
-	for stack := range strings.SplitSeq(stacks(), "\n\n") {
+	for stack := range strings.SplitSeq(dumpGoroutines(), "\n\n") {
 		if strings.Contains(stack, part) {
 			n++
 		}
@@ -129,8 +129,8 @@ func StacksWith(part string) int {
 	return n
 }
 
-// stacks returns the stack traces of all goroutines, truncated to 4 MiB.
-func stacks() string {
+// dumpGoroutines returns the stack traces of all goroutines, truncated to 4 MiB.
+func dumpGoroutines() string {
 	buf := make([]byte, 4<<20)
 	return string(buf[:runtime.Stack(buf, true)])
 }

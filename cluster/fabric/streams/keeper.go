@@ -54,7 +54,7 @@ func (k *Keeper) Reconcile(ctx context.Context, now time.Time) (*jetstream.Strea
 		}
 		want := k.desiredConfig(jetstream.StreamConfig{})
 		want.Description = k.Description
-		return k.apply(ctx, now, want, 1, k.API().CreateStream, "stream created")
+		return k.createOrUpdateStream(ctx, now, want, 1, k.API().CreateStream, "stream created")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("stream %s is not responding: %w", k.Name, ExplainError(err))
@@ -74,7 +74,7 @@ func (k *Keeper) Reconcile(ctx context.Context, now time.Time) (*jetstream.Strea
 	case have.Storage != want.Storage:
 		return nil, fmt.Errorf("cannot change the storage of stream %s from %v to %v: delete the stream (which discards its history) or use a different stream name", k.Name, have.Storage, want.Storage)
 	}
-	changed, err := k.apply(ctx, now, want, have.Replicas, k.API().UpdateStream, "")
+	changed, err := k.createOrUpdateStream(ctx, now, want, have.Replicas, k.API().UpdateStream, "")
 	if HasCode(err, CodeMoving) && (k.IsUsable == nil || k.IsUsable(have, want)) {
 		return info, nil // NATS cannot change the replica count during a move; retry at a later check
 	}
@@ -139,10 +139,10 @@ func isSame(a, b jetstream.StreamConfig) bool {
 	return reflect.DeepEqual(a, b)
 }
 
-// apply creates or updates the stream by calling the send function. If another stream uses
-// the same subjects, apply removes the subjects from that stream and tries again. On
+// createOrUpdateStream creates or updates the stream by calling the send function. If another stream uses
+// the same subjects, it removes the subjects from that stream and tries again. On
 // success, it logs the given message unless the message is empty.
-func (k *Keeper) apply(ctx context.Context, now time.Time, want jetstream.StreamConfig, least int,
+func (k *Keeper) createOrUpdateStream(ctx context.Context, now time.Time, want jetstream.StreamConfig, least int,
 	send func(context.Context, jetstream.StreamConfig) (jetstream.Stream, error), done string) (*jetstream.StreamInfo, error) {
 	stream, err := k.Replicas.Apply(ctx, now, k.ReplicaCount, least, want, send)
 	if HasCode(err, CodeOverlap) && k.FreeSubjects != nil {

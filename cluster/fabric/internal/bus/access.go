@@ -30,8 +30,8 @@ type TLS struct {
 	CertFile, KeyFile string // client certificate; set both or neither
 }
 
-// options returns the connection options that all links share.
-func (a Access) options() []nats.Option {
+// natsOptions returns the connection options that all links share.
+func (a Access) natsOptions() []nats.Option {
 	options := []nats.Option{
 		nats.CustomInboxPrefix("_INBOX." + a.NodeID),
 		nats.RetryOnFailedConnect(true), // nodes and NATS may start in any order

@@ -121,8 +121,8 @@ func parseStreamInfo(answer []byte, err error) (subjects []string, known bool) {
 	return info.Config.Subjects, true
 }
 
-// stores reports whether the stream stores messages published to subject.
-func (a *Archive) stores(subject string) bool {
+// isStoredSubject reports whether the stream stores messages published to subject.
+func (a *Archive) isStoredSubject(subject string) bool {
 	return slices.ContainsFunc(a.subjects, func(pattern string) bool { return names.Match(pattern, subject) })
 }
 
@@ -145,7 +145,7 @@ func (r *Requests) handleStreamAck(id uint64, m *nats.Msg) bool {
 	r.setFallback(id, m.Data)
 	r.Archives.lookup(s, time.Now(), func(a *Archive) {
 		switch {
-		case a.stores(subject):
+		case a.isStoredSubject(subject):
 			r.setFallback(id, nil)
 		case a.known:
 			r.Finish(id, m)

@@ -181,7 +181,7 @@ func (n *Lane) addSubscriber(subject string, c HistoryChannel, ready func(error)
 	}
 	it := n.interests[subject]
 	if it == nil {
-		if !n.count.add() {
+		if !n.count.tryReserve() {
 			return true, status.ErrInterestFull
 		}
 		it = &interest{subject: subject, channel: c}
@@ -281,7 +281,7 @@ func (n *Lane) ConfirmInterests() bool {
 	if n.wasDenied(before) || n.isAtSubscriptionLimit() {
 		sent = n.sendEach(sent)
 	}
-	n.Link.confirm(session)
+	n.Link.confirmRoundTrip(session)
 	n.markLive(sent)
 	n.checkAfterReconnect(session)
 	return true
@@ -328,7 +328,7 @@ func (n *Lane) sendNew() {
 	n.mu.Unlock()
 	first := len(n.sent) == 0
 	for _, it := range fresh {
-		if err := n.send(it); err != nil {
+		if err := n.subscribeInterest(it); err != nil {
 			n.rejectInterest(it, status.ErrDown)
 			continue
 		}
@@ -339,7 +339,7 @@ func (n *Lane) sendNew() {
 	}
 }
 
-func (n *Lane) send(it *interest) (err error) {
+func (n *Lane) subscribeInterest(it *interest) (err error) {
 	it.sub, err = n.Link.Connection.ChanSubscribe(it.subject, n.In)
 	return err
 }
@@ -366,7 +366,7 @@ func (n *Lane) rejectInterest(it *interest, why *status.Error) {
 	n.mu.Lock()
 	waiting := it.waiting
 	it.waiting, it.refs = nil, 0
-	n.remove(it)
+	n.removeInterest(it)
 	n.mu.Unlock()
 	for _, ready := range waiting {
 		ready(why)
@@ -434,12 +434,12 @@ func (n *Lane) removeIfIdle(it *interest, now time.Time) bool {
 		n.idle = append(n.idle, idleEntry{it, due})
 		return false
 	}
-	n.remove(it)
+	n.removeInterest(it)
 	return true
 }
 
-// remove deletes an interest from the table. The caller must hold mu.
-func (n *Lane) remove(it *interest) {
+// removeInterest deletes an interest from the table. The caller must hold mu.
+func (n *Lane) removeInterest(it *interest) {
 	if n.interests[it.subject] != it {
 		return
 	}
@@ -502,9 +502,9 @@ func (n *Lane) Sizes() (interests, lingering int) {
 	return len(n.interests), lingering
 }
 
-// add reserves capacity for one interest. If the limit has been reached, it counts a
+// tryReserve reserves capacity for one interest. If the limit has been reached, it counts a
 // rejection and returns false.
-func (c *InterestCount) add() bool {
+func (c *InterestCount) tryReserve() bool {
 	if c.current.Add(1) <= c.Max {
 		return true
 	}

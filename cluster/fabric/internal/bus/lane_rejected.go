@@ -51,7 +51,7 @@ func (n *Lane) sendEach(sent []*interest) (taken []*interest) {
 	for i, it := range sent {
 		before := n.Link.Connection.LastError()
 		switch {
-		case n.send(it) != nil || n.Link.Flush(n.ctx) != nil:
+		case n.subscribeInterest(it) != nil || n.Link.Flush(n.ctx) != nil:
 			n.rejectInterest(it, status.ErrDown)
 		case n.wasDenied(before):
 			n.rejectInterest(it, status.ErrDenied)

@@ -59,7 +59,7 @@ type Link struct {
 // retrying until Close is called.
 func (l *Link) Open(access Access) error {
 	l.since = time.Now()
-	connection, err := nats.Connect(access.URL, append(access.options(),
+	connection, err := nats.Connect(access.URL, append(access.natsOptions(),
 		nats.Name("hawser "+access.NodeID+" "+l.Name),
 		nats.ConnectHandler(l.handleConnect),
 		nats.ReconnectHandler(l.handleConnect),
@@ -76,7 +76,7 @@ func (l *Link) Open(access Access) error {
 	if connection.IsConnected() {
 		// The connect handler runs asynchronously, but the caller may publish as soon as
 		// Open returns.
-		l.connect(connection, false)
+		l.markConnected(connection, false)
 	}
 	return nil
 }
@@ -106,8 +106,8 @@ func (l *Link) state() (session uint64, connected bool) {
 	return l.session, l.connected
 }
 
-// confirm records the completion of a round trip that started in the given session.
-func (l *Link) confirm(session uint64) {
+// confirmRoundTrip records the completion of a round trip that started in the given session.
+func (l *Link) confirmRoundTrip(session uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.connected && l.session == session {
@@ -151,11 +151,11 @@ func (l *Link) Ready(now time.Time) error {
 }
 
 // handleConnect is called by nats.go after a connect or reconnect.
-func (l *Link) handleConnect(connection *nats.Conn) { l.connect(connection, true) }
+func (l *Link) handleConnect(connection *nats.Conn) { l.markConnected(connection, true) }
 
-// connect records that the connection is up. The initial connection may be reported twice,
+// markConnected records that the connection is up. The initial connection may be reported twice,
 // once by Open and once by nats.go.
-func (l *Link) connect(connection *nats.Conn, wake bool) {
+func (l *Link) markConnected(connection *nats.Conn, wake bool) {
 	l.maxPayload.Store(connection.MaxPayload())
 	l.mu.Lock()
 	again := l.connected

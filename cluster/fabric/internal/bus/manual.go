@@ -84,7 +84,7 @@ func (m *ManualLane) ConfirmInterests() {
 		}
 		sent := m.waiting
 		m.trip, m.waiting = 0, nil
-		n.Link.confirm(session)
+		n.Link.confirmRoundTrip(session)
 		n.markLive(sent)
 		n.checkAfterReconnect(session)
 	})

@@ -45,7 +45,7 @@ type Outgoing struct {
 func (o *Outgoing) AddHeader(name, value string) {
 	if o.Header == nil {
 		o.Header = make(nats.Header)
-		for _, h := range o.headers() {
+		for _, h := range o.buildHeaders() {
 			if h.value != "" || h.always {
 				o.Header[h.name] = []string{h.value}
 			}
@@ -82,7 +82,7 @@ func (o *Outgoing) headerBytes() int {
 		return 0
 	}
 	n := len("NATS/1.0\r\n\r\n")
-	for _, h := range o.headers() {
+	for _, h := range o.buildHeaders() {
 		if h.value != "" || h.always {
 			n += len(h.name) + len(": \r\n") + len(h.value)
 		}
@@ -97,7 +97,7 @@ type header struct {
 	always      bool
 }
 
-func (o *Outgoing) headers() [7]header {
+func (o *Outgoing) buildHeaders() [7]header {
 	parent, state := trace.Split(o.Trace)
 	return [...]header{{HeaderSession, o.Session, false}, {HeaderUser, o.User, o.Client}, {HeaderClaims, o.Claims, false},
 		{HeaderPath, o.Path, false}, {HeaderTrace, parent, false}, {trace.StateHeader, state, false}, {HeaderTags, o.Tags, false}}
@@ -225,7 +225,7 @@ func (p *Publisher) close() bool {
 
 // send passes one message to nats.go, which may block on the socket for up to writeTimeout.
 func (p *Publisher) send(o *Outgoing) {
-	err := p.link.Connection.PublishMsg(p.build(o))
+	err := p.link.Connection.PublishMsg(p.buildMsg(o))
 	if err == nil && o.Echo {
 		err = p.link.Connection.Publish(o.Reply, nil)
 	}
@@ -240,14 +240,14 @@ func (p *Publisher) send(o *Outgoing) {
 	}
 }
 
-// build converts o to a nats.Msg. The same Msg is reused for every call, which is safe
+// buildMsg converts o to a nats.Msg. The same Msg is reused for every call, which is safe
 // because nats.go copies it before PublishMsg returns.
-func (p *Publisher) build(o *Outgoing) *nats.Msg {
+func (p *Publisher) buildMsg(o *Outgoing) *nats.Msg {
 	p.message = nats.Msg{Subject: o.Subject, Reply: o.Reply, Header: o.Header, Data: o.Data}
 	if o.isPlain() {
 		return &p.message
 	}
-	for _, h := range o.headers() {
+	for _, h := range o.buildHeaders() {
 		p.setHeader(h)
 	}
 	p.message.Header = p.header

@@ -97,10 +97,10 @@ func Groups(all []Loss) []Group {
 				rest = append(rest, its...)
 				continue
 			}
-			found, left := cluster(k, its, max(least, len(of)/networkShare), true)
+			found, left := clusterLosses(k, its, max(least, len(of)/networkShare), true)
 			groups, rest = append(groups, found...), append(rest, left...)
 		}
-		found, _ := cluster(k, rest, least, false)
+		found, _ := clusterLosses(k, rest, least, false)
 		groups = append(groups, found...)
 	}
 	slices.SortFunc(groups, func(a, b Group) int {
@@ -109,10 +109,10 @@ func Groups(all []Loss) []Group {
 	return groups
 }
 
-// cluster runs DBSCAN on losses of one kind. It returns the groups and the ungrouped
+// clusterLosses runs DBSCAN on losses of one kind. It returns the groups and the ungrouped
 // losses. If byNetwork is true, all losses must belong to one provider, and their networks
 // affect the distance.
-func cluster(k kind, all []Loss, least int, byNetwork bool) (groups []Group, left []Loss) {
+func clusterLosses(k kind, all []Loss, least int, byNetwork bool) (groups []Group, left []Loss) {
 	if len(all) < least {
 		return nil, all
 	}
@@ -125,13 +125,13 @@ func cluster(k kind, all []Loss, least int, byNetwork bool) (groups []Group, lef
 		return cmp.Or(cmp.Compare(a.network, b.network), cmp.Compare(a.duration, b.duration), strings.Compare(a.node, b.node))
 	})
 	for _, members := range dbscan(len(order), least, func(i int) int { return len(points[order[i]]) },
-		func(i, j int) bool { return distance(&order[i], &order[j], steps) <= maxDistance }) {
+		func(i, j int) bool { return gowerDistance(&order[i], &order[j], steps) <= maxDistance }) {
 		var of []Loss
 		for _, i := range members {
 			of = append(of, points[order[i]]...)
 			delete(points, order[i])
 		}
-		groups = append(groups, describe(k, of, byNetwork))
+		groups = append(groups, summarizeGroup(k, of, byNetwork))
 	}
 	for _, rest := range points {
 		left = append(left, rest...)
@@ -162,11 +162,11 @@ func mergePoints(k kind, all []Loss, byNetwork bool) (points map[point][]Loss, s
 	}
 }
 
-// distance returns the Gower distance (a weighted sum of differences) between two points of
+// gowerDistance returns the Gower distance (a weighted sum of differences) between two points of
 // the same kind and provider. Two points are just within maxDistance if their only
 // difference is a factor of two in duration. The same is true if their only difference is
 // that they lie at opposite ends of the provider's address range.
-func distance(a, b *point, steps float64) float64 {
+func gowerDistance(a, b *point, steps float64) float64 {
 	d := 0.3 * math.Abs(float64(a.duration-b.duration)) / steps
 	if a.node != b.node {
 		d += 0.1
@@ -223,8 +223,8 @@ func dbscan(n, least int, weight func(int) int, near func(i, j int) bool) (group
 	return groups
 }
 
-// describe summarizes the losses in a group, which must not be empty.
-func describe(k kind, of []Loss, byNetwork bool) Group {
+// summarizeGroup summarizes the losses in a group, which must not be empty.
+func summarizeGroup(k kind, of []Loss, byNetwork bool) Group {
 	g := Group{Count: len(of), Code: k.code, End: k.end, Nodes: map[string]int{}, From: of[0].Time, To: of[0].Time}
 	lived := make([]time.Duration, len(of))
 	began, ended := make([]time.Duration, len(of)), make([]time.Duration, len(of)) // relative to the first loss
