@@ -86,15 +86,15 @@ func (k key) restrictTo(alg string) (key, error) {
 	if alg == "" {
 		return k, nil
 	}
-	m := k.method(canonical(alg))
+	m := k.method(canonicalAlgorithm(alg))
 	if m == nil {
 		return key{}, fmt.Errorf("the \"alg\" value %q does not match the key type; it must be one of %v", names.Clip(alg), algorithmsOf(k.methods))
 	}
 	return key{[]jwt.SigningMethod{m}, k.material}, nil
 }
 
-// canonical maps the algorithm name Ed25519 (RFC 9864 §2.2) to its older name, EdDSA.
-func canonical(alg string) string {
+// canonicalAlgorithm maps the algorithm name Ed25519 (RFC 9864 §2.2) to its older name, EdDSA.
+func canonicalAlgorithm(alg string) string {
 	if alg == "Ed25519" {
 		return EdDSA
 	}

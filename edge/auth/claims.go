@@ -74,7 +74,7 @@ func parseClaims(raw []byte, at claimNames) (claims, error) {
 		return claims{}, err
 	}
 	var c claims
-	if c.user, err = o.id("sub"); err != nil {
+	if c.user, err = o.idField("sub"); err != nil {
 		return claims{}, err
 	}
 	if c.user == "" {
@@ -83,47 +83,47 @@ func parseClaims(raw []byte, at claimNames) (claims, error) {
 	if err := names.CheckUser(c.user); err != nil {
 		return claims{}, fmt.Errorf("sub: %w", err)
 	}
-	if c.issuer, err = o.text("iss"); err != nil {
+	if c.issuer, err = o.stringField("iss"); err != nil {
 		return claims{}, err
 	}
-	if c.audience, err = o.list("aud", maxAudiences); err != nil {
+	if c.audience, err = o.listField("aud", maxAudiences); err != nil {
 		return claims{}, err
 	}
 	if len(c.audience) == 0 {
-		c.client = o.client()
+		c.client = o.clientID()
 	}
-	if c.tenants, err = o.tenants(at.tenant); err != nil {
+	if c.tenants, err = o.readTenants(at.tenant); err != nil {
 		return claims{}, err
 	}
-	if err := o.times(&c); err != nil {
+	if err := o.readTimes(&c); err != nil {
 		return claims{}, err
 	}
-	return c, o.permissions(&c, at.permissions)
+	return c, o.readPermissions(&c, at.permissions)
 }
 
-// client returns the OAuth client that the token was issued to. Amazon Cognito access
+// clientID returns the OAuth client that the token was issued to. Amazon Cognito access
 // tokens omit the aud claim and identify the client in the client_id claim. Keycloak tokens
 // may also omit aud, and they identify the client in the azp claim.
-func (o object) client() string {
+func (o object) clientID() string {
 	for _, name := range []string{"client_id", "azp"} {
-		if id, err := o.text(name); err == nil && id != "" {
+		if id, err := o.stringField(name); err == nil && id != "" {
 			return id
 		}
 	}
 	return ""
 }
 
-// tenants reads the tenant claim, which may be a string, an integer or a list of strings.
-func (o object) tenants(name string) ([]string, error) {
+// readTenants reads the tenant claim, which may be a string, an integer or a list of strings.
+func (o object) readTenants(name string) ([]string, error) {
 	if name == "" {
 		return nil, nil
 	}
 	within, last := o.lookup(name)
 	if raw := within[last]; len(raw) > 0 && isDigit(raw[0]) {
-		id, err := within.id(last)
+		id, err := within.idField(last)
 		return []string{id}, err
 	}
-	return within.list(last, maxAudiences)
+	return within.listField(last, maxAudiences)
 }
 
 // lookup finds the claim at the given path. The path is either a claim name (possibly a
@@ -149,17 +149,17 @@ func (o object) lookup(path string) (within object, name string) {
 	return nil, path
 }
 
-// times reads the exp, nbf and iat claims, which are NumericDate values (RFC 7519 §2).
-func (o object) times(c *claims) error {
+// readTimes reads the exp, nbf and iat claims, which are NumericDate values (RFC 7519 §2).
+func (o object) readTimes(c *claims) error {
 	var errs [3]error
-	c.expires, errs[0] = o.date("exp")
-	c.notBefore, errs[1] = o.date("nbf")
-	c.issuedAt, errs[2] = o.date("iat")
+	c.expires, errs[0] = o.timeField("exp")
+	c.notBefore, errs[1] = o.timeField("nbf")
+	c.issuedAt, errs[2] = o.timeField("iat")
 	return cmp.Or(errs[:]...)
 }
 
-// permissions reads the claim that holds the channel patterns.
-func (o object) permissions(c *claims, name string) error {
+// readPermissions reads the claim that holds the channel patterns.
+func (o object) readPermissions(c *claims, name string) error {
 	within, last := o.lookup(name)
 	raw, found := within[last]
 	if !found || isNull(raw) || isEmptyArray(raw) {
@@ -174,10 +174,10 @@ func (o object) permissions(c *claims, name string) error {
 			c.unknownField = field
 		}
 	}
-	if c.subscribe, err = hw.list("sub", maxPatterns); err != nil {
+	if c.subscribe, err = hw.listField("sub", maxPatterns); err != nil {
 		return fmt.Errorf("%s: %w", names.Clip(last), err)
 	}
-	if c.publish, err = hw.list("pub", maxPatterns); err != nil {
+	if c.publish, err = hw.listField("pub", maxPatterns); err != nil {
 		return fmt.Errorf("%s: %w", names.Clip(last), err)
 	}
 	if err := checkPatternCount(c.subscribe, c.publish); err != nil {
@@ -220,8 +220,8 @@ func checkPatterns(subscribe, publish []string) error {
 	return nil
 }
 
-// text returns the value of a string field. It returns "" if the field is absent or null.
-func (o object) text(name string) (string, error) {
+// stringField returns the value of a string field. It returns "" if the field is absent or null.
+func (o object) stringField(name string) (string, error) {
 	raw, found := o[name]
 	if !found || isNull(raw) {
 		return "", nil
@@ -233,27 +233,27 @@ func (o object) text(name string) (string, error) {
 	return s, nil
 }
 
-// id returns the value of a string field, or the digits of an integer such as 17, -17 or
+// idField returns the value of a string field, or the digits of an integer such as 17, -17 or
 // 17.0. The API and hooks apply the same rule to user IDs.
-func (o object) id(name string) (string, error) {
+func (o object) idField(name string) (string, error) {
 	whole, fraction, _ := strings.Cut(string(o[name]), ".")
 	if whole != "" && strings.Trim(whole, "-0123456789") == "" && strings.Trim(fraction, "0") == "" {
 		return whole, nil
 	}
-	return o.text(name)
+	return o.stringField(name)
 }
 
 func isDigit(c byte) bool { return c >= '0' && c <= '9' }
 
-// list returns the value of a field, such as aud, that is either a string or a list of
+// listField returns the value of a field, such as aud, that is either a string or a list of
 // strings.
-func (o object) list(name string, limit int) ([]string, error) {
+func (o object) listField(name string, limit int) ([]string, error) {
 	raw, found := o[name]
 	if !found || isNull(raw) {
 		return nil, nil
 	}
 	if raw[0] == '"' {
-		s, err := o.text(name)
+		s, err := o.stringField(name)
 		return []string{s}, err
 	}
 	var all []*string // pointers, so that null can be distinguished from ""
@@ -273,9 +273,9 @@ func (o object) list(name string, limit int) ([]string, error) {
 	return list, nil
 }
 
-// date parses a field that contains a Unix time in seconds, possibly with a fractional
+// timeField parses a field that contains a Unix time in seconds, possibly with a fractional
 // part. It returns the zero time if the field is absent.
-func (o object) date(name string) (time.Time, error) {
+func (o object) timeField(name string) (time.Time, error) {
 	raw, found := o[name]
 	if !found || isNull(raw) {
 		return time.Time{}, nil

@@ -250,7 +250,7 @@ func (c Config) checkRules() error {
 	return nil
 }
 
-// allows reports whether the configuration permits the given algorithm.
-func (c Config) allows(alg string) bool {
+// isAlgorithmAllowed reports whether the configuration permits the given algorithm.
+func (c Config) isAlgorithmAllowed(alg string) bool {
 	return len(c.Algorithms) == 0 || slices.Contains(c.Algorithms, alg)
 }

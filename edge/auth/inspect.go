@@ -65,7 +65,7 @@ var steps = []struct {
 // Inspect decodes a token's claims and checks its format, without using any keys. It never
 // reports a token as accepted.
 func Inspect(text string) Inspection {
-	in, err := describe(text, Config{})
+	in, err := describeToken(text, Config{})
 	in.setResult(err)
 	in.Accepted = false
 	if err == nil {
@@ -79,7 +79,7 @@ func Inspect(text string) Inspection {
 // the given tenant. If tenant is empty, the first tenant listed in the token is used. If a
 // key must be fetched, Inspect waits until the fetch completes or ctx is done.
 func (v *Verifier) Inspect(ctx context.Context, tenant, text string) Inspection {
-	in, _ := describe(text, v.rules.Load().Config)
+	in, _ := describeToken(text, v.rules.Load().Config)
 	if tenant == "" && len(in.Tenants) > 0 {
 		tenant = in.Tenants[0]
 	}
@@ -90,13 +90,13 @@ func (v *Verifier) Inspect(ctx context.Context, tenant, text string) Inspection 
 	case err := <-verdict:
 		in.setResult(err)
 	case <-ctx.Done():
-		in.setResult(unavailable())
+		in.setResult(keysUnavailableError())
 	}
 	return in
 }
 
-// describe returns an Inspection with as many of the token's claims as can be read.
-func describe(text string, cfg Config) (Inspection, error) {
+// describeToken returns an Inspection with as many of the token's claims as can be read.
+func describeToken(text string, cfg Config) (Inspection, error) {
 	t, err := parseToken(text, maxTokenBytes)
 	if err != nil {
 		return Inspection{}, err
@@ -108,7 +108,7 @@ func describe(text string, cfg Config) (Inspection, error) {
 	}
 	in.Issuer, in.User, in.Audience = c.issuer, c.user, c.audience
 	in.Tenants = cfg.tenantsOf(c)
-	in.IssuedAt, in.NotBefore, in.Expires = optional(c.issuedAt), optional(c.notBefore), optional(c.expires)
+	in.IssuedAt, in.NotBefore, in.Expires = timeOrNil(c.issuedAt), timeOrNil(c.notBefore), timeOrNil(c.expires)
 	in.Subscribe, in.Publish, in.ignored = c.subscribe, c.publish, c.ignored
 	if in.ignored == nil && c.unknownField != "" {
 		in.ignored = fmt.Errorf(`the %q claim contains the unknown field %q; use "sub" or "pub"`, cfg.claimNames().permissions, names.Clip(c.unknownField))
@@ -135,7 +135,7 @@ func (cfg Config) tenantsOf(c claims) []string {
 	return tenants
 }
 
-func optional(t time.Time) *time.Time {
+func timeOrNil(t time.Time) *time.Time {
 	if t.IsZero() {
 		return nil
 	}

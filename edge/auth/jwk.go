@@ -138,7 +138,7 @@ func (j jwk) key() (key, error) {
 	if len(j.ID) > maxKeyIDBytes {
 		return key{}, fmt.Errorf("the key ID is %d bytes long; the limit is %d", len(j.ID), maxKeyIDBytes)
 	}
-	public, err := j.public()
+	public, err := j.publicKey()
 	if err != nil {
 		return key{}, err
 	}
@@ -149,12 +149,12 @@ func (j jwk) key() (key, error) {
 	return k.restrictTo(j.Algorithm)
 }
 
-func (j jwk) public() (crypto.PublicKey, error) {
+func (j jwk) publicKey() (crypto.PublicKey, error) {
 	switch j.Type {
 	case "RSA":
-		return j.rsa()
+		return j.rsaPublicKey()
 	case "EC":
-		return j.ecdsa()
+		return j.ecdsaPublicKey()
 	case "OKP":
 		return j.ed25519()
 	default:
@@ -162,7 +162,7 @@ func (j jwk) public() (crypto.PublicKey, error) {
 	}
 }
 
-func (j jwk) rsa() (*rsa.PublicKey, error) {
+func (j jwk) rsaPublicKey() (*rsa.PublicKey, error) {
 	n, errN := decodeNumber(j.N)
 	e, errE := decodeNumber(j.E)
 	if errN != nil || errE != nil || len(e) == 0 || len(e) > maxExponent {
@@ -178,7 +178,7 @@ func (j jwk) rsa() (*rsa.PublicKey, error) {
 // curves lists the curves that RFC 7518 §6.2.1.1 defines.
 var curves = map[string]elliptic.Curve{"P-256": elliptic.P256(), "P-384": elliptic.P384(), "P-521": elliptic.P521()}
 
-func (j jwk) ecdsa() (*ecdsa.PublicKey, error) {
+func (j jwk) ecdsaPublicKey() (*ecdsa.PublicKey, error) {
 	curve, known := curves[j.Curve]
 	if !known {
 		return nil, fmt.Errorf("unsupported curve %q in the \"crv\" field; it must be P-256, P-384 or P-521", names.Clip(j.Curve))

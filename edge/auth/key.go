@@ -59,7 +59,7 @@ func (c Config) addPublicKey(ring keyring, p PublicKey) error {
 // supports.
 func (c Config) checkUse(k key) error {
 	algorithms := algorithmsOf(k.methods)
-	if slices.ContainsFunc(algorithms, c.allows) {
+	if slices.ContainsFunc(algorithms, c.isAlgorithmAllowed) {
 		return nil
 	}
 	return fmt.Errorf("the key supports only %s, but auth.algorithms allows only %v", strings.Join(algorithms, ", "), c.Algorithms)
@@ -115,8 +115,8 @@ func parsePublicBlock(block *pem.Block) (crypto.PublicKey, error) {
 	}
 }
 
-// all returns every key in the ring that supports the given algorithm.
-func (r keyring) all(alg string) []key {
+// keysForAlgorithm returns every key in the ring that supports the given algorithm.
+func (r keyring) keysForAlgorithm(alg string) []key {
 	if len(r) <= 1 { // common case with only HMAC secrets: avoid copying
 		for _, keys := range r {
 			return ofAlgorithm(keys, alg)

@@ -176,14 +176,14 @@ func (r *remoteKeys) snapshot() KeySetStats {
 	return s
 }
 
-// await waits for a key and invokes the callback exactly once. If the callback receives a
+// awaitKey waits for a key and invokes the callback exactly once. If the callback receives a
 // nil error, the caller should look up the key again. Any other error is the reason for
 // rejecting the token. The callback's "settled" parameter is false if the fetched set might
 // be too old to contain the key.
 //
 // If a fetch is not needed or is not allowed yet, await invokes the callback before
 // returning. Otherwise, refreshLoop invokes the callback after the fetch.
-func (r *remoteKeys) await(request keyRequest, then func(settled bool, err error)) {
+func (r *remoteKeys) awaitKey(request keyRequest, then func(settled bool, err error)) {
 	r.mu.Lock()
 	queued, err := r.enqueue(request, then)
 	r.mu.Unlock()
@@ -201,7 +201,7 @@ func (r *remoteKeys) enqueue(request keyRequest, then func(settled bool, err err
 	open := r.triggeredAt.IsZero() || now.Sub(r.triggeredAt) >= r.minInterval
 	switch {
 	case r.closed:
-		return false, unavailable()
+		return false, keysUnavailableError()
 	case !request.guess && len(r.ring()[request.keyID]) > 0:
 		return false, nil // the key arrived while this goroutine was waiting for the lock
 	case missing && !open:
@@ -230,9 +230,9 @@ func tooSoon(loaded bool, wait time.Duration) *Error {
 	return temporaryError(reason, "the token's signing key is not known yet; try again in %s", formatDuration(wait+time.Second))
 }
 
-// unavailable returns the error that a client receives after a failed fetch. The underlying
+// keysUnavailableError returns the error that a client receives after a failed fetch. The underlying
 // error may contain host names, so it is only logged and is not sent to the client.
-func unavailable() *Error {
+func keysUnavailableError() *Error {
 	return temporaryError(ReasonKeysUnavailable, "the token signing keys cannot be fetched at the moment; try again")
 }
 
@@ -320,7 +320,7 @@ func (r *remoteKeys) finishFetch(ring keyring, err error) {
 	}
 	r.mu.Unlock()
 	for _, w := range waiting {
-		r.complete(w, ring, err)
+		r.completeWaiter(w, ring, err)
 	}
 }
 
@@ -334,20 +334,20 @@ func missingFrom(ring keyring, waiting []waiter) map[string]struct{} {
 	return missing
 }
 
-// complete passes the result of a fetch to a waiter. An issuer publishes a key before
+// completeWaiter passes the result of a fetch to a waiter. An issuer publishes a key before
 // signing with it. If the fetch started after the token arrived, a missing key therefore
 // does not exist. A fetch that was already in progress may have missed the key. In that
 // case, the verification waits for one more fetch if the rate limit allows it.
-func (r *remoteKeys) complete(w waiter, ring keyring, err error) {
+func (r *remoteKeys) completeWaiter(w waiter, ring keyring, err error) {
 	switch {
 	case err != nil:
-		w.then(true, unavailable())
+		w.then(true, keysUnavailableError())
 	case w.guess:
 		w.then(!w.late, nil)
 	case len(ring[w.keyID]) > 0:
 		w.then(true, nil)
 	case w.late:
-		r.await(w.keyRequest, w.then)
+		r.awaitKey(w.keyRequest, w.then)
 	default:
 		w.then(true, unknownKey(w.keyID))
 	}
@@ -388,7 +388,7 @@ func withoutQuery(raw string) string {
 func (r *remoteKeys) fetch(ctx context.Context) (keyring, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, r.timeout, fmt.Errorf("no response within %v", r.timeout))
 	defer cancel()
-	body, err := r.get(ctx)
+	body, err := r.downloadKeySet(ctx)
 	if err != nil {
 		if ctx.Err() != nil {
 			err = context.Cause(ctx)
@@ -405,7 +405,7 @@ func (r *remoteKeys) fetch(ctx context.Context) (keyring, error) {
 	return ring, nil
 }
 
-func (r *remoteKeys) get(ctx context.Context) ([]byte, error) {
+func (r *remoteKeys) downloadKeySet(ctx context.Context) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, r.url, nil)
 	if err != nil {
 		return nil, err

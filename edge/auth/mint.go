@@ -57,7 +57,7 @@ func Mint(opts MintOptions) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	t := jwt.NewWithClaims(method, opts.claims())
+	t := jwt.NewWithClaims(method, opts.buildClaims())
 	if id != "" {
 		t.Header["kid"] = id
 	}
@@ -87,7 +87,7 @@ func (o MintOptions) check() error {
 	return nil
 }
 
-func (o MintOptions) claims() jwt.MapClaims {
+func (o MintOptions) buildClaims() jwt.MapClaims {
 	now, ttl := o.Now, o.TTL
 	if now.IsZero() {
 		now = time.Now()
@@ -107,13 +107,13 @@ func (o MintOptions) claims() jwt.MapClaims {
 	if o.Issuer != "" {
 		c["iss"] = o.Issuer
 	}
-	if hw := o.permissions(); len(hw) > 0 {
+	if hw := o.buildPermissions(); len(hw) > 0 {
 		c[cmp.Or(o.PermissionsClaim, permissionsClaim)] = hw
 	}
 	return c
 }
 
-func (o MintOptions) permissions() map[string][]string {
+func (o MintOptions) buildPermissions() map[string][]string {
 	hw := map[string][]string{}
 	if len(o.Subscribe) > 0 {
 		hw["sub"] = o.Subscribe

@@ -62,7 +62,7 @@ func selectClaims(names []string, payload []byte) (claims []byte, omitted int) {
 	if err != nil {
 		return nil, 0 // cannot happen, because the payload was parsed earlier
 	}
-	return all.extract(names)
+	return all.extractClaims(names)
 }
 
 var _ actors.ClaimFilter = (*Verifier)(nil)
@@ -83,16 +83,16 @@ func (v *Verifier) SplitClaims(claims, private []byte) (public, updated []byte) 
 		members, _ := parseObject(raw) // the private parameter may be nil
 		maps.Copy(merged, members)
 	}
-	updated, more := merged.extract(r.AppClaims)
+	updated, more := merged.extractClaims(r.AppClaims)
 	if omitted+more > 0 {
 		v.omitted(omitted + more)
 	}
 	return public, updated
 }
 
-// extract is like selectClaims, but for a parsed object. It removes the selected fields
+// extractClaims is like selectClaims, but for a parsed object. It removes the selected fields
 // from o.
-func (o object) extract(names []string) (claims []byte, omitted int) {
+func (o object) extractClaims(names []string) (claims []byte, omitted int) {
 	for _, name := range names {
 		value, found := o[name]
 		if !found || isNull(value) {

@@ -209,11 +209,11 @@ func parseResume(body []byte) (ResumeClaims, error) {
 	d := resumeDecoder{rest: body[1:]}
 	c := ResumeClaims{Generation: d.uvarint()}
 	c.Expires = time.UnixMilli(int64(d.uvarint()))
-	c.Session = d.text(MaxSessionBytes)
-	c.Tenant = d.text(names.MaxTenantBytes)
-	c.User = d.text(names.MaxUserBytes)
+	c.Session = d.readString(MaxSessionBytes)
+	c.Tenant = d.readString(names.MaxTenantBytes)
+	c.User = d.readString(names.MaxUserBytes)
 	if version >= resumeVersion {
-		c.Node = d.text(MaxNodeBytes)
+		c.Node = d.readString(MaxNodeBytes)
 	}
 	if d.bad || len(d.rest) > 0 {
 		return ResumeClaims{}, errors.New("malformed content")
@@ -238,7 +238,7 @@ func (d *resumeDecoder) uvarint() uint64 {
 	return v
 }
 
-func (d *resumeDecoder) text(limit uint64) string {
+func (d *resumeDecoder) readString(limit uint64) string {
 	n := d.uvarint()
 	if n > limit || n > uint64(len(d.rest)) {
 		d.bad, d.rest = true, nil

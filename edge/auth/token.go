@@ -99,15 +99,15 @@ func parseHeader(raw []byte) (header, error) {
 		return header{}, errors.New("the \"crit\" parameter is not supported")
 	}
 	var h header
-	if h.alg, err = o.text("alg"); err != nil {
+	if h.alg, err = o.stringField("alg"); err != nil {
 		return header{}, err
 	}
-	if h.keyID, err = o.text("kid"); err != nil {
+	if h.keyID, err = o.stringField("kid"); err != nil {
 		return header{}, err
 	}
 	if len(h.keyID) > maxKeyIDBytes {
 		return header{}, fmt.Errorf("the key ID is %d bytes long; the limit is %d", len(h.keyID), maxKeyIDBytes)
 	}
-	h.alg = canonical(h.alg)
+	h.alg = canonicalAlgorithm(h.alg)
 	return h, nil
 }

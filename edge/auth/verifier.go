@@ -103,14 +103,14 @@ func usableAlgorithms(cfg Config, keys keyring) []string {
 	var algs []string
 	for _, alg := range Algorithms() {
 		fromSet := cfg.JWKSURL != "" && !isSymmetric(alg) // symmetric keys are never taken from a key set
-		if cfg.allows(alg) && (fromSet || hasAlgorithm(keys, alg)) {
+		if cfg.isAlgorithmAllowed(alg) && (fromSet || hasAlgorithm(keys, alg)) {
 			algs = append(algs, alg)
 		}
 	}
 	return algs
 }
 
-func hasAlgorithm(ring keyring, alg string) bool { return len(ring.all(alg)) > 0 }
+func hasAlgorithm(ring keyring, alg string) bool { return len(ring.keysForAlgorithm(alg)) > 0 }
 
 func isSymmetric(alg string) bool { return strings.HasPrefix(alg, "HS") }
 
@@ -165,17 +165,17 @@ func (v *Verifier) Stats() KeySetStats {
 func (v *Verifier) Verify(tenant, text string, done func(ports.Identity, error)) {
 	r := v.rules.Load()
 	if text == "" {
-		v.finish(done, ports.Identity{}, r.checkAnonymous())
+		v.finishVerification(done, ports.Identity{}, r.checkAnonymous())
 		return
 	}
 	t, err := parseToken(text, r.MaxTokenBytes)
 	if err != nil {
-		v.finish(done, ports.Identity{}, err)
+		v.finishVerification(done, ports.Identity{}, err)
 		return
 	}
 	keys, guess, err := v.findKeys(r, t.header)
 	if err != nil {
-		v.finish(done, ports.Identity{}, err)
+		v.finishVerification(done, ports.Identity{}, err)
 		return
 	}
 	if len(keys) == 0 && v.remote != nil {
@@ -188,13 +188,13 @@ func (v *Verifier) Verify(tenant, text string, done func(ports.Identity, error))
 		return
 	}
 	v.attachClaims(r, t, &id, err)
-	v.finish(done, id, err)
+	v.finishVerification(done, id, err)
 }
 
 // verifyLater verifies a token after the key set has been fetched. It is a separate
 // function so that the common path through Verify does not allocate a closure.
 func (v *Verifier) verifyLater(r *rules, t token, tenant string, guess bool, done func(ports.Identity, error)) {
-	v.remote.await(keyRequest{t.header.keyID, guess}, func(settled bool, err error) {
+	v.remote.awaitKey(keyRequest{t.header.keyID, guess}, func(settled bool, err error) {
 		var id ports.Identity
 		var keys []key
 		if err == nil {
@@ -208,7 +208,7 @@ func (v *Verifier) verifyLater(r *rules, t token, tenant string, guess bool, don
 			return
 		}
 		v.attachClaims(r, t, &id, err)
-		v.finish(done, id, err)
+		v.finishVerification(done, id, err)
 	})
 }
 
@@ -219,7 +219,7 @@ func isUnproven(err error) bool {
 	return reason == ReasonBadSignature || reason == ReasonUnknownKey
 }
 
-func (v *Verifier) finish(done func(ports.Identity, error), id ports.Identity, err error) {
+func (v *Verifier) finishVerification(done func(ports.Identity, error), id ports.Identity, err error) {
 	v.observe(ReasonOf(err))
 	done(id, err)
 }
@@ -257,7 +257,7 @@ func (v *Verifier) findKeys(r *rules, h header) (keys []key, guess bool, err err
 	}
 	// The kid is an optional hint (RFC 7515 §4.1.4). Issuers with a single key often omit
 	// it, so every key that supports the algorithm is a candidate.
-	all := concat(r.keys.all(h.alg), published.all(h.alg))
+	all := concat(r.keys.keysForAlgorithm(h.alg), published.keysForAlgorithm(h.alg))
 	switch {
 	case len(all) <= maxTried:
 		return all, guess, nil

@@ -27,7 +27,7 @@ var assets embed.FS
 // paths return 404, and methods other than GET and HEAD return 405. The subjects function
 // must be safe for concurrent use.
 func Handler(subjects func(tenant, channel string) Subjects) http.Handler {
-	files := load()
+	files := loadFiles()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		f, ok := files[r.URL.Path]
 		if r.URL.Path == "/subjects" {
@@ -41,8 +41,8 @@ func Handler(subjects func(tenant, channel string) Subjects) http.Handler {
 	})
 }
 
-// load returns the files of the page and of the SDK.
-func load() map[string]page.File {
+// loadFiles returns the files of the page and of the SDK.
+func loadFiles() map[string]page.File {
 	files := loadSDK()
 	maps.Copy(files, page.Load(assets, "assets"))
 	return files

@@ -133,7 +133,7 @@ func TestPolicy(t *testing.T) {
 		t.Errorf("got policy %q, want WebSockets to any node: sessions move", csp)
 	}
 	forbidden := regexp.MustCompile(`(?i)<script(>| [^>]*>[^<])|\son\w+=|\sstyle=|<style|javascript:|innerHTML|https?://(?:[^w]|w[^w])`)
-	for name, a := range load() {
+	for name, a := range loadFiles() {
 		if _, ours := loadSDK()[name]; ours {
 			continue // the SDK's documentation may contain URLs
 		}
@@ -145,7 +145,7 @@ func TestPolicy(t *testing.T) {
 
 // TestReferences verifies that every file that the page refers to is served.
 func TestReferences(t *testing.T) {
-	files := load()
+	files := loadFiles()
 	reference := regexp.MustCompile(`(?:src|href)="([^"#]+)"|from "\./([^"]+)"`)
 	for name, a := range files {
 		if path.Ext(name) == ".tgz" {

@@ -64,7 +64,7 @@ func TestWrongAPIKeyIsATrouble(t *testing.T) {
 	for range 2 {
 		postToAPI(t, n, "hwk_secret", "publish", `{}`)
 	}
-	got := fmt.Sprint(n.troubles(time.Now(), nil))
+	got := fmt.Sprint(n.collectProblems(time.Now(), nil))
 	if !strings.Contains(got, "api-calls-fail") || !strings.Contains(got, "publish from 127.0.0.1") || strings.Contains(got, "hwk_secret") {
 		t.Errorf("got the troubles %s, want one that names the caller and not the key", got)
 	}

@@ -29,7 +29,7 @@ func (c *capacities) store(now time.Time, loads *clusterv1.Loads) {
 	}
 }
 
-func (c *capacities) nodes(now time.Time) []*clusterv1.NodeLoad {
+func (c *capacities) nodeLoads(now time.Time) []*clusterv1.NodeLoad {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if now.Sub(c.received) >= capacityExpiry {
@@ -40,7 +40,7 @@ func (c *capacities) nodes(now time.Time) []*clusterv1.NodeLoad {
 
 // hasCapacityElsewhere reports whether a node other than self can accept new clients.
 func (c *capacities) hasCapacityElsewhere(now time.Time, v *ring.View, self string) bool {
-	for _, load := range c.nodes(now) {
+	for _, load := range c.nodeLoads(now) {
 		if load.GetHasRoom() && load.GetNode() != self && v.Ring.Points(load.GetNode()) > 0 {
 			return true
 		}
@@ -48,9 +48,9 @@ func (c *capacities) hasCapacityElsewhere(now time.Time, v *ring.View, self stri
 	return false
 }
 
-// saturated returns the IDs of the nodes that are full or rate-limited.
-func (c *capacities) saturated(now time.Time) (ids []string) {
-	for _, load := range c.nodes(now) {
+// saturatedNodes returns the IDs of the nodes that are full or rate-limited.
+func (c *capacities) saturatedNodes(now time.Time) (ids []string) {
+	for _, load := range c.nodeLoads(now) {
 		if load.GetSaturated() {
 			ids = append(ids, load.GetNode())
 		}

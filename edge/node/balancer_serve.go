@@ -46,7 +46,7 @@ func (n *Node) prepareBalancing(cfg config.Config, l listeners, previous *cluste
 		b.dropped.WithLabelValues(string(limit))
 	}
 	if at, ok := l.edge.Addr().(*net.TCPAddr); ok && l.balancer != nil && n.host.isReal() {
-		b.probe = &balancer.Probe{Addr: at.AddrPort(), TLS: cfg.Edge.TLSCertFile != "", ProxyFrom: networks(cfg.Edge.ProxyProtocolFrom),
+		b.probe = &balancer.Probe{Addr: at.AddrPort(), TLS: cfg.Edge.TLSCertFile != "", ProxyFrom: parseNetworks(cfg.Edge.ProxyProtocolFrom),
 			Responses: func() uint64 { return n.edge.Responses() }}
 		b.undrains.Store(balancer.MayHaveDrained(cfg.Node.DataDir, previous.GetProgram()))
 	}
@@ -61,7 +61,7 @@ func (n *Node) serveBalancers(ctx context.Context, cfg config.Config, l listener
 	n.loops.Go(func() { n.publishRing(ctx, cfg, l.edge, l.app, server) })
 	n.loops.Go(func() {
 		for now := range ticks.Each(ctx, time.Second) {
-			server.SetSaturated(b.capacities.saturated(now))
+			server.SetSaturated(b.capacities.saturatedNodes(now))
 		}
 	})
 	if b.probe != nil {

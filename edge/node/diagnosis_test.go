@@ -25,7 +25,7 @@ func TestRejectedClientsAreATrouble(t *testing.T) {
 		if response, err := http.DefaultTransport.RoundTrip(r); err == nil {
 			response.Body.Close()
 		}
-		got := fmt.Sprint(n.troubles(time.Now(), nil))
+		got := fmt.Sprint(n.collectProblems(time.Now(), nil))
 		return strings.Contains(got, "edge.origins") && strings.Contains(got, rejectedRunbook)
 	})
 }
@@ -38,6 +38,6 @@ func TestFullNodeIsATrouble(t *testing.T) {
 	}
 	defer conn.Close()
 	testkit.Eventually(t, "the node reports its limit without a rejection", func() bool {
-		return strings.Contains(fmt.Sprint(n.troubles(time.Now(), nil)), "it has reached edge.max_connections (1)")
+		return strings.Contains(fmt.Sprint(n.collectProblems(time.Now(), nil)), "it has reached edge.max_connections (1)")
 	})
 }

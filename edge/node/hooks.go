@@ -23,15 +23,15 @@ func (n *Node) openHooks(cfg config.Config, m *metrics.Metrics) (decider ports.D
 	failing := n.conditions.New(conditions.Kind{Began: "hook requests are failing", Over: "hook requests are no longer failing", Quiet: time.Minute},
 		"url", names.RedactURLs(h.URL), "outage", h.Outage)
 	n.hooks, err = hooks.New(hooks.Config{URL: h.URL, Token: h.Token.Reveal(), Timeout: h.Timeout, MaxInFlight: h.MaxInFlight,
-		AllowOutage: h.Outage == config.AllowOutage, RequestNATS: n.askByNATS, Headers: h.Headers, Methods: h.RPC, ClaimFilter: n.verifier, Log: n.conditions.Slog(),
+		AllowOutage: h.Outage == config.AllowOutage, RequestNATS: n.requestHookOverNATS, Headers: h.Headers, Methods: h.RPC, ClaimFilter: n.verifier, Log: n.conditions.Slog(),
 		// Hook requests are triggered only by sessions, so the actor system exists by the
 		// time this function is called.
 		Claims: func(session string) []byte { return n.system.PrivateClaims(session) }}, m, func(err error) { failing.Report(err) })
 	return n.hooks, err
 }
 
-// askByNATS sends a hook request over NATS. It implements hooks.NATSRequestFunc.
-func (n *Node) askByNATS(subject, trace string, data []byte, done func([]byte, error)) {
+// requestHookOverNATS sends a hook request over NATS. It implements hooks.NATSRequestFunc.
+func (n *Node) requestHookOverNATS(subject, trace string, data []byte, done func([]byte, error)) {
 	n.fabric.RequestBackend(subject, trace, data, func(reply []byte, err error) { done(reply, classifyNATSError(err)) })
 }
 
@@ -74,9 +74,9 @@ func (n *Node) closeHooks() {
 	}
 }
 
-// forget discards the cached approvals for a user or an anonymous session, so that the next
+// clearCachedDecisions discards the cached approvals for a user or an anonymous session, so that the next
 // request goes to the backend for approval.
-func (n *Node) forget(tenant, user, session string) {
+func (n *Node) clearCachedDecisions(tenant, user, session string) {
 	if n.hooks != nil {
 		n.hooks.Invalidate(tenant, user, session)
 	}

@@ -193,7 +193,7 @@ func TestNATSHookWithoutResponders(t *testing.T) {
 	if _, err := connectAnonymously(t, n).Subscribe(t.Context(), "doc", func(context.Context, client.Publication) {}); err != nil {
 		t.Errorf("got %v, want the outage to approve the subscription", err)
 	}
-	if got, want := fmt.Sprint(n.troubles(time.Now(), nil)), "hook requests are failing: subscribe hook: no service is available for shop.hooks.subscribe"; !strings.Contains(got, want) {
+	if got, want := fmt.Sprint(n.collectProblems(time.Now(), nil)), "hook requests are failing: subscribe hook: no service is available for shop.hooks.subscribe"; !strings.Contains(got, want) {
 		t.Errorf("got the troubles %s, want %q", got, want)
 	}
 	for _, full := range []error{status.ErrRequestsFull, status.ErrPublishFull} {

@@ -42,7 +42,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	s := &startup{cfg: cfg, listeners: l, collectors: prometheus.NewRegistry(),
 		addrs: Addrs{Edge: l.edge.Addr().String(), Admin: l.admin.Addr().String()}}
 	s.metrics = metrics.New(s.collectors)
-	return runWithParts(n.parts(ctx, s), func() error { return n.serve(ctx, s) })
+	return runWithParts(n.buildParts(ctx, s), func() error { return n.serve(ctx, s) })
 }
 
 // startup holds the values that the parts share while the node starts.
@@ -69,17 +69,17 @@ type part struct {
 	closeLate bool
 }
 
-// parts returns the node's parts in the order in which they are opened. Each part may
+// buildParts returns the node's parts in the order in which they are opened. Each part may
 // depend on earlier parts.
 //
 // Parts are closed in reverse order, so the presence service and the journal can still use
 // NATS while they shut down. As an exception, the fabric must close before the actor
 // system, or it would deliver messages to stopped shards. The actor system and the parts
 // that must outlive it are therefore marked closeLate.
-func (n *Node) parts(ctx context.Context, s *startup) []part {
+func (n *Node) buildParts(ctx context.Context, s *startup) []part {
 	cfg, m := s.cfg, s.metrics
 	return []part{
-		{open: infallible(func() { n.openMonitors(s) })},
+		{open: withNilError(func() { n.openMonitors(s) })},
 		{
 			open:      func() error { return n.openAuth(ctx, cfg, m) },
 			close:     func() { n.verifier.Close() },
@@ -108,12 +108,12 @@ func (n *Node) parts(ctx context.Context, s *startup) []part {
 			},
 			closeLate: true,
 		},
-		{open: infallible(func() { s.inbox.system.Store(n.system) })},
+		{open: withNilError(func() { s.inbox.system.Store(n.system) })},
 		{open: func() error { return n.openJournal(cfg) }, close: n.closeJournal},
-		{open: infallible(func() { n.openProbe(cfg, s.listeners.edge, m) }), close: n.closeProbe},
+		{open: withNilError(func() { n.openProbe(cfg, s.listeners.edge, m) }), close: n.closeProbe},
 		{open: func() error { return n.openWebhooks(cfg) }, close: n.closeWebhooks},
 		{open: func() error { return n.openEdge(cfg, m) }}, // closed by serve
-		{open: infallible(func() { n.openDiagnosis(&s.listeners, s.collectors, m) })},
+		{open: withNilError(func() { n.openDiagnosis(&s.listeners, s.collectors, m) })},
 		{
 			open: func() (err error) {
 				s.unsubscribe, err = n.subscribeToPeers()
@@ -122,18 +122,18 @@ func (n *Node) parts(ctx context.Context, s *startup) []part {
 			close: func() { s.unsubscribe() },
 		},
 		{open: n.openControl, close: func() { n.closePart("control", n.control.Close) }},
-		{open: infallible(func() {
+		{open: withNilError(func() {
 			n.natsGroup = membership.NewNATSGroup(n.member, n.streamReplicas)
 			n.spreader = n.newSpreader()
 		})},
-		{open: infallible(func() { n.openResourceMonitors(s) })},
+		{open: withNilError(func() { n.openResourceMonitors(s) })},
 		{open: func() error { return n.openAdmin(ctx, cfg, s.addrs.Admin) }, close: n.closeAdmin},
-		{open: infallible(func() { n.registerGauges(s.collectors, cfg) })},
+		{open: withNilError(func() { n.registerGauges(s.collectors, cfg) })},
 	}
 }
 
-// infallible adapts a step that cannot fail to the signature of part.open.
-func infallible(open func()) func() error {
+// withNilError adapts a step that cannot fail to the signature of part.open.
+func withNilError(open func()) func() error {
 	return func() error {
 		open()
 		return nil
@@ -256,7 +256,7 @@ func (n *Node) startLoops(running, serving context.Context, s *startup) {
 		start(serving, n.diagnosis.ports.Run)
 	}
 	start(running, n.member.FollowRing, n.mover.Run, n.guide.Run, n.degradeLoop, n.evacuator.Run, n.catchUpLoop)
-	n.loops.Go(func() { n.overview.traffic.Run(running, n.totals(s.metrics.Totals)) })
+	n.loops.Go(func() { n.overview.traffic.Run(running, n.totalsReader(s.metrics.Totals)) })
 	start(running, n.certificates.Run, n.disks.Run)
 	start(serving, n.member.Enter, n.startLoop)
 	n.loops.Go(func() { n.access.Run(running, n.registry) })

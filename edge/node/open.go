@@ -66,7 +66,7 @@ func (n *Node) openFabric(ctx context.Context, s *startup) (err error) {
 	}
 	f.Reconcile = func() bool { return s.cfg.Cluster.BootstrapExpect == 1 || n.leader.IsLocal() }
 	f.Forward = n.isForwarder
-	f.Claims = s.inbox.claims
+	f.Claims = s.inbox.privateClaims
 	if n.fabric, err = fabric.Open(ctx, f, s.inbox); err != nil {
 		return fmt.Errorf("nats: %w", err)
 	}
@@ -139,10 +139,10 @@ func (n *Node) openSystem(cfg config.Config, m *metrics.Metrics) error {
 
 // openRegistry creates the session registry and loads the access lists from disk.
 func (n *Node) openRegistry(cfg config.Config, grants *access.Grants) {
-	n.access = access.New(access.Deps{Node: n.member.Self, DataDir: cfg.Node.DataDir, System: n.system, Grants: grants, Logger: n.log, ClearDecisions: n.forget})
+	n.access = access.New(access.Deps{Node: n.member.Self, DataDir: cfg.Node.DataDir, System: n.system, Grants: grants, Logger: n.log, ClearDecisions: n.clearCachedDecisions})
 	n.registry = registry.New(registry.Deps{
 		Node: n.member.Self, View: n.member.View, System: n.system, Fabric: n.fabric, Presence: n.presence,
-		Journal: n.journal, ClearDecisions: n.forget, Access: n.access, Overview: n.openOverview(),
+		Journal: n.journal, ClearDecisions: n.clearCachedDecisions, Access: n.access, Overview: n.openOverview(),
 		Rule:     func(channel string) *api.ChannelRule { return channelRule(n.currentConfig(), channel) },
 		Subject:  func(tenant, channel string) string { return n.currentConfig().Subject(tenant, channel) },
 		HasHooks: func() bool { return n.currentConfig().Hooks.URL != "" },

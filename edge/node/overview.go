@@ -22,13 +22,13 @@ type overview struct {
 // "hawser trace" command.
 func (n *Node) openOverview() registry.Overview {
 	n.overview.tracer = registry.NewTracePublisher(n.member.Self, n.system.SetLiveTraces, registry.NewTraceSender(n.fabric))
-	return registry.Overview{Steps: n.overview.traffic.Steps, Links: n.links, NATS: func() *api.NATS { return n.natsGroup.State() },
+	return registry.Overview{Steps: n.overview.traffic.Steps, Links: n.describeLinks, NATS: func() *api.NATS { return n.natsGroup.State() },
 		Webhooks: n.webhookStates, Tracer: n.overview.tracer, IsSilent: n.isSilent}
 }
 
-// links returns this node's connections to clients, NATS, load balancers and backends, for
+// describeLinks returns this node's connections to clients, NATS, load balancers and backends, for
 // the console's topology view.
-func (n *Node) links() *clusterv1.LinksAnswer {
+func (n *Node) describeLinks() *clusterv1.LinksAnswer {
 	select {
 	case <-n.started:
 	default:
@@ -65,8 +65,8 @@ func (n *Node) links() *clusterv1.LinksAnswer {
 	return a
 }
 
-// totals returns a function that reads this node's counters for the console's charts.
-func (n *Node) totals(counted func() traffic.Totals) func() traffic.Totals {
+// totalsReader returns a function that reads this node's counters for the console's charts.
+func (n *Node) totalsReader(counted func() traffic.Totals) func() traffic.Totals {
 	return func() traffic.Totals {
 		t := counted()
 		t.Connections, t.NATSMessages = uint64(n.system.Conns()), n.fabric.Stats().MessagesIn

@@ -85,12 +85,12 @@ func edgeConfig(c config.Config) transport.Config {
 		e.Paths = append(e.Paths, p.Path)
 	}
 	e.PublicURLs = c.Cluster.PublicURL != ""
-	e.ProxyFrom, e.ForwardedFrom = networks(c.Edge.ProxyProtocolFrom), networks(c.Edge.ForwardedFrom)
+	e.ProxyFrom, e.ForwardedFrom = parseNetworks(c.Edge.ProxyProtocolFrom), parseNetworks(c.Edge.ForwardedFrom)
 	return e
 }
 
-// networks parses a list of networks that Validate has already checked.
-func networks(all []string) (parsed []netip.Prefix) {
+// parseNetworks parses a list of networks that Validate has already checked.
+func parseNetworks(all []string) (parsed []netip.Prefix) {
 	for _, network := range all {
 		p, err := config.ParseNetwork(network)
 		if err != nil {

@@ -17,8 +17,8 @@ type receiver struct {
 	system    atomic.Pointer[actors.System]
 }
 
-// claims returns the private claims of a session's user, which are sent to backends.
-func (r *receiver) claims(session string) []byte {
+// privateClaims returns the private claims of a session's user, which are sent to backends.
+func (r *receiver) privateClaims(session string) []byte {
 	if s := r.system.Load(); s != nil {
 		return s.PrivateClaims(session)
 	}

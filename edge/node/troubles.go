@@ -12,10 +12,10 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// troubles returns the problems on this node that an operator should fix, including the
+// collectProblems returns the problems on this node that an operator should fix, including the
 // given readiness error, if any. The problems are sent with each heartbeat, so "hawser
 // doctor" can query any voter for the problems of all nodes.
-func (n *Node) troubles(now time.Time, unready error) []*clusterv1.Trouble {
+func (n *Node) collectProblems(now time.Time, unready error) []*clusterv1.Trouble {
 	var all []*clusterv1.Trouble
 	if unready != nil {
 		all = append(all, &clusterv1.Trouble{What: "the node is not ready: " + unready.Error(), Runbook: "a-node-is-not-ready"})

@@ -19,7 +19,7 @@ import (
 
 var (
 	_ webhook.Journal         = webhookJournal{}
-	_ webhook.CheckpointStore = webhookMarks{}
+	_ webhook.CheckpointStore = webhookCheckpoints{}
 )
 
 // openWebhooks creates the webhook service. Webhook events are derived from the journal, so
@@ -38,7 +38,7 @@ func (n *Node) openWebhooks(cfg config.Config) error {
 	if len(receivers) > 0 {
 		n.marks.EnsureStream()
 	}
-	n.webhooks = webhook.New(webhook.Deps{Node: n.member.Self, IsLeader: n.leader.IsLocal, Journal: webhookJournal{Journal: j}, Checkpoints: webhookMarks{Marks: n.marks},
+	n.webhooks = webhook.New(webhook.Deps{Node: n.member.Self, IsLeader: n.leader.IsLocal, Journal: webhookJournal{Journal: j}, Checkpoints: webhookCheckpoints{Marks: n.marks},
 		Condition: func(began, receiver string) webhook.Condition {
 			return n.conditions.New(conditions.Kind{Began: began, Grace: conditions.DefaultGrace}, "webhook", receiver)
 		}, Logger: n.conditions.Slog()}, receivers)
@@ -100,7 +100,7 @@ type webhookFabric struct {
 
 // Subscribe implements ports.Broker.
 func (f *webhookFabric) Subscribe(tenant, channel string, ready func(*clientv1.Position, error)) {
-	if !f.watched(channel) {
+	if !f.isWatched(channel) {
 		f.Fabric.Subscribe(tenant, channel, ready)
 		return
 	}
@@ -120,9 +120,9 @@ func (f *webhookFabric) Unsubscribe(tenant, channel string) {
 	f.Fabric.Unsubscribe(tenant, channel)
 }
 
-// watched reports whether any webhook watches the channel. If it returns true, the journal
+// isWatched reports whether any webhook watches the channel. If it returns true, the journal
 // is guaranteed to be open.
-func (f *webhookFabric) watched(channel string) bool {
+func (f *webhookFabric) isWatched(channel string) bool {
 	patterns := f.Patterns.Load()
 	return patterns != nil && slices.ContainsFunc(*patterns, func(p string) bool { return names.Match(p, channel) })
 }
@@ -172,12 +172,12 @@ func (j webhookJournal) Extent(ctx context.Context) (webhook.Extent, error) {
 	return webhook.Extent(e), err
 }
 
-// webhookMarks adapts the journal's progress store to the webhook.CheckpointStore
+// webhookCheckpoints adapts the journal's progress store to the webhook.CheckpointStore
 // interface.
-type webhookMarks struct{ *journal.Marks }
+type webhookCheckpoints struct{ *journal.Marks }
 
 // Save implements webhook.CheckpointStore.
-func (m webhookMarks) Save(ctx context.Context, receiver string, text []byte, number uint64) (uint64, error) {
+func (m webhookCheckpoints) Save(ctx context.Context, receiver string, text []byte, number uint64) (uint64, error) {
 	number, err := m.Marks.Save(ctx, receiver, text, number)
 	if errors.Is(err, journal.ErrMarkConflict) {
 		err = webhook.ErrConflict

@@ -9,7 +9,7 @@
 //     tenants, and it has scopes. The configuration contains only the SHA-256 hash of its
 //     bearer token.
 //   - A [Scope] is a group of methods: publish, read or users.
-//   - A method is an RPC in the schema. Server.start starts a method and returns a function
+//   - A method is an RPC in the schema. Server.startRequest starts a method and returns a function
 //     that waits for the result. This lets a batch start its commands in order without
 //     waiting for each result.
 //   - A call slot is the permission to have one call in progress.

@@ -250,7 +250,7 @@ func (s *Server) execute(ctx context.Context, x *exchange, raw []byte) (*payload
 			return nil, err
 		}
 	}
-	done, err := s.start(ctx, x.key, q)(ctx)
+	done, err := s.startRequest(ctx, x.key, q)(ctx)
 	return &payload{message: done, encoding: used}, err
 }
 

@@ -154,7 +154,7 @@ func TestOneCallerLeavesSlotsForOthers(t *testing.T) {
 					_, err := grpc.CallUnary(t.Context(), connect.NewRequest(&appv1.PublishRequest{Channel: "news"}))
 					return fmt.Sprint(err)
 				case "NATS":
-					return <-askByNATS(s, "greedy", "publish", "", body)
+					return <-requestOverNATS(s, "greedy", "publish", "", body)
 				case "HTTP":
 					_, text := post(t, url+"/v1/publish", own, body)
 					return text
@@ -176,7 +176,7 @@ func TestOneCallerLeavesSlotsForOthers(t *testing.T) {
 					t.Errorf("another caller of %s got %d %s", tenant, status, got)
 				}
 			}
-			if got := <-askByNATS(s, "other", "blocked", "", ""); !strings.Contains(got, "users") {
+			if got := <-requestOverNATS(s, "other", "blocked", "", ""); !strings.Contains(got, "users") {
 				t.Errorf("another tenant got %s by NATS", got)
 			}
 		})
@@ -225,7 +225,7 @@ func TestPendingBudgetPacesMessages(t *testing.T) {
 		testkit.Bubble(t, func(t *testing.T) {
 			broker := &slowBroker{cluster{held: make(chan func(), 100)}}
 			s := New(Config{MaxPendingBytes: 4000, MaxPublications: 40, MaxSends: 20}, depsOf(broker), Access{Rules: []Rule{{Pattern: "news"}}})
-			response, most := askByNATS(s, "demo", c.method, "", c.body), 0
+			response, most := requestOverNATS(s, "demo", c.method, "", c.body), 0
 			for range 100 {
 				synctest.Wait()
 				most = max(most, len(broker.held))
@@ -300,7 +300,7 @@ func TestBatchStopsAtItsDeadline(t *testing.T) {
 		s := New(Config{}, depsOf(b), Access{Rules: []Rule{{Pattern: "news"}}})
 		body := `{"commands":[` + strings.Repeat(`{"block":{"user":"ann","for_ms":1}},`, 10) + `{"publish":{"channel":"news"}}]}`
 		var response appv1.BatchResponse
-		if err := errors.Join(plainJSON.unmarshal([]byte(<-askByNATS(s, "demo", "batch", "", body)), &response), s.Close(t.Context())); err != nil {
+		if err := errors.Join(plainJSON.unmarshal([]byte(<-requestOverNATS(s, "demo", "batch", "", body)), &response), s.Close(t.Context())); err != nil {
 			t.Fatal(err)
 		}
 		if len(b.kicked) != 5 || len(b.published) != 0 || len(response.GetAnswers()) != 11 {

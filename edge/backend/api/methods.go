@@ -29,13 +29,13 @@ const (
 // future waits for the result of an operation that has already started.
 type future func(ctx context.Context) (proto.Message, error)
 
-// failed returns a future for an operation that was rejected immediately.
-func failed(err error) future {
+// failedFuture returns a future for an operation that was rejected immediately.
+func failedFuture(err error) future {
 	return func(context.Context) (proto.Message, error) { return nil, err }
 }
 
-// finished returns a future for an operation that has already completed.
-func finished(m proto.Message, err error) future {
+// completedFuture returns a future for an operation that has already completed.
+func completedFuture(m proto.Message, err error) future {
 	return func(context.Context) (proto.Message, error) { return m, err }
 }
 
@@ -61,19 +61,19 @@ func await[T any](ctx context.Context, done <-chan result[T]) (T, error) {
 	}
 }
 
-// start begins executing a request and returns without waiting for the result. For a
+// startRequest begins executing a request and returns without waiting for the result. For a
 // publication or a direct message, start may first block until the message fits within the
 // s.pending budget.
-func (s *Server) start(ctx context.Context, k *Key, q proto.Message) future {
+func (s *Server) startRequest(ctx context.Context, k *Key, q proto.Message) future {
 	if q, ok := q.(*appv1.BatchRequest); ok {
-		return s.batch(ctx, k, q)
+		return s.startBatch(ctx, k, q)
 	}
 	if scope := scopeOf(q); !slices.Contains(k.Scopes, scope) {
-		return failed(newError(403, fmt.Sprintf("API key %s does not have the %q scope", k.Name, scope)))
+		return failedFuture(newError(403, fmt.Sprintf("API key %s does not have the %q scope", k.Name, scope)))
 	}
 	tenant, err := k.resolveTenant(q.(interface{ GetTenant() string }).GetTenant())
 	if err != nil {
-		return failed(err)
+		return failedFuture(err)
 	}
 	switch q := q.(type) {
 	case *appv1.PublishRequest:
@@ -87,7 +87,7 @@ func (s *Server) start(ctx context.Context, k *Key, q proto.Message) future {
 	case *appv1.CountRequest:
 		return s.count(tenant, q)
 	case *appv1.SessionsRequest:
-		return s.sessions(tenant, q)
+		return s.listSessions(tenant, q)
 	case *appv1.SendRequest:
 		return s.send(ctx, tenant, q)
 	case *appv1.DisconnectRequest:
@@ -103,11 +103,11 @@ func (s *Server) start(ctx context.Context, k *Key, q proto.Message) future {
 	case *appv1.UnblockRequest:
 		return s.unblock(tenant, q)
 	case *appv1.BlockedRequest:
-		return s.blocked(tenant, q)
+		return s.listBlocked(tenant, q)
 	case *appv1.ChannelsRequest:
-		return s.channels(tenant, q)
+		return s.listChannels(tenant, q)
 	}
-	return failed(fmt.Errorf("api: no handler for request type %T", q)) // every method in the schema needs a case above
+	return failedFuture(fmt.Errorf("api: no handler for request type %T", q)) // every method in the schema needs a case above
 }
 
 // scopeOf returns the scope that a request requires. The request must not be a batch.
@@ -152,7 +152,7 @@ func checkPublication(q publication) error {
 
 func (s *Server) publish(ctx context.Context, tenant string, q *appv1.PublishRequest) future {
 	if err := checkPublication(q); err != nil {
-		return failed(err)
+		return failedFuture(err)
 	}
 	return s.publishTo(ctx, tenant, q.GetChannel(), q)
 }
@@ -161,11 +161,11 @@ func (s *Server) publish(ctx context.Context, tenant string, q *appv1.PublishReq
 // checkPublication.
 func (s *Server) publishTo(ctx context.Context, tenant, channel string, q publication) future {
 	if _, err := s.access.Load().rule(channel); err != nil {
-		return failed(err)
+		return failedFuture(err)
 	}
 	release, err := s.pending.reservePublication(ctx, tenant, len(q.GetData()))
 	if err != nil {
-		return failed(err)
+		return failedFuture(err)
 	}
 	done := make(chan result[*appv1.PublishResponse], 1)
 	p := &clientv1.Publication{Channel: channel, Sender: q.GetSender(), Tags: q.GetTags(), Data: q.GetData()}
@@ -194,12 +194,12 @@ func isPrintable(text string) bool {
 
 func (s *Server) broadcast(ctx context.Context, tenant string, q *appv1.BroadcastRequest) future {
 	if err := cmp.Or(checkItems("channels", len(q.GetChannels()), MaxItems), checkPublication(q)); err != nil {
-		return failed(err)
+		return failedFuture(err)
 	}
 	started := make([]future, len(q.GetChannels()))
 	for i, channel := range q.GetChannels() {
 		if ctx.Err() != nil {
-			started[i] = failed(errNotStarted)
+			started[i] = failedFuture(errNotStarted)
 			continue
 		}
 		started[i] = s.publishTo(ctx, tenant, channel, q)
@@ -224,17 +224,17 @@ func checkItems(name string, n, limit int) error {
 	return nil
 }
 
-// batch starts the commands in order. It stops starting commands once ctx is done, so that
+// startBatch starts the commands in order. It stops starting commands once ctx is done, so that
 // work does not continue after the response has been sent or the caller has disconnected.
-func (s *Server) batch(ctx context.Context, k *Key, q *appv1.BatchRequest) future {
+func (s *Server) startBatch(ctx context.Context, k *Key, q *appv1.BatchRequest) future {
 	if err := checkItems("commands", len(q.GetCommands()), MaxItems); err != nil {
-		return failed(err)
+		return failedFuture(err)
 	}
 	started := make([]future, len(q.GetCommands()))
 	done := 0 // number of commands whose results have been collected
 	finish := func(end int) {
 		for ; done < end; done++ {
-			started[done] = finished(started[done](ctx))
+			started[done] = completedFuture(started[done](ctx))
 		}
 	}
 	for i, command := range q.GetCommands() {
@@ -247,11 +247,11 @@ func (s *Server) batch(ctx context.Context, k *Key, q *appv1.BatchRequest) futur
 		}
 		switch {
 		case body == nil:
-			started[i] = failed(errEmptyCommand)
+			started[i] = failedFuture(errEmptyCommand)
 		case ctx.Err() != nil:
-			started[i] = failed(errNotStarted)
+			started[i] = failedFuture(errNotStarted)
 		default:
-			started[i] = s.start(ctx, k, body)
+			started[i] = s.startRequest(ctx, k, body)
 		}
 		if alone {
 			finish(i + 1)
@@ -303,17 +303,17 @@ func (s *Server) history(tenant string, q *appv1.HistoryRequest) future {
 	rule, err := s.access.Load().rule(q.GetChannel())
 	switch {
 	case err != nil:
-		return failed(err)
+		return failedFuture(err)
 	case q.GetNewest() && q.GetSince() != nil:
-		return failed(newError(400, `"newest" and "since" cannot be used together`))
+		return failedFuture(newError(400, `"newest" and "since" cannot be used together`))
 	case q.GetBefore() != nil && q.GetSince() != nil:
-		return failed(newError(400, `"before" and "since" cannot be used together`))
+		return failedFuture(newError(400, `"before" and "since" cannot be used together`))
 	case q.GetLimit() > maxPage:
-		return failed(newError(400, fmt.Sprintf(`"limit" is %d; it must be at most %d`, q.GetLimit(), maxPage)))
+		return failedFuture(newError(400, fmt.Sprintf(`"limit" is %d; it must be at most %d`, q.GetLimit(), maxPage)))
 	}
 	filter, err := tags.Compile(q.GetFilter())
 	if err != nil {
-		return failed(newError(400, err.Error()))
+		return failedFuture(newError(400, err.Error()))
 	}
 	query := &clientv1.GetHistory{Channel: q.GetChannel(), Since: q.GetSince(), Before: q.GetBefore(), Newest: q.GetNewest() || q.GetBefore() != nil,
 		Limit: cmp.Or(q.GetLimit(), defaultPage)}
@@ -332,9 +332,9 @@ func (s *Server) history(tenant string, q *appv1.HistoryRequest) future {
 func (s *Server) presence(tenant, channel string) future {
 	switch rule, err := s.access.Load().rule(channel); {
 	case err != nil:
-		return failed(err)
+		return failedFuture(err)
 	case !rule.Presence:
-		return failed(newError(403, "presence is not enabled for this channel; set \"presence: true\" in the channel's rule"))
+		return failedFuture(newError(403, "presence is not enabled for this channel; set \"presence: true\" in the channel's rule"))
 	}
 	done := make(chan result[*appv1.PresenceResponse], 1)
 	s.cluster.Members(tenant, channel, func(members []*clientv1.Member, total int, err error) {
@@ -345,7 +345,7 @@ func (s *Server) presence(tenant, channel string) future {
 
 func (s *Server) count(tenant string, q *appv1.CountRequest) future {
 	if err := checkItems("channels", len(q.GetChannels()), MaxCounted); err != nil {
-		return failed(err)
+		return failedFuture(err)
 	}
 	started := make([]future, len(q.GetChannels()))
 	for i, channel := range q.GetChannels() {
@@ -368,11 +368,11 @@ func (s *Server) count(tenant string, q *appv1.CountRequest) future {
 
 func (s *Server) send(ctx context.Context, tenant string, q *appv1.SendRequest) future {
 	if err := checkTarget(q); err != nil {
-		return failed(err)
+		return failedFuture(err)
 	}
 	release, err := s.pending.reserveSend(ctx, tenant, len(q.GetData()))
 	if err != nil {
-		return failed(err)
+		return failedFuture(err)
 	}
 	done := make(chan result[*appv1.SendResponse], 1)
 	end := func(delivered bool, err error) {
@@ -387,9 +387,9 @@ func (s *Server) send(ctx context.Context, tenant string, q *appv1.SendRequest) 
 	return func(ctx context.Context) (proto.Message, error) { return await(ctx, done) }
 }
 
-func (s *Server) sessions(tenant string, q *appv1.SessionsRequest) future {
+func (s *Server) listSessions(tenant string, q *appv1.SessionsRequest) future {
 	if err := cmp.Or(checkUser(q.GetUser()), checkAfter(q.GetAfter())); err != nil {
-		return failed(err)
+		return failedFuture(err)
 	}
 	return func(ctx context.Context) (proto.Message, error) {
 		page, err := s.cluster.Sessions(ctx, tenant, q.GetUser(), q.GetAfter())
@@ -403,7 +403,7 @@ func (s *Server) sessions(tenant string, q *appv1.SessionsRequest) future {
 // disconnect ends one session, or all sessions of a user, one at a time.
 func (s *Server) disconnect(tenant string, q *appv1.DisconnectRequest) future {
 	if err := checkTarget(q); err != nil {
-		return failed(err)
+		return failedFuture(err)
 	}
 	return func(ctx context.Context) (proto.Message, error) {
 		s.cluster.InvalidateApprovals(ctx, tenant, q.GetUser(), q.GetSession()) // must precede Kick, because a client may reconnect immediately

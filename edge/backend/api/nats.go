@@ -55,7 +55,7 @@ func (s *Server) executeJSON(ctx context.Context, k *Key, q proto.Message, data 
 	if err := plainJSON.unmarshal(data, q); err != nil {
 		return nil, err
 	}
-	return s.start(ctx, k, q)(ctx)
+	return s.startRequest(ctx, k, q)(ctx)
 }
 
 // encodeNATSError returns the JSON body of an error response over NATS. The format is the

@@ -508,7 +508,7 @@ func TestTraceReachesPublication(t *testing.T) {
 		"HTTP": func() {
 			post(t, url+"/v1/publish", bearer, `{"channel":"news"}`, "traceparent", parent, "tracestate", state)
 		},
-		"NATS": func() { <-askByNATS(s, "demo", "publish", trace.Join(parent, state), `{"channel":"news"}`) },
+		"NATS": func() { <-requestOverNATS(s, "demo", "publish", trace.Join(parent, state), `{"channel":"news"}`) },
 	} {
 		publish()
 		c.mu.Lock()
@@ -552,7 +552,7 @@ func newKey(t *testing.T, tenant string) (bearer string, k Key) {
 	return bearer, k
 }
 
-func askByNATS(s *Server, tenant, method, carrier, body string) <-chan string {
+func requestOverNATS(s *Server, tenant, method, carrier, body string) <-chan string {
 	got := make(chan string, 1)
 	s.ServeNATS(tenant, method, carrier, []byte(body), func(text []byte) { got <- string(text) })
 	return got

@@ -45,11 +45,11 @@ const (
 	wholeTenant
 )
 
-// multiple returns the number of slots that the account may use for each free slot. On an
+// slotsPerFreeSlot returns the number of slots that the account may use for each free slot. On an
 // otherwise idle node, one key can use 3/4 of the slots for a single tenant. All keys of a
 // tenant together can use 7/8 of the slots. The same 7/8 limit applies to one key across
 // all tenants.
-func (a account) multiple() int {
+func (a account) slotsPerFreeSlot() int {
 	if a.scope == keyInTenant {
 		return 3
 	}
@@ -77,7 +77,7 @@ func (cs *callSlots) acquire(k *Key) (*callSlot, error) {
 	if err := cs.check(slot); err != nil {
 		return nil, err
 	}
-	cs.charge(slot, 1)
+	cs.addUsage(slot, 1)
 	return slot, nil
 }
 
@@ -89,12 +89,12 @@ func (s *callSlot) assignTenant(tenant string) error {
 	moved.tenant = tenant
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	cs.charge(s, -1)
+	cs.addUsage(s, -1)
 	err := cs.check(&moved)
 	if err == nil {
 		*s = moved
 	}
-	cs.charge(s, 1)
+	cs.addUsage(s, 1)
 	return err
 }
 
@@ -102,7 +102,7 @@ func (s *callSlot) assignTenant(tenant string) error {
 func (s *callSlot) release() {
 	s.slots.mu.Lock()
 	defer s.slots.mu.Unlock()
-	s.slots.charge(s, -1)
+	s.slots.addUsage(s, -1)
 }
 
 func (s *callSlot) accounts() [3]account {
@@ -117,16 +117,16 @@ func (cs *callSlots) check(slot *callSlot) error {
 		return errBusy
 	}
 	for _, a := range slot.accounts() {
-		if held := cs.held[a]; held > 0 && held+1 > a.multiple()*remaining {
+		if held := cs.held[a]; held > 0 && held+1 > a.slotsPerFreeSlot()*remaining {
 			return errOverShare
 		}
 	}
 	return nil
 }
 
-// charge adds n to the usage of each account that the given slot belongs to. The caller
+// addUsage adds n to the usage of each account that the given slot belongs to. The caller
 // must hold mu.
-func (cs *callSlots) charge(slot *callSlot, n int) {
+func (cs *callSlots) addUsage(slot *callSlot, n int) {
 	cs.used += n
 	for _, a := range slot.accounts() {
 		if cs.held[a] += n; cs.held[a] == 0 {

@@ -60,9 +60,9 @@ func checkAfter(after string) error {
 	return nil
 }
 
-// change returns a future that sends the request to the cluster. The reply callback
+// requestChange returns a future that sends the request to the cluster. The reply callback
 // converts the result to a response.
-func (s *Server) change(request *clusterv1.ChangeAsk, reply func(*clusterv1.ChangeAnswer) proto.Message) future {
+func (s *Server) requestChange(request *clusterv1.ChangeAsk, reply func(*clusterv1.ChangeAnswer) proto.Message) future {
 	return func(ctx context.Context) (proto.Message, error) {
 		done, err := s.cluster.Change(ctx, request)
 		if err != nil {
@@ -88,10 +88,10 @@ func (s *Server) checkSubscription(q target, channels []string) error {
 
 func (s *Server) subscribe(tenant string, q *appv1.SubscribeRequest) future {
 	if err := s.checkSubscription(q, q.GetChannels()); err != nil {
-		return failed(err)
+		return failedFuture(err)
 	}
 	request := &clusterv1.ChangeAsk{Tenant: tenant, User: q.GetUser(), Session: q.GetSession(), Subscribe: q.GetChannels()}
-	return s.change(request, func(done *clusterv1.ChangeAnswer) proto.Message {
+	return s.requestChange(request, func(done *clusterv1.ChangeAnswer) proto.Message {
 		all := &appv1.SubscribeResponse{Sessions: done.GetSessions()}
 		for _, r := range done.GetRefusals() {
 			all.Refusals = append(all.Refusals, &appv1.SubscribeResponse_Refusal{Session: r.GetSession(), Channel: r.GetChannel(),
@@ -103,37 +103,37 @@ func (s *Server) subscribe(tenant string, q *appv1.SubscribeRequest) future {
 
 func (s *Server) unsubscribe(tenant string, q *appv1.UnsubscribeRequest) future {
 	if err := s.checkSubscription(q, q.GetChannels()); err != nil {
-		return failed(err)
+		return failedFuture(err)
 	}
 	request := &clusterv1.ChangeAsk{Tenant: tenant, User: q.GetUser(), Session: q.GetSession(), Unsubscribe: q.GetChannels()}
-	return s.change(request, func(done *clusterv1.ChangeAnswer) proto.Message {
+	return s.requestChange(request, func(done *clusterv1.ChangeAnswer) proto.Message {
 		return &appv1.UnsubscribeResponse{Sessions: done.GetSessions()}
 	})
 }
 
 func (s *Server) refresh(tenant string, q *appv1.RefreshRequest) future {
 	if err := checkTarget(q); err != nil {
-		return failed(err)
+		return failedFuture(err)
 	}
 	if err := codec.CheckClaims(q.GetClaims()); err != nil {
-		return failed(newError(400, err.Error()))
+		return failedFuture(newError(400, err.Error()))
 	}
 	if q.GetExpiresMs() == 0 && q.GetClaims() == nil {
-		return failed(newError(400, "specify at least one of \"expires_ms\" and \"claims\""))
+		return failedFuture(newError(400, "specify at least one of \"expires_ms\" and \"claims\""))
 	}
 	expiresMs := min(q.GetExpiresMs(), math.MaxInt64/uint64(time.Millisecond)) // must fit in a time.Duration
 	request := &clusterv1.ChangeAsk{Tenant: tenant, User: q.GetUser(), Session: q.GetSession(), Refresh: true, ExpiresMs: expiresMs, Claims: q.GetClaims()}
-	return s.change(request, func(done *clusterv1.ChangeAnswer) proto.Message {
+	return s.requestChange(request, func(done *clusterv1.ChangeAnswer) proto.Message {
 		return &appv1.RefreshResponse{Sessions: done.GetSessions()}
 	})
 }
 
 func (s *Server) block(tenant string, q *appv1.BlockRequest) future {
 	if err := checkUser(q.GetUser()); err != nil {
-		return failed(err)
+		return failedFuture(err)
 	}
 	if ms := q.GetForMs(); ms == 0 || ms > uint64(maxBlock.Milliseconds()) {
-		return failed(newError(400, fmt.Sprintf(`"for_ms" is %d; it must be between 1 and %d (366 days)`, ms, maxBlock.Milliseconds())))
+		return failedFuture(newError(400, fmt.Sprintf(`"for_ms" is %d; it must be between 1 and %d (366 days)`, ms, maxBlock.Milliseconds())))
 	}
 	return func(ctx context.Context) (proto.Message, error) {
 		sessions, err := s.cluster.Block(ctx, tenant, q.GetUser(), time.Now().Add(time.Duration(q.GetForMs())*time.Millisecond))
@@ -143,7 +143,7 @@ func (s *Server) block(tenant string, q *appv1.BlockRequest) future {
 
 func (s *Server) unblock(tenant string, q *appv1.UnblockRequest) future {
 	if err := checkUser(q.GetUser()); err != nil {
-		return failed(err)
+		return failedFuture(err)
 	}
 	return func(ctx context.Context) (proto.Message, error) {
 		blocked, err := s.cluster.Unblock(ctx, tenant, q.GetUser())
@@ -151,9 +151,9 @@ func (s *Server) unblock(tenant string, q *appv1.UnblockRequest) future {
 	}
 }
 
-func (s *Server) blocked(tenant string, q *appv1.BlockedRequest) future {
+func (s *Server) listBlocked(tenant string, q *appv1.BlockedRequest) future {
 	if err := checkAfter(q.GetAfter()); err != nil {
-		return failed(err)
+		return failedFuture(err)
 	}
 	return func(context.Context) (proto.Message, error) {
 		found, more := s.cluster.Blocked(tenant, q.GetAfter())
@@ -165,18 +165,18 @@ func (s *Server) blocked(tenant string, q *appv1.BlockedRequest) future {
 	}
 }
 
-func (s *Server) channels(tenant string, q *appv1.ChannelsRequest) future {
+func (s *Server) listChannels(tenant string, q *appv1.ChannelsRequest) future {
 	if err := checkAfter(q.GetAfter()); err != nil {
-		return failed(err)
+		return failedFuture(err)
 	}
 	if q.GetPattern() != "" {
 		if err := names.CheckPattern(q.GetPattern()); err != nil {
-			return failed(newError(400, err.Error()))
+			return failedFuture(newError(400, err.Error()))
 		}
 	}
 	limit := cmp.Or(q.GetLimit(), defaultPage)
 	if limit > maxPage {
-		return failed(newError(400, fmt.Sprintf(`"limit" is %d; it must be at most %d`, limit, maxPage)))
+		return failedFuture(newError(400, fmt.Sprintf(`"limit" is %d; it must be at most %d`, limit, maxPage)))
 	}
 	return func(ctx context.Context) (proto.Message, error) {
 		page, err := s.cluster.Channels(ctx, &clusterv1.ChannelsAsk{Tenant: tenant, Pattern: q.GetPattern(), After: q.GetAfter(), Limit: limit})

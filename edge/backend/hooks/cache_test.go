@@ -58,7 +58,7 @@ func TestEvictedRefusalIsNotApprovedByAnOutage(t *testing.T) {
 		c := start(func(ctx context.Context, channel string) result {
 			switch {
 			case down:
-				return result{failure: fail(Unreachable, "connection refused")}
+				return result{failure: newFailure(Unreachable, "connection refused")}
 			case channel == "secret":
 				return work(ctx, time.Millisecond, readSuccess("subscribe", []byte(`{"error":{},"cache_ms":3600000}`)))
 			}

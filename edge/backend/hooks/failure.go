@@ -36,11 +36,11 @@ type Failure struct {
 // Error returns the message of the underlying error.
 func (f *Failure) Error() string { return f.Err.Error() }
 
-func fail(reason Reason, format string, args ...any) *Failure {
+func newFailure(reason Reason, format string, args ...any) *Failure {
 	return &Failure{reason, fmt.Errorf(format, args...)}
 }
 
-func failInvalid(err error) *Failure { return fail(Invalid, "invalid response: %w", err) }
+func failInvalid(err error) *Failure { return newFailure(Invalid, "invalid response: %w", err) }
 
 var (
 	errStopping      = &Failure{Busy, errors.New("the node is stopping")}

@@ -70,7 +70,7 @@ func callGRPC[M, D any](ctx context.Context, c *connect.Client[M, D], token stri
 	status, _ := errors.AsType[*connect.Error](err)
 	switch httpStatus := int(x.status.Load()); {
 	case isUnavailable(httpStatus):
-		return result{failure: fail(Unavailable, "HTTP status %d %s", httpStatus, http.StatusText(httpStatus))}
+		return result{failure: newFailure(Unavailable, "HTTP status %d %s", httpStatus, http.StatusText(httpStatus))}
 	case status == nil || !connect.IsWireError(err) || ctx.Err() != nil && status.Code() == connect.CodeDeadlineExceeded:
 		return result{failure: x.classify(ctx, err)}
 	case denialCodes[status.Code()] != 0:
@@ -80,7 +80,7 @@ func callGRPC[M, D any](ctx context.Context, c *connect.Client[M, D], token stri
 	if status.Code() == connect.CodeUnavailable {
 		reason = Unavailable
 	}
-	return result{failure: fail(reason, "gRPC status %s: %q", strings.ToUpper(status.Code().String()), names.Clip(status.Message()))}
+	return result{failure: newFailure(reason, "gRPC status %s: %q", strings.ToUpper(status.Code().String()), names.Clip(status.Message()))}
 }
 
 // denialCodes maps the gRPC codes that indicate a denial to the corresponding error codes

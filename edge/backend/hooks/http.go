@@ -55,7 +55,7 @@ func (h *httpCaller) call(ctx context.Context, r *request) result {
 	case err != nil:
 		return result{failure: x.classify(ctx, err)}
 	case len(body) > maxResponseBytes:
-		return result{failure: fail(Invalid, "invalid response: the body is larger than %d bytes", maxResponseBytes)}
+		return result{failure: newFailure(Invalid, "invalid response: the body is larger than %d bytes", maxResponseBytes)}
 	}
 	return readResponse(r.hook, response, trimBody(body))
 }
@@ -138,7 +138,7 @@ func failStatus(reason Reason, response *http.Response) *Failure {
 	case status == http.StatusTooManyRequests:
 		text += "; exempt the hook endpoints from the backend's rate limit"
 	}
-	return fail(reason, "%s", text)
+	return newFailure(reason, "%s", text)
 }
 
 // explainRejection returns advice for the operator if a 4xx response appears to come from

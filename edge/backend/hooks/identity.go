@@ -81,7 +81,7 @@ func (c *Client) mergeIdentity(d *appv1.ConnectDecision, token ports.Identity) p
 		id.Claims = d.Claims
 	}
 	if d.ExpiresMs > 0 {
-		if at := time.Now().Add(lifetime(d)); id.Expires.IsZero() || at.Before(id.Expires) {
+		if at := time.Now().Add(decisionLifetime(d)); id.Expires.IsZero() || at.Before(id.Expires) {
 			id.Expires = at
 		}
 	}
@@ -91,6 +91,6 @@ func (c *Client) mergeIdentity(d *appv1.ConnectDecision, token ports.Identity) p
 	return id
 }
 
-func lifetime(d *appv1.ConnectDecision) time.Duration {
+func decisionLifetime(d *appv1.ConnectDecision) time.Duration {
 	return time.Duration(min(d.GetExpiresMs(), maxExpiresMs)) * time.Millisecond
 }

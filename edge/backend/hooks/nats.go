@@ -27,7 +27,7 @@ type natsCaller struct {
 // call implements caller.
 func (n *natsCaller) call(ctx context.Context, r *request) result {
 	if r.hook == probeHook { // even a healthy service may ignore an unknown subject
-		return result{failure: fail(Busy, "a NATS service cannot be probed")}
+		return result{failure: newFailure(Busy, "a NATS service cannot be probed")}
 	}
 	type reply struct {
 		body []byte
@@ -63,5 +63,5 @@ func readReply(hook string, body []byte, err error) result {
 	if isUnavailable(int(code)) {
 		reason = Unavailable
 	}
-	return result{failure: fail(reason, "NATS service error %d: %q", code, names.Clip(message))}
+	return result{failure: newFailure(reason, "NATS service error %d: %q", code, names.Clip(message))}
 }

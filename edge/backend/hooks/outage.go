@@ -130,11 +130,11 @@ func (o *outageDetector) end(a *attempt, res result) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	now := time.Now()
-	if res.responded() || a.record.isFlooding(now) { // retries during an outage must not count as the start of a flood
+	if res.hasBackendResponded() || a.record.isFlooding(now) { // retries during an outage must not count as the start of a flood
 		a.record.addLoad(a.parallel, now)
 	}
 	switch {
-	case res.responded():
+	case res.hasBackendResponded():
 		o.recordResponse(a.sentAt)
 		if now.Sub(a.began) > o.timeout/2 {
 			o.recordOverload(now)
@@ -233,7 +233,7 @@ func (o *outageDetector) requestProbe(a *attempt) {
 func (o *outageDetector) endProbe(p *probe, sentAt uint64, res result) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if res.responded() {
+	if res.hasBackendResponded() {
 		p.reason = Invalid
 		o.recordResponse(sentAt)
 	} else if p.reason = res.failure.Reason; o.respondedAt < sentAt {
@@ -243,9 +243,9 @@ func (o *outageDetector) endProbe(p *probe, sentAt uint64, res result) {
 	close(p.endedCh)
 }
 
-// approves reports whether a failed attempt is approved because of an outage. It may wait
+// isApproved reports whether a failed attempt is approved because of an outage. It may wait
 // for the results of other requests, but not beyond the attempt's timeout.
-func (o *outageDetector) approves(ctx context.Context, a *attempt, reason Reason) bool {
+func (o *outageDetector) isApproved(ctx context.Context, a *attempt, reason Reason) bool {
 	if !o.enabled || reason == Invalid || reason == Busy {
 		return false
 	}
@@ -302,7 +302,7 @@ func (o *outageDetector) exclude(from requester, until time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	r := o.recordOf(from, time.Now())
-	r.excludedUntil = later(r.excludedUntil, until)
+	r.excludedUntil = laterOf(r.excludedUntil, until)
 }
 
 // recordOf returns the record for a requester, creating it if necessary. The record is not
@@ -318,7 +318,7 @@ func (o *outageDetector) recordOf(from requester, now time.Time) *record {
 	}
 	if len(o.records) >= o.pruneAt {
 		maps.DeleteFunc(o.records, func(_ requester, r *record) bool {
-			return r.inFlight == 0 && r.lostAt <= o.provenAt && later(r.loadedUntil, later(r.slowUntil, r.excludedUntil)).Before(now)
+			return r.inFlight == 0 && r.lostAt <= o.provenAt && laterOf(r.loadedUntil, laterOf(r.slowUntil, r.excludedUntil)).Before(now)
 		})
 		o.pruneAt = max(2*len(o.records), 1024)
 		if len(o.records) > maxRecords/2 {
@@ -335,12 +335,12 @@ func (r *record) addLoad(parallel bool, now time.Time) {
 	if parallel {
 		cost *= parallelWeight
 	}
-	r.loadedUntil = now.Add(min(later(r.loadedUntil, now).Sub(now)+cost, 2*floodTime))
+	r.loadedUntil = now.Add(min(laterOf(r.loadedUntil, now).Sub(now)+cost, 2*floodTime))
 }
 
 func (r *record) isFlooding(now time.Time) bool { return r.loadedUntil.Sub(now) > floodTime }
 
-func later(a, b time.Time) time.Time {
+func laterOf(a, b time.Time) time.Time {
 	if b.After(a) {
 		return b
 	}

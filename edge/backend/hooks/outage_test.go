@@ -143,7 +143,7 @@ func TestOverloadIsNoOutage(t *testing.T) {
 			var freeAt time.Time
 			c := start(func(ctx context.Context, _ string) result { // a queue that keeps processing abandoned requests
 				mu.Lock()
-				freeAt = later(freeAt, time.Now()).Add(20 * time.Millisecond)
+				freeAt = laterOf(freeAt, time.Now()).Add(20 * time.Millisecond)
 				wait := time.Until(freeAt)
 				mu.Unlock()
 				return work(ctx, wait, refuseAll())
@@ -158,7 +158,7 @@ func TestOverloadIsNoOutage(t *testing.T) {
 }
 
 func TestLoadSheddingIsNoOutage(t *testing.T) {
-	unavailable := result{failure: fail(Unavailable, "status 503")}
+	unavailable := result{failure: newFailure(Unavailable, "status 503")}
 	withModel(t, func(t *testing.T, start func(modelApp) *Client) {
 		var busy atomic.Int32
 		c := start(func(ctx context.Context, _ string) result {

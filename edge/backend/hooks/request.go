@@ -79,7 +79,7 @@ func (c *Client) submit(r *request) {
 		}()
 	}, func(f *Failure) {
 		defer c.running.Done()
-		c.finish(r, result{failure: f}, false, 0)
+		c.finishRequest(r, result{failure: f}, false, 0)
 	})
 }
 
@@ -105,7 +105,7 @@ func (c *Client) send(r *request, slot cacheSlot) {
 		c.outages.end(a, res)
 		results <- res
 	}()
-	res, ended := c.await(a, results)
+	res, ended := c.awaitResult(a, results)
 	if !ended || res.failure != nil && errors.Is(res.failure.Err, context.DeadlineExceeded) {
 		res.failure = r.exchange.describeTimeout(c.cfg.Timeout)
 	}
@@ -116,16 +116,16 @@ func (c *Client) send(r *request, slot cacheSlot) {
 	if res.failure == nil {
 		c.cache.store(slot, r, res.decision, time.Now())
 	}
-	approved := res.decision == nil && c.outages.approves(c.ctx, a, res.failure.Reason)
-	c.finish(r, res, approved, took)
+	approved := res.decision == nil && c.outages.isApproved(c.ctx, a, res.failure.Reason)
+	c.finishRequest(r, res, approved, took)
 	if !ended {
 		<-results
 	}
 }
 
-// await waits until the result arrives or the request times out. Halfway through the
+// awaitResult waits until the result arrives or the request times out. Halfway through the
 // timeout, it requests a probe. The "ended" result is false if the call is still running.
-func (c *Client) await(a *attempt, results <-chan result) (res result, ended bool) {
+func (c *Client) awaitResult(a *attempt, results <-chan result) (res result, ended bool) {
 	timer := time.NewTimer(c.cfg.Timeout / 2)
 	defer timer.Stop()
 	for _, halfway := range []bool{true, false} {
@@ -162,13 +162,13 @@ func (c *Client) sendProbe(done func(result)) {
 	c.running.Go(func() { done(c.call(r, c.cfg.Timeout)) })
 }
 
-// finish records the result of a request and delivers the result to r.done.
-func (c *Client) finish(r *request, res result, approved bool, took time.Duration) {
+// finishRequest records the result of a request and delivers the result to r.done.
+func (c *Client) finishRequest(r *request, res result, approved bool, took time.Duration) {
 	if c.ctx.Err() != nil { // a failure during shutdown is not an outage
 		r.done(nil, errStopping.clientError())
 		return
 	}
-	c.record(r, res, approved, took)
+	c.recordResult(r, res, approved, took)
 	switch {
 	case res.decision != nil:
 		r.deliver(res.decision)
@@ -187,8 +187,8 @@ func (r *request) deliver(d decision) {
 	r.done(d, nil)
 }
 
-// record updates the metrics, the log and the health state with the result of a request.
-func (c *Client) record(r *request, res result, approved bool, took time.Duration) {
+// recordResult updates the metrics, the log and the health state with the result of a request.
+func (c *Client) recordResult(r *request, res result, approved bool, took time.Duration) {
 	if res.hint != "" {
 		c.cfg.Log.Warn("hook request was rejected, possibly by the web framework before it reached the hook handler", "hook", r.hook, "hint", res.hint)
 	}

@@ -64,8 +64,8 @@ type result struct {
 	hint string
 }
 
-// responded reports whether the result shows that the backend is running.
-func (r result) responded() bool { return r.failure == nil || r.failure.Reason == Invalid }
+// hasBackendResponded reports whether the result shows that the backend is running.
+func (r result) hasBackendResponded() bool { return r.failure == nil || r.failure.Reason == Invalid }
 
 // trimBody removes white space and a byte order mark.
 func trimBody(body []byte) []byte {

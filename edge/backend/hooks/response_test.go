@@ -133,9 +133,9 @@ func TestNATSReplies(t *testing.T) {
 		err  error
 		code uint32
 	}{
-		{"\uFEFF{\"ok\":true}\n", nil, 0}, {"", status(503), 0}, {"", fail(Unavailable, "no responders"), 0},
+		{"\uFEFF{\"ok\":true}\n", nil, 0}, {"", status(503), 0}, {"", newFailure(Unavailable, "no responders"), 0},
 		{`{"error":"forbidden"}`, nil, 403}, {"", status(404), 404}, {"", status(429), 429}, {"", status(1001), 1001},
-		{"nonsense", nil, 503}, {"", status(500), 503}, {"", fail(Busy, "the queue is full"), 503},
+		{"nonsense", nil, 503}, {"", status(500), 503}, {"", newFailure(Busy, "the queue is full"), 503},
 	} {
 		c, _ := asking(t, nil, func(cfg *Config) {
 			cfg.URL, cfg.AllowOutage = "nats://shop.hooks", true
@@ -244,7 +244,7 @@ func TestFrameworkRejectionsAreLogged(t *testing.T) {
 func TestWorkingHookDoesNotHideAFailingHook(t *testing.T) {
 	var h health
 	now := time.Now()
-	h.recordFailure("publish", fail(Invalid, "status 500"), now)
+	h.recordFailure("publish", newFailure(Invalid, "status 500"), now)
 	h.recordSuccess("connect")
 	if h.recentFailure(now) == nil || h.recentFailure(now.Add(troubleTime)) != nil {
 		t.Error("want a trouble while publish fails, until it is old")
@@ -253,13 +253,13 @@ func TestWorkingHookDoesNotHideAFailingHook(t *testing.T) {
 		t.Error("a single failure is still a trouble after a success")
 	}
 	for range troubleFailures {
-		h.recordFailure("publish", fail(Invalid, "status 500"), now)
+		h.recordFailure("publish", newFailure(Invalid, "status 500"), now)
 		h.recordSuccess("publish")
 	}
 	if h.recentFailure(now) == nil || h.recentFailure(now.Add(recoveryTime)) != nil {
 		t.Error("want a trouble while every other request fails, and none after the failures have stopped")
 	}
-	h.recordFailure("publish", fail(Unreachable, "connection refused"), now)
+	h.recordFailure("publish", newFailure(Unreachable, "connection refused"), now)
 	if h.recordSuccess("connect"); h.recentFailure(now) != nil {
 		t.Error("the application is still reported as unreachable after a response")
 	}

@@ -85,18 +85,18 @@ func (x *exchange) classify(ctx context.Context, err error) *Failure {
 	case unreachable && !x.sent.Load():
 		return &Failure{Unreachable, err}
 	}
-	return fail(Disconnected, "the connection closed before the backend responded: %w", err)
+	return newFailure(Disconnected, "the connection closed before the backend responded: %w", err)
 }
 
 // describeTimeout returns the Failure for a request that has timed out.
 func (x *exchange) describeTimeout(timeout time.Duration) *Failure {
 	switch {
 	case x.received.Load():
-		return fail(Invalid, "the backend did not finish sending its response within hooks.timeout (%s)", timeout)
+		return newFailure(Invalid, "the backend did not finish sending its response within hooks.timeout (%s)", timeout)
 	case !x.sent.Load():
-		return fail(Timeout, "could not connect within hooks.timeout (%s)", timeout)
+		return newFailure(Timeout, "could not connect within hooks.timeout (%s)", timeout)
 	}
-	return fail(Timeout, "no response within hooks.timeout (%s)", timeout)
+	return newFailure(Timeout, "no response within hooks.timeout (%s)", timeout)
 }
 
 // isMisconfiguredTLS reports whether err indicates that the server was reachable but one

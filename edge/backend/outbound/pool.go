@@ -176,7 +176,7 @@ type conn struct {
 func (c *conn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if n > 0 {
-		at := now()
+		at := monotonicNanos()
 		c.lastRead.Store(at)
 		c.pool.lastRead.Store(at)
 		c.suspectSince.Store(0)
@@ -194,6 +194,6 @@ func (c *conn) Close() error {
 
 var clockStart = time.Now()
 
-// now returns the monotonic time in nanoseconds, so that it can be stored in an atomic
+// monotonicNanos returns the monotonic time in nanoseconds, so that it can be stored in an atomic
 // integer.
-func now() int64 { return int64(time.Since(clockStart)) }
+func monotonicNanos() int64 { return int64(time.Since(clockStart)) }

@@ -38,7 +38,7 @@ func (t *Transport) send(r *http.Request, to destination, connectTimeout time.Du
 	if p == nil {
 		return reject(r, &UnreachableError{errClosed})
 	}
-	a := &attempt{transport: t, pool: p, probe: to.pool != nil, ctx: r.Context(), began: now()}
+	a := &attempt{transport: t, pool: p, probe: to.pool != nil, ctx: r.Context(), began: monotonicNanos()}
 	ctx := httptrace.WithClientTrace(context.WithValue(r.Context(), dialTimeoutKey{}, connectTimeout), &httptrace.ClientTrace{
 		// net/http requests a second connection only if the request is safe to retry.
 		GetConn: func(string) { a.connecting.Store(true) },
@@ -103,7 +103,7 @@ func (a *attempt) finish(complete bool) {
 		// before ctx expires.
 		if deadline, ok := a.ctx.Deadline(); ok && !time.Now().Before(deadline) {
 			a.handleTimeout(c)
-		} else if time.Duration(now()-c.lastRead.Load()) >= pingAfter-idleTimeout {
+		} else if time.Duration(monotonicNanos()-c.lastRead.Load()) >= pingAfter-idleTimeout {
 			a.transport.retire(a.pool) // net/http would ping the connection while it is idle
 		}
 	})
@@ -113,7 +113,7 @@ func (a *attempt) finish(complete bool) {
 // the request's duration. Data that arrived in the first half is ignored, because the
 // connection may have died since then.
 func (a *attempt) handleTimeout(c *conn) {
-	end := now()
+	end := monotonicNanos()
 	middle := a.began + (end-a.began)/2
 	if c.lastRead.Load() > middle {
 		return

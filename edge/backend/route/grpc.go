@@ -56,7 +56,7 @@ func newClient(httpClient connect.HTTPClient, url string, maxBytes int) *client 
 // does not specify a token.
 type bearer string
 
-func (b bearer) set(h http.Header) {
+func (b bearer) setHeader(h http.Header) {
 	if b != "" {
 		h.Set("Authorization", "Bearer "+string(b))
 	}
@@ -76,7 +76,7 @@ func checkHealth(ctx context.Context, health *client, token bearer) error {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	request := connect.NewRequest(new(raw))
-	token.set(request.Header())
+	token.setHeader(request.Header())
 	response, err := health.CallUnary(ctx, request)
 	if err != nil {
 		if code := connect.CodeOf(err); code == connect.CodeUnimplemented || connect.IsWireError(err) && code != connect.CodeUnavailable && code != connect.CodeDeadlineExceeded {
@@ -141,7 +141,7 @@ func loadByReflection(ctx context.Context, httpClient connect.HTTPClient, origin
 func fetchSchema(ctx context.Context, c *client, token bearer, service protoreflect.FullName) (*schema, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	stream := c.CallBidiStream(ctx)
-	token.set(stream.RequestHeader())
+	token.setHeader(stream.RequestHeader())
 	// net/http does not notice that ctx is canceled while it is waiting for more of the
 	// request body.
 	context.AfterFunc(ctx, func() { _ = stream.CloseRequest() })

@@ -122,16 +122,16 @@ func (l *Limiter) check(groups []group, weight int) error {
 		return l.reject(LimitTotal)
 	}
 	for _, g := range groups {
-		if free <= g.reserve(l.held[g], weight) {
+		if free <= g.reservedSlots(l.held[g], weight) {
 			return l.reject(g.limit)
 		}
 	}
 	return nil
 }
 
-// reserve returns the number of slots that must remain free for other groups, given the
+// reservedSlots returns the number of slots that must remain free for other groups, given the
 // number of slots that g is using.
-func (g group) reserve(held, weight int) int {
+func (g group) reservedSlots(held, weight int) int {
 	switch g.limit {
 	case LimitAnonymous:
 		return weight * held / heldPerFreeAnonymous

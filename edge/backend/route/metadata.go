@@ -20,7 +20,7 @@ const userHeader = "Hw-User"
 // setMetadata sets the gRPC metadata that identifies the caller to the service. The client
 // controls only the trace context.
 func (c *call) setMetadata(h http.Header) {
-	c.route.backend.token.set(h)
+	c.route.backend.token.setHeader(h)
 	h.Set("Hw-Tenant", c.Tenant)
 	h.Set("Hw-Session", c.Session)
 	if c.Path != "" {

@@ -61,7 +61,7 @@ func (b *breaker) probeAt(longest time.Duration) time.Time {
 	if !b.isOpen() {
 		return time.Time{}
 	}
-	return earlier(b.retryAt, b.probed.Add(longest))
+	return earlierOf(b.retryAt, b.probed.Add(longest))
 }
 
 // pauseFor returns the maximum pause before an event can be sent as a probe, given the
@@ -88,16 +88,16 @@ func backOff(first, limit time.Duration, tries int) time.Duration {
 	return d - rand.N(d/2)
 }
 
-// earlier returns the earlier of two times. The zero time is treated as later than any
+// earlierOf returns the earlier of two times. The zero time is treated as later than any
 // other time.
-func earlier(a, b time.Time) time.Time {
+func earlierOf(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b
 	}
 	return a
 }
 
-func later(a, b time.Time) time.Time {
+func laterOf(a, b time.Time) time.Time {
 	if b.After(a) {
 		return b
 	}

@@ -141,8 +141,8 @@ func (m *checkpoint) replayRequested(p position) (requestedAt time.Time, ok bool
 	return m.Replay[i].Asked, true
 }
 
-// replay marks all dead letters for replay and returns the number of events marked.
-func (m *checkpoint) replay(now time.Time) (events int) {
+// markForReplay marks all dead letters for replay and returns the number of events marked.
+func (m *checkpoint) markForReplay(now time.Time) (events int) {
 	for _, l := range m.Dead {
 		l.Asked = now
 		m.Replay = append(m.Replay, l)

@@ -42,7 +42,7 @@ func (q *queue) recordFailure(r *request, f *failure, now time.Time) {
 			q.requeue(l)
 		}
 		q.breaker.addFailures(openAfter, now)
-		q.hold = later(q.hold, now.Add(backOff(minProbePause, maxProbePause, q.breaker.probes)))
+		q.hold = laterOf(q.hold, now.Add(backOff(minProbePause, maxProbePause, q.breaker.probes)))
 		q.setDown(f.err, q.breaker.since)
 		return
 	}
@@ -60,19 +60,19 @@ func (q *queue) recordFailure(r *request, f *failure, now time.Time) {
 	retryAfter := now.Add(min(f.wait, maxRetryAfter))
 	switch {
 	case !isolated && (q.breaker.isOpen() || q.down != nil && len(q.tenants) == 1):
-		q.hold = later(q.hold, retryAfter)
+		q.hold = laterOf(q.hold, retryAfter)
 	case t.breaker.isOpen():
-		t.hold = later(t.hold, retryAfter)
+		t.hold = laterOf(t.hold, retryAfter)
 	case f.unavailable || u.breaker.isOpen():
-		u.hold = later(u.hold, retryAfter)
+		u.hold = laterOf(u.hold, retryAfter)
 	}
 	for _, l := range r.lanes {
 		if !l.failed || q.isProbing(u) { // the circuit breaker controls the retry rate
 			q.requeue(l)
 			continue
 		}
-		l.retryAt = later(retryAfter, now.Add(backOff(minLaneRetry, maxLaneRetry, l.events[0].tries)))
-		q.wakeAt = earlier(q.wakeAt, l.retryAt)
+		l.retryAt = laterOf(retryAfter, now.Add(backOff(minLaneRetry, maxLaneRetry, l.events[0].tries)))
+		q.wakeAt = earlierOf(q.wakeAt, l.retryAt)
 		q.move(l, &q.retrying)
 	}
 }

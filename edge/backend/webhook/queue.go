@@ -216,7 +216,7 @@ func (q *queue) requeueDue(now time.Time) {
 	for at := q.retrying.Front(); at != nil; {
 		l := at.Value.(*lane)
 		if at = at.Next(); now.Before(l.retryAt) {
-			q.wakeAt = earlier(q.wakeAt, l.retryAt)
+			q.wakeAt = earlierOf(q.wakeAt, l.retryAt)
 		} else {
 			q.requeue(l)
 		}

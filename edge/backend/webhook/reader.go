@@ -33,14 +33,14 @@ func (r *eventReader) read(batch uint64, b *clusterv1.JournalBatch) iter.Seq[can
 	return func(yield func(candidate) bool) {
 		for i, record := range b.GetRecords() {
 			kind, at := r.ledger.add(b, record), position{batch, i}
-			if r.receiver.accepts(kind, record.GetTenant()) &&
+			if r.receiver.isEventAccepted(kind, record.GetTenant()) &&
 				!yield(candidate{originOfSession(record), at, func() *event { return newEvent(kind, b, record, at) }}) {
 				return
 			}
 		}
 		for _, c := range r.channels.add(b) {
 			at := position{batch, c.index}
-			if r.receiver.accepts(c.kind, c.tenant) && !yield(candidate{originOfChannel(c), at, func() *event { return newChannelEvent(c, b, at) }}) {
+			if r.receiver.isEventAccepted(c.kind, c.tenant) && !yield(candidate{originOfChannel(c), at, func() *event { return newChannelEvent(c, b, at) }}) {
 				return
 			}
 		}

@@ -76,8 +76,8 @@ func ParseSecret(text string) ([]byte, error) {
 	return key, nil
 }
 
-// accepts reports whether an event passes the receiver's filters.
-func (r Receiver) accepts(kind, tenant string) bool {
+// isEventAccepted reports whether an event passes the receiver's filters.
+func (r Receiver) isEventAccepted(kind, tenant string) bool {
 	return (len(r.Events) == 0 || slices.Contains(r.Events, kind)) && (len(r.Tenants) == 0 || slices.Contains(r.Tenants, tenant))
 }
 

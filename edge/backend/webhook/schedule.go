@@ -30,7 +30,7 @@ func (q *queue) nextRequest(now time.Time) (r *request, next time.Time) {
 	if q.inFlight >= q.concurrency || q.unreachable && q.inFlight > 0 || q.len() == 0 {
 		return nil, time.Time{}
 	}
-	if at := later(q.hold, q.breaker.probeAt(probeNew)); now.Before(at) {
+	if at := laterOf(q.hold, q.breaker.probeAt(probeNew)); now.Before(at) {
 		return nil, at
 	}
 	q.requeueDue(now)
@@ -40,16 +40,16 @@ func (q *queue) nextRequest(now time.Time) (r *request, next time.Time) {
 		if t.inFlight >= q.slotsOf(t) {
 			continue
 		}
-		if at := later(t.hold, t.breaker.probeAt(probeNew)); now.Before(at) {
-			next = earlier(next, at)
+		if at := laterOf(t.hold, t.breaker.probeAt(probeNew)); now.Before(at) {
+			next = earlierOf(next, at)
 			continue
 		}
 		for turn := t.ready.Front(); turn != nil; turn = turn.Next() {
 			l, at := q.nextLane(turn.Value.(*user), now)
 			if l != nil {
-				return q.start(l, now), time.Time{}
+				return q.startRequest(l, now), time.Time{}
 			}
-			next = earlier(next, at)
+			next = earlierOf(next, at)
 		}
 		if t.breaker.isOpen() {
 			t.hold = now.Add(rescanAfter)
@@ -103,7 +103,7 @@ func (q *queue) nextLane(u *user, now time.Time) (l *lane, next time.Time) {
 		switch from, possible := q.allowedFrom(l); {
 		case !possible:
 		case now.Before(from):
-			next = earlier(next, from)
+			next = earlierOf(next, from)
 		default:
 			return l, time.Time{}
 		}
@@ -127,7 +127,7 @@ func (q *queue) allowedFrom(l *lane) (from time.Time, possible bool) {
 	suspect := l.failed || l.isSuspect() && (len(q.tenants) > 1 || len(t.users) > 1)
 	from, possible = u.hold, true
 	check := func(b *breaker, inFlight int, arrived time.Time, suspect bool) {
-		from = later(from, b.probeAt(b.pauseFor(arrived, suspect)))
+		from = laterOf(from, b.probeAt(b.pauseFor(arrived, suspect)))
 		possible = possible && !(b.isOpen() && suspect && inFlight > 0)
 	}
 	check(&u.breaker, u.inFlight, l.arrived, l.failed)
@@ -136,8 +136,8 @@ func (q *queue) allowedFrom(l *lane) (from time.Time, possible bool) {
 	return from, possible
 }
 
-// start builds a request that begins with the given lane, and counts it as in flight.
-func (q *queue) start(first *lane, now time.Time) *request {
+// startRequest builds a request that begins with the given lane, and counts it as in flight.
+func (q *queue) startRequest(first *lane, now time.Time) *request {
 	u, t := first.user, first.user.tenant
 	r := &request{suspect: first.failed || u.breaker.isOpen()}
 	u.retryNext = !first.failed

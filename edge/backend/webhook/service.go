@@ -330,7 +330,7 @@ func (s *Service) Replay(ctx context.Context, name string) (events int, err erro
 		if err != nil {
 			return 0, err
 		}
-		events = m.replay(time.Now().UTC())
+		events = m.markForReplay(time.Now().UTC())
 		if _, err = s.deps.Checkpoints.Save(ctx, name, m.encode(), number); !errors.Is(err, ErrConflict) {
 			return events, err
 		}

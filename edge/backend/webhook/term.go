@@ -128,11 +128,11 @@ func (t *term) load(ctx context.Context) error {
 	return nil
 }
 
-// follow calls the read callback for each journal batch, starting at the beginning and
+// followJournal calls the read callback for each journal batch, starting at the beginning and
 // continuing as new batches are written. It returns when ctx is canceled or the callback
 // returns errCaughtUp. The callback's first parameter is the batch number that was expected
 // next.
-func (t *term) follow(ctx context.Context, read func(from, batch uint64, b *clusterv1.JournalBatch) error) {
+func (t *term) followJournal(ctx context.Context, read func(from, batch uint64, b *clusterv1.JournalBatch) error) {
 	from, pause := uint64(1), time.NewTimer(0)
 	defer pause.Stop()
 	for {
@@ -157,7 +157,7 @@ func (t *term) follow(ctx context.Context, read func(from, batch uint64, b *clus
 // readLoop reads the journal and queues its events until ctx is canceled.
 func (t *term) readLoop(ctx context.Context) {
 	events := newEventReader(t.receiver)
-	t.follow(ctx, func(from, batch uint64, b *clusterv1.JournalBatch) error {
+	t.followJournal(ctx, func(from, batch uint64, b *clusterv1.JournalBatch) error {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		t.countLost(max(from, t.checkpoint.Next[0]), batch)
@@ -239,7 +239,7 @@ func (t *term) sendReady(requestCtx context.Context, now time.Time) time.Duratio
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, e := range t.queue.removeExpired(now.Add(-t.receiver.GiveUp)) {
-		t.abandon(e)
+		t.abandonEvent(e)
 	}
 	for {
 		r, next := t.queue.nextRequest(now)
@@ -254,8 +254,8 @@ func (t *term) sendReady(requestCtx context.Context, now time.Time) time.Duratio
 	}
 }
 
-// abandon turns an event into a dead letter. The caller must hold mu.
-func (t *term) abandon(e *event) {
+// abandonEvent turns an event into a dead letter. The caller must hold mu.
+func (t *term) abandonEvent(e *event) {
 	t.checkpoint.addDeadLetter(e)
 	t.recordRemoval(e)
 	t.dead.Add(1)

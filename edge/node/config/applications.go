@@ -62,12 +62,12 @@ func (a Applications) ReadKeys() ([]appapi.Key, error) {
 	return append(all, more...), nil
 }
 
-// applications validates the applications section.
-func (k *checker) applications(a Applications) {
+// checkApplications validates the applications section.
+func (k *checker) checkApplications(a Applications) {
 	for _, entry := range a.Keys {
 		if _, err := appapi.ParseKey(entry); err != nil {
 			k.fail("applications.keys", clipToken(entry), "must have the form NAME:TENANT:SCOPES:HASH, where HASH is a hex-encoded SHA-256 hash; generate a key with hawser token app (%v)", err)
 		}
 	}
-	k.together("applications.tls_cert_file", a.TLSCertFile, "applications.tls_key_file", a.TLSKeyFile)
+	k.checkSetTogether("applications.tls_cert_file", a.TLSCertFile, "applications.tls_key_file", a.TLSKeyFile)
 }

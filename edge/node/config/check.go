@@ -26,7 +26,7 @@ const channelPatternSyntax = `must consist of dot-separated segments of letters,
 // maxReleaseBytes limits the length of node.release, which is sent in every heartbeat.
 const maxReleaseBytes = 64
 
-func (k *checker) node(n Node) {
+func (k *checker) checkNode(n Node) {
 	if len(n.ID) > maxNodeIDBytes || n.ID != "" && !names.IsToken(n.ID) {
 		k.fail("node.id", n.ID, "must consist of at most %d letters, digits, underscores and hyphens", maxNodeIDBytes)
 	}
@@ -38,7 +38,7 @@ func (k *checker) node(n Node) {
 	}
 }
 
-func (k *checker) edge(e Edge) {
+func (k *checker) checkEdge(e Edge) {
 	for _, page := range e.Origins {
 		if _, err := weborigin.ParseRule(page); err != nil {
 			k.fail("edge.origins", page, "must be %v", err)
@@ -47,8 +47,8 @@ func (k *checker) edge(e Edge) {
 	if e.PongTimeout >= e.PingInterval {
 		k.fail("edge.pong_timeout", e.PongTimeout, "must be less than edge.ping_interval (%s), so that each pong is due before the next ping", textfile.Duration(e.PingInterval))
 	}
-	k.networks("edge.proxy_protocol_from", e.ProxyProtocolFrom)
-	k.networks("edge.forwarded_from", e.ForwardedFrom)
+	k.checkNetworks("edge.proxy_protocol_from", e.ProxyProtocolFrom)
+	k.checkNetworks("edge.forwarded_from", e.ForwardedFrom)
 	if e.BalancerTimeout > 0 && e.BalancerTimeout <= e.PingInterval+e.PongTimeout {
 		k.fail("edge.balancer_timeout", e.BalancerTimeout, "must be greater than edge.ping_interval (%s) plus edge.pong_timeout (%s); otherwise the load balancer closes idle connections before the node can ping them",
 			textfile.Duration(e.PingInterval), textfile.Duration(e.PongTimeout))
@@ -71,7 +71,7 @@ func (k *checker) edge(e Edge) {
 	if e.Engine == "poll" && runtime.GOOS != "linux" {
 		k.fail("edge.engine", e.Engine, "must be auto or goroutine on %s, because the poll engine requires Linux", runtime.GOOS)
 	}
-	k.together("edge.tls_cert_file", e.TLSCertFile, "edge.tls_key_file", e.TLSKeyFile)
+	k.checkSetTogether("edge.tls_cert_file", e.TLSCertFile, "edge.tls_key_file", e.TLSKeyFile)
 	if e.HTTP2 == "on" && e.TLSCertFile == "" {
 		k.fail("edge.http2", e.HTTP2, "requires edge.tls_cert_file, because browsers use HTTP/2 only over TLS; if a load balancer terminates TLS, enable HTTP/2 on the load balancer instead")
 	}
@@ -83,7 +83,7 @@ func (k *checker) edge(e Edge) {
 	}
 }
 
-func (k *checker) networks(key string, all []string) {
+func (k *checker) checkNetworks(key string, all []string) {
 	for _, network := range all {
 		if _, err := ParseNetwork(network); err != nil {
 			k.fail(key, network, "must be an IP address such as 10.0.0.5, or a network such as 10.0.0.0/8 or 2001:db8::/32")
@@ -106,10 +106,10 @@ const minSecretBytes = 32
 
 const maxPublicKeys = 16 // same limit as in auth.Config
 
-func (k *checker) auth(a Auth) {
-	k.secret("auth.hmac_secret", a.HMACSecret)
-	k.secret("auth.hmac_previous", a.HMACPrevious)
-	k.secret("auth.resume_secret", a.ResumeSecret)
+func (k *checker) checkAuth(a Auth) {
+	k.checkSecret("auth.hmac_secret", a.HMACSecret)
+	k.checkSecret("auth.hmac_previous", a.HMACPrevious)
+	k.checkSecret("auth.resume_secret", a.ResumeSecret)
 	if a.HMACPrevious != "" && a.HMACSecret == "" {
 		k.fail("auth.hmac_previous", a.HMACPrevious, "requires auth.hmac_secret")
 	}
@@ -119,7 +119,7 @@ func (k *checker) auth(a Auth) {
 	if a.JWKSURL != "" && !isKeySetURL(a.JWKSURL) {
 		k.fail("auth.jwks_url", a.JWKSURL, "must be an https:// URL, so that the keys cannot be altered in transit; http:// is allowed only for loopback addresses")
 	}
-	k.tenant(a)
+	k.checkTenant(a)
 	for _, alg := range a.Algorithms {
 		if known := auth.Algorithms(); !slices.Contains(known, alg) {
 			k.fail("auth.algorithms", alg, "must be %s%s", orWords(known), spell.DidYouMean(alg, known))
@@ -130,8 +130,8 @@ func (k *checker) auth(a Auth) {
 	}
 }
 
-// tenant validates the keys that determine a token's tenant.
-func (k *checker) tenant(a Auth) {
+// checkTenant validates the keys that determine a token's tenant.
+func (k *checker) checkTenant(a Auth) {
 	if a.Tenant != "" {
 		if err := names.CheckTenant(a.Tenant); err != nil {
 			k.fail("auth.tenant", a.Tenant, "must be a single name of letters, digits, underscores and hyphens")
@@ -153,28 +153,28 @@ func isKeySetURL(s string) bool {
 	return u.Scheme == "https" || u.Scheme == "http" && isLoopback(u.Hostname())
 }
 
-func (k *checker) secret(path string, s Secret) {
+func (k *checker) checkSecret(path string, s Secret) {
 	if s != "" && len(s) < minSecretBytes {
 		k.fail(path, s, "must be at least %d bytes long, but is only %d; generate a secret with hawser token keygen", minSecretBytes, len(s))
 	}
 }
 
-func (k *checker) channels(rules []ChannelRule) {
+func (k *checker) checkChannels(rules []ChannelRule) {
 	for i, rule := range rules {
 		path := func(name string) string { return fmt.Sprintf("channels[%d].%s", i, name) }
 		if err := names.CheckPattern(rule.Pattern); err != nil {
 			k.fail(path("pattern"), rule.Pattern, channelPatternSyntax)
 		}
-		k.tags(reflect.ValueOf(rule.resolve().withRetentionDefaults()), path(""))
-		k.history(rule, path)
+		k.checkTags(reflect.ValueOf(rule.resolve().withRetentionDefaults()), path(""))
+		k.checkHistory(rule, path)
 		if j := slices.IndexFunc(rules[:i], func(r ChannelRule) bool { return r.Pattern == rule.Pattern || r.Pattern == ">" }); j >= 0 {
 			k.fail(path("pattern"), rule.Pattern, "must come before channels[%d] (%s), which already matches the same channels", j, rules[j].Pattern)
 		}
 	}
 }
 
-// paths validates the path rules.
-func (k *checker) paths(c Config) {
+// checkPaths validates the path rules.
+func (k *checker) checkPaths(c Config) {
 	for i, rule := range c.Paths {
 		path := func(name string) string { return fmt.Sprintf("paths[%d].%s", i, name) }
 		if err := names.CheckPathPattern(rule.Path); err != nil {
@@ -188,14 +188,14 @@ func (k *checker) paths(c Config) {
 		if j := slices.IndexFunc(c.Paths[:i], func(before PathRule) bool { return names.CoversPath(before.Path, rule.Path) }); j >= 0 {
 			k.fail(path("path"), rule.Path, "must come before paths[%d] (%s), which already matches the same paths", j, c.Paths[j].Path)
 		}
-		k.tags(reflect.ValueOf(rule), path(""))
+		k.checkTags(reflect.ValueOf(rule), path(""))
 	}
 }
 
-// history validates the keys that depend on a rule's class. The retention keys require the
+// checkHistory validates the keys that depend on a rule's class. The retention keys require the
 // history class. That class guarantees delivery without gaps, so it cannot be combined with
 // a slow-client policy that drops publications.
-func (k *checker) history(rule ChannelRule, path func(string) string) {
+func (k *checker) checkHistory(rule ChannelRule, path func(string) string) {
 	if rule.Class == History {
 		if rule.Slow != "" && rule.Slow != Disconnect {
 			k.fail(path("slow"), rule.Slow, "must be \"disconnect\" if the class is \"history\", because history channels must not drop publications; a disconnected client recovers missed publications when it reconnects")
@@ -210,8 +210,8 @@ func (k *checker) history(rule ChannelRule, path func(string) string) {
 // classNumber matches a reference to a class in the errors of history.Classes.Validate.
 var classNumber = regexp.MustCompile(`Classes\[(\d+)\]`)
 
-// streams checks that a JetStream stream can be created for each history rule.
-func (k *checker) streams(c Config) {
+// checkStreams checks that a JetStream stream can be created for each history rule.
+func (k *checker) checkStreams(c Config) {
 	if len(k.problems) > 0 {
 		return // avoid follow-up errors for a rule that was already reported
 	}
@@ -227,7 +227,7 @@ func (k *checker) streams(c Config) {
 	if c.NATS.ClusterName != "" {
 		return // streams are spread over several servers, so conflictWarnings only warns
 	}
-	for _, r := range c.reservations() {
+	for _, r := range c.excessReservations() {
 		k.fail(r.key, r.limit, "must be at least %s, the total reserved by %s; NATS cannot create streams beyond this limit", r.sum, strings.Join(r.of, ", "))
 	}
 }
@@ -236,7 +236,7 @@ func (k *checker) streams(c Config) {
 // subject.
 const maxPrefixBytes = 32
 
-func (k *checker) nats(n NATS) {
+func (k *checker) checkNATS(n NATS) {
 	if len(n.Prefix) > maxPrefixBytes || !names.IsToken(n.Prefix) {
 		k.fail("nats.prefix", n.Prefix, "must consist of 1 to %d letters, digits, underscores and hyphens", maxPrefixBytes)
 	}
@@ -248,7 +248,7 @@ func (k *checker) nats(n NATS) {
 	if n.Password != "" && n.User == "" {
 		k.fail("nats.password", n.Password, "requires nats.user")
 	}
-	k.together("nats.tls_cert_file", n.TLSCertFile, "nats.tls_key_file", n.TLSKeyFile)
+	k.checkSetTogether("nats.tls_cert_file", n.TLSCertFile, "nats.tls_key_file", n.TLSKeyFile)
 	if d := n.JetStreamDomain; d != "" && (!names.IsToken(d) || n.URL == "") {
 		k.fail("nats.jetstream_domain", d, "must consist of letters, digits, underscores and hyphens, and requires nats.url because the embedded server has no domain")
 	}
@@ -322,7 +322,7 @@ func (k *checker) natsCluster(n NATS) {
 		// hawser key.
 		k.fail("nats.routes", "", "must list the cluster_listen address of at least one other node, because clustered streams require replicas; the other node does not have to be running yet")
 	}
-	k.together("nats.cluster_name", n.ClusterName, "nats.cluster_listen", n.ClusterListen)
+	k.checkSetTogether("nats.cluster_name", n.ClusterName, "nats.cluster_listen", n.ClusterListen)
 	for _, route := range n.Routes {
 		if u, err := url.Parse(route); err != nil || u.Port() == "" {
 			k.fail("nats.routes", route, "must have the form nats://host:port")
@@ -330,9 +330,9 @@ func (k *checker) natsCluster(n NATS) {
 	}
 }
 
-// together validates two keys that require each other. It reports an error if only one of
+// checkSetTogether validates two keys that require each other. It reports an error if only one of
 // them is set.
-func (k *checker) together(aKey, a, bKey, b string) {
+func (k *checker) checkSetTogether(aKey, a, bKey, b string) {
 	switch {
 	case a != "" && b == "":
 		k.fail(bKey, "", "required because %s is set", aKey)
@@ -349,8 +349,8 @@ func (k *checker) timeoutOrder(c Config) {
 	}
 }
 
-// listeners validates the listen addresses and rejects duplicates.
-func (k *checker) listeners(c Config) {
+// checkListeners validates the listen addresses and rejects duplicates.
+func (k *checker) checkListeners(c Config) {
 	seen := map[string]string{}
 	for _, l := range c.listenAddresses() {
 		host, port, err := net.SplitHostPort(l.address)

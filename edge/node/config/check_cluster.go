@@ -10,16 +10,16 @@ import (
 	"hawser/proto/names"
 )
 
-// cluster validates the cluster section.
-func (k *checker) cluster(c Cluster) {
+// checkCluster validates the cluster section.
+func (k *checker) checkCluster(c Cluster) {
 	if len(c.Name) > maxNodeIDBytes || !names.IsToken(c.Name) {
 		k.fail("cluster.name", c.Name, "must consist of 1 to %d letters, digits, underscores and hyphens", maxNodeIDBytes)
 	}
 	if !IsLocal(c.Listen) && c.TLSCertFile == "" {
 		k.fail("cluster.tls_cert_file", "", "required unless cluster.listen is a loopback address, because anyone who can reach that port could act as a node; create a certificate with hawser cert")
 	}
-	k.together("cluster.tls_cert_file", c.TLSCertFile, "cluster.tls_key_file", c.TLSKeyFile)
-	k.together("cluster.tls_cert_file", c.TLSCertFile, "cluster.tls_ca_file", c.TLSCAFile)
+	k.checkSetTogether("cluster.tls_cert_file", c.TLSCertFile, "cluster.tls_key_file", c.TLSKeyFile)
+	k.checkSetTogether("cluster.tls_cert_file", c.TLSCertFile, "cluster.tls_ca_file", c.TLSCAFile)
 	if c.Advertise != "" {
 		if host, port, err := net.SplitHostPort(c.Advertise); err != nil || host == "" || port == "" || port == "0" {
 			k.fail("cluster.advertise", c.Advertise, "must be the host:port at which other nodes can reach this node")
@@ -27,10 +27,10 @@ func (k *checker) cluster(c Cluster) {
 	} else if host, _, err := net.SplitHostPort(c.Listen); err == nil && isAnyHost(host) {
 		k.fail("cluster.advertise", c.Advertise, "must be set to a host:port address, because cluster.listen (%s) does not specify a host that other nodes can connect to", c.Listen)
 	}
-	k.url("cluster.public_url", c.PublicURL, "ws", "wss")
-	k.url("cluster.admin_url", c.AdminURL, "http", "https")
+	k.checkURL("cluster.public_url", c.PublicURL, "ws", "wss")
+	k.checkURL("cluster.admin_url", c.AdminURL, "http", "https")
 	for _, seed := range c.Join {
-		k.url("cluster.join", seed, "http", "https")
+		k.checkURL("cluster.join", seed, "http", "https")
 	}
 	if c.BootstrapExpect > 1 && len(c.Join) == 0 {
 		k.fail("cluster.join", "", "must list the admin URLs of the %d nodes that bootstrap the cluster", c.BootstrapExpect)
@@ -49,7 +49,7 @@ func (k *checker) cluster(c Cluster) {
 	}
 }
 
-func (k *checker) url(key, value string, schemes ...string) {
+func (k *checker) checkURL(key, value string, schemes ...string) {
 	if value == "" {
 		return
 	}
@@ -59,9 +59,9 @@ func (k *checker) url(key, value string, schemes ...string) {
 	}
 }
 
-// resumable requires auth.resume_secret if sessions or TLS tickets must be valid on other
+// checkResumeSecret requires auth.resume_secret if sessions or TLS tickets must be valid on other
 // nodes.
-func (k *checker) resumable(c Config) {
+func (k *checker) checkResumeSecret(c Config) {
 	if c.Edge.TLSTickets == ClusterTickets && c.Auth.ResumeSecret == "" {
 		k.fail("auth.resume_secret", c.Auth.ResumeSecret, "must be set to the same secret on every node when edge.tls_tickets is \"cluster\", because the secret protects the ticket keys; generate a secret with hawser token keygen")
 	}
@@ -70,7 +70,7 @@ func (k *checker) resumable(c Config) {
 	}
 }
 
-func (k *checker) admin(a Admin) {
+func (k *checker) checkAdmin(a Admin) {
 	names := map[string]bool{}
 	for _, entry := range a.Tokens {
 		token, err := access.ParseToken(entry)
@@ -87,8 +87,8 @@ func (k *checker) admin(a Admin) {
 			k.fail("admin.certificates", entry, "must have the form CN|OU|DNS|EMAIL|URI:VALUE:viewer|operator|admin")
 		}
 	}
-	k.together("admin.tls_cert_file", a.TLSCertFile, "admin.tls_key_file", a.TLSKeyFile)
-	k.together("admin.certificates", strings.Join(a.Certificates, ","), "admin.tls_client_ca_file", a.TLSClientCAFile)
+	k.checkSetTogether("admin.tls_cert_file", a.TLSCertFile, "admin.tls_key_file", a.TLSKeyFile)
+	k.checkSetTogether("admin.certificates", strings.Join(a.Certificates, ","), "admin.tls_client_ca_file", a.TLSClientCAFile)
 	if a.TLSClientCAFile != "" && a.TLSCertFile == "" {
 		k.fail("admin.tls_cert_file", "", "required because admin.tls_client_ca_file is set; client certificates work only over HTTPS")
 	}

@@ -274,8 +274,8 @@ func TestEveryRange(t *testing.T) {
 			wantBad(t, k, func(v reflect.Value) { v.SetString("nonsense") })
 			continue
 		}
-		wantBad(t, k, func(v reflect.Value) { v.SetInt(limit(low, v.Type()) - 1) })
-		wantBad(t, k, func(v reflect.Value) { v.SetInt(limit(high, v.Type()) + 1) })
+		wantBad(t, k, func(v reflect.Value) { v.SetInt(parseRangeBound(low, v.Type()) - 1) })
+		wantBad(t, k, func(v reflect.Value) { v.SetInt(parseRangeBound(high, v.Type()) + 1) })
 	}
 	if tagged < 25 {
 		t.Errorf("only %d keys have a range or words", tagged)

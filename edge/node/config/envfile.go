@@ -25,7 +25,7 @@ func parseEnvFile(text string) []assignment {
 			continue
 		}
 		p.next()
-		all = append(all, assignment{strings.TrimRight(name, " \t"), p.value(), line})
+		all = append(all, assignment{strings.TrimRight(name, " \t"), p.readValue(), line})
 	}
 }
 
@@ -64,9 +64,9 @@ func (p *envParser) readUntil(ends string) string {
 	return whole[:len(whole)-len(p.rest)]
 }
 
-// value consumes a value. It reads any quoted parts first and then the rest of the line. In
+// readValue consumes a value. It reads any quoted parts first and then the rest of the line. In
 // the rest of the line, quotes have no special meaning.
-func (p *envParser) value() string {
+func (p *envParser) readValue() string {
 	var b strings.Builder
 	for {
 		p.skip(" \t")

@@ -36,7 +36,7 @@ func (l *loader) addVariable(entry string, from origin) {
 		return
 	}
 	if key, ok := l.byEnv[name]; ok && value != "" {
-		l.add(setting{key, scalar(value), from})
+		l.add(setting{key, scalarNode(value), from})
 	} else if meant, typo := detectTypo(entry, l.byEnv); typo {
 		l.fail(from, "unknown environment variable%s", spell.DidYouMean(meant, []string{meant}))
 	}

@@ -36,13 +36,13 @@ func (l *loader) find(path string) (found string, err error) {
 	if _, err := os.Stat(beside); err == nil {
 		return beside, nil
 	}
-	if dir := absolute(filepath.Dir(l.file)); dir != here {
+	if dir := absolutePath(filepath.Dir(l.file)); dir != here {
 		return path, fmt.Errorf("%s: no such file in the working directory (%s) or the configuration directory (%s)", path, here, dir)
 	}
 	return path, fmt.Errorf("%s: no such file in the configuration directory (%s)", path, here)
 }
 
-func absolute(path string) string {
+func absolutePath(path string) string {
 	whole, _ := filepath.Abs(path)
 	return whole
 }
@@ -108,7 +108,7 @@ func (l *loader) readSecret(key, path string) (string, error) {
 func isWorldReadable(path string) bool {
 	info, err := os.Lstat(path)
 	return err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o004 != 0 &&
-		runtime.GOOS != "windows" && !strings.HasPrefix(absolute(path), "/run/secrets/")
+		runtime.GOOS != "windows" && !strings.HasPrefix(absolutePath(path), "/run/secrets/")
 }
 
 // CheckFiles reads the files that c refers to. If a file is unusable, the error identifies

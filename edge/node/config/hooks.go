@@ -58,8 +58,8 @@ const (
 // while a connection is being established.
 const maxHookHeaders = 16
 
-// hooks validates the hooks section and the channel rules that depend on it.
-func (k *checker) hooks(c Config) {
+// checkHooks validates the hooks section and the channel rules that depend on it.
+func (k *checker) checkHooks(c Config) {
 	h := c.Hooks
 	for i, r := range c.Channels {
 		if r.PublishTo == ToHook && r.Publish != ByApp {

@@ -37,9 +37,9 @@ func (k Key) name() string {
 	return k.Path[strings.LastIndexByte(k.Path, '.')+1:]
 }
 
-// slot identifies the field that the key sets. A secret and its _file key have the same
+// settingKey identifies the field that the key sets. A secret and its _file key have the same
 // slot.
-func (k Key) slot() string {
+func (k Key) settingKey() string {
 	if k.file {
 		return strings.TrimSuffix(k.Path, fileSuffix)
 	}
@@ -99,7 +99,7 @@ func Keys(base Config) []Key {
 	return keys
 }
 
-func paths(keys []Key) []string {
+func keyPaths(keys []Key) []string {
 	all := make([]string, len(keys))
 	for i, k := range keys {
 		all[i] = k.Path
@@ -114,7 +114,7 @@ func newKey(prefix string, docs map[string]string, field reflect.StructField, de
 		Env:     envName(path),
 		Type:    typeName(field),
 		Default: format(defaults.FieldByIndex(field.Index)),
-		Accepts: accepts(field),
+		Accepts: describeAcceptedValues(field),
 		Doc:     docs[field.Name],
 		Live:    field.Tag.Get("reload") == "live",
 		index:   field.Index,
@@ -164,8 +164,8 @@ func typeName(field reflect.StructField) string {
 	return typeText
 }
 
-// accepts describes the values that the accepts, enum or range tag allows.
-func accepts(field reflect.StructField) string {
+// describeAcceptedValues describes the values that the accepts, enum or range tag allows.
+func describeAcceptedValues(field reflect.StructField) string {
 	if text := field.Tag.Get("accepts"); text != "" {
 		return text
 	}

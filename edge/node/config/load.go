@@ -110,18 +110,18 @@ type setting struct {
 	origin
 }
 
-// at returns the setting's origin. If the "line" argument is not 0, it replaces the
+// originAt returns the setting's origin. If the "line" argument is not 0, it replaces the
 // origin's line number.
-func (s setting) at(line int) origin {
+func (s setting) originAt(line int) origin {
 	if s.layer == layerFile && line > 0 {
 		s.line = line
 	}
 	return s.origin
 }
 
-// empty reports whether the value is "". An empty _file key indicates that there is no file
+// isEmpty reports whether the value is "". An empty _file key indicates that there is no file
 // to read.
-func (s setting) empty() bool {
+func (s setting) isEmpty() bool {
 	return s.value.Kind == yaml.ScalarNode && s.value.Value == ""
 }
 
@@ -185,17 +185,17 @@ func (l *loader) invisibleHint(at origin) string {
 // add stores s, replacing any setting from an earlier layer. It is an error to set both a
 // secret and its _file key in the same layer.
 func (l *loader) add(s setting) {
-	old, taken := l.settings[s.key.slot()]
+	old, taken := l.settings[s.key.settingKey()]
 	if taken && old.layer == s.layer {
-		if !old.empty() && !s.empty() {
+		if !old.isEmpty() && !s.isEmpty() {
 			l.fail(s.origin, "%s and %s are both set; remove one of them", old.key.Path, s.key.Path)
 			return
 		}
-		if s.empty() {
+		if s.isEmpty() {
 			return
 		}
 	}
-	l.settings[s.key.slot()] = s
+	l.settings[s.key.settingKey()] = s
 }
 
 func (l *loader) addFile(path string) {
@@ -224,13 +224,13 @@ type fileLoader struct {
 	path string
 }
 
-func (f *fileLoader) at(line int) origin { return origin{layerFile, f.path, line} }
+func (f *fileLoader) originAt(line int) origin { return origin{layerFile, f.path, line} }
 
 func (f *fileLoader) addRoot(root *yaml.Node) {
 	if isNull(root) {
 		return
 	}
-	sections := f.sections()
+	sections := f.sectionNames()
 	f.eachPair(root, "the file", func(name string, at int, value *yaml.Node) {
 		switch {
 		case f.byPath[name].Path != "": // a top-level list such as channels
@@ -240,7 +240,7 @@ func (f *fileLoader) addRoot(root *yaml.Node) {
 				f.addSection(name, value)
 			}
 		default:
-			f.fail(f.at(at), "unknown section %q%s", name, spell.DidYouMean(name, sections))
+			f.fail(f.originAt(at), "unknown section %q%s", name, spell.DidYouMean(name, sections))
 		}
 	})
 }
@@ -252,7 +252,7 @@ func (f *fileLoader) addSection(section string, node *yaml.Node) {
 			f.addSetting(key, at, value)
 			return
 		}
-		f.fail(f.at(at), "unknown key %q%s", path, f.suggestPath(section, name))
+		f.fail(f.originAt(at), "unknown key %q%s", path, f.suggestPath(section, name))
 	})
 }
 
@@ -260,14 +260,14 @@ func (f *fileLoader) addSection(section string, node *yaml.Node) {
 // mapping or has duplicate keys.
 func (f *fileLoader) eachPair(node *yaml.Node, what string, add func(name string, line int, value *yaml.Node)) {
 	if node = deref(node); node.Kind != yaml.MappingNode {
-		f.fail(f.at(node.Line), "%s: expected key: value pairs, found %s", what, kindName(node))
+		f.fail(f.originAt(node.Line), "%s: expected key: value pairs, found %s", what, kindName(node))
 		return
 	}
 	first := map[string]int{}
 	for i := 0; i < len(node.Content); i += 2 {
 		name, line := node.Content[i].Value, node.Content[i].Line
 		if before, twice := first[name]; twice {
-			f.fail(f.at(line), "duplicate key %q (first set on line %d)", name, before)
+			f.fail(f.originAt(line), "duplicate key %q (first set on line %d)", name, before)
 			continue
 		}
 		first[name] = line
@@ -280,11 +280,11 @@ var variable = regexp.MustCompile(`\$\{[A-Za-z_][A-Za-z0-9_]*\}`)
 
 func (f *fileLoader) addSetting(key Key, line int, value *yaml.Node) {
 	if value = deref(value); value.Kind == yaml.ScalarNode && variable.MatchString(value.Value) {
-		f.fail(f.at(line), "%s: %s is not expanded in this file; set the environment variable %s instead",
+		f.fail(f.originAt(line), "%s: %s is not expanded in this file; set the environment variable %s instead",
 			key.Path, variable.FindString(value.Value), key.Env)
 		return
 	}
-	f.add(setting{key, value, f.at(line)})
+	f.add(setting{key, value, f.originAt(line)})
 }
 
 // suggestPath returns a "did you mean" hint for an unknown key. It tries these candidates
@@ -312,11 +312,11 @@ func (f *fileLoader) suggestPath(section, name string) string {
 	if _, rest, ok := strings.Cut(name, "_"); ok && slices.Contains(siblings, rest) {
 		return spell.DidYouMean(section+"."+rest, []string{section + "." + rest})
 	}
-	return spell.DidYouMean(section+"."+name, paths(f.keys))
+	return spell.DidYouMean(section+"."+name, keyPaths(f.keys))
 }
 
-// sections returns the top-level keys in file order.
-func (f *fileLoader) sections() []string {
+// sectionNames returns the top-level keys in file order.
+func (f *fileLoader) sectionNames() []string {
 	var all []string
 	for _, k := range f.keys {
 		all = append(all, k.Section())
@@ -333,14 +333,14 @@ func (l *loader) addFlags(flags map[string]string) {
 	for _, path := range slices.Sorted(maps.Keys(flags)) {
 		from := origin{layer: layerFlag}
 		if key, ok := l.byPath[path]; ok {
-			l.add(setting{key, scalar(flags[path]), from})
+			l.add(setting{key, scalarNode(flags[path]), from})
 		} else {
-			l.fail(from, "%s: unknown flag%s", path, spell.DidYouMean(path, paths(l.keys)))
+			l.fail(from, "%s: unknown flag%s", path, spell.DidYouMean(path, keyPaths(l.keys)))
 		}
 	}
 }
 
-func scalar(text string) *yaml.Node {
+func scalarNode(text string) *yaml.Node {
 	return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: text}
 }
 
@@ -360,7 +360,7 @@ func (l *loader) apply(base Config) Config {
 			if item := new(itemError); errors.As(err, &item) {
 				path = fmt.Sprintf("%s[%d]", path, item.index)
 			}
-			l.fail(s.at(cmp.Or(below, &lineError{}).line), "%s: %w", path, err)
+			l.fail(s.originAt(cmp.Or(below, &lineError{}).line), "%s: %w", path, err)
 			continue
 		}
 		l.findFiles(s, field)
@@ -384,10 +384,10 @@ func (l *loader) set(s setting, field reflect.Value) error {
 // check validates c and records the origin of each invalid value.
 func (l *loader) check(c Config) {
 	for _, bad := range c.check() {
-		s := l.settings[bad.slot()] // zero if the key has its default value
+		s := l.settings[bad.settingKey()] // zero if the key has its default value
 		from := s.origin
 		if s.value != nil {
-			from = s.at(bad.line(s.value))
+			from = s.originAt(bad.line(s.value))
 		}
 		l.fail(from, "%w", bad)
 	}

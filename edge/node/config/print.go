@@ -152,7 +152,7 @@ func WriteMarkdown(w io.Writer) error {
 	for _, k := range Keys(Default()) {
 		if k.Section() != section {
 			section = k.Section()
-			fmt.Fprintf(&b, "\n## %s\n\n%s\n\n", section, cell(sectionDoc(section)))
+			fmt.Fprintf(&b, "\n## %s\n\n%s\n\n", section, escapeTableCell(sectionDoc(section)))
 			if k.Type == typeRules {
 				fmt.Fprintf(&b, "The default list is `%s`. Each item has the following keys.\n\n", k.Default)
 			}
@@ -196,7 +196,7 @@ func writeTelemetry(b *bytes.Buffer) {
 		if value != "" {
 			value = "`" + value + "`"
 		}
-		fmt.Fprintf(b, "| `%s` | %s | %s |\n", v.Name, value, cell(v.Doc))
+		fmt.Fprintf(b, "| `%s` | %s | %s |\n", v.Name, value, escapeTableCell(v.Doc))
 	}
 }
 
@@ -211,10 +211,10 @@ func writeRow(b *bytes.Buffer, k Key) {
 		mark = " ↻"
 	}
 	doc := strings.Replace(k.Doc, " Default "+k.Default+".", "", 1)
-	fmt.Fprintf(b, "| `%s`%s | %s | %s | %s |\n", k.Path, mark, value, cmp.Or(k.Accepts, k.Type), cell(doc))
+	fmt.Fprintf(b, "| `%s`%s | %s | %s | %s |\n", k.Path, mark, value, cmp.Or(k.Accepts, k.Type), escapeTableCell(doc))
 }
 
-// cell escapes text for a Markdown table cell.
-func cell(text string) string {
+// escapeTableCell escapes text for a Markdown table cell.
+func escapeTableCell(text string) string {
 	return strings.NewReplacer("|", `\|`, "*", `\*`, "<", "&lt;", "_", `\_`).Replace(text)
 }

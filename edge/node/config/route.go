@@ -71,8 +71,8 @@ func decodeRoute(n *yaml.Node, r *Route) error {
 // maxRoutes limits the number of routes, which are searched linearly for each RPC.
 const maxRoutes = 256
 
-// routes validates the RPC routes.
-func (k *checker) routes(c Config) {
+// checkRoutes validates the RPC routes.
+func (k *checker) checkRoutes(c Config) {
 	all := c.Routes
 	if len(all) > maxRoutes {
 		k.fail("routes", len(all), "must list at most %d routes", maxRoutes)
@@ -90,7 +90,7 @@ func (k *checker) routes(c Config) {
 		} else if err := route.CheckService(r.GRPC); err != nil {
 			k.fail(path("grpc"), r.GRPC, "must be a URL such as grpc://127.0.0.1:9000/shop.v1.Shop (%v)", err)
 		}
-		k.tags(reflect.ValueOf(r.resolve()), path(""))
+		k.checkTags(reflect.ValueOf(r.resolve()), path(""))
 	}
 }
 

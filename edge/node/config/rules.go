@@ -59,11 +59,11 @@ type reservation struct {
 	of         []string // configuration keys of the sizes that make up the sum
 }
 
-// reservations returns the reservations that exceed the embedded server's limits. NATS adds
+// excessReservations returns the reservations that exceed the embedded server's limits. NATS adds
 // up the size limits of all streams. It refuses to create a stream if the total would
 // exceed the server's limit (see checkBytesLimits in the NATS server's jetstream.go). A
 // limit of 0 is not checked, because its actual value depends on the machine.
-func (c Config) reservations() (over []reservation) {
+func (c Config) excessReservations() (over []reservation) {
 	memory, store := reservation{key: "nats.max_memory", limit: c.NATS.MaxMemory}, reservation{key: "nats.max_store", limit: c.NATS.MaxStore}
 	if c.NATS.URL != "" || !c.NATS.JetStream {
 		return nil

@@ -28,8 +28,8 @@ func (e *KeyError) Error() string {
 	return fmt.Sprintf("%s %s: %s", e.Key, e.Value, e.Reason)
 }
 
-// slot returns the key of the setting that contains the value.
-func (e *KeyError) slot() string {
+// settingKey returns the key of the setting that contains the value.
+func (e *KeyError) settingKey() string {
 	slot, _, _ := strings.Cut(e.Key, "[")
 	return slot
 }
@@ -73,59 +73,59 @@ func (k *checker) fail(key string, value any, reason string, args ...any) {
 
 func (c Config) check() []*KeyError {
 	k := &checker{connectHook: c.Hooks.Connect}
-	k.tags(reflect.ValueOf(c), "")
-	k.node(c.Node)
-	k.edge(c.Edge)
-	k.auth(c.Auth)
-	k.channels(c.Channels)
-	k.paths(c)
-	k.nats(c.NATS)
-	k.cluster(c.Cluster)
-	k.resumable(c)
-	k.admin(c.Admin)
-	k.applications(c.Applications)
-	k.webhooks(c)
-	k.hooks(c)
-	k.routes(c)
+	k.checkTags(reflect.ValueOf(c), "")
+	k.checkNode(c.Node)
+	k.checkEdge(c.Edge)
+	k.checkAuth(c.Auth)
+	k.checkChannels(c.Channels)
+	k.checkPaths(c)
+	k.checkNATS(c.NATS)
+	k.checkCluster(c.Cluster)
+	k.checkResumeSecret(c)
+	k.checkAdmin(c.Admin)
+	k.checkApplications(c.Applications)
+	k.checkWebhooks(c)
+	k.checkHooks(c)
+	k.checkRoutes(c)
 	k.timeoutOrder(c)
-	k.listeners(c)
-	k.streams(c)
+	k.checkListeners(c)
+	k.checkStreams(c)
 	return k.problems
 }
 
-// tags validates all fields of v that have a range or enum tag, recursively.
-func (k *checker) tags(v reflect.Value, prefix string) {
+// checkTags validates all fields of v that have a range or enum tag, recursively.
+func (k *checker) checkTags(v reflect.Value, prefix string) {
 	for _, field := range reflect.VisibleFields(v.Type()) {
 		value, path := v.FieldByIndex(field.Index), prefix+yamlName(field)
 		if value.Kind() == reflect.Struct {
-			k.tags(value, path+".")
+			k.checkTags(value, path+".")
 			continue
 		}
 		if words := field.Tag.Get("enum"); words != "" {
-			k.enum(path, value, strings.Split(words, ","))
+			k.checkEnum(path, value, strings.Split(words, ","))
 		}
 		if limits := field.Tag.Get("range"); limits != "" {
-			k.limits(path, value, limits)
+			k.checkRange(path, value, limits)
 		}
 	}
 }
 
-func (k *checker) enum(path string, value reflect.Value, words []string) {
+func (k *checker) checkEnum(path string, value reflect.Value, words []string) {
 	if !slices.Contains(words, value.String()) {
 		k.fail(path, value.String(), "must be %s%s", orWords(words), spell.DidYouMean(value.String(), words))
 	}
 }
 
-// limits validates a range tag. Durations, sizes and numbers are all compared as int64.
-func (k *checker) limits(path string, value reflect.Value, limits string) {
+// checkRange validates a range tag. Durations, sizes and numbers are all compared as int64.
+func (k *checker) checkRange(path string, value reflect.Value, limits string) {
 	low, high, _ := strings.Cut(limits, "..")
-	if n := value.Int(); n < limit(low, value.Type()) || n > limit(high, value.Type()) {
+	if n := value.Int(); n < parseRangeBound(low, value.Type()) || n > parseRangeBound(high, value.Type()) {
 		k.fail(path, value.Interface(), "must be between %s and %s", low, high)
 	}
 }
 
-// limit parses one bound of a range tag as a value of type t.
-func limit(text string, t reflect.Type) int64 {
+// parseRangeBound parses one bound of a range tag as a value of type t.
+func parseRangeBound(text string, t reflect.Type) int64 {
 	v := reflect.New(t).Elem()
 	if err := decodeText(text, v); err != nil {
 		panic("config: range tag: " + err.Error())

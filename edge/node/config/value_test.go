@@ -73,7 +73,7 @@ func TestNearest(t *testing.T) {
 		"edge.lisen": "edge.listen", "edge.pong_timout": "edge.pong_timeout", "nats.jetsteam": "nats.jetstream",
 		"auth.leway": "auth.leeway", "completely.different": "", "": "",
 	} {
-		if got := spell.Nearest(word, paths(Keys(Default()))); got != want {
+		if got := spell.Nearest(word, keyPaths(Keys(Default()))); got != want {
 			t.Errorf("%q: got %q, want %q", word, got, want)
 		}
 	}

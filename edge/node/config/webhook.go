@@ -88,8 +88,8 @@ const (
 	maxWebhookSecrets = 5  // per webhook
 )
 
-// webhooks validates the webhooks list.
-func (k *checker) webhooks(c Config) {
+// checkWebhooks validates the webhooks list.
+func (k *checker) checkWebhooks(c Config) {
 	if len(c.Webhooks) > maxWebhooks {
 		k.fail("webhooks", len(c.Webhooks), "must list at most %d webhooks", maxWebhooks)
 	}
@@ -107,7 +107,7 @@ func (k *checker) webhooks(c Config) {
 		if u, err := url.Parse(w.URL); err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" {
 			k.fail(path("url"), w.URL, "must be an https:// or http:// URL with a host, such as https://app.example.org/hawser")
 		}
-		k.signing(w, path)
+		k.checkSigningSecrets(w, path)
 		for _, kind := range w.Events {
 			if !slices.Contains(webhook.Types, kind) {
 				k.fail(path("events"), kind, "must be %s%s", orWords(webhook.Types), spell.DidYouMean(kind, webhook.Types))
@@ -126,12 +126,12 @@ func (k *checker) webhooks(c Config) {
 				k.fail(path("channels"), pattern, channelPatternSyntax)
 			}
 		}
-		k.tags(reflect.ValueOf(w.resolve()), path(""))
+		k.checkTags(reflect.ValueOf(w.resolve()), path(""))
 	}
 }
 
-// signing validates the secrets of a webhook.
-func (k *checker) signing(w Webhook, path func(string) string) {
+// checkSigningSecrets validates the secrets of a webhook.
+func (k *checker) checkSigningSecrets(w Webhook, path func(string) string) {
 	if len(w.Secrets) == 0 && w.SecretsFile == "" {
 		k.fail(path("secrets"), "", "required unless secrets_file is set; generate a secret with hawser token webhook")
 	}

@@ -82,7 +82,7 @@ func NewCA(dir, name string, now time.Time, valid time.Duration) (files []string
 // names and IP addresses. Other nodes do not check these names, but clients that connect to
 // the node do.
 func IssueNode(dir, cluster, id string, hosts []string, now time.Time, valid time.Duration) (files []string, err error) {
-	return issue(dir, id, func(ca *peer.CA) (peer.Pair, error) {
+	return issueCertificate(dir, id, func(ca *peer.CA) (peer.Pair, error) {
 		return ca.IssueNode(peer.Identity{Cluster: cluster, Node: id}, slices.Clone(hosts), now, valid)
 	})
 }
@@ -90,10 +90,10 @@ func IssueNode(dir, cluster, id string, hosts []string, now time.Time, valid tim
 // IssueClient is like IssueNode, but issues a client certificate for the admin API. To
 // grant access to the certificate's holder, add CN:name to admin.certificates.
 func IssueClient(dir, name string, now time.Time, valid time.Duration) (files []string, err error) {
-	return issue(dir, name, func(ca *peer.CA) (peer.Pair, error) { return ca.IssueClient(name, now, valid) })
+	return issueCertificate(dir, name, func(ca *peer.CA) (peer.Pair, error) { return ca.IssueClient(name, now, valid) })
 }
 
-func issue(dir, name string, sign func(*peer.CA) (peer.Pair, error)) ([]string, error) {
+func issueCertificate(dir, name string, sign func(*peer.CA) (peer.Pair, error)) ([]string, error) {
 	if name == caName {
 		return nil, fmt.Errorf("offline: the name %q is reserved for the certificate authority (%s.crt); choose another name", name, caName)
 	}

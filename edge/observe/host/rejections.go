@@ -93,7 +93,7 @@ func (r *Rejections) takeSample() {
 	var faults, notes []*clusterv1.Trouble
 	before := r.sampleAgo(rejectionSamples)
 	for i, kind := range r.Kinds {
-		rejected, accepted := increase(before.rejected[i], now.rejected[i]), increase(before.accepted[i], now.accepted[i])
+		rejected, accepted := counterIncrease(before.rejected[i], now.rejected[i]), counterIncrease(before.accepted[i], now.accepted[i])
 		if rejected == 0 {
 			continue
 		}
@@ -113,7 +113,7 @@ func (r *Rejections) takeSample() {
 // a steady loss rate, which can occur if clients exit without closing their connections.
 func (r *Rejections) massLoss() []*clusterv1.Trouble {
 	now, before, earlier := r.sampleAgo(0), r.sampleAgo(lossSamples), r.sampleAgo(2*lossSamples)
-	lost, usual, peak := increase(before.lost, now.lost), increase(earlier.lost, before.lost), 0
+	lost, usual, peak := counterIncrease(before.lost, now.lost), counterIncrease(earlier.lost, before.lost), 0
 	for i := range lossSamples + 1 {
 		peak = max(peak, r.sampleAgo(i).connections)
 	}
@@ -128,7 +128,7 @@ func (r *Rejections) massLoss() []*clusterv1.Trouble {
 // history is shorter than that.
 func (r *Rejections) sampleAgo(n int) sample { return r.samples[max(0, len(r.samples)-1-n)] }
 
-// increase returns how much a counter has grown, or 0 if the counter has decreased. A
+// counterIncrease returns how much a counter has grown, or 0 if the counter has decreased. A
 // counter that is summed over NATS subscriptions can decrease when a subscription is
 // replaced.
-func increase(before, now uint64) uint64 { return now - min(before, now) }
+func counterIncrease(before, now uint64) uint64 { return now - min(before, now) }

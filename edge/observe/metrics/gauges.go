@@ -45,11 +45,11 @@ func RegisterGauges(r prometheus.Registerer, s GaugeSources) {
 	w.backend = prometheus.NewDesc("hawser_edge_end_backend", "Always 1. The \"backend\" label identifies the mechanism that detects how TCP connections end: \"tcp_info\" by default, or \"ebpf\" if eBPF is also in use.", []string{"backend"}, nil)
 	w.edges = prometheus.NewDesc("conn_topology_edges", "Number of open connections between two endpoints. The \"source\" and \"target\" labels each contain a node ID, \"clients\" or \"nats\".", []string{"source", "target"}, nil)
 	w.trips = prometheus.NewDesc("hawser_edge_round_trip_seconds", "Round-trip time of pings to clients, in seconds, by release, tenant and client network.", []string{"release", "tenant", "network"}, nil)
-	w.gauge("node", "ready", "1 if the node is ready (/readyz succeeds), otherwise 0.", func(*scrape) float64 { return boolToFloat(s.Ready() == nil) })
-	w.gauge("node", "draining", "1 if the node is draining because of a shutdown or an operator's request, otherwise 0.", func(*scrape) float64 { return boolToFloat(s.Draining() != nil) })
-	w.gauge("node", "degraded", "1 if the node is reporting to its clients that it cannot deliver messages, otherwise 0.", func(*scrape) float64 { return boolToFloat(s.Degraded() != "") })
-	w.gauge("node", "clock_offset_seconds", "Offset of this node's clock from the median of all nodes' clocks, in seconds. The value is positive if this node is ahead, and NaN if the offset is unknown.", func(*scrape) float64 { return s.Clock() })
-	w.gauge("edge", "sockets", "Number of open client sockets, including sockets with a handshake in progress.", func(*scrape) float64 { return float64(s.Sockets()) })
+	w.addGauge("node", "ready", "1 if the node is ready (/readyz succeeds), otherwise 0.", func(*scrape) float64 { return boolToFloat(s.Ready() == nil) })
+	w.addGauge("node", "draining", "1 if the node is draining because of a shutdown or an operator's request, otherwise 0.", func(*scrape) float64 { return boolToFloat(s.Draining() != nil) })
+	w.addGauge("node", "degraded", "1 if the node is reporting to its clients that it cannot deliver messages, otherwise 0.", func(*scrape) float64 { return boolToFloat(s.Degraded() != "") })
+	w.addGauge("node", "clock_offset_seconds", "Offset of this node's clock from the median of all nodes' clocks, in seconds. The value is positive if this node is ahead, and NaN if the offset is unknown.", func(*scrape) float64 { return s.Clock() })
+	w.addGauge("edge", "sockets", "Number of open client sockets, including sockets with a handshake in progress.", func(*scrape) float64 { return float64(s.Sockets()) })
 	w.add(prometheus.CounterValue, "edge", "breaks_lost_total", "Number of events that the eBPF probe dropped because its buffers were full. The events include both TCP failures and requests to track a connection.", func(*scrape) float64 { return float64(s.BreaksLost()) })
 	w.addActors()
 	w.addFabric()
@@ -96,13 +96,13 @@ func (w *gaugeCollector) add(kind prometheus.ValueType, subsystem, name, help st
 	w.all = append(w.all, scrapedMetric{prometheus.NewDesc(prometheus.BuildFQName("hawser", subsystem, name), help, nil, nil), kind, value})
 }
 
-func (w *gaugeCollector) gauge(subsystem, name, help string, value func(*scrape) float64) {
+func (w *gaugeCollector) addGauge(subsystem, name, help string, value func(*scrape) float64) {
 	w.add(prometheus.GaugeValue, subsystem, name, help, value)
 }
 
 func (w *gaugeCollector) addActors() {
 	size := func(name, help string, value func(actors.Stats) int) {
-		w.gauge("actors", name, help, func(s *scrape) float64 { return float64(value(s.actors)) })
+		w.addGauge("actors", name, help, func(s *scrape) float64 { return float64(value(s.actors)) })
 	}
 	size("connections", "Number of open client connections.", func(s actors.Stats) int { return s.Conns })
 	size("alive", "Number of connection actors that are running or still stopping.", func(s actors.Stats) int { return s.Actors })

@@ -31,7 +31,7 @@ type Cluster struct {
 // addCluster adds the metrics for this node's role and state in the cluster.
 func (w *gaugeCollector) addCluster() {
 	gauge := func(name, help string, value func(Cluster) float64) {
-		w.gauge("cluster", name, help, func(s *scrape) float64 { return value(s.cluster) })
+		w.addGauge("cluster", name, help, func(s *scrape) float64 { return value(s.cluster) })
 	}
 	counter := func(name, help string, value func(Cluster) uint64) {
 		w.add(prometheus.CounterValue, "cluster", name, help, func(s *scrape) float64 { return float64(value(s.cluster)) })
@@ -69,7 +69,7 @@ func (w *gaugeCollector) addCluster() {
 		}
 		return sum
 	})
-	w.gauge("cluster", "moves_pending_sessions", "Number of sessions that this node still has to move to other nodes.", func(*scrape) float64 { return float64(w.sources.Pending()) })
+	w.addGauge("cluster", "moves_pending_sessions", "Number of sessions that this node still has to move to other nodes.", func(*scrape) float64 { return float64(w.sources.Pending()) })
 	w.add(prometheus.CounterValue, "cluster", "moves_total", "Number of sessions whose clients this node has asked to reconnect to another node.", func(*scrape) float64 { return float64(w.sources.Moved()) })
 	w.addEvacuation()
 }

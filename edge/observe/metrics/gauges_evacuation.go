@@ -11,7 +11,7 @@ type Evacuation struct {
 // addEvacuation adds the evacuation metrics. During an evacuation, a node that cannot
 // deliver messages moves its clients to other nodes.
 func (w *gaugeCollector) addEvacuation() {
-	w.gauge("cluster", "evacuating", "1 if this node cannot deliver messages and is asking its clients to move to other nodes, otherwise 0.", func(*scrape) float64 {
+	w.addGauge("cluster", "evacuating", "1 if this node cannot deliver messages and is asking its clients to move to other nodes, otherwise 0.", func(*scrape) float64 {
 		return boolToFloat(w.sources.Evacuation().Active)
 	})
 	counter := func(name, help string, read func(Evacuation) uint64) {

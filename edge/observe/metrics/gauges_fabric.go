@@ -60,5 +60,5 @@ func (w *gaugeCollector) fabricCounter(name, help string, value func(fabric.Stat
 }
 
 func (w *gaugeCollector) fabricGauge(name, help string, value func(fabric.Stats) int) {
-	w.gauge("fabric", name, help, func(s *scrape) float64 { return float64(value(s.fabric)) })
+	w.addGauge("fabric", name, help, func(s *scrape) float64 { return float64(value(s.fabric)) })
 }

@@ -14,7 +14,7 @@ func (w *gaugeCollector) addJournal() {
 		w.add(prometheus.CounterValue, "journal", name, help, func(s *scrape) float64 { return float64(value(s.journal)) })
 	}
 	gauge := func(name, help string, value func(journal.Stats) float64) {
-		w.gauge("journal", name, help, func(s *scrape) float64 { return value(s.journal) })
+		w.addGauge("journal", name, help, func(s *scrape) float64 { return value(s.journal) })
 	}
 	counter("opened_total", "Number of connections that the session journal started tracking.", func(s journal.Stats) uint64 { return s.Opened })
 	counter("closed_total", "Number of connections tracked by the session journal that have closed.", func(s journal.Stats) uint64 { return s.Closed })
@@ -32,7 +32,7 @@ func (w *gaugeCollector) addJournal() {
 	counter("uncorrected_total", "Number of connections that remain incorrectly recorded as \"node_lost\" after this node was evicted. The corrections were dropped because the journal.queue limit was reached.", func(s journal.Stats) uint64 { return s.Uncorrected })
 	gauge("pending_records", "Number of records waiting to be written to the session journal.", func(s journal.Stats) float64 { return float64(s.Pending) })
 	gauge("waiting_connections", "Number of new connections that are waiting to be recorded in the session journal.", func(s journal.Stats) float64 { return float64(s.Waiting) })
-	w.gauge("journal", "alike_losses", "Size of the largest group of clients that lost their connections in the same way in the last ten minutes, across all nodes. Only the leader reports this metric, and only for groups of at least 100 clients.",
+	w.addGauge("journal", "alike_losses", "Size of the largest group of clients that lost their connections in the same way in the last ten minutes, across all nodes. Only the leader reports this metric, and only for groups of at least 100 clients.",
 		func(*scrape) float64 { return float64(w.sources.LargestLossGroup()) })
 	gauge("usable", "1 if the session journal's JetStream stream is writable, otherwise 0.", func(s journal.Stats) float64 { return boolToFloat(s.Usable) })
 }

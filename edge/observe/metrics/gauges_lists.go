@@ -12,7 +12,7 @@ type Lists struct {
 
 func (w *gaugeCollector) addLists() {
 	size := func(name, help string, value func(Lists) int) {
-		w.gauge("node", name, help, func(s *scrape) float64 { return float64(value(s.lists)) })
+		w.addGauge("node", name, help, func(s *scrape) float64 { return float64(value(s.lists)) })
 	}
 	counter := func(name, help string, value func(Lists) uint64) {
 		w.add(prometheus.CounterValue, "node", name, help, func(s *scrape) float64 { return float64(value(s.lists)) })

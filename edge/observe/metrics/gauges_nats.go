@@ -45,7 +45,7 @@ func summarizeNATS(state *api.NATS, c Cluster) (s natsSummary) {
 // addNATS adds the metrics that show whether the cluster can tolerate another failure.
 func (w *gaugeCollector) addNATS() {
 	gauge := func(subsystem, name, help string, value func(natsSummary) float64) {
-		w.gauge(subsystem, name, help, func(s *scrape) float64 { return value(s.nats) })
+		w.addGauge(subsystem, name, help, func(s *scrape) float64 { return value(s.nats) })
 	}
 	gauge("cluster", "failures_survived", "Number of additional node failures that the cluster can tolerate without losing quorum. Only the leader reports this metric; other nodes report NaN.", func(s natsSummary) float64 { return s.survived })
 	gauge("fabric", "copies_missing", "Number of replicas of hawser's JetStream streams that are offline, lagging or missing.", func(s natsSummary) float64 { return float64(s.missing) })

@@ -10,7 +10,7 @@ import (
 // resynchronization between nodes.
 func (w *gaugeCollector) addPresence() {
 	gauge := func(name, help string, value func(presence.Stats) int) {
-		w.gauge("presence", name, help, func(s *scrape) float64 { return float64(value(s.presence)) })
+		w.addGauge("presence", name, help, func(s *scrape) float64 { return float64(value(s.presence)) })
 	}
 	counter := func(name, help string, value func(presence.Stats) uint64) {
 		w.add(prometheus.CounterValue, "presence", name, help, func(s *scrape) float64 { return float64(value(s.presence)) })

@@ -32,7 +32,7 @@ func zoneLossSurvived(state *api.NATS, c Cluster) float64 {
 
 // addZones adds the metrics for failure domains.
 func (w *gaugeCollector) addZones() {
-	w.gauge("cluster", "zone_loss_survived", "1 if the cluster can tolerate the loss of any single zone, otherwise 0. Only the leader reports this metric; other nodes report NaN. The value is also NaN if the result is unknown or there are fewer than two zones.",
+	w.addGauge("cluster", "zone_loss_survived", "1 if the cluster can tolerate the loss of any single zone, otherwise 0. Only the leader reports this metric; other nodes report NaN. The value is also NaN if the result is unknown or there are fewer than two zones.",
 		func(s *scrape) float64 { return s.nats.zoneLossSurvived })
 	w.add(prometheus.CounterValue, "cluster", "replica_moves_total", "Number of JetStream stream replicas that this node moved to another zone while it was the leader.",
 		func(s *scrape) float64 { return float64(s.cluster.Moves.Moved) })

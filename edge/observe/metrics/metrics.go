@@ -100,13 +100,13 @@ func New(r prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		opened:            f.counter("actors", "opened_total", "Number of client connections opened after a successful handshake."),
 		lifetime:          f.histogram("actors", "lifetime_seconds", "Lifetime of closed client connections, in seconds.", prometheus.ExponentialBuckets(0.1, 4, 12)),
-		commands:          f.counters("actors", "commands_total", "Number of commands received from clients. The \"kind\" label is the command type.", "kind"),
-		commandErrors:     f.counters("actors", "command_errors_total", "Number of client commands that failed, by error code. Error codes defined by the backend are grouped under the label code=\"app\".", "code"),
+		commands:          f.counterVec("actors", "commands_total", "Number of commands received from clients. The \"kind\" label is the command type.", "kind"),
+		commandErrors:     f.counterVec("actors", "command_errors_total", "Number of client commands that failed, by error code. Error codes defined by the backend are grouped under the label code=\"app\".", "code"),
 		publications:      f.counter("actors", "publications_total", "Number of publications fanned out to subscribers. A publication is counted once for each shard that has subscribers to its channel."),
 		fanout:            f.histogram("actors", "fanout_connections", "Number of connections that received a publication. Each shard records its own observation.", prometheus.ExponentialBuckets(1, 4, 10)),
 		deliveries:        f.counter("actors", "deliveries_total", "Number of publications queued for delivery, counted once per receiving connection."),
 		deliveryBytes:     f.counter("actors", "delivery_bytes_total", "Total size of the publications queued for delivery to connections, in bytes, including frame headers."),
-		dropped:           f.counters("actors", "dropped_total", "Number of outgoing frames dropped before delivery to a client, by reason.", "reason"),
+		dropped:           f.counterVec("actors", "dropped_total", "Number of outgoing frames dropped before delivery to a client, by reason.", "reason"),
 		evictions:         f.counter("actors", "hot_evictions_total", "Number of per-channel caches of recent publications (hot buffers) evicted to stay within edge.hot_total_bytes. After an eviction, the channel's missed publications are read from NATS instead."),
 		handshakes:        f.counter("edge", "handshakes_total", "Number of completed WebSocket handshakes."),
 		handshakeTime:     f.histogram("edge", "handshake_seconds", "Time from accepting a connection to sending the HTTP 101 response, in seconds.", prometheus.ExponentialBuckets(0.0001, 4, 10)),
@@ -117,70 +117,70 @@ func New(r prometheus.Registerer) *Metrics {
 		readMessages:      f.counter("edge", "read_messages_total", "Number of data messages received from clients."),
 		readBytes:         f.counter("edge", "read_bytes_total", "Total size of the data messages received from clients, in bytes."),
 		relayedBytes:      f.counter("edge", "relayed_bytes_total", "Number of bytes relayed in either direction between clients and the home nodes of their sessions."),
-		calls:             f.counters("app", "calls_total", "Number of application API calls over HTTP, gRPC and NATS. The \"kind\" label is the API method.", "kind"),
-		callErrors:        f.counters("app", "call_errors_total", "Number of failed application API calls, by error code.", "code"),
+		calls:             f.counterVec("app", "calls_total", "Number of application API calls over HTTP, gRPC and NATS. The \"kind\" label is the API method.", "kind"),
+		callErrors:        f.counterVec("app", "call_errors_total", "Number of failed application API calls, by error code.", "code"),
 		callTime:          f.histogram("app", "call_seconds", "Duration of application API calls, in seconds, measured from receipt of the request headers to the end of the response.", prometheus.ExponentialBuckets(0.0001, 4, 10)),
 		appMetrics:        newAppMetrics(f),
-		hooks:             f.counters("hooks", "asked_total", "Number of hook requests, excluding cache hits. The \"kind\" label is the hook's name.", "kind"),
-		hooksRefused:      f.counters("hooks", "refused_total", "Number of hook requests denied by the backend. The \"kind\" label is the hook's name.", "kind"),
-		hooksFailed:       f.counters("hooks", "failed_total", "Number of hook requests that ended without a valid response. The \"kind\" label is the hook's name.", "kind"),
-		hookFailures:      f.counters("hooks", "failures_total", "Number of hook requests that ended without a valid response, by reason.", "reason"),
+		hooks:             f.counterVec("hooks", "asked_total", "Number of hook requests, excluding cache hits. The \"kind\" label is the hook's name.", "kind"),
+		hooksRefused:      f.counterVec("hooks", "refused_total", "Number of hook requests denied by the backend. The \"kind\" label is the hook's name.", "kind"),
+		hooksFailed:       f.counterVec("hooks", "failed_total", "Number of hook requests that ended without a valid response. The \"kind\" label is the hook's name.", "kind"),
+		hookFailures:      f.counterVec("hooks", "failures_total", "Number of hook requests that ended without a valid response, by reason.", "reason"),
 		hookOutageAllowed: f.counter("hooks", "outage_allowed_total", "Number of failed hook requests that were treated as approved because hooks.outage is set to \"allow\"."),
-		hookCacheHits:     f.counters("hooks", "kept_total", "Number of hook requests served from the cache. The \"kind\" label is the hook's name.", "kind"),
+		hookCacheHits:     f.counterVec("hooks", "kept_total", "Number of hook requests served from the cache. The \"kind\" label is the hook's name.", "kind"),
 		hookTime:          f.histogram("hooks", "ask_seconds", "Duration of hook requests, in seconds, excluding time spent queued in the node.", prometheus.ExponentialBuckets(0.0001, 4, 10)),
-		requests:          f.counters("telemetry", "requests_total", "Number of export requests sent to the OpenTelemetry collector. The \"kind\" label is the signal: \"metrics\" or \"traces\".", "kind"),
-		requestsFailed:    f.counters("telemetry", "failed_total", "Number of failed export requests to the OpenTelemetry collector. The \"kind\" label is the signal: \"metrics\" or \"traces\".", "kind"),
+		requests:          f.counterVec("telemetry", "requests_total", "Number of export requests sent to the OpenTelemetry collector. The \"kind\" label is the signal: \"metrics\" or \"traces\".", "kind"),
+		requestsFailed:    f.counterVec("telemetry", "failed_total", "Number of failed export requests to the OpenTelemetry collector. The \"kind\" label is the signal: \"metrics\" or \"traces\".", "kind"),
 		spansSent:         f.counter("telemetry", "spans_sent_total", "Number of spans accepted by the OpenTelemetry collector."),
-		spansLost:         f.counters("telemetry", "spans_dropped_total", "Number of spans that were dropped or that the OpenTelemetry collector rejected, by reason.", "reason"),
-		routed:            f.counters("route", "calls_total", "Number of completed client RPCs that were routed to gRPC services, by the error code returned to the client. Code 0 indicates success.", "code"),
-		routeRejected:     f.counters("route", "rejected_total", "Number of client RPCs rejected with error 503 because a route's max_in_flight limit or nats.max_requests was reached. The \"reason\" label indicates whether the overall limit was reached, or the quota for a user, a tenant or anonymous clients.", "reason"),
+		spansLost:         f.counterVec("telemetry", "spans_dropped_total", "Number of spans that were dropped or that the OpenTelemetry collector rejected, by reason.", "reason"),
+		routed:            f.counterVec("route", "calls_total", "Number of completed client RPCs that were routed to gRPC services, by the error code returned to the client. Code 0 indicates success.", "code"),
+		routeRejected:     f.counterVec("route", "rejected_total", "Number of client RPCs rejected with error 503 because a route's max_in_flight limit or nats.max_requests was reached. The \"reason\" label indicates whether the overall limit was reached, or the quota for a user, a tenant or anonymous clients.", "reason"),
 		routeTime:         f.histogram("route", "call_seconds", "Duration of client RPCs routed to gRPC services, in seconds. A streaming RPC is measured until its stream ends.", prometheus.ExponentialBuckets(0.0001, 4, 10)),
-		verifications:     f.counters("auth", "verifications_total", "Number of token verifications. The \"reason\" label is the result.", "reason"),
+		verifications:     f.counterVec("auth", "verifications_total", "Number of token verifications. The \"reason\" label is the result.", "reason"),
 		claimsOmitted:     f.counter("auth", "claims_omitted_total", "Number of public claims (auth.public_claims) that were omitted because a valid token's public claims exceeded 1 KiB in total."),
 		canary:            f.histogram("fabric", "canary_seconds", "Round-trip time of the test message (canary) that this node sends to itself through NATS, in seconds.", prometheus.ExponentialBuckets(0.00005, 4, 10)),
 	}
 	m.closed = make(map[cause.Code]prometheus.Counter, len(cause.All()))
-	closed := f.counters("actors", "closed_total", "Number of client connections closed, by cause. The sum of this metric and hawser_actors_connections equals hawser_actors_opened_total.", "cause")
+	closed := f.counterVec("actors", "closed_total", "Number of client connections closed, by cause. The sum of this metric and hawser_actors_connections equals hawser_actors_opened_total.", "cause")
 	for _, row := range cause.All() {
 		m.closed[row.Code] = closed.WithLabelValues(row.Name)
 	}
-	ended := f.counters("actors", "ended_total", "Number of client connections closed, by how the connection ended and which side ended it.", "ended_by")
+	ended := f.counterVec("actors", "ended_total", "Number of client connections closed, by how the connection ended and which side ended it.", "ended_by")
 	for i, row := range cause.Ends {
 		m.ended[i] = ended.WithLabelValues(row.Name)
 	}
-	broken := f.counters("edge", "breaks_total", "Number of client TCP connections that failed, by the cause that eBPF observed in the kernel.", "reason")
+	broken := f.counterVec("edge", "breaks_total", "Number of client TCP connections that failed, by the cause that eBPF observed in the kernel.", "reason")
 	for i, row := range cause.Breaks {
 		if row.Break != cause.BreakNone {
 			m.tcpBreaks[i] = broken.WithLabelValues(row.Name)
 		}
 	}
 	m.recoveries = make(map[ports.Recovery]prometheus.Counter, len(ports.Recoveries))
-	recoveries := f.counters("actors", "recoveries_total", "Number of subscriptions that attempted to recover missed publications. The \"kind\" label is the result.", "kind")
+	recoveries := f.counterVec("actors", "recoveries_total", "Number of subscriptions that attempted to recover missed publications. The \"kind\" label is the result.", "kind")
 	for _, how := range ports.Recoveries {
 		m.recoveries[how] = recoveries.WithLabelValues(string(how))
 	}
 	m.refused = make(map[string]prometheus.Counter, len(admission.Refusals))
-	refused := f.counters("edge", "refused_total", "Number of client handshakes rejected, by reason.", "reason")
+	refused := f.counterVec("edge", "refused_total", "Number of client handshakes rejected, by reason.", "reason")
 	for _, refusal := range admission.Refusals {
 		m.refused[refusal.Reason] = refused.WithLabelValues(refusal.Reason)
 	}
-	secured := f.counters("edge", "tls_handshakes_total", "Number of TLS handshakes completed with clients. The \"kind\" label distinguishes full handshakes from those resumed with a session ticket.", "kind")
+	secured := f.counterVec("edge", "tls_handshakes_total", "Number of TLS handshakes completed with clients. The \"kind\" label distinguishes full handshakes from those resumed with a session ticket.", "kind")
 	m.tlsHandshakes = map[bool]prometheus.Counter{false: secured.WithLabelValues("full"), true: secured.WithLabelValues("resumed")}
-	early := f.counters("edge", "early_data_total", "Number of handshakes that a load balancer received as TLS early data. Accepted handshakes are labeled kind=\"taken\". Handshakes that include commands are rejected with status 425 and labeled kind=\"refused\".", "kind")
+	early := f.counterVec("edge", "early_data_total", "Number of handshakes that a load balancer received as TLS early data. Accepted handshakes are labeled kind=\"taken\". Handshakes that include commands are rejected with status 425 and labeled kind=\"refused\".", "kind")
 	m.early = map[bool]prometheus.Counter{false: early.WithLabelValues("refused"), true: early.WithLabelValues("taken")}
-	proofs := f.counters("edge", "stream_commands_total", "Number of HTTP requests that carried commands for an event stream (SSE). Requests accepted with the stream's secret are labeled kind=\"secret\". Requests accepted with only the stream's name are labeled kind=\"name\". Requests with a wrong or missing secret are labeled kind=\"rejected\".", "kind")
+	proofs := f.counterVec("edge", "stream_commands_total", "Number of HTTP requests that carried commands for an event stream (SSE). Requests accepted with the stream's secret are labeled kind=\"secret\". Requests accepted with only the stream's name are labeled kind=\"name\". Requests with a wrong or missing secret are labeled kind=\"rejected\".", "kind")
 	m.proofs = make(map[sse.Proof]prometheus.Counter, len(sse.Proofs))
 	for _, proof := range sse.Proofs {
 		m.proofs[proof] = proofs.WithLabelValues(string(proof))
 	}
 	m.placements = make(map[transport.Decision]prometheus.Counter, len(transport.Decisions))
-	placements := f.counters("edge", "placements_total", "Number of placement decisions made for connecting clients. A placement decision selects the session's home node. The \"kind\" label is the outcome.", "kind")
+	placements := f.counterVec("edge", "placements_total", "Number of placement decisions made for connecting clients. A placement decision selects the session's home node. The \"kind\" label is the outcome.", "kind")
 	for _, how := range transport.Decisions {
 		m.placements[how] = placements.WithLabelValues(string(how))
 	}
 	m.relaysOpened, m.relaysClosed = make(map[transport.RelaySide]prometheus.Counter), make(map[transport.RelaySide]prometheus.Counter)
-	relaysOpened := f.counters("edge", "relays_opened_total", "Number of relayed client connections opened. The \"kind\" label indicates whether this node is the entry node, which accepted the socket, or the session's home node.", "kind")
-	relaysClosed := f.counters("edge", "relays_closed_total", "Number of relayed client connections closed. The \"kind\" label is this node's role. Subtract this metric from hawser_edge_relays_opened_total to get the number of open relays.", "kind")
+	relaysOpened := f.counterVec("edge", "relays_opened_total", "Number of relayed client connections opened. The \"kind\" label indicates whether this node is the entry node, which accepted the socket, or the session's home node.", "kind")
+	relaysClosed := f.counterVec("edge", "relays_closed_total", "Number of relayed client connections closed. The \"kind\" label is this node's role. Subtract this metric from hawser_edge_relays_opened_total to get the number of open relays.", "kind")
 	for _, side := range transport.RelaySides {
 		m.relaysOpened[side], m.relaysClosed[side] = relaysOpened.WithLabelValues(string(side)), relaysClosed.WithLabelValues(string(side))
 	}
@@ -256,7 +256,7 @@ func (f factory) counter(subsystem, name, help string) prometheus.Counter {
 	return c
 }
 
-func (f factory) counters(subsystem, name, help, label string) *prometheus.CounterVec {
+func (f factory) counterVec(subsystem, name, help, label string) *prometheus.CounterVec {
 	c := prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: namespace, Subsystem: subsystem, Name: name, Help: help}, []string{label})
 	f.registerer.MustRegister(c)
 	return c

@@ -16,28 +16,28 @@ import (
 // Totals returns the counters that the console shows in its charts. The caller must fill in
 // the number of open connections. Totals is safe for concurrent use.
 func (m *Metrics) Totals() traffic.Totals {
-	t := traffic.Totals{Opened: count(m.opened), Received: count(m.readMessages), ReceivedSize: count(m.readBytes),
-		Delivered: count(m.deliveries), Written: count(m.writtenBytes),
-		Refused: count(slices.Collect(maps.Values(m.refused))...), Closed: make(map[cause.Code]uint64, len(m.closed)),
-		APICalls: countAll(m.calls), APIErrors: countAll(m.callErrors), APIPublications: count(m.appPublications),
+	t := traffic.Totals{Opened: sumCounters(m.opened), Received: sumCounters(m.readMessages), ReceivedSize: sumCounters(m.readBytes),
+		Delivered: sumCounters(m.deliveries), Written: sumCounters(m.writtenBytes),
+		Refused: sumCounters(slices.Collect(maps.Values(m.refused))...), Closed: make(map[cause.Code]uint64, len(m.closed)),
+		APICalls: countAll(m.calls), APIErrors: countAll(m.callErrors), APIPublications: sumCounters(m.appPublications),
 		HookCalls: countAll(m.hooks), HookErrors: countAll(m.hooksFailed)}
 	for code, c := range m.closed {
-		t.Closed[code] = count(c)
+		t.Closed[code] = sumCounters(c)
 	}
 	for _, reason := range ports.DropReasons {
 		if reason != ports.DropClosed { // ignore frames for connections that were already closed
-			t.Dropped += count(m.dropped.WithLabelValues(string(reason)))
+			t.Dropped += sumCounters(m.dropped.WithLabelValues(string(reason)))
 		}
 	}
-	trips := read(m.canary).GetHistogram()
+	trips := readMetric(m.canary).GetHistogram()
 	t.Trips, t.TripTime = trips.GetSampleCount(), time.Duration(trips.GetSampleSum()*float64(time.Second))
 	return t
 }
 
-// count returns the sum of counters.
-func count(all ...prometheus.Counter) (n uint64) {
+// sumCounters returns the sum of counters.
+func sumCounters(all ...prometheus.Counter) (n uint64) {
 	for _, c := range all {
-		n += uint64(read(c).GetCounter().GetValue())
+		n += uint64(readMetric(c).GetCounter().GetValue())
 	}
 	return n
 }
@@ -50,12 +50,12 @@ func countAll(vector *prometheus.CounterVec) (n uint64) {
 		vector.Collect(counters)
 	}()
 	for c := range counters {
-		n += uint64(read(c).GetCounter().GetValue())
+		n += uint64(readMetric(c).GetCounter().GetValue())
 	}
 	return n
 }
 
-func read(m prometheus.Metric) *dto.Metric {
+func readMetric(m prometheus.Metric) *dto.Metric {
 	value := new(dto.Metric)
 	_ = m.Write(value) // fails only for invalid labels, and New creates valid labels
 	return value

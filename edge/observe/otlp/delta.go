@@ -33,7 +33,7 @@ func (b baseline) subtractFrom(metrics []*otlpv1.Metric) (deltas []*otlpv1.Metri
 			for _, p := range sum.DataPoints {
 				key := seriesKey(m.Name, p.Attributes)
 				next[key] = total{start: p.StartTimeUnixNano, time: p.TimeUnixNano, sum: p.GetAsDouble()}
-				d := next[key].since(b[key])
+				d := next[key].increaseSince(b[key])
 				p.StartTimeUnixNano, p.AsDouble, p.Exemplars = d.start, proto.Float64(d.sum), dropExemplarsBefore(p.Exemplars, d.start)
 			}
 		}
@@ -42,7 +42,7 @@ func (b baseline) subtractFrom(metrics []*otlpv1.Metric) (deltas []*otlpv1.Metri
 			for _, p := range histogram.DataPoints {
 				key := seriesKey(m.Name, p.Attributes)
 				next[key] = total{start: p.StartTimeUnixNano, time: p.TimeUnixNano, sum: p.GetSum(), count: p.Count, buckets: p.BucketCounts}
-				d := next[key].since(b[key])
+				d := next[key].increaseSince(b[key])
 				p.StartTimeUnixNano, p.Sum, p.Count, p.BucketCounts = d.start, proto.Float64(d.sum), d.count, d.buckets
 				p.Exemplars = dropExemplarsBefore(p.Exemplars, d.start)
 			}
@@ -51,9 +51,9 @@ func (b baseline) subtractFrom(metrics []*otlpv1.Metric) (deltas []*otlpv1.Metri
 	return slices.DeleteFunc(metrics, func(m *otlpv1.Metric) bool { return m.GetSummary() != nil }), next
 }
 
-// since returns the increase from the earlier total to t. If the series is new or was
+// increaseSince returns the increase from the earlier total to t. If the series is new or was
 // reset, it returns the full value of t.
-func (t total) since(before total) total {
+func (t total) increaseSince(before total) total {
 	if before.time == 0 {
 		return t
 	}

@@ -85,11 +85,11 @@ func (r *envReader) warnf(format string, args ...any) {
 
 // get returns the value of the first of the named variables that is set.
 func (r *envReader) get(names ...string) string {
-	_, value := r.first(names...)
+	_, value := r.firstSetVariable(names...)
 	return value
 }
 
-func (r *envReader) first(names ...string) (name, value string) {
+func (r *envReader) firstSetVariable(names ...string) (name, value string) {
 	for _, n := range names {
 		r.read[n] = true
 		if name == "" && r.vars[n] != "" {
@@ -166,7 +166,7 @@ func (r *envReader) readExporter(signal string) (x Exporter) {
 	both := func(name string) [2]string {
 		return [2]string{signalName(signal, exporterPrefix+name), exporterPrefix + name}
 	}
-	two := func(name string) (string, string) { b := both(name); return r.first(b[0], b[1]) }
+	two := func(name string) (string, string) { b := both(name); return r.firstSetVariable(b[0], b[1]) }
 	// An invalid per-signal value is treated as unset, so the general variable applies
 	// instead.
 	word := func(name string, words ...string) string {

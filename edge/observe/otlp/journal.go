@@ -105,7 +105,7 @@ func (j *Journal) recordSpan(parent, spanCtx trace.Context, c ports.CloseRecord,
 	row, now := cause.Of(c.Code), time.Now()
 	span := newRecord(parent, spanCtx)
 	span.Name, span.Kind = "connection", otlpv1.Span_KIND_SERVER
-	span.StartTimeUnixNano, span.EndTimeUnixNano = nanos(now.Add(-c.Lived)), nanos(now)
+	span.StartTimeUnixNano, span.EndTimeUnixNano = unixNanos(now.Add(-c.Lived)), unixNanos(now)
 	span.Attributes = []*otlpv1.KeyValue{stringAttr(keyTenant, c.Tenant), stringAttr(keySession, c.Session), intAttr("hawser.generation", int64(c.Generation)),
 		stringAttr("hawser.cause", row.Name), intAttr("hawser.close_code", int64(row.Code)), stringAttr("hawser.ended_by", c.End.String())}
 	if !normal {

@@ -16,21 +16,21 @@ import (
 // The "began" argument is the process start time, which is used for counters that lack a
 // creation time.
 func convertMetrics(families []*dto.MetricFamily, began, now time.Time) []*otlpv1.Metric {
-	s := &scrape{began: nanos(began), now: nanos(now)}
+	s := &scrape{began: unixNanos(began), now: unixNanos(now)}
 	var all []*otlpv1.Metric
 	for _, f := range families {
 		m := &otlpv1.Metric{Name: f.GetName(), Description: f.GetHelp(), Unit: unitOf(f.GetName())}
 		switch f.GetType() {
 		case dto.MetricType_COUNTER:
 			m.Data = &otlpv1.Metric_Sum{Sum: &otlpv1.Sum{IsMonotonic: true, AggregationTemporality: otlpv1.Temporality_TEMPORALITY_CUMULATIVE,
-				DataPoints: points(f, s.counter)}}
+				DataPoints: convertPoints(f, s.counterPoint)}}
 		case dto.MetricType_GAUGE:
-			m.Data = &otlpv1.Metric_Gauge{Gauge: &otlpv1.Gauge{DataPoints: points(f, s.gauge)}}
+			m.Data = &otlpv1.Metric_Gauge{Gauge: &otlpv1.Gauge{DataPoints: convertPoints(f, s.gaugePoint)}}
 		case dto.MetricType_HISTOGRAM:
 			m.Data = &otlpv1.Metric_Histogram{Histogram: &otlpv1.Histogram{AggregationTemporality: otlpv1.Temporality_TEMPORALITY_CUMULATIVE,
-				DataPoints: points(f, s.histogram)}}
+				DataPoints: convertPoints(f, s.histogramPoint)}}
 		case dto.MetricType_SUMMARY:
-			m.Data = &otlpv1.Metric_Summary{Summary: &otlpv1.Summary{DataPoints: points(f, s.summary)}}
+			m.Data = &otlpv1.Metric_Summary{Summary: &otlpv1.Summary{DataPoints: convertPoints(f, s.summaryPoint)}}
 		default:
 			continue // the node does not register any other metric types
 		}
@@ -39,7 +39,7 @@ func convertMetrics(families []*dto.MetricFamily, began, now time.Time) []*otlpv
 	return all
 }
 
-func points[P any](f *dto.MetricFamily, point func(*dto.Metric) P) []P {
+func convertPoints[P any](f *dto.MetricFamily, point func(*dto.Metric) P) []P {
 	all := make([]P, len(f.Metric))
 	for i, m := range f.Metric {
 		all[i] = point(m)
@@ -50,31 +50,33 @@ func points[P any](f *dto.MetricFamily, point func(*dto.Metric) P) []P {
 // scrape converts the metrics gathered at one instant to OTLP data points.
 type scrape struct{ began, now uint64 }
 
-func (s *scrape) counter(m *dto.Metric) *otlpv1.NumberPoint {
-	p := s.number(m, m.Counter.GetValue())
+func (s *scrape) counterPoint(m *dto.Metric) *otlpv1.NumberPoint {
+	p := s.numberPoint(m, m.Counter.GetValue())
 	p.StartTimeUnixNano = s.startTime(m.Counter)
 	if e := m.Counter.GetExemplar(); e != nil {
-		p.Exemplars = []*otlpv1.Exemplar{exemplar(e)}
+		p.Exemplars = []*otlpv1.Exemplar{convertExemplar(e)}
 	}
 	return p
 }
 
-func (s *scrape) gauge(m *dto.Metric) *otlpv1.NumberPoint { return s.number(m, m.Gauge.GetValue()) }
-
-func (s *scrape) number(m *dto.Metric, value float64) *otlpv1.NumberPoint {
-	return &otlpv1.NumberPoint{TimeUnixNano: s.now, AsDouble: proto.Float64(value), Attributes: labels(m.Label)}
+func (s *scrape) gaugePoint(m *dto.Metric) *otlpv1.NumberPoint {
+	return s.numberPoint(m, m.Gauge.GetValue())
 }
 
-// histogram converts a histogram. Prometheus buckets are cumulative, whereas each OTLP
+func (s *scrape) numberPoint(m *dto.Metric, value float64) *otlpv1.NumberPoint {
+	return &otlpv1.NumberPoint{TimeUnixNano: s.now, AsDouble: proto.Float64(value), Attributes: convertLabels(m.Label)}
+}
+
+// histogramPoint converts a histogram. Prometheus buckets are cumulative, whereas each OTLP
 // bucket counts only the values between two bounds.
-func (s *scrape) histogram(m *dto.Metric) *otlpv1.HistogramPoint {
+func (s *scrape) histogramPoint(m *dto.Metric) *otlpv1.HistogramPoint {
 	h := m.Histogram
 	p := &otlpv1.HistogramPoint{StartTimeUnixNano: s.startTime(h), TimeUnixNano: s.now, Count: h.GetSampleCount(),
-		Sum: proto.Float64(h.GetSampleSum()), Attributes: labels(m.Label)}
+		Sum: proto.Float64(h.GetSampleSum()), Attributes: convertLabels(m.Label)}
 	var below uint64
 	for _, b := range h.Bucket {
 		if b.Exemplar != nil {
-			p.Exemplars = append(p.Exemplars, exemplar(b.Exemplar))
+			p.Exemplars = append(p.Exemplars, convertExemplar(b.Exemplar))
 		}
 		if math.IsInf(b.GetUpperBound(), 1) {
 			continue
@@ -87,9 +89,9 @@ func (s *scrape) histogram(m *dto.Metric) *otlpv1.HistogramPoint {
 	return p
 }
 
-func (s *scrape) summary(m *dto.Metric) *otlpv1.SummaryPoint {
+func (s *scrape) summaryPoint(m *dto.Metric) *otlpv1.SummaryPoint {
 	p := &otlpv1.SummaryPoint{StartTimeUnixNano: s.startTime(m.Summary), TimeUnixNano: s.now, Count: m.Summary.GetSampleCount(),
-		Sum: m.Summary.GetSampleSum(), Attributes: labels(m.Label)}
+		Sum: m.Summary.GetSampleSum(), Attributes: convertLabels(m.Label)}
 	for _, q := range m.Summary.Quantile {
 		p.QuantileValues = append(p.QuantileValues, &otlpv1.SummaryPoint_Quantile{Quantile: q.GetQuantile(), Value: q.GetValue()})
 	}
@@ -99,12 +101,12 @@ func (s *scrape) summary(m *dto.Metric) *otlpv1.SummaryPoint {
 // startTime returns the creation time of m, or the process start time if m has none.
 func (s *scrape) startTime(m interface{ GetCreatedTimestamp() *timestamppb.Timestamp }) uint64 {
 	if at := m.GetCreatedTimestamp(); at != nil {
-		return nanos(at.AsTime())
+		return unixNanos(at.AsTime())
 	}
 	return s.began
 }
 
-func labels(all []*dto.LabelPair) []*otlpv1.KeyValue {
+func convertLabels(all []*dto.LabelPair) []*otlpv1.KeyValue {
 	list := make([]*otlpv1.KeyValue, len(all))
 	for i, l := range all {
 		list[i] = stringAttr(l.GetName(), l.GetValue())
@@ -112,10 +114,10 @@ func labels(all []*dto.LabelPair) []*otlpv1.KeyValue {
 	return list
 }
 
-// exemplar converts a Prometheus exemplar, which stores the trace ID and span ID in its
+// convertExemplar converts a Prometheus exemplar, which stores the trace ID and span ID in its
 // labels.
-func exemplar(e *dto.Exemplar) *otlpv1.Exemplar {
-	x := &otlpv1.Exemplar{AsDouble: proto.Float64(e.GetValue()), TimeUnixNano: nanos(e.GetTimestamp().AsTime())}
+func convertExemplar(e *dto.Exemplar) *otlpv1.Exemplar {
+	x := &otlpv1.Exemplar{AsDouble: proto.Float64(e.GetValue()), TimeUnixNano: unixNanos(e.GetTimestamp().AsTime())}
 	for _, l := range e.Label {
 		id, err := hex.DecodeString(l.GetValue())
 		switch {
@@ -154,4 +156,4 @@ func intAttr(key string, value int64) *otlpv1.KeyValue {
 	return &a.attribute
 }
 
-func nanos(t time.Time) uint64 { return uint64(t.UnixNano()) }
+func unixNanos(t time.Time) uint64 { return uint64(t.UnixNano()) }

@@ -97,7 +97,7 @@ func (s span) end(err error, attrs ...*otlpv1.KeyValue) {
 	}
 	record := newRecord(s.parent, s.spanCtx)
 	record.Name, record.Kind, record.Attributes = s.name, s.kind, attrs
-	record.StartTimeUnixNano, record.EndTimeUnixNano = nanos(s.began), nanos(time.Now())
+	record.StartTimeUnixNano, record.EndTimeUnixNano = unixNanos(s.began), unixNanos(time.Now())
 	if err != nil {
 		record.Status = &otlpv1.SpanStatus{Code: otlpv1.SpanStatus_CODE_ERROR, Message: err.Error()}
 	}

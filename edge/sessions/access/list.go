@@ -55,8 +55,8 @@ func listEntryOf(b *clusterv1.Block) entry {
 	return entry{b.GetSinceMs(), b.GetUntilMs(), b.GetLifted()}
 }
 
-// supersedes reports whether e should replace the given entry, which has the same key.
-func (e entry) supersedes(known entry) bool {
+// isReplacementFor reports whether e should replace the given entry, which has the same key.
+func (e entry) isReplacementFor(known entry) bool {
 	switch {
 	case e.since != known.since:
 		return e.since > known.since
@@ -108,7 +108,7 @@ func (l *blockList) get(tenant, key string) (e entry, found bool) {
 func (l *blockList) put(b *clusterv1.Block) bool {
 	tenant, key, e := b.GetTenant(), keyOfEntry(b), listEntryOf(b)
 	if known, found := l.get(tenant, key); found {
-		if !e.supersedes(known) {
+		if !e.isReplacementFor(known) {
 			return false
 		}
 		l.updateTotals(tenant, key, known, -1)
@@ -240,8 +240,8 @@ func (l *blockList) takeOverflow(now time.Time) (tenant string) {
 	return tenant
 }
 
-// counts returns the number of entries in the list and the number that did not fit.
-func (l *blockList) counts() (entries int, overflowed uint64) {
+// entryCounts returns the number of entries in the list and the number that did not fit.
+func (l *blockList) entryCounts() (entries int, overflowed uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.size, l.overflow.entries

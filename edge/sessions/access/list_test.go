@@ -110,7 +110,7 @@ func TestBlockLimits(t *testing.T) {
 	if unblock(l, "a", "1", now); !block(l, "e", "0", now.Add(time.Hour), now) {
 		t.Error("a lifted block still counts")
 	}
-	if _, rejected := l.counts(); rejected != 5 {
+	if _, rejected := l.entryCounts(); rejected != 5 {
 		t.Errorf("%d rejections were counted, want 5", rejected)
 	}
 }

@@ -70,8 +70,8 @@ func New(d Deps) *Lists {
 	return &Lists{Deps: d, blocks: newBlockedUsers(d.DataDir, defaultBlockLimits)}
 }
 
-// lists returns the lists that are in use on this node.
-func (a *Lists) lists() []*blockList {
+// activeLists returns the lists that are in use on this node.
+func (a *Lists) activeLists() []*blockList {
 	if a.Grants == nil {
 		return []*blockList{&a.blocks.blockList}
 	}
@@ -143,14 +143,14 @@ func (a *Lists) Run(ctx context.Context, peers Peers) {
 		a.saveLists()
 	}
 	// Earlier releases expect one line for each entry, and read kicks from the snapshot.
-	for _, l := range a.lists() {
+	for _, l := range a.activeLists() {
 		a.checkSaved(l.file.path, l.compact())
 	}
 	a.checkSaved(a.snapshotPath(), a.saveKickSnapshot())
 }
 
 func (a *Lists) saveLists() {
-	for _, l := range a.lists() {
+	for _, l := range a.activeLists() {
 		a.saveList(l)
 	}
 }
@@ -222,11 +222,11 @@ type Stats struct {
 // Stats returns the current sizes and counters.
 func (a *Lists) Stats() Stats {
 	s := Stats{SaveErrors: a.saveErrors.Load()}
-	s.Blocks, s.BlocksRejected = a.blocks.counts()
+	s.Blocks, s.BlocksRejected = a.blocks.entryCounts()
 	if a.Grants != nil {
 		var revocations, kicks uint64
-		s.Revocations, revocations = a.Grants.revoked.counts()
-		s.Kicks, kicks = a.Grants.kicked.counts()
+		s.Revocations, revocations = a.Grants.revoked.entryCounts()
+		s.Kicks, kicks = a.Grants.kicked.entryCounts()
 		s.RevocationsReplaced = revocations + kicks
 	}
 	return s

@@ -98,7 +98,7 @@ func (l *revocationList) merge(blocks []*clusterv1.Block, now time.Time) (revoke
 	for _, b := range blocks {
 		tenant, key := b.GetTenant(), keyOfEntry(b)
 		known, _ := l.get(tenant, key)
-		if !isRevocation(b) || l.cutoffsOf(tenant).cover(key, listEntryOf(b), now) || !l.put(b) {
+		if !isRevocation(b) || l.cutoffsOf(tenant).isRedundant(key, listEntryOf(b), now) || !l.put(b) {
 			continue
 		}
 		if isCutoff(key) {
@@ -124,13 +124,13 @@ func (l *revocationList) cutoffsOf(tenant string) cutoffs {
 	return cutoffs{grant: timeOf(grantCutoff), resume: timeOf(resumeCutoff)}
 }
 
-// cover reports whether the cutoffs make the given entry redundant.
-func (c cutoffs) cover(key string, e entry, now time.Time) bool {
+// isRedundant reports whether the cutoffs make the given entry redundant.
+func (c cutoffs) isRedundant(key string, e entry, now time.Time) bool {
 	return !isCutoff(key) && (e.since <= c.grant || e.until <= c.resume && !isActive(key, e, now))
 }
 
-// extend advances the cutoffs far enough to make the given entry redundant.
-func (c *cutoffs) extend(key string, e entry, now time.Time) {
+// extendToCover advances the cutoffs far enough to make the given entry redundant.
+func (c *cutoffs) extendToCover(key string, e entry, now time.Time) {
 	switch {
 	case key == resumeCutoff:
 		c.resume = max(c.resume, e.since)
@@ -159,7 +159,7 @@ func (l *revocationList) removeCovered(tenant string, now time.Time) {
 	}
 	for _, name := range affected {
 		c := l.cutoffsOf(name)
-		l.removeIf(name, func(key string, e entry) bool { return c.cover(key, e, now) })
+		l.removeIf(name, func(key string, e entry) bool { return c.isRedundant(key, e, now) })
 	}
 }
 
@@ -251,7 +251,7 @@ func (l *revocationList) removeIdleTenants(target int, now time.Time) {
 			break
 		}
 		l.removeIf(tenant, func(key string, e entry) bool {
-			c.extend(key, e, now)
+			c.extendToCover(key, e, now)
 			return true
 		})
 	}

@@ -85,7 +85,7 @@ func TestRevocationsSurviveOverflow(t *testing.T) {
 				}
 			}
 		}
-		if _, overflowed := g.revoked.counts(); overflowed == 0 || g.revoked.takeOverflow(now) == "" {
+		if _, overflowed := g.revoked.entryCounts(); overflowed == 0 || g.revoked.takeOverflow(now) == "" {
 			t.Errorf("%d tenants: the overflow was not reported", tenants)
 		}
 		if tenants == 1 && !bytes.Equal(g.revoked.digest(), other.revoked.digest()) {

@@ -39,8 +39,8 @@ func (l *Loads) loadOf(node string) (sessions, most int) {
 	return l.reports.Of(node)
 }
 
-// destination returns the node that a session moves to during a drain.
-func (l *Loads) destination(v *ring.View, tenant, session string) string {
+// drainDestination returns the node that a session moves to during a drain.
+func (l *Loads) drainDestination(v *ring.View, tenant, session string) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.reports.Destination(v, tenant, session)
@@ -53,9 +53,9 @@ func (l *Loads) reportedSessions(node string) int {
 	return l.reports.Counted(node)
 }
 
-// place returns the node that should serve a session whose client has connected to this
+// placeSession returns the node that should serve a session whose client has connected to this
 // node.
-func (l *Loads) place(v *ring.View, s home.Session, draw float64) string {
+func (l *Loads) placeSession(v *ring.View, s home.Session, draw float64) string {
 	entry := l.entry(s)
 	entry.Random = draw
 	l.mu.Lock()
@@ -63,7 +63,7 @@ func (l *Loads) place(v *ring.View, s home.Session, draw float64) string {
 	return l.reports.Place(v, entry, s)
 }
 
-// lookup is like place, but does not count the session toward the chosen node's load,
+// lookup is like placeSession, but does not count the session toward the chosen node's load,
 // because the client might never connect. It chooses a different node only if the local
 // node has reached its load limit.
 func (l *Loads) lookup(v *ring.View, s home.Session) string {

@@ -77,7 +77,7 @@ const leaveRetryInterval = time.Second
 
 func (m *Mover) step(ctx context.Context, v *ring.View, now time.Time) {
 	if m.ring = v; m.rules == nil {
-		m.rules = home.NewMover(m.Self, station{m.System, m})
+		m.rules = home.NewMover(m.Self, moverHost{m.System, m})
 	}
 	record, before := v.Node(m.Self), m.previous
 	p := m.rules.Step(v, m.Incarnation(), now)
@@ -112,33 +112,33 @@ func (m *Mover) step(ctx context.Context, v *ring.View, now time.Time) {
 	}
 }
 
-// station adapts this node to the home.MoverHost interface.
-type station struct {
+// moverHost adapts this node to the home.MoverHost interface.
+type moverHost struct {
 	*actors.System
 	*Mover
 }
 
-var _ home.MoverHost[*actors.Conn] = station{}
+var _ home.MoverHost[*actors.Conn] = moverHost{}
 
 // Relayed implements home.MoverHost.
-func (s station) Relayed() int { return s.Tunnels() }
+func (s moverHost) Relayed() int { return s.Tunnels() }
 
 // Place implements home.MoverHost.
-func (s station) Place(tenant, session string) string {
-	return s.Loads.destination(s.ring, tenant, session)
+func (s moverHost) Place(tenant, session string) string {
+	return s.Loads.drainDestination(s.ring, tenant, session)
 }
 
 // Counted implements home.MoverHost.
-func (s station) Counted(node string) int { return s.Loads.reportedSessions(node) }
+func (s moverHost) Counted(node string) int { return s.Loads.reportedSessions(node) }
 
 // Sessions implements home.MoverHost.
-func (s station) Sessions() int { return s.Loads.LocalSessions() }
+func (s moverHost) Sessions() int { return s.Loads.LocalSessions() }
 
 // MoveWithin implements home.MoverHost.
-func (s station) MoveWithin() time.Duration { return s.Within() }
+func (s moverHost) MoveWithin() time.Duration { return s.Within() }
 
 // RelayedHere implements home.MoverHost.
-func (s station) RelayedHere() (conns []*actors.Conn) {
+func (s moverHost) RelayedHere() (conns []*actors.Conn) {
 	if s.Guests == nil {
 		return nil
 	}
@@ -149,15 +149,15 @@ func (s station) RelayedHere() (conns []*actors.Conn) {
 }
 
 // Invite implements home.MoverHost.
-func (s station) Invite(c *actors.Conn, to string) {
+func (s moverHost) Invite(c *actors.Conn, to string) {
 	c.Invite(&clientv1.Move{Url: s.ring.Node(to).GetPublicUrl(), Node: to, WithinMs: uint32(s.Within().Milliseconds()), Reason: "rebalance"})
 }
 
 // Send implements home.MoverHost. If the target node has no public URL, the client
 // reconnects to the address that it normally uses.
-func (s station) Send(c *actors.Conn, to, reason string) {
+func (s moverHost) Send(c *actors.Conn, to, reason string) {
 	c.Move(&clientv1.Move{Url: s.ring.Node(to).GetPublicUrl(), Node: to, WithinMs: uint32(s.Within().Milliseconds()), Reason: reason})
 }
 
 // Release implements home.MoverHost.
-func (s station) Release(c *actors.Conn) { c.Kick(cause.Shutdown, actors.DefaultRetryAfter) }
+func (s moverHost) Release(c *actors.Conn) { c.Kick(cause.Shutdown, actors.DefaultRetryAfter) }

@@ -51,7 +51,7 @@ func (p *Placer) Place(tenant, resumeToken string) transport.Placement {
 		draw = rand.Float64()
 	}
 	v := p.View()
-	return p.placeOn(v, p.Loads.place(v, s, draw), fresh)
+	return p.placeOn(v, p.Loads.placeSession(v, s, draw), fresh)
 }
 
 // placeOn returns a placement on the given node. If that node is not in the ring, the

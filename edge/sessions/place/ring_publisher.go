@@ -47,7 +47,7 @@ func (t *RingPublisher) Run(ctx context.Context, tell func(xds.Ring)) {
 	for fresh := true; ; {
 		changed := t.Changed()
 		if view := t.View(); len(view.State.GetNodes()) > 0 {
-			tell(t.ring(ctx, view, fresh))
+			tell(t.buildRing(ctx, view, fresh))
 		}
 		select {
 		case <-ctx.Done():
@@ -60,9 +60,9 @@ func (t *RingPublisher) Run(ctx context.Context, tell func(xds.Ring)) {
 	}
 }
 
-// ring returns the active and draining nodes in xDS form. If the "fresh" argument is true,
+// buildRing returns the active and draining nodes in xDS form. If the "fresh" argument is true,
 // host names are resolved again even if they are cached.
-func (t *RingPublisher) ring(ctx context.Context, view *ring.View, fresh bool) xds.Ring {
+func (t *RingPublisher) buildRing(ctx context.Context, view *ring.View, fresh bool) xds.Ring {
 	told := xds.Ring{Proxy: t.Proxy}
 	var failed error
 	for _, n := range view.State.GetNodes() {
@@ -81,16 +81,16 @@ func (t *RingPublisher) ring(ctx context.Context, view *ring.View, fresh bool) x
 			listeners = t.Ports
 		}
 		told.Nodes = append(told.Nodes, xds.Node{ID: n.GetId(), Points: view.Ring.Points(n.GetId()),
-			Clients: endpoint(listeners.Clients, at), Applications: endpoint(listeners.Applications, at)})
+			Clients: balancerEndpoint(listeners.Clients, at), Applications: balancerEndpoint(listeners.Applications, at)})
 	}
 	t.Unresolved.Report(failed)
 	return told
 }
 
-// endpoint returns the address that a load balancer uses to reach the given listener. The
+// balancerEndpoint returns the address that a load balancer uses to reach the given listener. The
 // "peer" argument is the IP address of the listener's node. If "listener" is empty,
-// endpoint returns the zero value.
-func endpoint(listener string, peer netip.Addr) netip.AddrPort {
+// balancerEndpoint returns the zero value.
+func balancerEndpoint(listener string, peer netip.Addr) netip.AddrPort {
 	host, text, _ := net.SplitHostPort(listener)
 	port, err := strconv.ParseUint(text, 10, 16)
 	if err != nil {

@@ -36,26 +36,26 @@ func auditOf(accounts []*journal.SegmentReport, view *ring.View) *api.Audit {
 		for name, n := range row.Causes {
 			a.Causes[name] += n
 		}
-		a.Problems = append(a.Problems, problems(row)...)
+		a.Problems = append(a.Problems, listAccountProblems(row)...)
 	}
 	a.Exact = len(a.Problems) == 0
 	return a
 }
 
-// problems lists the reasons why the connection counts in the given account may be inexact.
-func problems(a api.Account) (all []string) {
+// listAccountProblems lists the reasons why the connection counts in the given account may be inexact.
+func listAccountProblems(a api.Account) (all []string) {
 	name := fmt.Sprintf("%s/%d", a.Node, a.Incarnation)
 	for _, fault := range a.Faults {
 		all = append(all, name+": "+fault)
 	}
 	if !a.Alive && a.State != "sealed" {
-		all = append(all, fmt.Sprintf("%s has failed, but the journal still lists %s as open; the leader will record the loss within a few seconds", name, plural(int(a.Open), "connection")))
+		all = append(all, fmt.Sprintf("%s has failed, but the journal still lists %s as open; the leader will record the loss within a few seconds", name, formatCount(int(a.Open), "connection")))
 	}
 	if a.Alive && a.State != "open" {
 		all = append(all, fmt.Sprintf("%s is running, but its journal segment is marked as %s; the node will start a new segment", name, a.State))
 	}
 	if a.Forgotten > 0 {
-		all = append(all, fmt.Sprintf("%s: the journal had already discarded the records of %s when the node failed; increase journal.age or journal.bytes", name, plural(int(a.Forgotten), "connection")))
+		all = append(all, fmt.Sprintf("%s: the journal had already discarded the records of %s when the node failed; increase journal.age or journal.bytes", name, formatCount(int(a.Forgotten), "connection")))
 	}
 	return all
 }

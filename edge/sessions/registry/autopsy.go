@@ -44,7 +44,7 @@ func (r *Registry) Autopsy(ctx context.Context, tenant, session string) (*api.Au
 	for _, h := range found {
 		a.Entries = append(a.Entries, entryOf(h))
 	}
-	a.Verdict = verdict(found)
+	a.Verdict = summarizeSession(found)
 	return a, nil
 }
 
@@ -109,8 +109,8 @@ func closedText(e api.AutopsyEntry, row cause.Cause, end cause.End, tcp cause.Br
 	return text
 }
 
-// verdict summarizes the history and the current state of a session.
-func verdict(found []journal.SessionRecord) string {
+// summarizeSession summarizes the history and the current state of a session.
+func summarizeSession(found []journal.SessionRecord) string {
 	open := map[journal.Segment]map[uint64]bool{}
 	connections, lost := 0, 0
 	for _, h := range found {
@@ -128,12 +128,12 @@ func verdict(found []journal.SessionRecord) string {
 		}
 	}
 	state := describeLastClose(found)
-	for chapter, conns := range open {
+	for segment, conns := range open {
 		if len(conns) > 0 {
-			state = "the session is connected to " + chapter.Node
+			state = "the session is connected to " + segment.Node
 		}
 	}
-	return fmt.Sprintf("%s, %d lost in a node failure; %s.", plural(connections, "connection"), lost, state)
+	return fmt.Sprintf("%s, %d lost in a node failure; %s.", formatCount(connections, "connection"), lost, state)
 }
 
 // describeLastClose describes how the session's last connection ended.
@@ -150,7 +150,7 @@ func describeLastClose(found []journal.SessionRecord) string {
 	return "it is not known how the session ended"
 }
 
-func plural(n int, what string) string {
+func formatCount(n int, what string) string {
 	if n == 1 {
 		return "1 " + what
 	}

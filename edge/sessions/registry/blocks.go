@@ -36,7 +36,7 @@ func (r *Registry) Unblock(ctx context.Context, tenant, user string) (blocked bo
 
 // sendBlock sends an entry to all nodes, including this one.
 func (r *Registry) sendBlock(ctx context.Context, b *clusterv1.Block) (sessions int, unanswered []string) {
-	answers, unanswered := requestAll(ctx, r, r.nodes(), access.BlocksTopic, &clusterv1.BlocksAsk{Blocks: []*clusterv1.Block{b}}, decode[*clusterv1.BlocksAnswer])
+	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), access.BlocksTopic, &clusterv1.BlocksAsk{Blocks: []*clusterv1.Block{b}}, decode[*clusterv1.BlocksAnswer])
 	for _, a := range answers {
 		sessions += int(a.GetSessions())
 	}
@@ -52,7 +52,7 @@ func (r *Registry) Blocked(tenant, after string, limit int) (blocks []*clusterv1
 var _ access.Peers = (*Registry)(nil)
 
 // OtherNodes implements access.Peers.
-func (r *Registry) OtherNodes() []string { return r.nodes()[1:] }
+func (r *Registry) OtherNodes() []string { return r.sessionNodeIDs()[1:] }
 
 // Request implements access.Peers.
 func (r *Registry) Request(ctx context.Context, nodes []string, topic string, request proto.Message) map[string][]byte {

@@ -32,7 +32,7 @@ func (r *Registry) handleBusiest(ask *clusterv1.BusiestAsk) *clusterv1.BusiestAn
 // Busiest implements admin.Overview. It requests more channels from each node than it
 // returns. A channel can rank high across the cluster without ranking high on any one node.
 func (r *Registry) Busiest(ctx context.Context, tenant string, limit int) (*api.Channels, error) {
-	answers, unanswered := requestAll(ctx, r, r.nodes(), busiestTopic, &clusterv1.BusiestAsk{Tenant: tenant}, decode[*clusterv1.BusiestAnswer])
+	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), busiestTopic, &clusterv1.BusiestAsk{Tenant: tenant}, decode[*clusterv1.BusiestAnswer])
 	type key struct{ tenant, channel string }
 	all := map[key]api.BusyChannel{}
 	for _, a := range answers {

@@ -36,7 +36,7 @@ func (r *Registry) Change(ctx context.Context, ask *clusterv1.ChangeAsk) (all *c
 		ask.User = r.findUser(ctx, ask.GetTenant(), ask.GetSession()) // any node may have cached decisions about the user
 	}
 	ask.Withdrawn = r.Access.NewRevocations(ask)
-	answers, unanswered := requestAll(ctx, r, r.nodes(), changeTopic, ask, decode[*clusterv1.ChangeAnswer])
+	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), changeTopic, ask, decode[*clusterv1.ChangeAnswer])
 	all = &clusterv1.ChangeAnswer{}
 	all.Refusals, unanswered = r.changeOlder(ctx, ask, unanswered)
 	for _, a := range answers {
@@ -64,7 +64,7 @@ func (r *Registry) findUser(ctx context.Context, tenant, session string) string 
 		return user
 	}
 	ask := &clusterv1.SessionsAsk{Tenant: tenant, Session: session, Limit: 1, Absent: true}
-	answers, _ := requestAll(ctx, r, r.nodes()[1:], sessionsTopic, ask, decode[*clusterv1.SessionsAnswer])
+	answers, _ := requestAll(ctx, r, r.sessionNodeIDs()[1:], sessionsTopic, ask, decode[*clusterv1.SessionsAnswer])
 	for _, a := range answers {
 		for _, s := range a.GetSessions() {
 			return s.GetUser()
@@ -113,7 +113,7 @@ func (r *Registry) handleChannels(ask *clusterv1.ChannelsAsk) *clusterv1.Channel
 
 // Channels returns a sorted page of the channels that have subscribers on any node.
 func (r *Registry) Channels(ctx context.Context, ask *clusterv1.ChannelsAsk) (all *clusterv1.ChannelsAnswer, unanswered []string) {
-	answers, unanswered := requestAll(ctx, r, r.nodes(), channelsTopic, ask, decode[*clusterv1.ChannelsAnswer])
+	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), channelsTopic, ask, decode[*clusterv1.ChannelsAnswer])
 	all = &clusterv1.ChannelsAnswer{}
 	end := "" // the result stops at this channel if any node's page was truncated
 	subscribers := make(map[string]uint32)

@@ -66,7 +66,7 @@ var _ admin.Channels = (*Registry)(nil)
 func (r *Registry) Channel(ctx context.Context, tenant, channel string) (*api.Channel, error) {
 	c := &api.Channel{Tenant: tenant, Channel: channel, Subject: r.Subject(tenant, channel), Rule: r.Rule(channel),
 		Nodes: []api.ChannelNode{}, Notes: []string{}}
-	byNode, unanswered := requestAll(ctx, r, r.nodes(), channelTopic, &clusterv1.ChannelAsk{Tenant: tenant, Channel: channel}, decode[*clusterv1.ChannelAnswer])
+	byNode, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), channelTopic, &clusterv1.ChannelAsk{Tenant: tenant, Channel: channel}, decode[*clusterv1.ChannelAnswer])
 	c.Unanswered = unanswered
 	answers := slices.SortedFunc(maps.Values(byNode), func(a, b *clusterv1.ChannelAnswer) int { return cmp.Compare(a.GetNode(), b.GetNode()) })
 	for _, a := range answers {

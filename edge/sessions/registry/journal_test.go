@@ -43,10 +43,10 @@ func TestAutopsyInWords(t *testing.T) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
-	if got, want := verdict(story), "2 connections, 1 lost in a node failure; the session is connected to n2."; got != want {
+	if got, want := summarizeSession(story), "2 connections, 1 lost in a node failure; the session is connected to n2."; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if got := verdict([]journal.SessionRecord{story[0], story[2]}); !strings.Contains(got, "it is not known how the session ended, because the cluster had lost contact with n1") {
+	if got := summarizeSession([]journal.SessionRecord{story[0], story[2]}); !strings.Contains(got, "it is not known how the session ended, because the cluster had lost contact with n1") {
 		t.Errorf("got %q, want no claim about the end", got)
 	}
 	corrected := journal.SessionRecord{Segment: first, Writer: "n1", Corrected: true, Record: &clusterv1.JournalRecord{Kind: closed, Conn: 1, Cause: uint32(cause.Moved)}}
@@ -54,7 +54,7 @@ func TestAutopsyInWords(t *testing.T) {
 		t.Errorf("got %q, want the correction", got)
 	}
 	story = append(story, journal.SessionRecord{Segment: second, Writer: "n2", Record: &clusterv1.JournalRecord{Kind: closed, Conn: 1, Cause: uint32(cause.Kicked)}})
-	if got := verdict(story); !strings.Contains(got, "the session ended at 1970-01-01T00:00:00Z: kicked.") {
+	if got := summarizeSession(story); !strings.Contains(got, "the session ended at 1970-01-01T00:00:00Z: kicked.") {
 		t.Errorf("got %q, want its end", got)
 	}
 }

@@ -28,8 +28,8 @@ const (
 	maxParallelRequests = 16
 )
 
-// nodes returns the IDs of the nodes that may host sessions, starting with this node.
-func (r *Registry) nodes() []string {
+// sessionNodeIDs returns the IDs of the nodes that may host sessions, starting with this node.
+func (r *Registry) sessionNodeIDs() []string {
 	ids := []string{r.Node}
 	for _, n := range r.View().State.GetNodes() {
 		if !membership.HasGone(n) && n.GetId() != r.Node {

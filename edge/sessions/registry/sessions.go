@@ -54,7 +54,7 @@ func (r *Registry) handleSessions(ask *clusterv1.SessionsAsk) *clusterv1.Session
 
 // List implements admin.Sessions.
 func (r *Registry) List(ctx context.Context, q api.SessionQuery) (*api.Sessions, error) {
-	nodes := r.nodes()
+	nodes := r.sessionNodeIDs()
 	if q.Node != "" {
 		if r.View().Node(q.Node) == nil && q.Node != r.Node {
 			return nil, api.Errorf(api.ReasonNotFound, "node %q does not exist; run hawser node ls to list the nodes", q.Node)
@@ -93,7 +93,7 @@ func sessionOf(node string, s *clusterv1.SessionInfo) api.Session {
 
 // Get implements admin.Sessions.
 func (r *Registry) Get(ctx context.Context, tenant, session string) (*api.Session, error) {
-	answers, unanswered := requestAll(ctx, r, r.nodes(), sessionsTopic, &clusterv1.SessionsAsk{Tenant: tenant, Session: session, Limit: 1}, decode[*clusterv1.SessionsAnswer])
+	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), sessionsTopic, &clusterv1.SessionsAsk{Tenant: tenant, Session: session, Limit: 1}, decode[*clusterv1.SessionsAnswer])
 	var found *api.Session
 	for _, a := range answers {
 		for _, s := range a.GetSessions() {
@@ -124,7 +124,7 @@ func (r *Registry) Kick(ctx context.Context, tenant, session string) (*api.Kicke
 // session's resume tokens. It does not clear the hook cache.
 func (r *Registry) EndSession(ctx context.Context, tenant, session string) *api.Kicked {
 	ask := &clusterv1.KickAsk{Tenant: tenant, Session: session, TimeMs: time.Now().UnixMilli()}
-	answers, unanswered := requestAll(ctx, r, r.nodes(), kickTopic, ask, decode[*clusterv1.KickAnswer])
+	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), kickTopic, ask, decode[*clusterv1.KickAnswer])
 	kicked := &api.Kicked{Refusing: append([]string{}, slices.Sorted(maps.Keys(answers))...), Unanswered: unanswered}
 	for node, answer := range answers {
 		if answer.GetHad() {

@@ -37,7 +37,7 @@ func nodePart(id string) string { return "node/" + id }
 
 // Topology implements admin.Overview.
 func (r *Registry) Topology(ctx context.Context) (*api.Topology, error) {
-	answers, unanswered := requestAll(ctx, r, r.nodes(), linksTopic, new(clusterv1.LinksAsk), decode[*clusterv1.LinksAnswer])
+	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), linksTopic, new(clusterv1.LinksAsk), decode[*clusterv1.LinksAnswer])
 	t := &topology{nodes: r.View().State.GetNodes(), answers: answers, silent: unanswered, nats: r.NATS()}
 	if all, err := r.Webhooks(ctx); err == nil { // errors are ignored because the NATS part already shows unavailable JetStream streams
 		t.webhooks = all.Webhooks

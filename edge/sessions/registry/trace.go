@@ -112,7 +112,7 @@ func (f *traceRequest) run(ctx context.Context, show func(api.TraceEvent)) {
 
 // renew starts or renews the trace on all nodes.
 func (f *traceRequest) renew(ctx context.Context) {
-	answers, silent := requestAll(ctx, f.registry, f.registry.nodes(), followTopic, f.ask, decode[*clusterv1.FollowAnswer])
+	answers, silent := requestAll(ctx, f.registry, f.registry.sessionNodeIDs(), followTopic, f.ask, decode[*clusterv1.FollowAnswer])
 	var with []string
 	text := ""
 	for _, node := range slices.Sorted(maps.Keys(answers)) {
@@ -139,7 +139,7 @@ func (f *traceRequest) stop() {
 	ctx, cancel := context.WithTimeout(context.Background(), traceStopTimeout)
 	defer cancel()
 	f.ask.Stop = true
-	requestAll(ctx, f.registry, f.registry.nodes(), followTopic, f.ask, decode[*clusterv1.FollowAnswer])
+	requestAll(ctx, f.registry, f.registry.sessionNodeIDs(), followTopic, f.ask, decode[*clusterv1.FollowAnswer])
 }
 
 func (f *traceRequest) eventsOf(news *clusterv1.FollowNews) (events []api.TraceEvent) {

@@ -36,7 +36,7 @@ func (r *Registry) Message(ctx context.Context, tenant, channel string, seq uint
 	}
 	m := &api.MessageTrace{Tenant: tenant, Channel: channel, Seq: stored.Seq, Stored: stored.Time, Stream: stored.Stream, Bytes: stored.Bytes,
 		Sender: stored.Sender, MessageID: stored.ID, Nodes: []api.MessageNode{}}
-	answers, unanswered := requestAll(ctx, r, r.nodes(), fateTopic, &clusterv1.FateAsk{Tenant: tenant, Channel: channel, Seq: stored.Seq}, decode[*clusterv1.FateAnswer])
+	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), fateTopic, &clusterv1.FateAsk{Tenant: tenant, Channel: channel, Seq: stored.Seq}, decode[*clusterv1.FateAnswer])
 	m.Unanswered = unanswered
 	for node, a := range answers {
 		m.Nodes = append(m.Nodes, messageNode(node, stored.Seq, a))

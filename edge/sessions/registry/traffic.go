@@ -30,7 +30,7 @@ func (r *Registry) handleTraffic(ask *clusterv1.TrafficAsk) *clusterv1.TrafficAn
 
 // Traffic implements admin.Overview.
 func (r *Registry) Traffic(ctx context.Context, step time.Duration, after int64) (*api.Traffic, error) {
-	answers, unanswered := requestAll(ctx, r, r.nodes(), trafficTopic, &clusterv1.TrafficAsk{StepSeconds: uint32(step / time.Second), After: after},
+	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), trafficTopic, &clusterv1.TrafficAsk{StepSeconds: uint32(step / time.Second), After: after},
 		decode[*clusterv1.TrafficAnswer])
 	all := map[int64]*clusterv1.TrafficStep{}
 	for _, a := range answers {

@@ -15,9 +15,9 @@ import (
 
 // Main runs the command in p.Args and returns its exit code. It blocks until the command
 // finishes. The "serve" and "dev" commands finish when the node has drained after a signal.
-func Main(p command.Process) int { return command.Run(p, commands(p)...) }
+func Main(p command.Process) int { return command.Run(p, newCommands(p)...) }
 
-func commands(p command.Process) []*cobra.Command {
+func newCommands(p command.Process) []*cobra.Command {
 	return slices.Concat(serve.New(p), operate.New(p), keys.New(p), []*cobra.Command{
 		simulate.New(p), newConfig(p), newFront(p), newPub(p), newSub(p), bench.Command(), newCauses(), newVersion(),
 	})

@@ -82,7 +82,7 @@ func TestHelpExamples(t *testing.T) {
 }
 
 func newRoot() *cobra.Command {
-	return command.Root(command.Process{}, commands(command.Process{})...)
+	return command.Root(command.Process{}, newCommands(command.Process{})...)
 }
 
 // visibleCommands returns the descendants of parent that are not hidden, depth first.

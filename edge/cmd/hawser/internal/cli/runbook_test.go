@@ -98,7 +98,7 @@ func hawserWords(line string) []string {
 // parses performs all checks that cobra performs before it runs a command. A command group
 // without a subcommand is an error, except in prose.
 func parses(args []string, prose bool) error {
-	cmd, rest, err := command.Root(command.Process{}, commands(command.Process{})...).Find(args)
+	cmd, rest, err := command.Root(command.Process{}, newCommands(command.Process{})...).Find(args)
 	if err != nil {
 		return err
 	}

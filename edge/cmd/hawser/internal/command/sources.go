@@ -38,15 +38,15 @@ func (s *Sources) AddKeyFlags(cmd *cobra.Command) {
 	s.Flags = map[string]string{}
 	cmd.Flags().SortFlags = false // keep the order of the configuration file
 	for _, key := range config.Keys(s.Base) {
-		flag := cmd.Flags().VarPF(&keyFlag{key, s.Flags}, key.Path, "", usage(key))
+		flag := cmd.Flags().VarPF(&keyFlag{key, s.Flags}, key.Path, "", keyUsage(key))
 		if key.IsBool() {
 			flag.NoOptDefVal = "true"
 		}
 	}
 }
 
-// usage returns the first sentence of a key's documentation.
-func usage(key config.Key) string {
+// keyUsage returns the first sentence of a key's documentation.
+func keyUsage(key config.Key) string {
 	sentence, _, _ := strings.Cut(key.Doc, ". ")
 	return strings.TrimSuffix(sentence, ".")
 }

@@ -80,9 +80,9 @@ func Check(kind, text string, t Times) ([]Finding, error) {
 		lines[i], _, _ = strings.Cut(line, "#")
 	}
 	var found []Finding
-	settings := d.settings(lines, d.timeouts)
+	settings := d.parseSettings(lines, d.timeouts)
 	if len(settings) == 0 && d.fallback != nil {
-		settings = d.settings(lines, d.fallback)
+		settings = d.parseSettings(lines, d.fallback)
 	}
 	if len(settings) == 0 && d.initial == 0 {
 		found = append(found, Finding{0, "no idle timeout is set, so dead connections are never closed: add " + d.timeouts[0]})
@@ -93,7 +93,7 @@ func Check(kind, text string, t Times) ([]Finding, error) {
 		}
 	}
 	for _, s := range settings {
-		if wrong := t.compare(s); wrong != "" {
+		if wrong := t.describeConflict(s); wrong != "" {
 			found = append(found, Finding{s.line, wrong})
 		}
 	}
@@ -110,9 +110,9 @@ func Check(kind, text string, t Times) ([]Finding, error) {
 	return found, nil
 }
 
-// compare describes how s conflicts with the node timeouts. It returns "" if there is no
+// describeConflict describes how s conflicts with the node timeouts. It returns "" if there is no
 // conflict.
-func (t Times) compare(s setting) string {
+func (t Times) describeConflict(s setting) string {
 	switch {
 	case s.bad != "":
 		return fmt.Sprintf("%s %s: must be a duration such as 75s", s.name, s.bad)
@@ -132,7 +132,7 @@ type setting struct {
 	bad   string // the raw value, if it is not a valid duration
 }
 
-func (d dialect) settings(lines, names []string) (all []setting) {
+func (d dialect) parseSettings(lines, names []string) (all []setting) {
 	for _, name := range names {
 		pattern := regexp.MustCompile(`(?:^|[\s{,])` + strings.ReplaceAll(regexp.QuoteMeta(name), " ", `\s+`) + `\s*"?([^\s;,}"]+)`)
 		for i, line := range lines {

@@ -21,8 +21,8 @@ func checkEnvoyLimits(text string) (found []Finding) {
 		return []Finding{{0, "cannot check the circuit breakers: " + err.Error()}}
 	}
 	routed, control := clientClusters(file), findAll(findAll(file, "envoy_grpc"), "cluster_name")
-	for _, cluster := range items(field(field(file, "static_resources"), "clusters")) {
-		name, _ := field(cluster, "name").(string)
+	for _, cluster := range sequenceItems(mappingValue(mappingValue(file, "static_resources"), "clusters")) {
+		name, _ := mappingValue(cluster, "name").(string)
 		if slices.Contains(control, any(name)) || len(routed) > 0 && !slices.Contains(routed, any(name)) {
 			continue
 		}
@@ -39,15 +39,15 @@ func checkEnvoyLimits(text string) (found []Finding) {
 func clientClusters(file any) (names []any) {
 	const path = "/ws/"
 	for _, routes := range findAll(file, "routes") {
-		for _, route := range items(routes) {
-			match, _ := field(route, "match").(map[string]any)
+		for _, route := range sequenceItems(routes) {
+			match, _ := mappingValue(route, "match").(map[string]any)
 			prefix, _ := match["prefix"].(string) // empty for other kinds of match, which are assumed to apply
 			covers := strings.HasPrefix(path, prefix)
 			if !covers && !strings.HasPrefix(prefix, path) {
 				continue
 			}
-			action := field(route, "route")
-			names = slices.Concat(names, findAll(action, "cluster"), findAll(field(action, "weighted_clusters"), "name"))
+			action := mappingValue(route, "route")
+			names = slices.Concat(names, findAll(action, "cluster"), findAll(mappingValue(action, "weighted_clusters"), "name"))
 			if covers && prefix != "" && len(match) == 1 {
 				break // later routes are unreachable for clients
 			}
@@ -61,27 +61,27 @@ func clientClusters(file any) (names []any) {
 // priority.
 func lowThresholds(cluster any) (low []string) {
 	var limits any
-	for _, t := range items(field(field(cluster, "circuit_breakers"), "thresholds")) {
-		if priority := field(t, "priority"); limits == nil && (priority == nil || strings.EqualFold(fmt.Sprint(priority), "default")) {
+	for _, t := range sequenceItems(mappingValue(mappingValue(cluster, "circuit_breakers"), "thresholds")) {
+		if priority := mappingValue(t, "priority"); limits == nil && (priority == nil || strings.EqualFold(fmt.Sprint(priority), "default")) {
 			limits = t
 		}
 	}
 	for _, name := range []string{"max_connections", "max_pending_requests", "max_requests"} {
-		if value, _ := strconv.ParseFloat(fmt.Sprint(field(limits, name)), 64); value <= envoyDefaultLimit {
+		if value, _ := strconv.ParseFloat(fmt.Sprint(mappingValue(limits, name)), 64); value <= envoyDefaultLimit {
 			low = append(low, name)
 		}
 	}
 	return low
 }
 
-// field returns the value of key in the mapping v, or nil if there is none.
-func field(v any, key string) any {
+// mappingValue returns the value of key in the mapping v, or nil if there is none.
+func mappingValue(v any, key string) any {
 	m, _ := v.(map[string]any)
 	return m[key]
 }
 
-// items returns the elements of v, or nil if v is not a sequence.
-func items(v any) []any {
+// sequenceItems returns the elements of v, or nil if v is not a sequence.
+func sequenceItems(v any) []any {
 	list, _ := v.([]any)
 	return list
 }
@@ -96,7 +96,7 @@ func findAll(v any, key string) (values []any) {
 			values = append(values, findAll(child, key)...)
 		}
 	}
-	for _, child := range items(v) {
+	for _, child := range sequenceItems(v) {
 		values = append(values, findAll(child, key)...)
 	}
 	return values

@@ -201,14 +201,14 @@ func newTokenCheck(p command.Process) *cobra.Command {
 			// Log warnings so that the user can see why keys could not be fetched. The
 			// verification error is meant for clients, so it omits such details.
 			log := slog.New(slog.NewTextHandler(command.Lines(cmd.ErrOrStderr()), &slog.HandlerOptions{Level: slog.LevelWarn}))
-			in, err := inspect(cmd.Context(), s, log, tenant, token)
+			in, err := inspectToken(cmd.Context(), s, log, tenant, token)
 			if err != nil {
 				return err
 			}
 			if err := out.Write(cmd.OutOrStdout(), in, func(w io.Writer) { inspectionTable(w, in) }); err != nil {
 				return err
 			}
-			return verdict(in)
+			return inspectionError(in)
 		},
 	}
 	cmd.Flags().StringVar(&tenant, "tenant", "", "tenant to verify the token for (default: the token's tenant)")
@@ -237,9 +237,9 @@ func readToken(stdin io.Reader, args []string) (string, error) {
 	return text, nil
 }
 
-// inspect verifies token with the configured keys. Without keys, it checks only that the
+// inspectToken verifies token with the configured keys. Without keys, it checks only that the
 // token is well-formed.
-func inspect(ctx context.Context, s *command.Sources, log *slog.Logger, tenant, token string) (auth.Inspection, error) {
+func inspectToken(ctx context.Context, s *command.Sources, log *slog.Logger, tenant, token string) (auth.Inspection, error) {
 	cfg, err := s.Load()
 	if err != nil {
 		return auth.Inspection{}, err
@@ -303,8 +303,8 @@ func isUsable(in auth.Inspection) bool {
 	return in.Accepted || !in.Verified && in.Reason == auth.ReasonOK.String()
 }
 
-// verdict returns an error if the token did not pass inspection.
-func verdict(in auth.Inspection) error {
+// inspectionError returns an error if the token did not pass inspection.
+func inspectionError(in auth.Inspection) error {
 	if isUsable(in) {
 		return nil
 	}

@@ -47,9 +47,9 @@ func clusterTable(w io.Writer, c *api.Cluster) {
 	command.Row(w, "ring version", fmt.Sprint(c.Version))
 	command.Row(w, "ring hash", c.RingHash)
 	command.Row(w, "modify index", fmt.Sprint(c.ModifyIndex))
-	command.Row(w, "nodes", counts(c.Nodes))
+	command.Row(w, "nodes", formatStateCounts(c.Nodes))
 	command.Row(w, "sessions", fmt.Sprint(c.Sessions))
-	command.Row(w, "frozen", frozen(c.Frozen, c.FrozenReason))
+	command.Row(w, "frozen", formatFrozen(c.Frozen, c.FrozenReason))
 	if c.Survives != nil {
 		command.Row(w, "failure tolerance", nodesOf(*c.Survives))
 	}
@@ -103,8 +103,8 @@ func natsTables(w io.Writer, n *api.NATS) {
 	}
 }
 
-// counts formats node counts by state, such as "3 active, 1 draining".
-func counts(byState map[string]int) string {
+// formatStateCounts formats node counts by state, such as "3 active, 1 draining".
+func formatStateCounts(byState map[string]int) string {
 	var parts []string
 	for _, state := range slices.Sorted(maps.Keys(byState)) {
 		parts = append(parts, fmt.Sprintf("%d %s", byState[state], state))
@@ -112,7 +112,7 @@ func counts(byState map[string]int) string {
 	return strings.Join(parts, ", ")
 }
 
-func frozen(is bool, reason string) string {
+func formatFrozen(is bool, reason string) string {
 	switch {
 	case !is:
 		return "no"
@@ -307,7 +307,7 @@ func describeEvent(e api.Event) string {
 	case api.EventNodeRemoved:
 		return d.ID + " was removed"
 	case api.EventFrozen:
-		return "frozen: " + frozen(d.Frozen, d.Reason)
+		return "frozen: " + formatFrozen(d.Frozen, d.Reason)
 	case api.EventRebalance:
 		return fmt.Sprintf("%s is %s, %d sessions moved", d.ID, d.State, d.Moved)
 	case api.EventLeader:

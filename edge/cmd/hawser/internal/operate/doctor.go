@@ -20,8 +20,8 @@ import (
 	"hawser/proto/names"
 )
 
-// runbook returns a reference to a runbook section, in the same form that alerts use.
-func runbook(anchor string) string { return "RUNBOOK.md#" + anchor }
+// runbookLink returns a reference to a runbook section, in the same form that alerts use.
+func runbookLink(anchor string) string { return "RUNBOOK.md#" + anchor }
 
 func newDoctor(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
@@ -42,7 +42,7 @@ func newDoctor(p command.Process) *cobra.Command {
 		if err := r.Out.Check(); err != nil {
 			return err
 		}
-		state, err := examineWithin(cmd.Context(), r, quickCheck)
+		state, err := fetchClusterReportWithin(cmd.Context(), r, quickCheck)
 		if err != nil {
 			return err
 		}
@@ -58,7 +58,7 @@ func newDoctor(p command.Process) *cobra.Command {
 
 func checkupTable(w io.Writer, c *api.Checkup, s *clusterReport) {
 	if c.OK {
-		summary := fmt.Sprintf("%s; failure tolerance: %s", counts(s.Cluster.Nodes), nodesOf(*cmp.Or(s.Cluster.Survives, new(int))))
+		summary := fmt.Sprintf("%s; failure tolerance: %s", formatStateCounts(s.Cluster.Nodes), nodesOf(*cmp.Or(s.Cluster.Survives, new(int))))
 		if loss := checkup.ZoneLoss(s.Cluster.Zones); loss != "" {
 			summary += "; zone loss: " + loss
 		}
@@ -70,10 +70,10 @@ func checkupTable(w io.Writer, c *api.Checkup, s *clusterReport) {
 	}
 	fmt.Fprintln(w, "WHERE\tPROBLEM\tRUNBOOK")
 	for _, f := range c.Findings {
-		fmt.Fprintf(w, "%s\t%s\t%s\n", f.Where, command.Printable(f.What), runbook(f.Runbook))
+		fmt.Fprintf(w, "%s\t%s\t%s\n", f.Where, command.Printable(f.What), runbookLink(f.Runbook))
 	}
 	for _, f := range c.Unsure {
-		fmt.Fprintf(w, "%s\tunsure: %s\t%s\n", f.Where, command.Printable(f.What), runbook(f.Runbook))
+		fmt.Fprintf(w, "%s\tunsure: %s\t%s\n", f.Where, command.Printable(f.What), runbookLink(f.Runbook))
 	}
 }
 
@@ -83,15 +83,15 @@ type clusterReport struct {
 	unresponsive map[string]error // errors of the --admin URLs that did not respond
 }
 
-// examine fetches the cluster's state. It uses only admin routes that every release
+// fetchClusterReport fetches the cluster's state. It uses only admin routes that every release
 // supports.
-func examine(ctx context.Context, r *remote.Access) (*clusterReport, error) {
-	return examineWithin(ctx, r, patientCheck)
+func fetchClusterReport(ctx context.Context, r *remote.Access) (*clusterReport, error) {
+	return fetchClusterReportWithin(ctx, r, patientCheck)
 }
 
-// examineWithin is like examine, but lets the caller choose how long to wait for
-// unresponsive --admin URLs.
-func examineWithin(ctx context.Context, r *remote.Access, wait time.Duration) (*clusterReport, error) {
+// fetchClusterReportWithin is like fetchClusterReport, but lets the caller choose how
+// long to wait for unresponsive --admin URLs.
+func fetchClusterReportWithin(ctx context.Context, r *remote.Access, wait time.Duration) (*clusterReport, error) {
 	s := new(clusterReport)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -30,7 +30,7 @@ const (
 func checkURLs(ctx context.Context, r *remote.Access, wait time.Duration) (map[string]error, error) {
 	silent := make(map[string]error)
 	if len(r.Addresses()) == 1 {
-		return silent, nil // if the only URL is down, examine reports the failure
+		return silent, nil // if the only URL is down, fetchClusterReport reports the failure
 	}
 	transport, err := r.Transport()
 	if err != nil {

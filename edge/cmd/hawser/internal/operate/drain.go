@@ -132,7 +132,7 @@ func (d *drainWatcher) run(ctx context.Context) error {
 // recordProgress processes one poll. It returns the line to print and whether the wait is
 // over.
 func (d *drainWatcher) recordProgress(p *api.DrainProgress) (line string, last bool, err error) {
-	empty, err := drained(p)
+	empty, err := isDrained(p)
 	if err != nil {
 		return "", false, err
 	}
@@ -166,9 +166,9 @@ func (d *drainWatcher) printResult(p *api.DrainProgress) error {
 	return d.remote.Out.Write(d.w, p, nil)
 }
 
-// drained reports whether the node is empty. It returns an error if the drain can no longer
+// isDrained reports whether the node is empty. It returns an error if the drain can no longer
 // finish.
-func drained(p *api.DrainProgress) (bool, error) {
+func isDrained(p *api.DrainProgress) (bool, error) {
 	switch p.State {
 	case "left":
 		return true, nil
@@ -197,7 +197,7 @@ func progressLine(p *api.DrainProgress, empty bool) string {
 	}
 	moved := fmt.Sprintf("%d of %d sessions moved", p.Done, p.Done+p.Pending-min(p.Relayed, p.Pending))
 	if p.Relayed > 0 {
-		moved += ", " + connections(int(p.Relayed)) + " still relayed"
+		moved += ", " + formatConnectionCount(int(p.Relayed)) + " still relayed"
 	}
 	return fmt.Sprintf("%s %s: %s; %s", p.Node, p.State, moved, rest)
 }

@@ -44,12 +44,12 @@ func explanationTable(w io.Writer, e *ring.Explanation) {
 	fmt.Fprintln(w, "\nNODE\tSTATE\tWEIGHT\tHEALTH\tPOINTS\tSHARE\tSESSIONS\tBOUND\tVERDICT")
 	for _, c := range e.Candidates {
 		fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%d\t%s\t%d\t%s\t%s\n", c.Node, c.State, c.Weight, command.Permille(c.HealthPermille), c.Points,
-			command.Percent(percentOf(c.SharePPM)), c.Sessions, bound(c), c.Verdict)
+			command.Percent(percentOf(c.SharePPM)), c.Sessions, formatSessionLimit(c), c.Verdict)
 	}
 }
 
-// bound formats a node's limit for accepting new sessions.
-func bound(c ring.Candidate) string {
+// formatSessionLimit formats a node's limit for accepting new sessions.
+func formatSessionLimit(c ring.Candidate) string {
 	switch {
 	case c.Bound > 0 && c.MaxSessions > 0:
 		return fmt.Sprint(min(c.Bound, uint64(c.MaxSessions)))

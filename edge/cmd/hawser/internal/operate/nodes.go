@@ -32,9 +32,9 @@ func newNodeList(p command.Process) *cobra.Command {
 func nodesTable(w io.Writer, all *api.Nodes) {
 	fmt.Fprintln(w, "NODE\tSTATE\tWEIGHT\tHEALTH\tSHARE\tSESSIONS\tREADY\tZONE\tVERSION\tREASON")
 	for _, n := range all.Nodes {
-		fmt.Fprintf(w, "%s%s\t%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", n.ID, leaderMark(n.Leader), n.State, n.Weight, health(n),
-			command.Percent(n.SharePercent), status(n, func(s *api.NodeStatus) string { return strconv.Itoa(int(s.Sessions)) }),
-			readiness(n), command.Dash(n.Zone), command.Dash(n.Program), command.Dash(n.Reason))
+		fmt.Fprintf(w, "%s%s\t%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", n.ID, leaderMark(n.Leader), n.State, n.Weight, formatHealth(n),
+			command.Percent(n.SharePercent), formatStatusField(n, func(s *api.NodeStatus) string { return strconv.Itoa(int(s.Sessions)) }),
+			formatReadiness(n), command.Dash(n.Zone), command.Dash(n.Program), command.Dash(n.Reason))
 	}
 }
 
@@ -46,27 +46,27 @@ func leaderMark(leads bool) string {
 	return ""
 }
 
-// status returns a field from the node's most recent heartbeat, or "-" if no heartbeat has
+// formatStatusField returns a field from the node's most recent heartbeat, or "-" if no heartbeat has
 // been received.
-func status(n api.Node, field func(*api.NodeStatus) string) string {
+func formatStatusField(n api.Node, field func(*api.NodeStatus) string) string {
 	if n.Status == nil {
 		return "-"
 	}
 	return field(n.Status)
 }
 
-// health formats the node's health level. The level is not updated for nodes that are down
+// formatHealth formats the node's health level. The level is not updated for nodes that are down
 // or have left, so their result is "-".
-func health(n api.Node) string {
+func formatHealth(n api.Node) string {
 	if n.State == "down" || n.State == "left" {
 		return "-"
 	}
 	return command.Permille(n.HealthPermille)
 }
 
-// readiness describes whether the node is ready for new clients. A draining node is not
+// formatReadiness describes whether the node is ready for new clients. A draining node is not
 // ready, although its heartbeats report that it can still deliver messages.
-func readiness(n api.Node) string {
+func formatReadiness(n api.Node) string {
 	switch {
 	case n.Status == nil:
 		return "-"
@@ -92,7 +92,7 @@ func nodeTable(w io.Writer, n *api.Node) {
 	command.Row(w, "reason", n.Reason)
 	command.Row(w, "leader", strconv.FormatBool(n.Leader))
 	command.Row(w, "weight", fmt.Sprint(n.Weight))
-	command.Row(w, "health", health(*n))
+	command.Row(w, "health", formatHealth(*n))
 	command.Row(w, "share", command.Percent(n.SharePercent))
 	command.Row(w, "max sessions", command.Limit(uint64(n.MaxSessions)))
 	command.Row(w, "reduced weight", n.HealthReason)
@@ -106,10 +106,10 @@ func nodeTable(w io.Writer, n *api.Node) {
 	command.Row(w, "incarnation", fmt.Sprint(n.Incarnation))
 	command.Row(w, "modify index", fmt.Sprint(n.ModifyIndex))
 	if d := n.Drain; d != nil {
-		command.Row(w, "drain", fmt.Sprintf("%s at %s, %s", d.ID, rate(d.Rate), deadline(d.Deadline)))
+		command.Row(w, "drain", fmt.Sprintf("%s at %s, %s", d.ID, formatRate(d.Rate), formatDeadline(d.Deadline)))
 	}
 	if s := n.Status; s != nil {
-		command.Row(w, "ready", readiness(*n))
+		command.Row(w, "ready", formatReadiness(*n))
 		statusTable(w, s)
 	}
 }
@@ -129,21 +129,21 @@ func statusTable(w io.Writer, s *api.NodeStatus) {
 	command.Row(w, "moves pending", fmt.Sprint(s.MovesPending))
 	command.Row(w, "moves done", fmt.Sprint(s.MovesDone))
 	for _, t := range s.Troubles {
-		command.Row(w, "problem", t.What+": see "+runbook(t.Runbook))
+		command.Row(w, "problem", t.What+": see "+runbookLink(t.Runbook))
 	}
 	for _, t := range s.Unsure {
-		command.Row(w, "unsure", t.What+": see "+runbook(t.Runbook))
+		command.Row(w, "unsure", t.What+": see "+runbookLink(t.Runbook))
 	}
 }
 
-func rate(perSecond uint32) string {
+func formatRate(perSecond uint32) string {
 	if perSecond == 0 {
 		return "2% of the sessions per second (at least 50 per second)"
 	}
 	return fmt.Sprintf("%d per second", perSecond)
 }
 
-func deadline(at *time.Time) string {
+func formatDeadline(at *time.Time) string {
 	if at == nil {
 		return "no deadline"
 	}

@@ -141,16 +141,16 @@ func newSnapshotSave(p command.Process) *cobra.Command {
 		Args:    cobra.ExactArgs(1),
 	}
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (*backupFile, error) {
-		return save(ctx, c, args[0])
+		return saveSnapshot(ctx, c, args[0])
 	}, func(w io.Writer, s *backupFile) {
 		command.Row(w, "file", s.File)
 		command.Row(w, "bytes", strconv.FormatInt(s.Bytes, 10))
 	})
 }
 
-// save downloads a snapshot to path. It writes to a temporary file first, so that path
+// saveSnapshot downloads a snapshot to path. It writes to a temporary file first, so that path
 // never contains a partial backup.
-func save(ctx context.Context, c *adminclient.Client, path string) (s *backupFile, err error) {
+func saveSnapshot(ctx context.Context, c *adminclient.Client, path string) (s *backupFile, err error) {
 	if _, err := os.Lstat(path); err == nil {
 		return nil, command.Usagef("%s already exists; choose a new file name", path)
 	}

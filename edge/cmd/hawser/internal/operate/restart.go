@@ -76,7 +76,7 @@ type restart struct {
 }
 
 func (x *restart) run(ctx context.Context, ids []string) error {
-	state, err := examine(ctx, x.remote)
+	state, err := fetchClusterReport(ctx, x.remote)
 	if err != nil {
 		return err
 	}
@@ -214,24 +214,24 @@ func (x *restart) check(state *clusterReport, next string) error {
 		return fmt.Errorf("the cluster would be unavailable without %s, because it has only %d nodes; use --force to restart anyway", next, len(state.Nodes.Nodes))
 	}
 	all := state.diagnose()
-	rollingBack := x.rollingBack || state.jitters(next) // this restart is a rollback
+	rollingBack := x.rollingBack || state.hasReleaseJitter(next) // this restart is a rollback
 	if i := slices.IndexFunc(all, func(f api.Finding) bool { return f.Runbook == checkup.ReleaseRunbook }); i >= 0 && !rollingBack {
-		return fmt.Errorf("%w: %s: see %s", errJitters, all[i].What, runbook(all[i].Runbook))
+		return fmt.Errorf("%w: %s: see %s", errJitters, all[i].What, runbookLink(all[i].Runbook))
 	}
 	for _, f := range all {
 		switch {
 		case f.Where == next || f.Runbook == checkup.ReleaseRunbook || slices.Contains(harmless, f.Runbook):
-		case rollingBack && f.Runbook == "a-node-is-unwell" && state.jitters(f.Where):
+		case rollingBack && f.Runbook == "a-node-is-unwell" && state.hasReleaseJitter(f.Where):
 		default:
-			return fmt.Errorf("%s: %s: see %s", f.Where, f.What, runbook(f.Runbook))
+			return fmt.Errorf("%s: %s: see %s", f.Where, f.What, runbookLink(f.Runbook))
 		}
 	}
 	return nil
 }
 
-// jitters reports whether the given node runs a release that makes client round-trip times
+// hasReleaseJitter reports whether the given node runs a release that makes client round-trip times
 // more erratic.
-func (s *clusterReport) jitters(id string) bool {
+func (s *clusterReport) hasReleaseJitter(id string) bool {
 	n := s.node(id)
 	return n != nil && n.Status != nil && n.Status.ReleaseJitter != ""
 }
@@ -239,14 +239,14 @@ func (s *clusterReport) jitters(id string) bool {
 // restartNode restarts one node and waits until the cluster is healthy again.
 func (x *restart) restartNode(ctx context.Context, id string) error {
 	x.restarted, x.rollingBack = false, false
-	state, err := examine(ctx, x.remote)
+	state, err := fetchClusterReport(ctx, x.remote)
 	if err != nil {
 		return err
 	}
 	if err := x.check(state, id); err != nil {
 		return err
 	}
-	x.rollingBack = state.jitters(id)
+	x.rollingBack = state.hasReleaseJitter(id)
 	x.streams = state.Cluster.NATS != nil && slices.ContainsFunc(state.Cluster.NATS.Streams, func(s api.NATSStream) bool {
 		return s.Replicas > 1 || len(s.Copies) > 1
 	})
@@ -282,7 +282,7 @@ func (x *restart) restartNode(ctx context.Context, id string) error {
 		}
 		// The drain has moved clients to the nodes that were already restarted, so check
 		// for jitter again.
-		if state, err = examine(ctx, x.remote); err != nil {
+		if state, err = fetchClusterReport(ctx, x.remote); err != nil {
 			return err
 		}
 		if err := x.check(state, id); errors.Is(err, errJitters) {
@@ -352,7 +352,7 @@ func (x *restart) awaitRestart(ctx context.Context, before *api.Node) (*api.Node
 
 // pollNode returns the restarted node, or an error that describes what is still pending.
 func (x *restart) pollNode(ctx context.Context, before *api.Node) (*api.Node, error) {
-	state, err := examine(ctx, x.remote)
+	state, err := fetchClusterReport(ctx, x.remote)
 	if err != nil {
 		return nil, errors.New("the cluster is not responding")
 	}

@@ -46,7 +46,7 @@ func ringTable(w io.Writer, r *api.Ring) {
 	command.Row(w, "ring hash", s.RingHash)
 	command.Row(w, "points", fmt.Sprintf("%d (%d per node of weight 100)", s.Points, s.Config.PointsPerWeight100))
 	command.Row(w, "bounded load", fmt.Sprintf("%d %% of a node's share", s.Config.BoundedLoadPercent))
-	command.Row(w, "frozen", frozen(s.Frozen, s.FrozenReason))
+	command.Row(w, "frozen", formatFrozen(s.Frozen, s.FrozenReason))
 	command.Row(w, "modify index", fmt.Sprint(r.ModifyIndex))
 	command.Row(w, "reported by", answeredBy(r.Source))
 	fmt.Fprintln(w, "\nNODE\tSTATE\tWEIGHT\tHEALTH\tSHARE")

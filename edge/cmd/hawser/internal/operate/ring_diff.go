@@ -51,13 +51,13 @@ func newRingDiff(p command.Process) *cobra.Command {
 			if err != nil {
 				return nil, command.Usage(err)
 			}
-			return compare(before, after)
+			return compareRings(before, after)
 		}
 		after, err := c.Ring(ctx, 0, 0)
 		if err != nil {
 			return nil, err
 		}
-		return compare(before, after)
+		return compareRings(before, after)
 	}, func(w io.Writer, d *ringDiff) {
 		command.Row(w, "before", fmt.Sprintf("version %d, hash %s", d.Before.Version, d.Before.RingHash))
 		command.Row(w, "after", fmt.Sprintf("version %d, hash %s", d.After.Version, d.After.RingHash))
@@ -78,12 +78,12 @@ func readRing(path string) (*api.Ring, error) {
 	return &r, nil
 }
 
-func compare(before, after *api.Ring) (*ringDiff, error) {
-	from, err := rebuild(before)
+func compareRings(before, after *api.Ring) (*ringDiff, error) {
+	from, err := rebuildRing(before)
 	if err != nil {
 		return nil, err
 	}
-	to, err := rebuild(after)
+	to, err := rebuildRing(after)
 	if err != nil {
 		return nil, err
 	}
@@ -105,8 +105,8 @@ func compare(before, after *api.Ring) (*ringDiff, error) {
 // percentOf converts parts per million to a percentage.
 func percentOf(ppm uint32) float64 { return float64(ppm) / 1e4 }
 
-// rebuild recomputes the points of a ring and verifies them against its recorded hash.
-func rebuild(r *api.Ring) (*ring.View, error) {
+// rebuildRing recomputes the points of a ring and verifies them against its recorded hash.
+func rebuildRing(r *api.Ring) (*ring.View, error) {
 	state := &clusterv1.State{Version: r.State.Version, Config: &clusterv1.RingConfig{PointsPerWeight_100: r.State.Config.PointsPerWeight100,
 		MaxPoints: r.State.Config.MaxPoints, BoundedLoadPercent: r.State.Config.BoundedLoadPercent}}
 	for _, n := range r.State.Nodes {

@@ -167,5 +167,5 @@ func causesOf(n map[string]uint64) string {
 	for name, count := range n {
 		parts[name] = int(count)
 	}
-	return command.Dash(counts(parts))
+	return command.Dash(formatStateCounts(parts))
 }

@@ -27,11 +27,11 @@ func TestRebalanceShortfallIsNoSuccess(t *testing.T) {
 func TestNodeReadinessAndHealth(t *testing.T) {
 	for state, want := range map[string]string{"active": "yes, 100 %", "draining": "no, 100 %"} {
 		n := api.Node{State: state, HealthPermille: 1000, Status: &api.NodeStatus{Ready: true}}
-		if got := readiness(n) + ", " + health(n); got != want {
+		if got := formatReadiness(n) + ", " + formatHealth(n); got != want {
 			t.Errorf("%s: got %q, want %q", state, got, want)
 		}
 	}
-	if got := health(api.Node{State: "down", HealthPermille: 1000}); got != "-" {
+	if got := formatHealth(api.Node{State: "down", HealthPermille: 1000}); got != "-" {
 		t.Errorf("down: got health %q, want -", got)
 	}
 }

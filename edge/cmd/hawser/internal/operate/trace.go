@@ -140,7 +140,7 @@ func traceLine(w io.Writer, e api.TraceEvent) error {
 	if e.Session != "" {
 		add("session %s of %s", e.Session, cmp.Or(e.User, "an anonymous user"))
 	} else if e.Reached+e.Missed > 0 || e.What == "delivered" {
-		add("to %s", connections(e.Reached))
+		add("to %s", formatConnectionCount(e.Reached))
 	}
 	if e.Missed > 0 {
 		add("missed by %d", e.Missed)
@@ -152,7 +152,7 @@ func traceLine(w io.Writer, e api.TraceEvent) error {
 	return err
 }
 
-func connections(n int) string {
+func formatConnectionCount(n int) string {
 	if n == 1 {
 		return "1 connection"
 	}

@@ -31,8 +31,8 @@ var commandWording = strings.NewReplacer(
 	"reads with consistency=stale still work", "read-only commands still work",
 )
 
-// advise converts a node's error response to an error that suggests what to do next.
-func advise(refused *api.Error) error {
+// errorWithAdvice converts a node's error response to an error that suggests what to do next.
+func errorWithAdvice(refused *api.Error) error {
 	if isUnknownRoute(refused) {
 		return fmt.Errorf("%s: the node does not support this command, probably because it runs an older version; "+
 			"check the versions with hawser node ls, then upgrade the node or select another node with --admin", refused.Reason)

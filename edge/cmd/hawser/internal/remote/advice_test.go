@@ -28,7 +28,7 @@ func TestAdviceNamesCommands(t *testing.T) {
 		{api.ReasonUnknownOutcome, "it may have happened: repeat it with the same Idempotency-Key", "check the result"},
 		{api.ReasonUnknownOutcome, "request timed out; retry with the same Idempotency-Key", "check the result"},
 	} {
-		got := advise(api.Errorf(c.reason, "%s", c.message)).Error()
+		got := errorWithAdvice(api.Errorf(c.reason, "%s", c.message)).Error()
 		if !strings.Contains(got, c.want) || strings.Contains(got, "/v1/") || strings.Contains(got, "Idempotency-Key") {
 			t.Errorf("%s: got %q, want %q and no HTTP terms", c.message, got, c.want)
 		}

@@ -47,7 +47,7 @@ func Change(p command.Process, cmd *cobra.Command, request Request) *cobra.Comma
 func ChangeWithSummary(p command.Process, cmd *cobra.Command, summarize func(args []string) string, request Request) *cobra.Command {
 	var when Condition
 	when.AddFlags(cmd)
-	return view(p, cmd, false, func(ctx context.Context, c *adminclient.Client, args []string) (*api.Outcome, error) {
+	return newViewCommand(p, cmd, false, func(ctx context.Context, c *adminclient.Client, args []string) (*api.Outcome, error) {
 		return request(ctx, c, args, when.Options())
 	}, func(w io.Writer, o *api.Outcome) {
 		shown := *o

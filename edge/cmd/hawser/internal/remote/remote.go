@@ -81,7 +81,7 @@ func (r *Access) Client() (*adminclient.Client, func(), error) {
 	if r.client != nil {
 		return r.client, r.transport.CloseIdleConnections, nil
 	}
-	token, err := r.bearer()
+	token, err := r.bearerToken()
 	if err != nil {
 		return nil, nil, command.Usage(err)
 	}
@@ -116,8 +116,8 @@ func (r *Access) Addresses() []string {
 	return []string{DefaultAdmin}
 }
 
-// bearer returns the token from --token, --token-file or the environment.
-func (r *Access) bearer() (string, error) {
+// bearerToken returns the token from --token, --token-file or the environment.
+func (r *Access) bearerToken() (string, error) {
 	switch {
 	case r.token != "" && r.tokenFile != "":
 		return "", errors.New("--token and --token-file cannot be combined")
@@ -129,9 +129,9 @@ func (r *Access) bearer() (string, error) {
 	return command.ReadSecret("--token-file", r.tokenFile)
 }
 
-// files returns the paths from --ca, --cert and --key, or from the environment. The
+// tlsFilePaths returns the paths from --ca, --cert and --key, or from the environment. The
 // certificate and its key always come from the same source.
-func (r *Access) files() (ca, cert, key string) {
+func (r *Access) tlsFilePaths() (ca, cert, key string) {
 	ca, cert, key = cmp.Or(r.caFile, command.Getenv(r.environ, config.AdminCAEnv)), r.certFile, r.keyFile
 	if cert == "" && key == "" {
 		cert, key = command.Getenv(r.environ, config.AdminCertEnv), command.Getenv(r.environ, config.AdminKeyEnv)
@@ -142,7 +142,7 @@ func (r *Access) files() (ca, cert, key string) {
 // Transport returns a new HTTP transport that uses the configured certificates. The caller
 // must close the transport's idle connections.
 func (r *Access) Transport() (*http.Transport, error) {
-	caFile, certFile, keyFile := r.files()
+	caFile, certFile, keyFile := r.tlsFilePaths()
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.DialContext = (&net.Dialer{Timeout: DialTimeout}).DialContext
 	tlsConfig := &tls.Config{MinVersion: tls.VersionTLS12}
@@ -221,7 +221,7 @@ func (r *Access) Explain(err error) error {
 	case errors.Is(err, adminclient.ErrUnknownOutcome):
 		return fmt.Errorf("%w\ncheck the result before you run the command again", err)
 	case errors.As(err, &refused):
-		return advise(refused)
+		return errorWithAdvice(refused)
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return fmt.Errorf("%w\npass the cluster's CA certificate (ca.crt) with --ca or %s", withoutPath(err), config.AdminCAEnv)
 	case errors.Is(err, syscall.ECONNREFUSED):
@@ -234,10 +234,10 @@ func (r *Access) Explain(err error) error {
 // node has no leader.
 func View[T any](p command.Process, cmd *cobra.Command, request func(ctx context.Context, c *adminclient.Client, args []string) (T, error),
 	table func(io.Writer, T)) *cobra.Command {
-	return view(p, cmd, true, request, table)
+	return newViewCommand(p, cmd, true, request, table)
 }
 
-func view[T any](p command.Process, cmd *cobra.Command, warn bool, request func(ctx context.Context, c *adminclient.Client, args []string) (T, error),
+func newViewCommand[T any](p command.Process, cmd *cobra.Command, warn bool, request func(ctx context.Context, c *adminclient.Client, args []string) (T, error),
 	table func(io.Writer, T)) *cobra.Command {
 	r := New(p, cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

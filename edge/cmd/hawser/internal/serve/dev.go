@@ -110,7 +110,7 @@ func runDev(cmd *cobra.Command, p command.Process, s *command.Sources, cfg confi
 		if err != nil {
 			return err
 		}
-		for _, c := range plan.configs(cfg) {
+		for _, c := range plan.nodeConfigs(cfg) {
 			if err := c.Validate(); err != nil {
 				return command.Usagef("%s of %d: %w", c.Node.ID, nodes, err)
 			}

@@ -26,7 +26,7 @@ var _ server = (*fleet)(nil)
 
 // openFleet creates the nodes that the given plan describes.
 func openFleet(p *plan, cfg config.Config, log *slog.Logger, open opener) (*fleet, error) {
-	f := &fleet{plan: p, configs: p.configs(cfg), started: make(chan struct{})}
+	f := &fleet{plan: p, configs: p.nodeConfigs(cfg), started: make(chan struct{})}
 	for _, c := range f.configs {
 		n, err := open(c, slog.New(namedNode{log.Handler(), c.Node.ID}))
 		if err != nil {
@@ -87,7 +87,7 @@ func (f *fleet) Kill() {
 // Reload implements server.
 func (f *fleet) Reload(cfg config.Config) error {
 	var errs []error
-	for i, c := range f.plan.configs(cfg) {
+	for i, c := range f.plan.nodeConfigs(cfg) {
 		if err := f.nodes[i].Reload(c); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", c.Node.ID, err))
 		}

@@ -100,22 +100,22 @@ func (s *supervisor) notifyWatchdog(n server) {
 	s.send("WATCHDOG=1")
 }
 
-// ready notifies systemd that the node is listening, unless the node is already stopping.
+// notifyReady notifies systemd that the node is listening, unless the node is already stopping.
 // Full readiness is reported on /readyz.
-func (s *supervisor) ready(n server) {
+func (s *supervisor) notifyReady(n server) {
 	if s != nil && !s.stopped {
 		a := n.Addrs()
 		s.send("READY=1", fmt.Sprintf("STATUS=Serving clients on %s, admin on %s", a.Edge, a.Admin))
 	}
 }
 
-func (s *supervisor) reloading() {
+func (s *supervisor) notifyReloading() {
 	if s != nil && !s.stopped {
 		s.send("RELOADING=1", "STATUS=Reloading the configuration")
 	}
 }
 
-func (s *supervisor) stopping() {
+func (s *supervisor) notifyStopping() {
 	if s != nil {
 		s.stopped = true
 		s.send("STOPPING=1", "STATUS=Draining: moving clients to other nodes")

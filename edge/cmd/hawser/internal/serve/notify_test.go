@@ -144,7 +144,7 @@ func TestSupervisorIsGone(t *testing.T) {
 	boss := findSupervisor([]string{environ}, slog.New(slog.NewTextHandler(&logged, nil)))
 	defer boss.close()
 	s.conn.Close()
-	boss.stopping()
+	boss.notifyStopping()
 	boss.notifyWatchdog(newFakeNode())
 	if n := strings.Count(logged.String(), "cannot send notification to systemd"); n != 1 {
 		t.Errorf("said %d times, want once: %s", n, logged.String())

@@ -44,8 +44,8 @@ func newPlan(cfg config.Config, nodes int) (*plan, error) {
 	for i := range nodes {
 		p.names = append(p.names, fmt.Sprintf("%s-%d", cmp.Or(cfg.Node.ID, "node"), i+1))
 	}
-	if p.founders() < nodes && cfg.Admin.Guarded() {
-		return nil, command.Usagef("--nodes %d: must be %d when admin.tokens or admin.certificates is set, because additional nodes would need a join token", nodes, p.founders())
+	if p.founderCount() < nodes && cfg.Admin.Guarded() {
+		return nil, command.Usagef("--nodes %d: must be %d when admin.tokens or admin.certificates is set, because additional nodes would need a join token", nodes, p.founderCount())
 	}
 	if err := errors.Join(checkShared(cfg), p.checkData(cfg.Node.DataDir)); err != nil {
 		return nil, command.Usage(err)
@@ -132,35 +132,35 @@ func (p *plan) checkData(dir string) error {
 	return fmt.Errorf("%s contains a cluster of %d nodes; use --nodes %d, or choose a different --node.data_dir for a new cluster", dir, len(found), len(found))
 }
 
-// founders returns the number of nodes that bootstrap the cluster, which is always odd. The
+// founderCount returns the number of nodes that bootstrap the cluster, which is always odd. The
 // remaining nodes join afterward.
-func (p *plan) founders() int {
+func (p *plan) founderCount() int {
 	n := min(len(p.names), p.voters)
 	return n - (n+1)%2
 }
 
-// configs derives each node's configuration from cfg. Each configuration includes the
+// nodeConfigs derives each node's configuration from cfg. Each configuration includes the
 // node's own addresses and directory, as well as the addresses of the other nodes.
-func (p *plan) configs(cfg config.Config) []config.Config {
+func (p *plan) nodeConfigs(cfg config.Config) []config.Config {
 	all := make([]config.Config, len(p.names))
 	for i := range all {
-		all[i] = p.config(cfg, i)
+		all[i] = p.nodeConfig(cfg, i)
 	}
 	return all
 }
 
-func (p *plan) config(c config.Config, i int) config.Config {
+func (p *plan) nodeConfig(c config.Config, i int) config.Config {
 	c.Node.ID = p.names[i]
 	c.Node.DataDir = filepath.Join(c.Node.DataDir, p.names[i])
 	c.Auth.ResumeSecret = p.resume
 	c.Edge.Listen, c.Edge.BalancerListen, c.Admin.Listen, c.Cluster.Listen = p.edge[i], p.balancer[i], p.admin[i], p.peers[i]
 	c.Applications.Listen = p.apps[i]
 	c.Cluster.BootstrapExpect, c.Cluster.Join = 0, nil
-	if i < p.founders() {
-		c.Cluster.BootstrapExpect = p.founders()
+	if i < p.founderCount() {
+		c.Cluster.BootstrapExpect = p.founderCount()
 	}
-	if p.founders() > 1 || i > 0 {
-		for _, address := range p.admin[:p.founders()] {
+	if p.founderCount() > 1 || i > 0 {
+		for _, address := range p.admin[:p.founderCount()] {
 			c.Cluster.Join = append(c.Cluster.Join, p.scheme(c)+address)
 		}
 	}

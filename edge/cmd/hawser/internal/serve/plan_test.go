@@ -19,7 +19,7 @@ func mustPlan(t *testing.T, cfg config.Config, nodes int) (*plan, []config.Confi
 	if err != nil {
 		t.Fatal(err)
 	}
-	return p, p.configs(cfg)
+	return p, p.nodeConfigs(cfg)
 }
 
 // TestPlan verifies that every cluster size results in valid configurations with no
@@ -27,7 +27,7 @@ func mustPlan(t *testing.T, cfg config.Config, nodes int) (*plan, []config.Confi
 func TestPlan(t *testing.T) {
 	for nodes := 2; nodes <= maxDevNodes; nodes++ {
 		p, all := mustPlan(t, config.Dev(), nodes)
-		if n := p.founders(); n%2 == 0 || n > nodes || n > p.voters || n < nodes-1 && n != p.voters {
+		if n := p.founderCount(); n%2 == 0 || n > nodes || n > p.voters || n < nodes-1 && n != p.voters {
 			t.Errorf("%d nodes: %d found the cluster", nodes, n)
 		}
 		seen := map[string]string{}
@@ -50,7 +50,7 @@ func TestPlan(t *testing.T) {
 			if len(c.NATS.Routes) != nodes-1 || slices.Contains(c.NATS.Routes, "nats://"+c.NATS.ClusterListen) {
 				t.Errorf("%d nodes: %s has routes %q", nodes, c.Node.ID, c.NATS.Routes)
 			}
-			if i >= p.founders() && (c.Cluster.BootstrapExpect != 0 || len(c.Cluster.Join) == 0) {
+			if i >= p.founderCount() && (c.Cluster.BootstrapExpect != 0 || len(c.Cluster.Join) == 0) {
 				t.Errorf("%d nodes: %s: %+v, want it to join", nodes, c.Node.ID, c.Cluster)
 			}
 		}
@@ -113,7 +113,7 @@ func TestPlanKeeps(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if p, again := mustPlan(t, config.Dev(), 3); p.configs(config.Dev())[2].Auth.ResumeSecret != again[2].Auth.ResumeSecret {
+	if p, again := mustPlan(t, config.Dev(), 3); p.nodeConfigs(config.Dev())[2].Auth.ResumeSecret != again[2].Auth.ResumeSecret {
 		t.Error("a reload draws another secret")
 	}
 }

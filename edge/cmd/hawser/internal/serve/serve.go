@@ -160,7 +160,7 @@ func (s *service) run(ctx context.Context, started func(server) bool) error {
 		case err := <-done:
 			return errors.Join(err, killed)
 		case <-up:
-			s.supervisor.ready(n)
+			s.supervisor.notifyReady(n)
 			up = nil
 			if !started(n) {
 				ticker := time.NewTicker(startPollInterval)
@@ -181,7 +181,7 @@ func (s *service) run(ctx context.Context, started func(server) bool) error {
 				s.reload(n)
 			case ctx.Err() == nil:
 				s.log.Info("shutting down; send a second signal to stop immediately", "signal", sig.String())
-				s.supervisor.stopping()
+				s.supervisor.notifyStopping()
 				drain()
 				stopSignalAt = time.Now()
 			case sig == os.Interrupt && time.Since(stopSignalAt) < interruptEcho:
@@ -206,8 +206,8 @@ func (s *service) reload(n server) {
 		s.log.Warn("configuration not reloaded: the node is still starting")
 		return
 	}
-	s.supervisor.reloading()
-	defer s.supervisor.ready(n)
+	s.supervisor.notifyReloading()
+	defer s.supervisor.notifyReady(n)
 	cfg, err := s.sources.Load()
 	if err == nil {
 		err = n.Reload(cfg)

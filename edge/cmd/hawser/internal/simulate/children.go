@@ -103,14 +103,14 @@ const maxStderrTail = 1 << 20 // large, because a panic includes the stacks of a
 // Write implements io.Writer.
 func (l *stderrTail) Write(b []byte) (int, error) {
 	l.text = append(l.text, b...)
-	if over := len(l.text) - maxStderrTail; over > 0 && !panicked(l.text) {
+	if over := len(l.text) - maxStderrTail; over > 0 && !hasGoroutineTrace(l.text) {
 		l.text = append(l.text[:0], l.text[over:]...)
 	}
 	l.text = l.text[:min(len(l.text), 2*maxStderrTail)]
 	return len(b), nil
 }
 
-func panicked(text []byte) bool { return bytes.Contains(text, []byte("\ngoroutine ")) }
+func hasGoroutineTrace(text []byte) bool { return bytes.Contains(text, []byte("\ngoroutine ")) }
 
 // cause returns the line that explains why the process died. Its second result is the rest
 // of the output after that line.
@@ -145,7 +145,7 @@ func crashResult(s *scenario.Scenario, b batch, seed uint64, why error, last *st
 	collector := report.NewCollector(s, b.Tier, seed)
 	first, _ := last.cause()
 	var checks []report.Check
-	if why != errHung && panicked(last.text) && !last.isSimulatorPanic() {
+	if why != errHung && hasGoroutineTrace(last.text) && !last.isSimulatorPanic() {
 		checks = append(checks, report.Check{ID: noPanic, Title: titleOf(noPanic), Judged: 1, Count: 1,
 			Broken: []report.Broken{{Text: "the run crashed with " + first}}})
 	}

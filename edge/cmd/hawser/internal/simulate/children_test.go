@@ -53,7 +53,7 @@ func TestChildren(t *testing.T) {
 	p := &pool{spawn: spawn, environ: []string{asChild + "=1"}, jobs: 1, patience: 3 * time.Second, crashLog: &said,
 		onResult: func(one *seedResult) { answers[one.Seed] = one.Result }}
 	b := batch{Name: "x.sim", Text: s.String(), Tier: scenario.S1, Seeds: []uint64{1, 2, 3, 4, 5}, Replay: "hawser sim run x.sim"}
-	if err := p.play(t.Context(), s, b); err != nil {
+	if err := p.runBatch(t.Context(), s, b); err != nil {
 		t.Fatal(err)
 	}
 	for seed, want := range map[uint64]report.Exit{1: report.ExitOK, 2: report.ExitBroken, 3: report.ExitOK, 4: report.ExitUsage, 5: report.ExitOK} {
@@ -83,7 +83,7 @@ func TestChildrenRefuse(t *testing.T) {
 	s := &scenario.Scenario{Name: "x", Tiers: []scenario.Tier{scenario.S1}}
 	p := &pool{spawn: spawn, environ: []string{asChild + "=1"}, jobs: 1, patience: time.Minute, crashLog: t.Output(),
 		onResult: func(one *seedResult) { t.Errorf("seed %d has an answer: %+v", one.Seed, one.Result) }}
-	err := p.play(t.Context(), s, batch{Name: "x.sim", Text: "scenario X", Seeds: []uint64{1}})
+	err := p.runBatch(t.Context(), s, batch{Name: "x.sim", Text: "scenario X", Seeds: []uint64{1}})
 	if err == nil || !strings.Contains(err.Error(), `"X": use lowercase letters`) {
 		t.Errorf("got %v, want what is wrong with the file", err)
 	}

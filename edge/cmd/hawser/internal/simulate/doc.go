@@ -9,7 +9,7 @@
 //
 // # Goroutines
 //
-// pool.play starts one goroutine per concurrent child, and spawn starts another that writes
+// pool.runBatch starts one goroutine per concurrent child, and spawn starts another that writes
 // the child's standard input. Both wait for their goroutines to exit. Each child has a
 // goroutine that reads standard input until it is closed.
 package simulate

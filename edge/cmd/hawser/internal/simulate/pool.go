@@ -37,8 +37,8 @@ type pool struct {
 // leftover state from accumulating across runs.
 const perChild = 16
 
-// play runs all seeds of b. It returns when every seed has a result or ctx is done.
-func (p *pool) play(ctx context.Context, s *scenario.Scenario, b batch) error {
+// runBatch runs all seeds of b. It returns when every seed has a result or ctx is done.
+func (p *pool) runBatch(ctx context.Context, s *scenario.Scenario, b batch) error {
 	seeds := b.Seeds
 	size := max(1, min(perChild, len(seeds)/p.jobs))
 	if b.Exact || b.Tier == scenario.S1 {
@@ -112,7 +112,7 @@ func (p *pool) runChild(ctx context.Context, s *scenario.Scenario, b batch) (lef
 		return left, nil
 	case out.err != nil:
 		return nil, out.err
-	case len(left) == len(b.Seeds) && !panicked(last.text) && err != nil && context.Cause(ctx) == nil:
+	case len(left) == len(b.Seeds) && !hasGoroutineTrace(last.text) && err != nil && context.Cause(ctx) == nil:
 		first, rest := last.cause()
 		return nil, fmt.Errorf("%w: %s", err, strings.TrimSpace(first+"\n"+rest)) // the child failed to start
 	}

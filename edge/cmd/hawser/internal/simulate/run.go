@@ -46,13 +46,13 @@ type preparedRun struct {
 	batch    batch // the Seeds field is not set yet
 }
 
-// prepare loads a scenario and checks that it can run.
-func (pl *player) prepare(name string) (*preparedRun, error) {
+// loadRun loads a scenario and checks that it can run.
+func (pl *player) loadRun(name string) (*preparedRun, error) {
 	s, err := readScenario(name)
 	if err != nil {
 		return nil, err
 	}
-	return pl.ready(name, s)
+	return pl.prepareRun(name, s)
 }
 
 // tierError reports that a scenario cannot run on the selected tier.
@@ -60,7 +60,7 @@ type tierError struct{ error }
 
 func (e *tierError) Unwrap() error { return e.error }
 
-func (pl *player) ready(name string, s *scenario.Scenario) (*preparedRun, error) {
+func (pl *player) prepareRun(name string, s *scenario.Scenario) (*preparedRun, error) {
 	replay := []string{"hawser", "sim", "run", name}
 	if pl.tier != "" {
 		only, err := s.On(scenario.Tier(pl.tier))
@@ -86,12 +86,12 @@ func (pl *player) ready(name string, s *scenario.Scenario) (*preparedRun, error)
 	return &preparedRun{s, batch{Name: name, Text: s.String(), Tier: tier, Replay: pl.config.Replay(replay)}}, nil
 }
 
-// play runs seeds and passes each result to onResult, one at a time.
-func (pl *player) play(ctx context.Context, r *preparedRun, seeds []uint64, onResult func(*seedResult)) error {
+// runSeeds runs seeds and passes each result to onResult, one at a time.
+func (pl *player) runSeeds(ctx context.Context, r *preparedRun, seeds []uint64, onResult func(*seedResult)) error {
 	b := r.batch
 	b.Seeds = seeds
 	if b.Exact = pl.det && b.Tier == scenario.S1; b.Exact {
-		if err := pl.compile(ctx); err != nil {
+		if err := pl.selectBinary(ctx); err != nil {
 			return err
 		}
 	}
@@ -109,11 +109,11 @@ func (pl *player) play(ctx context.Context, r *preparedRun, seeds []uint64, onRe
 	if path := pl.config.Path(); path != "" {
 		children.args = []string{"--" + command.ConfigFlag, path}
 	}
-	return children.play(ctx, r.scenario, b)
+	return children.runBatch(ctx, r.scenario, b)
 }
 
-// compile selects the deterministic binary for the children, and builds it if necessary.
-func (pl *player) compile(ctx context.Context) (err error) {
+// selectBinary selects the deterministic binary for the children, and builds it if necessary.
+func (pl *player) selectBinary(ctx context.Context) (err error) {
 	if pl.program == "" {
 		pl.program, err = exactProgram(ctx, pl.cmd.ErrOrStderr())
 	}
@@ -171,7 +171,7 @@ func (f *runFlags) run(names []string) error {
 	}
 	var rehearsals []*preparedRun
 	for _, name := range names {
-		r, err := f.prepare(name)
+		r, err := f.loadRun(name)
 		if err != nil {
 			return err
 		}
@@ -186,7 +186,7 @@ func (f *runFlags) run(names []string) error {
 		if err != nil {
 			return err
 		}
-		verdict = worse(verdict, exit)
+		verdict = worseOf(verdict, exit)
 	}
 	return f.exitError(ctx, verdict)
 }
@@ -197,7 +197,7 @@ func (f *runFlags) run(names []string) error {
 func (pl *player) exitError(ctx context.Context, verdict report.Exit) error {
 	if ctx.Err() != nil {
 		fmt.Fprintln(pl.cmd.ErrOrStderr(), "interrupted: unfinished runs are inconclusive")
-		verdict = worse(verdict, report.ExitUsage)
+		verdict = worseOf(verdict, report.ExitUsage)
 	}
 	if verdict != report.ExitOK {
 		return command.ExitCode(verdict)
@@ -215,7 +215,7 @@ func (f *runFlags) runScenario(ctx context.Context, r *preparedRun, single bool)
 	sum := &summary{name: r.scenario.Name, tier: r.batch.Tier}
 	var frozen string
 	var failed error
-	err := f.play(ctx, r, seeds, func(one *seedResult) {
+	err := f.runSeeds(ctx, r, seeds, func(one *seedResult) {
 		sum.add(one)
 		frozen = one.Frozen
 		if single || f.format == "json" {
@@ -233,8 +233,8 @@ func (f *runFlags) runScenario(ctx context.Context, r *preparedRun, single bool)
 			return 0, err
 		}
 	}
-	if repeats(r.batch.Tier, f.det) {
-		if err := f.repeat(ctx, r, sum); err != nil {
+	if isDeterministic(r.batch.Tier, f.det) {
+		if err := f.checkDeterminism(ctx, r, sum); err != nil {
 			return 0, err
 		}
 	}
@@ -244,18 +244,18 @@ func (f *runFlags) runScenario(ctx context.Context, r *preparedRun, single bool)
 	case sum.differ != "":
 		fmt.Fprintln(f.cmd.ErrOrStderr(), sum.differ)
 	}
-	return sum.verdict(), nil
+	return sum.exitCode(), nil
 }
 
-// repeat reruns the first seed and some of the failed seeds to check that their results are
+// checkDeterminism reruns the first seed and some of the failed seeds to check that their results are
 // reproducible. This matters because a failure that cannot be reproduced cannot be
 // debugged.
-func (pl *player) repeat(ctx context.Context, r *preparedRun, sum *summary) error {
+func (pl *player) checkDeterminism(ctx context.Context, r *preparedRun, sum *summary) error {
 	again := *r
 	again.batch.Trace = ""
-	return pl.play(ctx, &again, sum.reruns, func(one *seedResult) {
+	return pl.runSeeds(ctx, &again, sum.reruns, func(one *seedResult) {
 		if before := sum.digests[one.Seed]; before != one.Result.Digest {
-			sum.exit = worse(sum.exit, report.ExitIrreplicable)
+			sum.exit = worseOf(sum.exit, report.ExitIrreplicable)
 			sum.differ = fmt.Sprintf("seed %d is not reproducible: the first run had digest %s, and the second had digest %s", one.Seed, before, one.Result.Digest)
 		}
 	})

@@ -39,7 +39,7 @@ func newShrink(e engine) *cobra.Command {
 }
 
 func (f *shrinkFlags) run(name string) error {
-	whole, err := f.prepare(name)
+	whole, err := f.loadRun(name)
 	if err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func (f *shrinkFlags) run(name string) error {
 		return err
 	}
 	trial := func(s *scenario.Scenario) (bool, error) {
-		r, err := f.ready(name, s)
+		r, err := f.prepareRun(name, s)
 		if err != nil {
 			return false, err
 		}
@@ -69,7 +69,7 @@ func (f *shrinkFlags) run(name string) error {
 		if err != nil {
 			return false, err
 		}
-		fails := breaks(one.Result, id)
+		fails := hasViolation(one.Result, id)
 		if fails {
 			progress("%d faults, %d clients, %v", len(s.Steps), clientsIn(s), s.Length)
 		}
@@ -91,14 +91,14 @@ func (f *shrinkFlags) run(name string) error {
 
 // runOnce runs the scenario with the selected seed.
 func (f *shrinkFlags) runOnce(ctx context.Context, r *preparedRun) (one *seedResult, err error) {
-	err = f.play(ctx, r, []uint64{f.seed}, func(answer *seedResult) { one = answer })
+	err = f.runSeeds(ctx, r, []uint64{f.seed}, func(answer *seedResult) { one = answer })
 	if err == nil && one == nil {
 		err = context.Canceled
 	}
 	return one, err
 }
 
-func breaks(r *report.Result, id string) bool {
+func hasViolation(r *report.Result, id string) bool {
 	for _, c := range r.Checks {
 		if c.ID == id && c.Count > 0 {
 			return true

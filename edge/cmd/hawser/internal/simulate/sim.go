@@ -35,6 +35,8 @@ func sourcesOf(e engine) *command.Sources {
 	return &command.Sources{Base: baseConfig(), Environ: e.Environ}
 }
 
-// repeats reports whether runs on tier t are deterministic. If they are, different results
+// isDeterministic reports whether runs on tier t are deterministic. If they are, different results
 // for the same seed indicate a bug in the simulator.
-func repeats(t scenario.Tier, det bool) bool { return t == scenario.S0 || t == scenario.S1 && det }
+func isDeterministic(t scenario.Tier, det bool) bool {
+	return t == scenario.S0 || t == scenario.S1 && det
+}

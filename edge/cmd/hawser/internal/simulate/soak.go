@@ -50,9 +50,9 @@ type soakScenario struct {
 	summary
 }
 
-// ended reports whether the scenario has failed. The remaining seeds of a failed scenario
+// hasFailed reports whether the scenario has failed. The remaining seeds of a failed scenario
 // are skipped.
-func (s *soakScenario) ended() bool {
+func (s *soakScenario) hasFailed() bool {
 	return s.exit == report.ExitBroken || s.exit == report.ExitIrreplicable
 }
 
@@ -67,7 +67,7 @@ func (f *soakFlags) run(dirs []string) error {
 	if f.seeds <= 0 && f.length <= 0 {
 		return command.Usage(errors.New("either --seeds or --for is required"))
 	}
-	all, err := f.scenarios(dirs)
+	all, err := f.loadScenarios(dirs)
 	if err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (f *soakFlags) run(dirs []string) error {
 	for from := 0; (f.seeds <= 0 || from < f.seeds) && ctx.Err() == nil; from += perTurn {
 		going := 0
 		for _, one := range all {
-			if one.ended() {
+			if one.hasFailed() {
 				continue
 			}
 			going++
@@ -96,10 +96,10 @@ func (f *soakFlags) run(dirs []string) error {
 	}
 	verdict := report.ExitOK
 	for _, one := range all {
-		if user.Err() != nil && !one.ended() {
+		if user.Err() != nil && !one.hasFailed() {
 			one.unplayed = max(0, f.seeds-one.runs)
 		}
-		verdict = worse(verdict, one.verdict())
+		verdict = worseOf(verdict, one.exitCode())
 		if f.format == "text" {
 			fmt.Fprintln(f.cmd.OutOrStdout(), &one.summary)
 		}
@@ -107,9 +107,9 @@ func (f *soakFlags) run(dirs []string) error {
 	return f.exitError(user, verdict)
 }
 
-// scenarios loads all scenarios up front, so that errors are reported before any run
+// loadScenarios loads all scenarios up front, so that errors are reported before any run
 // starts. It skips scenarios that the selected tier does not support.
-func (f *soakFlags) scenarios(dirs []string) ([]*soakScenario, error) {
+func (f *soakFlags) loadScenarios(dirs []string) ([]*soakScenario, error) {
 	names := sim.Builtins()
 	if len(dirs) > 0 {
 		found, err := filepath.Glob(filepath.Join(dirs[0], "*.sim"))
@@ -121,7 +121,7 @@ func (f *soakFlags) scenarios(dirs []string) ([]*soakScenario, error) {
 	var all []*soakScenario
 	var errs []error
 	for _, name := range names {
-		r, err := f.prepare(name)
+		r, err := f.loadRun(name)
 		if cannot := (*tierError)(nil); errors.As(err, &cannot) {
 			fmt.Fprintf(f.cmd.ErrOrStderr(), "skipping %s: %v\n", name, cannot)
 			continue
@@ -156,7 +156,7 @@ func (f *soakFlags) runTurn(ctx context.Context, one *soakScenario, from int) er
 	var failed error
 	turn, enough := context.WithCancel(ctx)
 	defer enough()
-	err := f.play(turn, one.preparedRun, seeds, func(p *seedResult) {
+	err := f.runSeeds(turn, one.preparedRun, seeds, func(p *seedResult) {
 		if one.add(p); one.exit == report.ExitBroken {
 			enough()
 		}
@@ -166,8 +166,8 @@ func (f *soakFlags) runTurn(ctx context.Context, one *soakScenario, from int) er
 			failed = errors.Join(failed, one.printFailure(out, p))
 		}
 	})
-	if err = errors.Join(err, failed); err != nil || !repeats(one.batch.Tier, f.det) || ctx.Err() != nil {
+	if err = errors.Join(err, failed); err != nil || !isDeterministic(one.batch.Tier, f.det) || ctx.Err() != nil {
 		return err
 	}
-	return f.repeat(ctx, one.preparedRun, &one.summary)
+	return f.checkDeterminism(ctx, one.preparedRun, &one.summary)
 }

@@ -40,7 +40,7 @@ func (s *summary) add(one *seedResult) {
 	for _, step := range one.Result.Skipped {
 		s.skipped += step.Count
 	}
-	s.exit = worse(s.exit, exit)
+	s.exit = worseOf(s.exit, exit)
 	if exit != report.ExitOK {
 		s.failed[exit]++
 	}
@@ -64,11 +64,11 @@ func (s *summary) printFailure(w io.Writer, one *seedResult) error {
 	return writeFailure(w, one)
 }
 
-// verdict returns the exit code for the scenario. A scenario that did not run all of its
+// exitCode returns the exit code for the scenario. A scenario that did not run all of its
 // seeds is inconclusive.
-func (s *summary) verdict() report.Exit {
+func (s *summary) exitCode() report.Exit {
 	if s.runs == 0 || s.unplayed > 0 {
-		return worse(s.exit, report.ExitUsage)
+		return worseOf(s.exit, report.ExitUsage)
 	}
 	return s.exit
 }
@@ -76,7 +76,7 @@ func (s *summary) verdict() report.Exit {
 // String returns a summary such as "ok: rolling-deploy, tier S1, 100 seeds".
 func (s *summary) String() string {
 	word := map[report.Exit]string{report.ExitOK: "ok", report.ExitBroken: "BROKEN", report.ExitUsage: "VOID",
-		report.ExitMissed: "BUDGET MISSED", report.ExitIrreplicable: "NOT REPEATABLE"}[s.verdict()]
+		report.ExitMissed: "BUDGET MISSED", report.ExitIrreplicable: "NOT REPEATABLE"}[s.exitCode()]
 	text := fmt.Sprintf("%s: %s, tier %s, %d seeds", word, s.name, s.tier, s.runs)
 	for _, kind := range []struct {
 		exit report.Exit
@@ -105,7 +105,7 @@ func (s *summary) String() string {
 // precedence over an inconclusive run.
 var exitsBySeverity = []report.Exit{report.ExitBroken, report.ExitIrreplicable, report.ExitUsage, report.ExitMissed, report.ExitOK}
 
-func worse(a, b report.Exit) report.Exit {
+func worseOf(a, b report.Exit) report.Exit {
 	if slices.Index(exitsBySeverity, a) < slices.Index(exitsBySeverity, b) {
 		return a
 	}
