@@ -501,7 +501,7 @@ func (c *Conn) end(e session.Ended) {
 	}
 	if c.sessionID != "" {
 		c.leavePresence("", isFinalCause(e.Code))
-		s.directory.leave(c, s.clock.Now())
+		s.directory.removeConn(c, s.clock.Now())
 	}
 	lived := time.Duration(s.clockMillis()-c.opened) * time.Millisecond
 	trace := ""

@@ -92,21 +92,21 @@ func (d *directory) reserve(c *Conn, stale bool) (ok bool) {
 		return false
 	}
 	if older != nil {
-		c.outrank(older.generation, older.since)
+		c.raiseRankAbove(older.generation, older.since)
 	}
 	if absent.holder != nil {
-		c.outrank(absent.holder.Generation, absent.holder.Since)
+		c.raiseRankAbove(absent.holder.Generation, absent.holder.Since)
 	}
 	for _, other := range d.reserved[c.sessionID] {
-		c.outrank(other.generation, other.since)
+		c.raiseRankAbove(other.generation, other.since)
 	}
 	d.reserved[c.sessionID] = append(d.reserved[c.sessionID], c)
 	return true
 }
 
-// outrank ensures that c takes precedence over another connection of its session. The
+// raiseRankAbove ensures that c takes precedence over another connection of its session. The
 // arguments are the other connection's generation and connect time.
-func (c *Conn) outrank(generation uint64, since int64) {
+func (c *Conn) raiseRankAbove(generation uint64, since int64) {
 	c.generation, c.since = max(c.generation, generation+1), max(c.since, since+1)
 }
 
@@ -171,9 +171,9 @@ func (d *directory) link(c *Conn) {
 	d.users[user] = c
 }
 
-// leave removes c from the directory. If c still owns its session, the session's resume
+// removeConn removes c from the directory. If c still owns its session, the session's resume
 // window starts at the given time.
-func (d *directory) leave(c *Conn, now time.Time) {
+func (d *directory) removeConn(c *Conn, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.cancelReservation(c)
@@ -259,8 +259,8 @@ func (d *directory) userConns(tenant, user string) (conns []*Conn) {
 	return conns
 }
 
-// counts returns the numbers of connected sessions and users.
-func (d *directory) counts() (sessions, users int) {
+// countSessionsAndUsers returns the numbers of connected sessions and users.
+func (d *directory) countSessionsAndUsers() (sessions, users int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return len(d.sessions), len(d.users)

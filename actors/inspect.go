@@ -68,7 +68,7 @@ func (s *System) Listeners(tenant, channel string) (n int, at *clientv1.Position
 	if t == nil {
 		return 0, nil
 	}
-	n = t.subscribers()
+	n = t.subscriberCount()
 	if tail := t.tail.Load(); tail != nil {
 		at = tail.SnapshotSince(nil).Position
 	}
@@ -111,7 +111,7 @@ func (s *System) Channels(tenant, pattern, after string, limit int) (found []Cha
 		if key.tenant != tenant || key.channel <= after || !names.Match(pattern, key.channel) {
 			continue
 		}
-		if n := t.subscribers(); n > 0 {
+		if n := t.subscriberCount(); n > 0 {
 			found = append(found, ChannelCount{key.channel, n})
 		}
 	}
@@ -120,9 +120,9 @@ func (s *System) Channels(tenant, pattern, after string, limit int) (found []Cha
 	return found[:min(len(found), limit)], len(found) > limit
 }
 
-// subscribers returns the number of subscribed connections, including those that are still
+// subscriberCount returns the number of subscribed connections, including those that are still
 // recovering.
-func (t *topic) subscribers() (n int) {
+func (t *topic) subscriberCount() (n int) {
 	for i := range t.shards {
 		n += t.subscribersIn(i)
 	}
@@ -147,7 +147,7 @@ func (s *System) Busiest(tenant string, limit int) (found []BusyChannel) {
 		if tenant != "" && key.tenant != tenant {
 			continue
 		}
-		entry := BusyChannel{Tenant: key.tenant, Channel: key.channel, Rate: t.rate.PerSecond(now), Subscribers: t.subscribers()}
+		entry := BusyChannel{Tenant: key.tenant, Channel: key.channel, Rate: t.rate.PerSecond(now), Subscribers: t.subscriberCount()}
 		if entry.Subscribers == 0 {
 			continue
 		}

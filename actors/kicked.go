@@ -10,17 +10,17 @@ import (
 // existing connections on this node with cause.Forbidden and returns how many it closed. A
 // time in the past lifts the block.
 func (s *System) Block(tenant, user string, until time.Time) (sessions int) {
-	for _, c := range s.directory.block(userKey{tenant, user}, until, s.clock.Now()) {
+	for _, c := range s.directory.setUserBlock(userKey{tenant, user}, until, s.clock.Now()) {
 		c.Kick(cause.Forbidden, 0)
 		sessions++
 	}
 	return sessions
 }
 
-// block adds or removes a block on the user and returns the connections to close. It cannot
-// miss a connection that is opening concurrently, because each connection calls isBlocked
-// after claiming its session.
-func (d *directory) block(user userKey, until, now time.Time) (conns []*Conn) {
+// setUserBlock adds or removes a block on the user and returns the connections to close. It
+// cannot miss a connection that is opening concurrently, because each connection calls
+// isBlocked after claiming its session.
+func (d *directory) setUserBlock(user userKey, until, now time.Time) (conns []*Conn) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !until.After(now) {

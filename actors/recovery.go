@@ -246,11 +246,11 @@ func (s *shard) alreadyReceived(c *Conn, t *topic, it *recent.Item) bool {
 	if !marked || m.Covers(it) {
 		return marked
 	}
-	p.unmark(c)
+	p.removeMark(c)
 	return false
 }
 
-func (p *progress) unmark(c *Conn) {
+func (p *progress) removeMark(c *Conn) {
 	if delete(p.marks, c); len(p.marks) == 0 {
 		p.marks = nil
 	}

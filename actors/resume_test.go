@@ -98,7 +98,7 @@ func TestDeparturesAreBounded(t *testing.T) {
 	for i := range maxResumable + 10 {
 		c := &Conn{tenant: "acme", sessionID: fmt.Sprint(i)}
 		d.claim(c, "n1")
-		d.leave(c, start)
+		d.removeConn(c, start)
 	}
 	d.expire(start.Add(-time.Hour))
 	if len(d.absent) != maxResumable || len(d.departures) != maxResumable {
@@ -122,7 +122,7 @@ func BenchmarkDeparture(b *testing.B) {
 	for i := range n {
 		c := &Conn{tenant: "acme", sessionID: fmt.Sprintf("%022d", i)}
 		d.claim(c, "n1")
-		d.leave(c, time.Unix(0, int64(i)))
+		d.removeConn(c, time.Unix(0, int64(i)))
 	}
 	b.ReportMetric(float64(heap()-before)/n, "B/session")
 	b.ReportMetric(0, "ns/op")
@@ -138,9 +138,9 @@ func TestComebackIsNotForgotten(t *testing.T) {
 	at := func(s int) time.Time { return time.Unix(int64(s), 0) }
 	c := &Conn{tenant: "acme", sessionID: "s"}
 	d.claim(c, "n1")
-	d.leave(c, at(1))
+	d.removeConn(c, at(1))
 	d.claim(c, "n1")
-	d.leave(c, at(5))
+	d.removeConn(c, at(5))
 	d.expire(at(3))
 	if !knows(d, "s") {
 		t.Error("forgotten with its first departure")
@@ -162,7 +162,7 @@ func TestUserListSurvivesAnyOrder(t *testing.T) {
 			alive[c] = true
 		} else {
 			for c := range alive {
-				d.leave(c, time.Time{})
+				d.removeConn(c, time.Time{})
 				delete(alive, c)
 				break
 			}
@@ -186,9 +186,9 @@ func TestUserListSurvivesAnyOrder(t *testing.T) {
 		}
 	}
 	for c := range alive {
-		d.leave(c, time.Time{})
+		d.removeConn(c, time.Time{})
 	}
-	if sessions, users := d.counts(); sessions != 0 || users != 0 {
+	if sessions, users := d.countSessionsAndUsers(); sessions != 0 || users != 0 {
 		t.Errorf("%d sessions and %d users left", sessions, users)
 	}
 }

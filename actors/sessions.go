@@ -104,7 +104,7 @@ func (s *System) describeSession(c *Conn, q SessionQuery) (info SessionInfo, ok 
 // window has passed. KickSession reports whether the session was connected to this node. It
 // may be called from any goroutine.
 func (s *System) KickSession(tenant, session string) (had bool) {
-	c := s.directory.kick(sessionKey{tenant, session}, s.clock.Now())
+	c := s.directory.invalidateSession(sessionKey{tenant, session}, s.clock.Now())
 	if c != nil {
 		c.Kick(cause.Kicked, 0)
 	}
@@ -118,9 +118,9 @@ func (d *directory) sessionRef(c *Conn) (s ports.SessionRef, ok bool) {
 	return c.sessionRef(), d.sessions[c.sessionID] == c
 }
 
-// kick invalidates a session's resume tokens. It returns the session's local connection, or
-// nil.
-func (d *directory) kick(key sessionKey, now time.Time) *Conn {
+// invalidateSession invalidates a session's resume tokens. It returns the session's local
+// connection, or nil.
+func (d *directory) invalidateSession(key sessionKey, now time.Time) *Conn {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.markAbsent(key, kicked, now)

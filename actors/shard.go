@@ -358,7 +358,7 @@ func (s *shard) removeSubscriber(c *Conn, i int) {
 	s.unwatchPresence(h)
 	h.topic.adjustCount(c, -1)
 	if h.topic.tail.Load() != nil {
-		h.topic.progress[s.number].unmark(c)
+		h.topic.progress[s.number].removeMark(c)
 	}
 	end := len(c.slots) - 1
 	c.slots[i], c.slots[end] = c.slots[end], topicSlot{}

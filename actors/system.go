@@ -467,7 +467,7 @@ type Stats struct {
 func (s *System) Stats() Stats {
 	st := Stats{Conns: s.Conns(), Actors: int(s.alive.Load()), Channels: s.topics.count(), StuckBytes: int(s.stuck.Load()),
 		HotBytes: s.hot.Bytes(), Moving: int(s.moving.Load())}
-	st.Sessions, st.Users = s.directory.counts()
+	st.Sessions, st.Users = s.directory.countSessionsAndUsers()
 	for _, sh := range s.shards {
 		st.Backlog += len(sh.credits)
 	}

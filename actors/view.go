@@ -163,7 +163,7 @@ func (s *System) matchingViews(t *topic, it *recent.Item, all map[string]string)
 			continue
 		}
 		if it != nil {
-			it.Filtered.Add(uint32(v.subscribers()))
+			it.Filtered.Add(uint32(v.subscriberCount()))
 		}
 		// A position update must not be sent ahead of the publication that a resync is
 		// still searching for.

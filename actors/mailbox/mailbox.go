@@ -24,7 +24,7 @@ func (s *stack[E]) push(e E) {
 	}
 }
 
-func (s *stack[E]) empty() bool { return s.top.Load() == nil }
+func (s *stack[E]) isEmpty() bool { return s.top.Load() == nil }
 
 // popAll empties the stack and returns its events as a list, oldest first.
 func (s *stack[E]) popAll() (oldest *envelope[E]) {
@@ -61,7 +61,7 @@ type Mailbox[E any] struct {
 // handles the event immediately without allocating. Otherwise it adds the event to the end
 // of the queue.
 func (m *Mailbox[E]) Post(e E, actor Actor[E]) {
-	if m.inbox.empty() && m.running.CompareAndSwap(false, true) {
+	if m.inbox.isEmpty() && m.running.CompareAndSwap(false, true) {
 		m.run(e, true, actor)
 		m.running.Store(false)
 	} else {
@@ -69,7 +69,7 @@ func (m *Mailbox[E]) Post(e E, actor Actor[E]) {
 	}
 	// Check the inbox again, because an event may have arrived after the run method found
 	// the inbox empty but before the running flag was cleared.
-	for !m.inbox.empty() && m.running.CompareAndSwap(false, true) {
+	for !m.inbox.isEmpty() && m.running.CompareAndSwap(false, true) {
 		var none E
 		m.run(none, false, actor)
 		m.running.Store(false)

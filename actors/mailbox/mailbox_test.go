@@ -88,7 +88,7 @@ func TestMailboxIdleOwnsNothing(t *testing.T) {
 	for i := range 1000 {
 		m.Post(parcel{number: i}, handler(func(parcel) {}))
 	}
-	if m.batch != nil || !m.inbox.empty() {
+	if m.batch != nil || !m.inbox.isEmpty() {
 		t.Error("an idle mailbox still has events")
 	}
 }

@@ -18,14 +18,14 @@ func (o *Outbox) PutDropping(f *Frame, b Bounds) (first bool, lost Losses, err e
 	if o.sealed {
 		return false, lost, ErrSealed
 	}
-	if !o.fits(f, b.Bytes) && o.queue.lossy > 0 {
+	if !o.hasRoomFor(f, b.Bytes) && o.queue.lossy > 0 {
 		lost.Conflated = o.conflate(f)
 	}
-	if !o.fits(f, b.Bytes) && o.queue.lossy > 0 {
-		lost.Oldest = o.dropOldest(min(o.excess(f, b.Bytes), int(o.bytes)))
+	if !o.hasRoomFor(f, b.Bytes) && o.queue.lossy > 0 {
+		lost.Oldest = o.dropOldest(min(o.excessBytes(f, b.Bytes), int(o.bytes)))
 	}
 	switch {
-	case o.fits(f, b.Bytes):
+	case o.hasRoomFor(f, b.Bytes):
 		return o.put(f, b.Meter), lost, nil
 	case f.Slow == session.SlowDropOldest:
 		lost.Oldest++

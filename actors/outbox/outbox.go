@@ -92,19 +92,19 @@ func (o *Outbox) TryPut(f *Frame, b Bounds) (first bool, err error) {
 	switch {
 	case o.sealed:
 		return false, ErrSealed
-	case !o.fits(f, b.Bytes):
+	case !o.hasRoomFor(f, b.Bytes):
 		return false, ErrOverflow
 	}
 	return o.put(f, b.Meter), nil
 }
 
-func (o *Outbox) fits(f *Frame, limitBytes int) bool {
-	return o.queue == nil || o.bytes == 0 || o.excess(f, limitBytes) <= 0
+func (o *Outbox) hasRoomFor(f *Frame, limitBytes int) bool {
+	return o.queue == nil || o.bytes == 0 || o.excessBytes(f, limitBytes) <= 0
 }
 
-// excess returns how many bytes over the limit the outbox would be after queuing f. The
+// excessBytes returns how many bytes over the limit the outbox would be after queuing f. The
 // queue must not be empty.
-func (o *Outbox) excess(f *Frame, limitBytes int) int {
+func (o *Outbox) excessBytes(f *Frame, limitBytes int) int {
 	return int(o.bytes) + f.Len() - limitBytes - int(o.queue.extraBytes)
 }
 

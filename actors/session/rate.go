@@ -11,7 +11,7 @@ import (
 const byteBurst = 2
 
 func (s *Session) spendBytes(now time.Time, bytes int) bool {
-	return s.bytes.spend(now, bytes, s.config.RateBytes, byteBurst*s.config.RateBytes)
+	return s.bytes.takeTokens(now, bytes, s.config.RateBytes, byteBurst*s.config.RateBytes)
 }
 
 // setupCommands is the number of commands per channel that are exempt from the message rate
@@ -27,7 +27,7 @@ const setupCommands = 4
 func (s *Session) spendSetup(now time.Time, m *clientv1.ClientMessage) bool {
 	switch m.Body.(type) {
 	case *clientv1.ClientMessage_Subscribe, *clientv1.ClientMessage_Unsubscribe, *clientv1.ClientMessage_Presence, *clientv1.ClientMessage_History:
-		return s.setup.spend(now, setupCommands*s.config.MaxChannels)
+		return s.setup.takeToken(now, setupCommands*s.config.MaxChannels)
 	}
 	return false
 }
@@ -38,7 +38,7 @@ func (s *Session) spendSetup(now time.Time, m *clientv1.ClientMessage) bool {
 // are cleared. Otherwise, each allowed message cancels the strikes of one rejected message.
 func (s *Session) spendMessage(now time.Time) bool {
 	paused := s.messages.isFull(now)
-	ok := s.messages.spend(now, 1, s.config.RateMessages, s.config.RateBurst)
+	ok := s.messages.takeTokens(now, 1, s.config.RateMessages, s.config.RateBurst)
 	switch {
 	case ok && paused:
 		s.strikes, s.warnedAt = 0, 0
@@ -88,9 +88,9 @@ func (s *Session) rejectOverRate(now time.Time, id uint32, out []Effect) []Effec
 // connection, whereas a rate.Limiter takes 72.
 type bucket struct{ fullAt int64 } // Unix nanoseconds
 
-// spend removes n tokens and reports whether they were available. perSecond is the refill
+// takeTokens removes n tokens and reports whether they were available. perSecond is the refill
 // rate and burst is the capacity. A call that returns false removes nothing.
-func (b *bucket) spend(now time.Time, n, perSecond, burst int) bool {
+func (b *bucket) takeTokens(now time.Time, n, perSecond, burst int) bool {
 	if perSecond <= 0 {
 		return true
 	}
@@ -118,9 +118,9 @@ type allowance uint32
 // allowanceTime is how long an empty allowance takes to refill.
 const allowanceTime = time.Minute
 
-// spend removes one token from an allowance of the given size and reports whether a token
+// takeToken removes one token from an allowance of the given size and reports whether a token
 // was available.
-func (a *allowance) spend(now time.Time, size int) bool {
+func (a *allowance) takeToken(now time.Time, size int) bool {
 	const span = uint32(allowanceTime / time.Millisecond)
 	t := uint32(now.UnixMilli())
 	cost := max(span/uint32(max(size, 1)), 1)

@@ -34,7 +34,7 @@ func TestBucket(t *testing.T) {
 			now := time.Unix(1_800_000_000, 0)
 			for i, step := range c.takes {
 				now = now.Add(step.after)
-				if got := b.spend(now, step.n, c.perSecond, c.burst); got != step.want {
+				if got := b.takeTokens(now, step.n, c.perSecond, c.burst); got != step.want {
 					t.Errorf("take %d of %d: got %v, want %v", i, step.n, got, step.want)
 				}
 			}

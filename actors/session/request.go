@@ -21,8 +21,8 @@ func (s *Session) publish(m *clientv1.ClientMessage, out []Effect) []Effect {
 	switch {
 	case !known:
 		return append(out, s.rejectUnknownChannel(id, channel))
-	case rule.Publish != ByApp && !rule.Publish.permits(s.publishGrants(), channel):
-		return append(out, rule.Publish.deny(id, "publishing to", channel, "hw.pub"))
+	case rule.Publish != ByApp && !rule.Publish.canAccess(s.publishGrants(), channel):
+		return append(out, rule.Publish.denialReply(id, "publishing to", channel, "hw.pub"))
 	case len(p.GetTags()) > 0 && !rule.Tags:
 		return append(out, errorReply(id, 403, "the channel's rule does not allow clients to set tags", false))
 	case codec.IsTooDeep(p.GetData()):
@@ -59,7 +59,7 @@ func (s *Session) handlePublished(e Published, out []Effect) []Effect {
 	return append(out, Reply{&clientv1.ServerMessage{Id: e.ID, Body: &clientv1.ServerMessage_Published{Published: &clientv1.Published{}}}})
 }
 
-func (s *Session) rpc(m *clientv1.ClientMessage, out []Effect) []Effect {
+func (s *Session) handleRPC(m *clientv1.ClientMessage, out []Effect) []Effect {
 	id, r := m.Id, m.GetRpc()
 	if err := names.CheckMethod(r.GetMethod()); err != nil {
 		return append(out, errorReply(id, 400, err.Error(), false))
@@ -104,9 +104,9 @@ const (
 	maxPage     = 1000
 )
 
-// history handles a history command. The client must be subscribed to the channel or be
+// handleHistory handles a history command. The client must be subscribed to the channel or be
 // allowed to subscribe to it.
-func (s *Session) history(id uint32, q *clientv1.GetHistory, out []Effect) []Effect {
+func (s *Session) handleHistory(id uint32, q *clientv1.GetHistory, out []Effect) []Effect {
 	channel := q.GetChannel()
 	if err := names.CheckChannel(channel); err != nil {
 		return append(out, errorReply(id, 400, err.Error(), false))
@@ -128,7 +128,7 @@ func (s *Session) history(id uint32, q *clientv1.GetHistory, out []Effect) []Eff
 	case !known:
 		return append(out, s.rejectUnknownChannel(id, channel))
 	case !s.mayRead(rule, channel):
-		return append(out, rule.Subscribe.deny(id, "reading the history of", channel, "hw.sub"))
+		return append(out, rule.Subscribe.denialReply(id, "reading the history of", channel, "hw.sub"))
 	case s.isBusy():
 		return append(out, s.rejectBusy(id))
 	}

@@ -82,9 +82,9 @@ const (
 	RefuseDegraded
 )
 
-// permits reports whether a client whose token grants the given patterns may access the
+// canAccess reports whether a client whose token grants the given patterns may access the
 // channel.
-func (a Access) permits(patterns []string, channel string) bool {
+func (a Access) canAccess(patterns []string, channel string) bool {
 	switch a {
 	case Allow:
 		return true
@@ -98,10 +98,10 @@ func (a Access) permits(patterns []string, channel string) bool {
 	return false
 }
 
-// deny returns the error reply for a command that the access level does not permit. The
+// denialReply returns the error reply for a command that the access level does not permit. The
 // message includes the reason, so that a developer can see whether to change the rule or
 // the token. The claim argument is the default name of the claim that grants access.
-func (a Access) deny(id uint32, command, channel, claim string) Reply {
+func (a Access) denialReply(id uint32, command, channel, claim string) Reply {
 	reason := "the channel's rule denies access to all clients"
 	switch a {
 	case ByToken:

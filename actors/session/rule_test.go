@@ -33,7 +33,7 @@ func TestAccessGrants(t *testing.T) {
 		{ByToken, patterns, "log.a.b", true},
 		{Access(9), patterns, "chat.red", false},
 	} {
-		if got := c.access.permits(c.patterns, c.channel); got != c.want {
+		if got := c.access.canAccess(c.patterns, c.channel); got != c.want {
 			t.Errorf("access %d of %v on %s: got %v, want %v", c.access, c.patterns, c.channel, got, c.want)
 		}
 	}

@@ -131,7 +131,7 @@ func (s *Session) Step(e Event, out []Effect) []Effect {
 	case ServerRefresh:
 		return s.serverRefresh(e, out)
 	case Move:
-		return s.move(e, out)
+		return s.forwardMove(e, out)
 	case Fenced:
 		return s.handleFenced(out)
 	case Disconnect:
@@ -203,15 +203,15 @@ func (s *Session) runCommand(m *clientv1.ClientMessage, out []Effect) []Effect {
 	case *clientv1.ClientMessage_Publish:
 		return s.publish(m, out)
 	case *clientv1.ClientMessage_Rpc:
-		return s.rpc(m, out)
+		return s.handleRPC(m, out)
 	case *clientv1.ClientMessage_Stream:
 		return append(out, ControlStream{ID: m.Id, Messages: body.Stream.GetMessages(), End: body.Stream.GetEnd()})
 	case *clientv1.ClientMessage_History:
-		return s.history(m.Id, body.History, out)
+		return s.handleHistory(m.Id, body.History, out)
 	case *clientv1.ClientMessage_Refresh:
 		return s.refresh(m.Id, body.Refresh.GetToken(), out)
 	case *clientv1.ClientMessage_Presence:
-		return s.presence(m.Id, body.Presence, out)
+		return s.handlePresence(m.Id, body.Presence, out)
 	case *clientv1.ClientMessage_Ping:
 		return append(out, Reply{&clientv1.ServerMessage{Id: m.Id, Body: &clientv1.ServerMessage_Pong{Pong: &clientv1.Pong{}}}})
 	}
@@ -225,9 +225,9 @@ func rejectSuperseded(id uint32) Reply {
 	return errorReply(id, 409, "this session has moved to a newer connection", true)
 }
 
-// move forwards a move request to the client, replacing any earlier request. It does
+// forwardMove forwards a move request to the client, replacing any earlier request. It does
 // nothing if the session is not open.
-func (s *Session) move(e Move, out []Effect) []Effect {
+func (s *Session) forwardMove(e Move, out []Effect) []Effect {
 	if s.phase != phaseOpen || s.superseded {
 		return out
 	}

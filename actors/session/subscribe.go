@@ -51,9 +51,9 @@ func (s *Session) subscribe(id uint32, m *clientv1.Subscribe, out []Effect) []Ef
 	if i := s.findSubscription(channel); i >= 0 && s.subs[i].byServer {
 		return s.adoptSubscription(i, id, m, selection, rule, out)
 	}
-	granted := rule.Subscribe.permits(s.subscribeGrants(), channel) || s.transient != nil && slices.Contains(s.transient.channels, channel)
+	granted := rule.Subscribe.canAccess(s.subscribeGrants(), channel) || s.transient != nil && slices.Contains(s.transient.channels, channel)
 	if !granted && rule.Subscribe != ByApp && m.GetGrant() == "" {
-		return append(out, rule.Subscribe.deny(id, "subscribing to", channel, "hw.sub"))
+		return append(out, rule.Subscribe.denialReply(id, "subscribing to", channel, "hw.sub"))
 	}
 	if reply, rejected := s.rejectSubscribe(id, channel, rule); rejected {
 		return append(out, reply)
@@ -156,7 +156,7 @@ func (s *Session) unsubscribe(id uint32, channel string, out []Effect) []Effect 
 // subscribed client may always read them. Any other client needs permission to subscribe,
 // from either the channel's rule or its token.
 func (s *Session) mayRead(rule Rule, channel string) bool {
-	return rule.Subscribe.permits(s.subscribeGrants(), channel) || s.findSubscription(channel) >= 0
+	return rule.Subscribe.canAccess(s.subscribeGrants(), channel) || s.findSubscription(channel) >= 0
 }
 
 // findSubscription returns the index of a channel in s.subs, or -1.
@@ -204,9 +204,9 @@ func (sub *subscription) leavePresence(out []Effect) []Effect {
 	return out
 }
 
-// presence handles a presence command. The client must be subscribed to the channel or be
+// handlePresence handles a presence command. The client must be subscribed to the channel or be
 // allowed to subscribe to it.
-func (s *Session) presence(id uint32, m *clientv1.GetPresence, out []Effect) []Effect {
+func (s *Session) handlePresence(id uint32, m *clientv1.GetPresence, out []Effect) []Effect {
 	channel := m.GetChannel()
 	if err := names.CheckChannel(channel); err != nil {
 		return append(out, errorReply(id, 400, err.Error(), false))
@@ -218,7 +218,7 @@ func (s *Session) presence(id uint32, m *clientv1.GetPresence, out []Effect) []E
 	case !rule.Presence:
 		return append(out, errorReply(id, 403, "presence is not enabled for this channel", false))
 	case !s.mayRead(rule, channel):
-		return append(out, rule.Subscribe.deny(id, "reading the presence of", channel, "hw.sub"))
+		return append(out, rule.Subscribe.denialReply(id, "reading the presence of", channel, "hw.sub"))
 	case int(s.presenceInFlight) >= max(s.config.MaxRPCInFlight, s.config.MaxChannels): // a reconnecting client queries all its channels in one burst
 		return append(out, errorReply(id, 429, "too many presence commands in flight", true))
 	}

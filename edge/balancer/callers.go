@@ -34,8 +34,9 @@ type caller struct {
 	last time.Time // when a connection last closed
 }
 
-// enter records a new connection. Each call must be matched by a call to leave.
-func (c *callers) enter(from netip.Addr, now time.Time) {
+// recordConnect records a new connection. Each call must be matched by a call to
+// recordDisconnect.
+func (c *callers) recordConnect(from netip.Addr, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.all[from] == nil {
@@ -48,7 +49,7 @@ func (c *callers) enter(from netip.Addr, now time.Time) {
 	c.all[from].open++
 }
 
-func (c *callers) leave(from netip.Addr, now time.Time) {
+func (c *callers) recordDisconnect(from netip.Addr, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if one := c.all[from]; one != nil && one.open > 0 { // the address is untracked if the map was full

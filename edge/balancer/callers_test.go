@@ -11,23 +11,23 @@ import (
 func TestCallers(t *testing.T) {
 	s := &Server{callers: callers{all: map[netip.Addr]*caller{}}}
 	now, first, second := time.Now(), netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")
-	s.callers.enter(first, now)
-	s.callers.enter(second, now)
-	s.callers.leave(second, now.Add(-2*time.Minute))
+	s.callers.recordConnect(first, now)
+	s.callers.recordConnect(second, now)
+	s.callers.recordDisconnect(second, now.Add(-2*time.Minute))
 	all := s.Callers()
 	if len(all) != 2 || all[0].Silent != 0 || all[1].Silent < 2*time.Minute {
 		t.Fatalf("got %+v, want one that asks and one that is silent for 2 minutes", all)
 	}
-	s.callers.leave(first, now.Add(-callerRetention-time.Second))
+	s.callers.recordDisconnect(first, now.Add(-callerRetention-time.Second))
 	if all = s.Callers(); len(all) != 1 || all[0].Addr != second {
 		t.Errorf("got %+v, want the old one forgotten", all)
 	}
 	for at := second.Next(); len(s.callers.all) < maxCallers; at = at.Next() {
-		s.callers.enter(at, now)
+		s.callers.recordConnect(at, now)
 	}
 	stranger := netip.MustParseAddr("198.51.100.1")
-	s.callers.enter(stranger, now)
-	s.callers.leave(stranger, now)
+	s.callers.recordConnect(stranger, now)
+	s.callers.recordDisconnect(stranger, now)
 	if len(s.callers.all) != maxCallers || s.callers.all[stranger] != nil {
 		t.Errorf("got %d, want %d, and not the last", len(s.callers.all), maxCallers)
 	}

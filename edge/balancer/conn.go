@@ -95,7 +95,7 @@ func (c *conn) SetReadDeadline(t time.Time) error {
 // Close implements net.Conn. It also frees the connection's slot in the pool.
 func (c *conn) Close() error {
 	if c.server.pool.remove(c) {
-		c.server.callers.leave(addrOf(c), time.Now())
+		c.server.callers.recordDisconnect(addrOf(c), time.Now())
 	}
 	return c.Conn.Close()
 }

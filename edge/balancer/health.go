@@ -112,17 +112,17 @@ type streamWriter struct{ http.ResponseWriter }
 func (s streamWriter) Unwrap() http.ResponseWriter { return s.ResponseWriter }
 
 func (s streamWriter) Write(p []byte) (n int, err error) {
-	defer s.limit()()
+	defer s.limitWriteTime()()
 	return s.ResponseWriter.Write(p)
 }
 
 // Flush implements http.Flusher.
 func (s streamWriter) Flush() {
-	defer s.limit()()
+	defer s.limitWriteTime()()
 	_ = http.NewResponseController(s.ResponseWriter).Flush() // any error is reported by the next Write
 }
 
-func (s streamWriter) limit() (end func()) {
+func (s streamWriter) limitWriteTime() (end func()) {
 	c := http.NewResponseController(s.ResponseWriter)
 	_ = c.SetWriteDeadline(time.Now().Add(writeTimeout)) // always supported with HTTP/2
 	return func() { _ = c.SetWriteDeadline(time.Time{}) }

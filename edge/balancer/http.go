@@ -50,7 +50,7 @@ func (s *Server) writeStatus(w http.ResponseWriter, readsState bool) {
 	status := s.node.Status()
 	h := w.Header()
 	h.Set(headerWeight, strconv.Itoa(status.Percent))
-	h.Set(headerLoad, strconv.Itoa(status.load()))
+	h.Set(headerLoad, strconv.Itoa(status.loadPercent()))
 	h.Set(headerRing, strconv.FormatUint(status.Ring, 10))
 	state := status.State()
 	writeState(w, state, status.Unready, state == Unhealthy || state != Ready && !readsState)

@@ -111,7 +111,7 @@ func (l *listener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	c := &conn{Conn: raw, server: l.server}
-	l.server.callers.enter(addrOf(c), time.Now())
+	l.server.callers.recordConnect(addrOf(c), time.Now())
 	if idlest := l.server.pool.add(c); idlest != nil {
 		idlest.Close()
 		l.server.node.Dropped(LimitConnections, fmt.Errorf("reached the limit of %d connections; closed the connection from %s, which had been idle the longest", MaxConns, addrOf(idlest)))

@@ -50,8 +50,8 @@ func (s Status) State() State {
 	return Ready
 }
 
-// load returns the percentage of the connection limit that is in use.
-func (s Status) load() int {
+// loadPercent returns the percentage of the connection limit that is in use.
+func (s Status) loadPercent() int {
 	if s.MaxConnections <= 0 {
 		return 0
 	}

@@ -107,10 +107,10 @@ func (c *Client) requestPage(on *socket, sub *Subscription) request {
 	if b.before != nil && len(sub.filter) > 0 {
 		limit = MaxPage // request a full page, because the server applies the limit before the filter
 	}
-	c.claim(on, sub, paging)
+	c.markPending(on, sub, paging)
 	m := &clientv1.ClientMessage{Body: &clientv1.ClientMessage_History{History: &clientv1.GetHistory{
 		Channel: sub.channel, Limit: uint32(limit), Newest: b.before == nil, Before: b.before.proto(), Filter: sub.filter}}}
-	return c.request(on, ownHistory, m, func(m *clientv1.ServerMessage, err error) {
+	return c.trackRequest(on, ownHistory, m, func(m *clientv1.ServerMessage, err error) {
 		c.advanceBackfill(sub, b, err, func(refused *Error) bool {
 			if refused == nil {
 				if b.add(pageOf(m.GetHistory()), sub.history); b.complete {
@@ -136,8 +136,8 @@ func (c *Client) requestToggle(on *socket, sub *Subscription) request {
 	if b.subscribed {
 		m.Body = &clientv1.ClientMessage_Unsubscribe{Unsubscribe: &clientv1.Unsubscribe{Channel: sub.channel}}
 	}
-	c.claim(on, sub, asked)
-	return c.request(on, ownChannel, m, func(_ *clientv1.ServerMessage, err error) {
+	c.markPending(on, sub, asked)
+	return c.trackRequest(on, ownChannel, m, func(_ *clientv1.ServerMessage, err error) {
 		c.advanceBackfill(sub, b, err, func(refused *Error) bool {
 			if refused == nil {
 				b.subscribed = !b.subscribed
@@ -156,7 +156,7 @@ func (c *Client) advanceBackfill(sub *Subscription, b *backfill, err error, appl
 		return // the connection ended; the backfill restarts on the next one
 	}
 	c.mu.Lock()
-	current := !sub.ended && sub.past == b && b.socket.phases[sub].pending()
+	current := !sub.ended && sub.past == b && b.socket.phases[sub].isPending()
 	advanced := current && apply(refused)
 	if advanced {
 		delete(b.socket.phases, sub)

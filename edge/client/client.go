@@ -141,7 +141,7 @@ func New(cfg Config) (*Client, error) {
 		cfg:          cfg,
 		hasLogger:    logs,
 		hasOnState:   heard,
-		route:        newRoute(targets(cfg)),
+		route:        newRoute(parseTargets(cfg)),
 		queue:        newQueue(cfg.QueueLen),
 		events:       make(chan posted),
 		tokenSlot:    make(chan struct{}, 1),
@@ -177,7 +177,7 @@ func (c *Client) Connect(ctx context.Context) error {
 	if !c.post(machine.ConnectCalled{}) {
 		return ErrClosed
 	}
-	_, err := c.connection(ctx)
+	_, err := c.waitForSocket(ctx)
 	return err
 }
 
@@ -284,12 +284,12 @@ func (c *Client) call(ctx context.Context, m *clientv1.ClientMessage) (*clientv1
 	ctx, cancel := c.withCommandTimeout(ctx)
 	defer cancel()
 	for {
-		s, err := c.connection(ctx)
+		s, err := c.waitForSocket(ctx)
 		if err != nil {
 			return nil, err
 		}
 		answer, err := s.call(ctx, m)
-		if !superseded(err) {
+		if !isSafeToResend(err) {
 			return answer, err
 		}
 		c.abandonSocket(s)
@@ -304,9 +304,9 @@ func (c *Client) withCommandTimeout(ctx context.Context) (context.Context, conte
 	return context.WithTimeoutCause(ctx, c.cfg.CommandTimeout, ErrNoAnswer)
 }
 
-// connection returns the current socket. If the client is disconnected, it waits until the
+// waitForSocket returns the current socket. If the client is disconnected, it waits until the
 // client connects or ctx ends.
-func (c *Client) connection(ctx context.Context) (*socket, error) {
+func (c *Client) waitForSocket(ctx context.Context) (*socket, error) {
 	for {
 		s, changed, err := c.currentSocket()
 		if s != nil || err != nil {

@@ -50,7 +50,7 @@ func decodeServer(p codec.Protocol, frame []byte) ([]*clientv1.ServerMessage, er
 	if messages, err = codec.DecodeServer(p, append(shallow, frame[end:]...)); err != nil {
 		return nil, err
 	}
-	for _, data := range payloads(messages) {
+	for _, data := range payloadPointers(messages) {
 		for _, pair := range pairs {
 			*data = bytes.Replace(*data, pair[0], pair[1], 1)
 		}
@@ -87,8 +87,8 @@ func deepValues(frame []byte) (deep []span) {
 	return deep
 }
 
-// payloads returns pointers to the application data in the given messages.
-func payloads(messages []*clientv1.ServerMessage) (all []*[]byte) {
+// payloadPointers returns pointers to the application data in the given messages.
+func payloadPointers(messages []*clientv1.ServerMessage) (all []*[]byte) {
 	for _, m := range messages {
 		switch body := m.Body.(type) {
 		case *clientv1.ServerMessage_Publication:

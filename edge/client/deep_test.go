@@ -31,7 +31,7 @@ func TestDeepData(t *testing.T) {
 			t.Errorf("%.30s…: got %d messages and %v", data, len(messages), err)
 			continue
 		}
-		for i, payload := range payloads(messages) {
+		for i, payload := range payloadPointers(messages) {
 			if got := string(*payload); got != data && got != "1" {
 				t.Errorf("%.30s…: payload %d is %.30s…", data, i, got)
 			}

@@ -103,21 +103,21 @@ func (e *DisconnectError) Error() string {
 // Unwrap returns the underlying error.
 func (e *DisconnectError) Unwrap() error { return e.Err }
 
-// end converts e to the form that the state machine uses.
-func (e *DisconnectError) end() machine.End {
+// toMachineEnd converts e to the form that the state machine uses.
+func (e *DisconnectError) toMachineEnd() machine.End {
 	return machine.End{Code: e.Cause.Code, Advice: e.Advice, RetryAfter: e.RetryAfter, URL: e.URL, Unanswered: e.unanswered,
 		MoreURLs: e.moreURLs, Spent: e.spent}
 }
 
-// retrying returns a copy of e whose Advice is cause.Retry.
-func (e *DisconnectError) retrying() *DisconnectError {
+// withRetryAdvice returns a copy of e whose Advice is cause.Retry.
+func (e *DisconnectError) withRetryAdvice() *DisconnectError {
 	again := *e
 	again.Advice = cause.Retry
 	return &again
 }
 
-// disconnected returns the error for a connection that closed with the given code.
-func disconnected(code cause.Code, reason string, err error) *DisconnectError {
+// newDisconnectError returns the error for a connection that closed with the given code.
+func newDisconnectError(code cause.Code, reason string, err error) *DisconnectError {
 	if code == cause.ClientGone && reason == "" {
 		reason = "a proxy was stopped or reconfigured"
 	}
@@ -126,21 +126,21 @@ func disconnected(code cause.Code, reason string, err error) *DisconnectError {
 }
 
 // lostPeer returns the error for a connection that ended without a close frame.
-func lostPeer(err error) *DisconnectError { return disconnected(cause.PeerLost, "", err) }
+func lostPeer(err error) *DisconnectError { return newDisconnectError(cause.PeerLost, "", err) }
 
-// violated returns the error for a protocol violation by the server. The advice in
+// newViolationError returns the error for a protocol violation by the server. The advice in
 // cause.Table is meant for the side that violated the protocol. The client ignores that
 // advice and retries, because the likely cause is a faulty proxy.
-func violated(code cause.Code, err error) *DisconnectError {
-	d := disconnected(code, "", err)
+func newViolationError(code cause.Code, err error) *DisconnectError {
+	d := newDisconnectError(code, "", err)
 	d.Advice = cause.Retry
 	return d
 }
 
-// announced converts the server's disconnect message to an error. That message contains
-// more detail than the close frame that follows it.
-func announced(m *clientv1.Disconnect) *DisconnectError {
-	d, end := disconnected(cause.Code(m.Code), m.Reason, nil), machine.Announced(m)
+// disconnectErrorFromMessage converts the server's disconnect message to an error. That
+// message contains more detail than the close frame that follows it.
+func disconnectErrorFromMessage(m *clientv1.Disconnect) *DisconnectError {
+	d, end := newDisconnectError(cause.Code(m.Code), m.Reason, nil), machine.Announced(m)
 	d.Advice, d.RetryAfter, d.URL = end.Advice, end.RetryAfter, end.URL
 	return d
 }

@@ -22,7 +22,7 @@ func TestAnnounced(t *testing.T) {
 	} {
 		m := disconnectMessage(cause.Code(c.code), 0).GetDisconnect()
 		m.Code, m.Reconnect = c.code, c.back
-		if d := announced(m); d.Advice != c.want || d.Code != cause.Code(c.code) {
+		if d := disconnectErrorFromMessage(m); d.Advice != c.want || d.Code != cause.Code(c.code) {
 			t.Errorf("%s: got %v with code %d, want %v with %d", c.name, d.Advice, d.Code, c.want, c.code)
 		}
 	}
@@ -31,7 +31,7 @@ func TestAnnounced(t *testing.T) {
 // TestProxyGone verifies that close code 1001 is attributed to a proxy that was stopped or
 // reloaded, because hawser never sends that code.
 func TestProxyGone(t *testing.T) {
-	d := disconnected(cause.ClientGone, "", nil)
+	d := newDisconnectError(cause.ClientGone, "", nil)
 	if want := "client: disconnected: peer_lost (code 1001): a proxy was stopped or reconfigured"; d.Advice != cause.Retry || d.Error() != want {
 		t.Errorf("got %v with advice %v, want %s", d, d.Advice, want)
 	}

@@ -74,7 +74,7 @@ func (c *fakeConn) within(l limits, now time.Time) bool {
 		return true
 	}
 	cost := time.Second / time.Duration(l.perSecond)
-	next := later(c.bucket, now).Add(cost)
+	next := laterOf(c.bucket, now).Add(cost)
 	if next.Sub(now) > time.Duration(l.burst)*cost {
 		return false
 	}

@@ -75,7 +75,7 @@ func (c *Client) upgrade(ctx context.Context, s *socket, t target) *DisconnectEr
 		err = errors.New("the response includes a Sec-WebSocket-Extensions header, but the client did not request an extension")
 	}
 	if err != nil {
-		defer s.cut()
+		defer s.closeNow()
 		return c.upgradeFailure(ctx, s, t, response, err)
 	}
 	s.ws, s.wire.opened = ws, true
@@ -116,7 +116,7 @@ func (c *Client) upgradeFailure(ctx context.Context, s *socket, t target, respon
 	if refusal.Reason == "" {
 		refusal.hint = usualCauses(t, response.StatusCode, body)
 	}
-	d := disconnected(statusCause(response.StatusCode), "", refusal)
+	d := newDisconnectError(statusCause(response.StatusCode), "", refusal)
 	// A proxy may reject the request itself, or strip the Upgrade header from it.
 	switch response.StatusCode {
 	case http.StatusUnauthorized, http.StatusRequestTimeout, http.StatusTooManyRequests:

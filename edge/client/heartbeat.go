@@ -3,7 +3,7 @@ package client
 import "time"
 
 const (
-	// socket.watch shortens the server's ping interval and pong timeout, but not below
+	// socket.startHeartbeat shortens the server's ping interval and pong timeout, but not below
 	// soonPing and soonPong, respectively.
 	soonPing = 10 * time.Second
 	soonPong = 5 * time.Second
@@ -11,25 +11,26 @@ const (
 	never = 1000 * time.Hour
 )
 
-// watch starts monitoring the connection for an unresponsive server. The server's heartbeat
-// settings are chosen to save battery on phones, so they take about 30 seconds to detect a
-// dead host. The client therefore uses shorter intervals.
-func (s *socket) watch(ping, pong time.Duration) {
+// startHeartbeat starts monitoring the connection for an unresponsive server. The server's
+// heartbeat settings are chosen to save battery on phones, so they take about 30 seconds to
+// detect a dead host. The client therefore uses shorter intervals.
+func (s *socket) startHeartbeat(ping, pong time.Duration) {
 	s.wire.setReadTimeout(ping + pong)
 	if ping <= 0 || pong <= 0 {
 		return
 	}
-	s.pong.Store(int64(sooner(pong, soonPong)))
-	s.ping.Store(int64(sooner(ping, soonPing)))
-	s.pingTimer.Reset(sooner(ping, soonPing))
+	s.pong.Store(int64(shortenInterval(pong, soonPong)))
+	s.ping.Store(int64(shortenInterval(ping, soonPing)))
+	s.pingTimer.Reset(shortenInterval(ping, soonPing))
 }
 
-// sooner returns 40% of d, but not less than the given minimum. The result never exceeds d.
-func sooner(d, least time.Duration) time.Duration { return min(d, max(least, d*2/5)) }
+// shortenInterval returns 40% of d, but not less than the given minimum. The result never
+// exceeds d.
+func shortenInterval(d, least time.Duration) time.Duration { return min(d, max(least, d*2/5)) }
 
-// probe pings the server if nothing has been received for the ping interval. It runs on
+// pingIfIdle pings the server if nothing has been received for the ping interval. It runs on
 // writeLoop.
-func (s *socket) probe() {
+func (s *socket) pingIfIdle() {
 	ping := time.Duration(s.ping.Load())
 	if rest := ping - s.wire.silentFor(); rest > 0 {
 		s.pingTimer.Reset(rest)

@@ -93,7 +93,7 @@ func (c *Client) learnLimits(s *socket, err *DisconnectError) *DisconnectError {
 		c.skipOversized()
 	}
 	if err.Cause.Code == cause.TokenExpired && c.cfg.Token == nil {
-		return err.retrying() // return a copy, because the socket may still read the original error
+		return err.withRetryAdvice() // return a copy, because the socket may still read the original error
 	}
 	if told {
 		return err
@@ -129,20 +129,20 @@ func (s *socket) setLimits(l limits, told bool) {
 	defer s.mu.Unlock()
 	s.messageBytes, s.pace, s.limitsReported = l.messageBytes, newPace(l), told
 	now := time.Now()
-	s.pace.spend(now) // account for the connect command
+	s.pace.takeToken(now) // account for the connect command
 	s.pace.own = now
 }
 
-// room returns the number of internal commands that may be sent now. The caller must hold
-// Client.mu.
-func (s *socket) room(now time.Time) int {
+// commandBudget returns the number of internal commands that may be sent now. The caller
+// must hold Client.mu.
+func (s *socket) commandBudget(now time.Time) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	onTheirWay := 0
 	for _, n := range s.own {
 		onTheirWay += n
 	}
-	return max(min(s.pace.room(now), s.pace.share()-onTheirWay), 0)
+	return max(min(s.pace.commandBudget(now), s.pace.maxInFlight()-onTheirWay), 0)
 }
 
 // recordSent records that n internal commands were sent. It returns the delay until the
@@ -153,12 +153,12 @@ func (s *socket) recordSent(n int, now time.Time) time.Duration {
 	if n > 0 {
 		s.pace.own = now
 	}
-	return s.pace.wait(now)
+	return s.pace.nextBatchDelay(now)
 }
 
 // recordRateLimit records that the server rejected a command because of its rate limit.
 func (s *socket) recordRateLimit(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.pace.exhaust(now)
+	s.pace.emptyBucket(now)
 }

@@ -34,7 +34,7 @@ func (c *Client) logIn(ctx context.Context, s *socket) *DisconnectError {
 		rpc.Data, err = login.Data(ctx)
 	}
 	if err != nil {
-		s.cut()
+		s.closeNow()
 		s.wait()
 		return tokenFailure(fmt.Errorf("login data: %w", err))
 	}
@@ -42,14 +42,14 @@ func (c *Client) logIn(ctx context.Context, s *socket) *DisconnectError {
 	if _, err = s.call(ctx, &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Rpc{Rpc: rpc}}); err == nil && ctx.Err() == nil {
 		return nil
 	}
-	s.cut()
+	s.closeNow()
 	s.wait()
 	var refused *Error
 	if errors.As(err, &refused) {
 		if refused.Temporary {
-			return disconnected(cause.Overload, "", refused)
+			return newDisconnectError(cause.Overload, "", refused)
 		}
-		return disconnected(cause.BadToken, "", refused)
+		return newDisconnectError(cause.BadToken, "", refused)
 	}
 	d := *c.connectFailure(ctx, s, err)
 	d.unanswered = s.disconnect == nil // the node may still accept the login

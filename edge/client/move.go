@@ -17,11 +17,11 @@ import (
 // unusable URL is safe to ignore, because the server will close the connection if the move
 // is mandatory.
 func (c *Client) handleMove(s *socket, m *clientv1.Move) {
-	if _, err := c.defaultTarget().at(m.Url); err != nil {
+	if _, err := c.defaultTarget().withEndpoint(m.Url); err != nil {
 		c.cfg.Logger.Info("client ignored a request to move to another node because the URL is invalid", "err", err)
 		return
 	}
-	c.post(machine.MoveRequested{Attempt: s.attempt, To: machine.Destination{URL: m.Url, Node: m.Node, Within: millis(uint64(m.WithinMs))}})
+	c.post(machine.MoveRequested{Attempt: s.attempt, To: machine.Destination{URL: m.Url, Node: m.Node, Within: durationFromMillis(uint64(m.WithinMs))}})
 }
 
 // planMove returns the URLs to try when moving to another node. It must be called on the
@@ -34,7 +34,7 @@ func (c *Client) planMove(to machine.Destination) *round {
 		from.url, from.degraded = s.place, blocksDelivery(s.health.On, s.health.Reason)
 	}
 	var named *target
-	if t, err := c.route.order[0].at(to.URL); to.URL != "" && err == nil {
+	if t, err := c.route.order[0].withEndpoint(to.URL); to.URL != "" && err == nil {
 		named = &t
 	}
 	return c.route.planMove(from, named, to.Node, c.rand)
@@ -75,10 +75,10 @@ func (c *Client) runMove(ctx context.Context, d machine.StartMove, r *round, ret
 	if lost != nil {
 		return lost
 	}
-	stop := context.AfterFunc(c.kill, s.cut)
+	stop := context.AfterFunc(c.kill, s.closeNow)
 	defer stop()
 	if !c.setJoining(s, answer) {
-		s.finish(cause.ClientClosed, "", closeTimeout)
+		s.closeGracefully(cause.ClientClosed, "", closeTimeout)
 		s.wait()
 		lost = lostPeer(fmt.Errorf("%s did not resume the session", s.place.addr()))
 		c.recordFailure(r, s.place, lost)
@@ -148,7 +148,7 @@ func (c *Client) catchUp(ctx context.Context, s *socket) *DisconnectError {
 	before := c.inUse()
 	for {
 		// An error means that s or ctx has ended, which the select below detects.
-		pause, _, err := c.sync(ctx, s, false)
+		pause, _, err := c.syncSubscriptions(ctx, s, false)
 		if err == nil && (before == nil || c.caughtUp(s)) {
 			return nil
 		}
@@ -169,7 +169,7 @@ func (c *Client) catchUp(ctx context.Context, s *socket) *DisconnectError {
 		case <-s.ended:
 			return s.err
 		case <-ctx.Done():
-			s.finish(cause.ClientClosed, "", closeTimeout)
+			s.closeGracefully(cause.ClientClosed, "", closeTimeout)
 			return s.err
 		}
 	}
@@ -186,7 +186,7 @@ func (c *Client) caughtUp(s *socket) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, sub := range c.subs {
-		if p := s.phases[sub]; (p == idle || p.pending()) && !sub.past.isLongOn(s) { // do not delay commands for a backfill that spans several pages
+		if p := s.phases[sub]; (p == idle || p.isPending()) && !sub.past.isLongOn(s) { // do not delay commands for a backfill that spans several pages
 			return false
 		}
 	}
@@ -216,7 +216,7 @@ func (c *Client) retireSocket(ctx context.Context, s *socket, within time.Durati
 	case <-ctx.Done():
 	case <-c.life.Done():
 	}
-	s.finish(cause.ClientClosed, "", closeTimeout)
+	s.closeGracefully(cause.ClientClosed, "", closeTimeout)
 	return s.err
 }
 
@@ -235,18 +235,18 @@ func (c *Client) explainEnd(s *socket) *DisconnectError {
 	switch {
 	case c.closeCalled || !s.greeted:
 	case hungUp || replaced:
-		return disconnected(cause.Moved, "the session moved to another node before the call completed", nil)
+		return newDisconnectError(cause.Moved, "the session moved to another node before the call completed", nil)
 	case c.forgiving && s.err.Cause.Code == cause.Replaced:
-		return s.err.retrying()
+		return s.err.withRetryAdvice()
 	}
 	return s.err
 }
 
-// superseded reports whether err guarantees that a command was not executed because its
+// isSafeToResend reports whether err guarantees that a command was not executed because its
 // connection was closed or replaced. Such a command can be resent on the next connection.
 // The result is false for a 409 error from a backend service, because such an error is
 // never marked as temporary.
-func superseded(err error) bool {
+func isSafeToResend(err error) bool {
 	var refused *Error
 	switch {
 	case errors.Is(err, errUnsent):
@@ -265,7 +265,7 @@ func (c *Client) abandonSocket(s *socket) {
 	defer c.mu.Unlock()
 	if s == c.socket && !c.held {
 		c.held = true
-		s.cut()
+		s.closeNow()
 	}
 }
 

@@ -63,7 +63,7 @@ func (c *Client) openEitherWay(ctx context.Context, r *round, attempt int, befor
 	}
 	c.mu.Lock()
 	streams = c.way.Blocked(o.err.blockedPermanently)
-	fallback := c.route.fallback(r, o.target)
+	fallback := c.route.fallbackRound(r, o.target)
 	c.mu.Unlock()
 	if streams {
 		stream, answer := c.openBy(ctx, fallback, attempt, before, true)
@@ -85,7 +85,7 @@ func (c *Client) openEitherWay(ctx context.Context, r *round, attempt int, befor
 // openBy races handshakes against the URLs of r and sends the connect command on the first
 // socket that opens.
 func (c *Client) openBy(ctx context.Context, r *round, attempt int, before func(*socket), streams bool) (o opening, answer *clientv1.Connected) {
-	if o = c.race(ctx, r, attempt, streams); o.err == nil {
+	if o = c.raceDials(ctx, r, attempt, streams); o.err == nil {
 		if answer, o.err = c.sendConnect(ctx, r, o, before); o.err != nil {
 			o.socket = nil
 			if ctx.Err() == nil && !errors.Is(o.err, errSlowAnswer) { // a URL that is merely slow is not marked as failed
@@ -113,7 +113,7 @@ func (c *Client) sendConnect(ctx context.Context, r *round, o opening, before fu
 		defer cancel()
 	}
 	s := o.socket
-	defer context.AfterFunc(ctx, s.cut)()
+	defer context.AfterFunc(ctx, s.closeNow)()
 	if before != nil {
 		before(s)
 	}
@@ -129,10 +129,10 @@ func (c *Client) sendConnect(ctx context.Context, r *round, o opening, before fu
 		if failure := c.logIn(ctx, s); failure != nil {
 			return nil, failure
 		}
-		s.watch(millis(uint64(answer.PingMs)), millis(uint64(answer.PongMs)))
+		s.startHeartbeat(durationFromMillis(uint64(answer.PingMs)), durationFromMillis(uint64(answer.PongMs)))
 		return answer, nil
 	}
-	s.cut()
+	s.closeNow()
 	s.wait()
 	var refused *Error
 	d := c.connectFailure(ctx, s, err)
@@ -224,7 +224,7 @@ func (c *Client) connectCommand() *clientv1.ClientMessage {
 func (c *Client) connectFailure(ctx context.Context, s *socket, err error) *DisconnectError {
 	var refused *Error
 	if errors.As(err, &refused) {
-		d := disconnected(statusCause(int(refused.Code)), refused.Message, nil)
+		d := newDisconnectError(statusCause(int(refused.Code)), refused.Message, nil)
 		if refused.Temporary && d.Advice == cause.Stop {
 			d.Advice = cause.Retry
 		}
@@ -240,10 +240,11 @@ func (c *Client) connectFailure(ctx context.Context, s *socket, err error) *Disc
 	if errors.As(err, &disconnect) {
 		return disconnect
 	}
-	return violated(cause.ProtocolError, err)
+	return newViolationError(cause.ProtocolError, err)
 }
 
-// millis converts milliseconds received from the server to a duration of at most longest.
-func millis(ms uint64) time.Duration {
+// durationFromMillis converts milliseconds received from the server to a duration of at
+// most longest.
+func durationFromMillis(ms uint64) time.Duration {
 	return time.Duration(min(ms, uint64(longest/time.Millisecond))) * time.Millisecond
 }

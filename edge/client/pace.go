@@ -18,43 +18,43 @@ type pace struct {
 
 func newPace(l limits) pace { return pace{perSecond: l.perSecond, burst: max(l.burst, 1)} }
 
-// cost returns the time that the bucket takes to regain one token.
-func (p *pace) cost() time.Duration { return time.Second / time.Duration(p.perSecond) }
+// tokenInterval returns the time that the bucket takes to regain one token.
+func (p *pace) tokenInterval() time.Duration { return time.Second / time.Duration(p.perSecond) }
 
-// spend consumes a token for one command. If the bucket is empty, the server rejects the
+// takeToken consumes a token for one command. If the bucket is empty, the server rejects the
 // command without consuming a token.
-func (p *pace) spend(now time.Time) {
+func (p *pace) takeToken(now time.Time) {
 	if p.perSecond == 0 {
 		return
 	}
-	next := later(p.full, now).Add(p.cost())
-	if next.Sub(now) <= time.Duration(p.burst)*p.cost() {
+	next := laterOf(p.full, now).Add(p.tokenInterval())
+	if next.Sub(now) <= time.Duration(p.burst)*p.tokenInterval() {
 		p.full = next
 	}
 }
 
-// exhaust empties the bucket after the server has rate-limited a command.
-func (p *pace) exhaust(now time.Time) {
+// emptyBucket empties the bucket after the server has rate-limited a command.
+func (p *pace) emptyBucket(now time.Time) {
 	if p.perSecond > 0 {
-		p.full = now.Add(time.Duration(p.burst) * p.cost())
+		p.full = now.Add(time.Duration(p.burst) * p.tokenInterval())
 	}
 }
 
-// share returns the maximum number of internal commands in flight. The bucket has enough
+// maxInFlight returns the maximum number of internal commands in flight. The bucket has enough
 // tokens for that many commands, even if a network delay causes them to arrive together.
-func (p *pace) share() int {
+func (p *pace) maxInFlight() int {
 	if p.perSecond == 0 {
 		return maxOwnRequests
 	}
 	return min(p.burst-p.burst/2, maxOwnRequests)
 }
 
-// room returns the number of internal commands that may be sent now.
-func (p *pace) room(now time.Time) int {
+// commandBudget returns the number of internal commands that may be sent now.
+func (p *pace) commandBudget(now time.Time) int {
 	if p.perSecond == 0 {
 		return maxOwnRequests
 	}
-	spent := int((p.full.Sub(now) + p.cost() - 1) / p.cost()) // rounded up
+	spent := int((p.full.Sub(now) + p.tokenInterval() - 1) / p.tokenInterval()) // rounded up
 	if room := p.burst - p.burst/2 - max(spent, 0); room > 0 {
 		return room
 	}
@@ -68,21 +68,21 @@ func (p *pace) room(now time.Time) int {
 // application uses the whole rate.
 func (p *pace) leastAfter(now time.Time) time.Duration {
 	const tenth = 10
-	return p.own.Add(tenth * p.cost()).Sub(now)
+	return p.own.Add(tenth * p.tokenInterval()).Sub(now)
 }
 
-// wait returns the delay until a batch of internal commands may be sent. A batch is the
-// number of commands that the rate limit allows in 100 ms.
-func (p *pace) wait(now time.Time) time.Duration {
+// nextBatchDelay returns the delay until a batch of internal commands may be sent. A batch
+// is the number of commands that the rate limit allows in 100 ms.
+func (p *pace) nextBatchDelay(now time.Time) time.Duration {
 	if p.perSecond == 0 {
 		return 0
 	}
-	batch := min(max(p.perSecond/10, 1), p.share())
-	free := time.Duration(p.burst-p.burst/2-batch) * p.cost() // a batch can be sent now if refilling the bucket takes no longer than "free"
+	batch := min(max(p.perSecond/10, 1), p.maxInFlight())
+	free := time.Duration(p.burst-p.burst/2-batch) * p.tokenInterval() // a batch can be sent now if refilling the bucket takes no longer than "free"
 	return max(min(p.full.Sub(now)-free, p.leastAfter(now)), 0)
 }
 
-func later(a, b time.Time) time.Time {
+func laterOf(a, b time.Time) time.Time {
 	if a.After(b) {
 		return a
 	}

@@ -21,9 +21,9 @@ func TestPaceStaysWithinTheBucket(t *testing.T) {
 	for _, l := range []limits{{perSecond: 100, burst: 200}, {perSecond: 100, burst: 1}, {perSecond: 7, burst: 13}, {perSecond: 5000, burst: 10}} {
 		p, server, now, sent := newPace(l), &fakeConn{}, begin, 0
 		for now.Sub(begin) < 20*time.Second {
-			n := p.room(now)
+			n := p.commandBudget(now)
 			for range n {
-				p.spend(now)
+				p.takeToken(now)
 				if !server.within(l, now) {
 					t.Fatalf("%+v: command %d at %v is over the rate", l, sent, now.Sub(begin))
 				}
@@ -32,7 +32,7 @@ func TestPaceStaysWithinTheBucket(t *testing.T) {
 			if n > 0 {
 				p.own = now
 			}
-			now = now.Add(max(p.wait(now), time.Millisecond))
+			now = now.Add(max(p.nextBatchDelay(now), time.Millisecond))
 		}
 		if least := 19 * l.perSecond; sent < least {
 			t.Errorf("%+v: sent %d in 20 s, want %d", l, sent, least)
@@ -48,9 +48,9 @@ func TestOddLimits(t *testing.T) {
 		{MessageBytes: math.MaxUint64, Channels: math.MaxUint32, CommandsPerSecond: math.MaxUint32, CommandBurst: math.MaxUint32}} {
 		l, told := new(Client).limitsOf(&clientv1.Connected{Limits: m})
 		p := newPace(l)
-		p.spend(now)
-		p.exhaust(now)
-		if !told || l.messageBytes < 0 || p.share() < 1 || p.wait(now) < 0 || p.room(now.Add(time.Hour)) < 1 {
+		p.takeToken(now)
+		p.emptyBucket(now)
+		if !told || l.messageBytes < 0 || p.maxInFlight() < 1 || p.nextBatchDelay(now) < 0 || p.commandBudget(now.Add(time.Hour)) < 1 {
 			t.Errorf("%v: got %+v and %+v", m, l, p)
 		}
 	}
@@ -59,11 +59,11 @@ func TestOddLimits(t *testing.T) {
 func TestPaceLeavesTheApplicationItsHalf(t *testing.T) {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	p := newPace(limits{perSecond: 100, burst: 200})
-	for range p.room(now) {
-		p.spend(now)
+	for range p.commandBudget(now) {
+		p.takeToken(now)
 	}
 	p.own = now
-	if got := p.room(now); got != 0 {
+	if got := p.commandBudget(now); got != 0 {
 		t.Errorf("room for %d more, want 0", got)
 	}
 	server := &fakeConn{bucket: p.full}
@@ -71,16 +71,16 @@ func TestPaceLeavesTheApplicationItsHalf(t *testing.T) {
 		if !server.within(limits{perSecond: 100, burst: 200}, now) {
 			t.Fatalf("publication %d of the application is refused", i)
 		}
-		p.spend(now)
+		p.takeToken(now)
 	}
 	// Internal commands still get a tenth of the rate if the application uses all of it.
 	own := 0
 	for range 1000 {
 		now = now.Add(10 * time.Millisecond)
-		p.spend(now)
-		if n := p.room(now); n > 0 {
+		p.takeToken(now)
+		if n := p.commandBudget(now); n > 0 {
 			own, p.own = own+n, now
-			p.spend(now)
+			p.takeToken(now)
 		}
 	}
 	if own < 90 || own > 110 {

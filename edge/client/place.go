@@ -38,14 +38,14 @@ func (c *Client) planAttempt(ctx context.Context, d machine.Dial) (r *round, pla
 	named, placed := c.findNamed(ctx, d)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.route.reconnect(named), placed
+	return c.route.reconnectRound(named), placed
 }
 
 // findNamed returns the URL to try before the configured URLs, or nil if there is none.
 func (c *Client) findNamed(ctx context.Context, d machine.Dial) (named *target, placed bool) {
 	usual := c.defaultTarget()
 	if d.URL != "" {
-		if t, err := usual.at(d.URL); err == nil {
+		if t, err := usual.withEndpoint(d.URL); err == nil {
 			return &t, false
 		}
 	}
@@ -91,7 +91,7 @@ func (c *Client) lookupHome(ctx context.Context, usual target, resume string) (t
 	if err := json.NewDecoder(io.LimitReader(response.Body, maxPlaceBytes)).Decode(&answer); err != nil {
 		return target{}, fmt.Errorf("home node lookup: %w", err)
 	}
-	return usual.at(answer.URL)
+	return usual.withEndpoint(answer.URL)
 }
 
 func (c *Client) placeRequest(ctx context.Context, u url.URL, resume string) (*http.Request, error) {

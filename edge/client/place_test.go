@@ -25,7 +25,7 @@ func TestTargetAt(t *testing.T) {
 		{"ws://a/ws/demo", "", "ws://a/ws/demo"},
 		{"ws://a/ws/demo", "ws://", ""},
 	} {
-		got, err := targets(Config{URL: c.usual})[0].at(c.place)
+		got, err := parseTargets(Config{URL: c.usual})[0].withEndpoint(c.place)
 		if (err == nil) != (c.want != "") || err == nil && got.url.String() != c.want {
 			t.Errorf("%s at %q: got %v and %v, want %q", c.usual, c.place, got.url.String(), err, c.want)
 		}

@@ -95,7 +95,7 @@ func (c *Client) recover(sub *Subscription, gap Gap) {
 		if err := sub.recover(c.life, gap); err != nil {
 			if c.life.Err() == nil {
 				err = fmt.Errorf("client: recover %s: %w", sub.channel, err)
-				c.leave(sub, err)
+				c.endSubscription(sub, err)
 				c.reportEnd(sub, err)
 			}
 			return
@@ -119,10 +119,10 @@ func (c *Client) handleSkip(s *socket, m *clientv1.Subscribed) func() {
 	return c.applyPosition(sub, m, m.Recovered || sub.hasRead(from, from), true, true) // another node may already have delivered the skipped publications
 }
 
-// publication updates the statistics for a publication and returns a callback that delivers
+// prepareDelivery updates the statistics for a publication and returns a callback that delivers
 // it. It returns nil if the publication is a duplicate, the subscription has ended, or the
 // subscription no longer receives its publications from s.
-func (c *Client) publication(s *socket, p *clientv1.Publication) func() {
+func (c *Client) prepareDelivery(s *socket, p *clientv1.Publication) func() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.stats.Received++

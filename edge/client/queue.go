@@ -130,7 +130,7 @@ func (q *queue) pop() (item, bool) {
 	return oldest, true
 }
 
-func (q *queue) empty() bool {
+func (q *queue) isEmpty() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.count == 0

@@ -35,7 +35,7 @@ func TestQueueKeepsOrder(t *testing.T) {
 	if !slices.IsSorted(got) || len(got) != next {
 		t.Errorf("got %v, want 0 to %d in order", got, next-1)
 	}
-	if !q.empty() {
+	if !q.isEmpty() {
 		t.Error("queue is not empty after draining")
 	}
 }

@@ -20,12 +20,12 @@ type opening struct {
 	err      *DisconnectError // nil if the handshake succeeded
 }
 
-// race dials the next URL in r. While handshakes are pending, it dials an additional URL
+// raceDials dials the next URL in r. While handshakes are pending, it dials an additional URL
 // whenever a handshake fails or the stagger interval elapses. It returns the first
 // successful handshake, the first rejection with Retry-After, or the last failure. The
 // connect command is sent only on the winning socket, so the sockets cannot take the
 // session over from each other.
-func (c *Client) race(ctx context.Context, r *round, attempt int, streams bool) opening {
+func (c *Client) raceDials(ctx context.Context, r *round, attempt int, streams bool) opening {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	outcomes, over := make(chan opening), make(chan struct{})
@@ -46,7 +46,7 @@ func (c *Client) race(ctx context.Context, r *round, attempt int, streams bool) 
 			case outcomes <- o:
 			case <-over:
 				if o.socket != nil {
-					o.socket.cut()
+					o.socket.closeNow()
 				}
 			}
 		})
@@ -89,7 +89,7 @@ func (c *Client) shakeHands(ctx context.Context, t target, attempt int, streams 
 	if s.place = t; streams {
 		s.streams, s.codec = true, codec.JSON
 	}
-	defer context.AfterFunc(ctx, s.cut)()
+	defer context.AfterFunc(ctx, s.closeNow)()
 	c.setStep("during the WebSocket handshake with %s", t.addr())
 	if o.err = c.upgrade(ctx, s, t); o.err == nil {
 		o.socket = s

@@ -26,13 +26,13 @@ type request struct {
 	done    answer
 }
 
-// sync sends as many pending subscription changes on s as the server's rate limit allows.
-// It must be called from the session goroutine.
+// syncSubscriptions sends as many pending subscription changes on s as the server's rate
+// limit allows. It must be called from the session goroutine.
 //
 // The "pause" result is the delay before the remaining changes can be sent, or 0 if all
 // changes were sent. The "resting" result reports whether any subscription is waiting to be
 // retried. An error indicates that the socket or ctx has ended.
-func (c *Client) sync(ctx context.Context, s *socket, wake bool) (pause time.Duration, resting bool, err error) {
+func (c *Client) syncSubscriptions(ctx context.Context, s *socket, wake bool) (pause time.Duration, resting bool, err error) {
 	due, pause, resting := c.nextRequests(s, wake, time.Now())
 	for _, r := range due {
 		if err == nil {
@@ -58,10 +58,10 @@ func (c *Client) nextRequests(s *socket, wake bool, now time.Time) (due []reques
 	if s != c.subscriptionSocket() {
 		return nil, 0, false
 	}
-	room, left := s.room(now), false
+	room, left := s.commandBudget(now), false
 	n := min(room, len(c.leaving))
 	for _, sub := range c.leaving[:n] {
-		due = append(due, c.unsubscribe(s, sub))
+		due = append(due, c.unsubscribeRequest(s, sub))
 	}
 	c.leaving = c.leaving[n:]
 	subs, resting := c.pendingSubscriptions(s, wake)
@@ -97,13 +97,13 @@ func (c *Client) pendingSubscriptions(s *socket, wake bool) (subs []*Subscriptio
 		}
 	}
 	slices.SortFunc(subs, func(a, b *Subscription) int {
-		return cmp.Or(cmp.Compare(s.phases[a], s.phases[b]), order(a.granted, b.granted), cmp.Compare(a.channel, b.channel))
+		return cmp.Or(cmp.Compare(s.phases[a], s.phases[b]), compareBools(a.granted, b.granted), cmp.Compare(a.channel, b.channel))
 	})
 	return subs, resting
 }
 
-// order compares two booleans, sorting false before true.
-func order(a, b bool) int {
+// compareBools compares two booleans, sorting false before true.
+func compareBools(a, b bool) int {
 	switch {
 	case a == b:
 		return 0
@@ -130,7 +130,7 @@ func (c *Client) buildRequest(s *socket, sub *Subscription, kind ownKind) reques
 	switch kind {
 	case ownPresence:
 		s.presencePhases[sub] = asked
-		return c.request(s, kind, presenceOf(sub.channel),
+		return c.trackRequest(s, kind, presenceOf(sub.channel),
 			func(m *clientv1.ServerMessage, err error) { c.handleMemberList(s, sub, m.GetPresence(), err) })
 	case ownHistory:
 		return c.requestPage(s, sub)
@@ -138,7 +138,7 @@ func (c *Client) buildRequest(s *socket, sub *Subscription, kind ownKind) reques
 	if sub.past.needsToggle() {
 		return c.requestToggle(s, sub)
 	}
-	c.claim(s, sub, asked)
+	c.markPending(s, sub, asked)
 	since := sub.read.clone()
 	if sub.skip {
 		since = nil
@@ -148,18 +148,18 @@ func (c *Client) buildRequest(s *socket, sub *Subscription, kind ownKind) reques
 		subscribe.Recover = "latest"
 	}
 	m := &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Subscribe{Subscribe: subscribe}}
-	return c.request(s, kind, m, func(m *clientv1.ServerMessage, err error) { c.handleSubscribed(s, sub, since, m.GetSubscribed(), err) })
+	return c.trackRequest(s, kind, m, func(m *clientv1.ServerMessage, err error) { c.handleSubscribed(s, sub, since, m.GetSubscribed(), err) })
 }
 
-// unsubscribe returns the unsubscribe command for sub. The caller must hold c.mu.
-func (c *Client) unsubscribe(s *socket, sub *Subscription) request {
+// unsubscribeRequest returns the unsubscribe command for sub. The caller must hold c.mu.
+func (c *Client) unsubscribeRequest(s *socket, sub *Subscription) request {
 	m := &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Unsubscribe{Unsubscribe: &clientv1.Unsubscribe{Channel: sub.channel}}}
-	return c.request(s, ownChannel, m, func(*clientv1.ServerMessage, error) { close(sub.left) })
+	return c.trackRequest(s, ownChannel, m, func(*clientv1.ServerMessage, error) { close(sub.left) })
 }
 
-// request wraps an internal command so that it is tracked as in flight until its response
+// trackRequest wraps an internal command so that it is tracked as in flight until its response
 // arrives. The caller must hold c.mu.
-func (c *Client) request(s *socket, kind ownKind, m *clientv1.ClientMessage, done answer) request {
+func (c *Client) trackRequest(s *socket, kind ownKind, m *clientv1.ClientMessage, done answer) request {
 	s.own[kind]++
 	return request{m, func(m *clientv1.ServerMessage, err error) {
 		c.mu.Lock()
@@ -170,15 +170,15 @@ func (c *Client) request(s *socket, kind ownKind, m *clientv1.ClientMessage, don
 	}}
 }
 
-// claim marks sub as pending on s and discards any request for sub that is still pending on
-// the old socket. Accepting both responses would make the subscription's position
-// ambiguous. The caller must hold c.mu.
-func (c *Client) claim(s *socket, sub *Subscription, p phase) {
+// markPending marks sub as pending on s and discards any request for sub that is still
+// pending on the old socket. Accepting both responses would make the subscription's
+// position ambiguous. The caller must hold c.mu.
+func (c *Client) markPending(s *socket, sub *Subscription, p phase) {
 	s.phases[sub] = p
 	if sub.requestedAt.IsZero() {
 		sub.requestedAt = time.Now()
 	}
-	if c.socket != nil && c.socket != s && c.socket.phases[sub].pending() {
+	if c.socket != nil && c.socket != s && c.socket.phases[sub].isPending() {
 		delete(c.socket.phases, sub)
 	}
 }

@@ -51,9 +51,9 @@ func newRoute(urls []target) route {
 	return route{order: urls, nodes: make(map[target]string)}
 }
 
-// reconnect returns the round of URLs for the next attempt. The parameter "named", if not
+// reconnectRound returns the round of URLs for the next attempt. The parameter "named", if not
 // nil, is a URL provided by the server and is tried first.
-func (rt *route) reconnect(named *target) *round {
+func (rt *route) reconnectRound(named *target) *round {
 	if rt.round == nil {
 		rt.round = &round{queue: slices.Clone(rt.order)}
 		if rt.silent && len(rt.order) == 1 {
@@ -103,9 +103,9 @@ func (rt *route) planMove(from departure, named *target, node string, random *ra
 	return &round{queue: queue, move: true, from: from.node}
 }
 
-// fallback returns a round that tries t with HTTP streaming. For a reconnect, the round
+// fallbackRound returns a round that tries t with HTTP streaming. For a reconnect, the round
 // includes the other URLs, so that an unresponsive t does not cause a second long wait.
-func (rt *route) fallback(r *round, t target) *round {
+func (rt *route) fallbackRound(r *round, t target) *round {
 	if r.move {
 		return &round{queue: []target{t}}
 	}

@@ -129,7 +129,7 @@ func TestSlowConnectSucceeds(t *testing.T) {
 }
 
 func TestMovesSpread(t *testing.T) {
-	urls := targets(Config{URL: "ws://a/ws/demo", MoreURLs: []string{"ws://b/ws/demo", "ws://c/ws/demo", "ws://d/ws/demo"}})
+	urls := parseTargets(Config{URL: "ws://a/ws/demo", MoreURLs: []string{"ws://b/ws/demo", "ws://c/ws/demo", "ws://d/ws/demo"}})
 	random, firsts := rand.New(rand.NewPCG(1, 2)), make(map[string]int)
 	for range 300 {
 		rt := newRoute(slices.Clone(urls))

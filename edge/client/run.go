@@ -70,12 +70,12 @@ func (c *Client) applyEffect(e machine.Effect, p *posted) {
 	switch e := e.(type) {
 	case machine.Enter:
 		if e.State == machine.Suspended && p.err.Advice == cause.Stop { // the client reconnects despite cause.Replaced
-			p.err = p.err.retrying()
+			p.err = p.err.withRetryAdvice()
 		}
-		c.enter(State(e.State), p.err)
+		c.reportState(State(e.State), p.err)
 	case machine.Dial:
 		c.first = c.startAttempt(e.Attempt, func(ctx context.Context, retired <-chan time.Duration) *DisconnectError {
-			return c.attempt(ctx, e, retired)
+			return c.runAttempt(ctx, e, retired)
 		})
 	case machine.StartMove:
 		if !e.To.Continued {
@@ -122,14 +122,14 @@ func (c *Client) startAttempt(attempt int, session func(context.Context, <-chan 
 	c.sessions.Go(func() {
 		defer cancel()
 		err := session(ctx, t.retired)
-		c.postEvent(posted{event: machine.Lost{Attempt: attempt, End: err.end()}, err: err})
+		c.postEvent(posted{event: machine.Lost{Attempt: attempt, End: err.toMachineEnd()}, err: err})
 	})
 	return t
 }
 
-// enter reports a new state to waiting callers, OnState and the log. The err parameter is
+// reportState reports a new state to waiting callers, OnState and the log. The err parameter is
 // the reason for the change and may be nil.
-func (c *Client) enter(state State, err *DisconnectError) {
+func (c *Client) reportState(state State, err *DisconnectError) {
 	unreported := false
 	c.queue.pushChange(func() func() {
 		c.mu.Lock()
@@ -173,7 +173,7 @@ func (c *Client) dispatch() {
 		select {
 		case <-c.queue.work:
 		case <-c.runDone:
-			if c.queue.empty() {
+			if c.queue.isEmpty() {
 				return
 			}
 		}

@@ -29,9 +29,9 @@ type sent struct {
 	stream bool // a streaming RPC, which may have several responses
 }
 
-// send queues a command and returns its ID, which can be passed to socket.forget. It blocks
-// while the queue is full. It returns an error without calling the done callback if the
-// command is too large, the socket no longer accepts commands, or ctx ends first.
+// send queues a command and returns its ID, which can be passed to socket.cancelPending. It
+// blocks while the queue is full. It returns an error without calling the done callback if
+// the command is too large, the socket no longer accepts commands, or ctx ends first.
 func (s *socket) send(ctx context.Context, m *clientv1.ClientMessage, done answer) (uint32, error) {
 	var command []byte
 	for registered := false; !registered; {
@@ -50,7 +50,7 @@ func (s *socket) send(ctx context.Context, m *clientv1.ClientMessage, done answe
 	case <-s.ended:
 		return m.Id, nil // readLoop is responsible for calling the done callback
 	case <-ctx.Done():
-		if s.forget(m.Id) {
+		if s.cancelPending(m.Id) {
 			return 0, context.Cause(ctx)
 		}
 		return m.Id, nil
@@ -73,7 +73,7 @@ func (s *socket) register(id uint32, command sent) (bool, error) {
 		return false, nil
 	}
 	s.waiting[id] = command
-	s.pace.spend(time.Now())
+	s.pace.takeToken(time.Now())
 	return true, nil
 }
 
@@ -92,39 +92,39 @@ func (s *socket) writeLoop() {
 			case <-s.ended:
 				return
 			case <-s.pingTimer.C:
-				s.probe()
+				s.pingIfIdle()
 				continue
 			case command = <-s.out:
 			}
 		}
-		buf, next = s.batch(buf[:0], command)
+		buf, next = s.buildBatch(buf[:0], command)
 		if err := s.ws.WriteMessage(opcode, buf); err != nil {
 			return // the connection is closed; wire.Write hides all other errors
 		}
 	}
 }
 
-// batch builds a frame payload from the given command and any other queued commands. If it
+// buildBatch builds a frame payload from the given command and any other queued commands. If it
 // dequeues a command that does not fit in the frame, it returns that command as its second
 // result.
-func (s *socket) batch(buf, command []byte) (frame, next []byte) {
+func (s *socket) buildBatch(buf, command []byte) (frame, next []byte) {
 	buf = append(buf, command...)
 	most, n := s.batchBytes(), 1
 	for ; n < codec.MaxMessagesPerFrame; n++ {
 		select {
 		case next = <-s.out:
 		default:
-			return s.bracket(buf, n), nil
+			return s.wrapInJSONArray(buf, n), nil
 		}
 		if len(buf)+len(next) > most {
-			return s.bracket(buf, n), next
+			return s.wrapInJSONArray(buf, n), next
 		}
 		if s.codec == codec.JSON {
 			buf = append(buf, ',')
 		}
 		buf = append(buf, next...)
 	}
-	return s.bracket(buf, n), nil
+	return s.wrapInJSONArray(buf, n), nil
 }
 
 // batchBytes returns the size limit for a batch of commands, leaving room for JSON commas
@@ -138,8 +138,8 @@ func (s *socket) batchBytes() int {
 	return min(batchBytes, s.messageBytes-codec.MaxMessagesPerFrame-1)
 }
 
-// bracket wraps buf in a JSON array if buf contains more than one JSON command.
-func (s *socket) bracket(buf []byte, n int) []byte {
+// wrapInJSONArray wraps buf in a JSON array if buf contains more than one JSON command.
+func (s *socket) wrapInJSONArray(buf []byte, n int) []byte {
 	if s.codec != codec.JSON || n == 1 {
 		return buf
 	}

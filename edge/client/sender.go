@@ -38,8 +38,8 @@ func (f Filter) compile() (all []*clientv1.Condition, err error) {
 		for _, c := range []*clientv1.Condition{
 			{Is: tags.In, Values: m.In, Numbers: m.InNumbers}, {Is: tags.Not, Values: m.Not, Numbers: m.NotNumbers},
 			{Is: tags.Prefix, Values: m.Prefix},
-			{Is: tags.Less, Values: bound(m.Less)}, {Is: tags.AtMost, Values: bound(m.AtMost)},
-			{Is: tags.Greater, Values: bound(m.Greater)}, {Is: tags.AtLeast, Values: bound(m.AtLeast)},
+			{Is: tags.Less, Values: boundValues(m.Less)}, {Is: tags.AtMost, Values: boundValues(m.AtMost)},
+			{Is: tags.Greater, Values: boundValues(m.Greater)}, {Is: tags.AtLeast, Values: boundValues(m.AtLeast)},
 		} {
 			if i := slices.IndexFunc(c.Numbers, isNotNumber); i >= 0 {
 				return nil, badRequest(fmt.Errorf("filter: %s: %q is not a JSON number", names.Clip(tag), c.Numbers[i]))
@@ -63,8 +63,8 @@ func isNotNumber(text string) bool {
 	return err != nil || text == ""
 }
 
-// bound returns a slice containing only the given number, or nil if the number is empty.
-func bound(number string) []string {
+// boundValues returns a slice containing only the given number, or nil if the number is empty.
+func boundValues(number string) []string {
 	if number == "" {
 		return nil
 	}

@@ -20,10 +20,10 @@ const (
 	tokenTimeout = 30 * time.Second
 )
 
-// attempt obtains a token, connects and serves the connection until it ends. It returns a
+// runAttempt obtains a token, connects and serves the connection until it ends. It returns a
 // non-nil error that describes why the connection ended. During a move, runMove runs
 // concurrently to open the replacement connection.
-func (c *Client) attempt(ctx context.Context, d machine.Dial, retired <-chan time.Duration) *DisconnectError {
+func (c *Client) runAttempt(ctx context.Context, d machine.Dial, retired <-chan time.Duration) *DisconnectError {
 	if err := c.renewToken(ctx, TokenReason(d.Token)); err != nil {
 		return tokenFailure(err)
 	}
@@ -37,7 +37,7 @@ func (c *Client) attempt(ctx context.Context, d machine.Dial, retired <-chan tim
 	if err != nil {
 		return err
 	}
-	stop := context.AfterFunc(c.kill, s.cut)
+	stop := context.AfterFunc(c.kill, s.closeNow)
 	defer stop()
 	c.attach(s, answer)
 	defer c.detach(s)
@@ -75,7 +75,7 @@ func (c *Client) serve(ctx context.Context, s *socket, life time.Duration, retir
 			c.recordSilence(s, s.err)
 			return s.err
 		case <-ctx.Done():
-			s.finish(cause.ClientClosed, "", closeTimeout)
+			s.closeGracefully(cause.ClientClosed, "", closeTimeout)
 			return s.err
 		case within := <-retired:
 			cancel()
@@ -100,14 +100,14 @@ func (c *Client) serve(ctx context.Context, s *socket, life time.Duration, retir
 			c.mu.Lock()
 			c.way.Opened()
 			c.mu.Unlock()
-			s.cut()
+			s.closeNow()
 			return lostPeer(httpstream.ErrPassed)
 		case <-rest.C:
 			wake, resting = true, false
 		case <-rate.C:
 		case <-s.nudge:
 		}
-		pause, rests, err := c.sync(ctx, s, wake)
+		pause, rests, err := c.syncSubscriptions(ctx, s, wake)
 		if err != nil {
 			continue // s or ctx has ended; the select statement handles both cases
 		}
@@ -130,9 +130,9 @@ func (c *Client) serve(ctx context.Context, s *socket, life time.Duration, retir
 func (c *Client) handlePush(s *socket, m *clientv1.ServerMessage) {
 	switch body := m.Body.(type) {
 	case *clientv1.ServerMessage_Publication:
-		c.queue.push(func() func() { return c.publication(s, body.Publication) }, s.quit)
+		c.queue.push(func() func() { return c.prepareDelivery(s, body.Publication) }, s.quit)
 	case *clientv1.ServerMessage_Direct:
-		c.queue.push(func() func() { return c.direct(body.Direct) }, s.quit)
+		c.queue.push(func() func() { return c.prepareDirectDelivery(body.Direct) }, s.quit)
 	case *clientv1.ServerMessage_Subscribed:
 		if body.Subscribed.GetGrant() != "" {
 			c.queue.push(func() func() { return c.acceptSubscription(s, body.Subscribed) }, s.quit)
@@ -159,9 +159,9 @@ func (c *Client) handlePush(s *socket, m *clientv1.ServerMessage) {
 	// may send.
 }
 
-// direct updates the statistics for a direct message and returns a callback that delivers
-// it.
-func (c *Client) direct(m *clientv1.Direct) func() {
+// prepareDirectDelivery updates the statistics for a direct message and returns a callback
+// that delivers it.
+func (c *Client) prepareDirectDelivery(m *clientv1.Direct) func() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.stats.Received++
@@ -181,7 +181,7 @@ func (c *Client) handleUnsubscribed(s *socket, u *clientv1.Unsubscribed) {
 	case c.joining != nil && c.joining != s && c.joining.phases[sub] != idle:
 		sub.source, sub.broken = nil, true // the new node authorizes the subscription independently
 	default:
-		ended = c.refuse(s, sub, err)
+		ended = c.handleSubscribeError(s, sub, err)
 	}
 	c.mu.Unlock()
 	if ended {

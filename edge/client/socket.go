@@ -40,7 +40,7 @@ type socket struct {
 	out       chan []byte                    // encoded commands for writeLoop; never closed
 	pingTimer *time.Timer                    // fires when writeLoop should check whether to ping the server
 	ended     chan struct{}                  // closed by readLoop after it sets the err field
-	quit      chan struct{}                  // closed by the abandon method to unblock onPush
+	quit      chan struct{}                  // closed by unblockReadLoop to unblock onPush
 	nudge     chan struct{}                  // capacity 1; wakes the session goroutine; never closed
 	drained   chan struct{}                  // closed once the socket is draining and has no pending commands
 	loops     sync.WaitGroup
@@ -53,7 +53,7 @@ type socket struct {
 	greeted    bool                 // the server has accepted the connect command
 	tooLong    bool                 // the server closed the socket because a message was too large
 
-	hungUp atomic.Bool // the finish method has been called
+	hungUp atomic.Bool // closeGracefully has been called
 	lastID atomic.Uint32
 	ping   atomic.Int64 // idle time before a ping, in nanoseconds; 0 disables pings
 	pong   atomic.Int64 // pong timeout, in nanoseconds
@@ -82,9 +82,9 @@ func (s *socket) start() {
 // wait blocks until readLoop and writeLoop have exited.
 func (s *socket) wait() { s.loops.Wait() }
 
-// forget stops waiting for the response to a command. It reports whether the command was
+// cancelPending stops waiting for the response to a command. It reports whether the command was
 // still pending.
-func (s *socket) forget(id uint32) bool {
+func (s *socket) cancelPending(id uint32) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	_, ok := s.waiting[id]
@@ -126,36 +126,36 @@ func (s *socket) call(ctx context.Context, m *clientv1.ClientMessage) (*clientv1
 	case r := <-results:
 		return r.m, r.err
 	case <-ctx.Done():
-		s.forget(id)
+		s.cancelPending(id)
 		return nil, context.Cause(ctx)
 	}
 }
 
-// finish sends a close frame and waits for the server's close frame until the timeout
+// closeGracefully sends a close frame and waits for the server's close frame until the timeout
 // expires. It returns after the socket has been closed.
-func (s *socket) finish(code cause.Code, reason string, timeout time.Duration) {
-	timer := time.AfterFunc(timeout, s.cut)
+func (s *socket) closeGracefully(code cause.Code, reason string, timeout time.Duration) {
+	timer := time.AfterFunc(timeout, s.closeNow)
 	defer timer.Stop()
 	s.hungUp.Store(true)
-	s.abandon()
-	s.wire.finish(code, reason)
+	s.unblockReadLoop()
+	s.wire.writeCloseFrame(code, reason)
 	<-s.ended
 }
 
-// cut closes the socket immediately, without a close frame.
-func (s *socket) cut() {
-	s.abandon()
+// closeNow closes the socket immediately, without a close frame.
+func (s *socket) closeNow() {
+	s.unblockReadLoop()
 	_ = s.wire.Close()
 }
 
-// abandon unblocks readLoop if it is waiting for space in the callback queue.
-func (s *socket) abandon() { s.quitOnce.Do(func() { close(s.quit) }) }
+// unblockReadLoop unblocks readLoop if it is waiting for space in the callback queue.
+func (s *socket) unblockReadLoop() { s.quitOnce.Do(func() { close(s.quit) }) }
 
 // readLoop dispatches incoming messages until the connection ends, and then fails all
 // pending commands.
 func (s *socket) readLoop() {
 	s.ws.ReadLoop() // calls OnClose before it returns
-	s.cut()
+	s.closeNow()
 	s.mu.Lock()
 	waiting := s.waiting
 	s.waiting = nil
@@ -199,12 +199,12 @@ func (s *socket) OnPing(ws *gws.Conn, payload []byte) {
 func (s *socket) OnMessage(_ *gws.Conn, frame *gws.Message) {
 	defer frame.Close()
 	if (frame.Opcode == gws.OpcodeText) != s.codec.Text() {
-		s.refuse(cause.WrongDataType, errors.New("wrong frame type for subprotocol "+s.codec.Subprotocol()))
+		s.closeForViolation(cause.WrongDataType, errors.New("wrong frame type for subprotocol "+s.codec.Subprotocol()))
 		return
 	}
 	messages, err := decodeServer(s.codec, frame.Bytes())
 	if err != nil {
-		s.refuse(cause.ProtocolError, err)
+		s.closeForViolation(cause.ProtocolError, err)
 		return
 	}
 	for _, m := range messages {
@@ -212,11 +212,11 @@ func (s *socket) OnMessage(_ *gws.Conn, frame *gws.Message) {
 	}
 }
 
-// refuse closes the socket because the server sent an invalid message.
-func (s *socket) refuse(code cause.Code, err error) {
-	s.refused = violated(code, err)
-	s.wire.finish(code, code.String())
-	s.cut()
+// closeForViolation closes the socket because the server sent an invalid message.
+func (s *socket) closeForViolation(code cause.Code, err error) {
+	s.refused = newViolationError(code, err)
+	s.wire.writeCloseFrame(code, code.String())
+	s.closeNow()
 }
 
 func (s *socket) dispatch(m *clientv1.ServerMessage) {
@@ -273,7 +273,7 @@ func (s *socket) endOf(err error) *DisconnectError {
 		return s.refused
 	}
 	if s.disconnect != nil {
-		d := announced(s.disconnect)
+		d := disconnectErrorFromMessage(s.disconnect)
 		// For a rejected handshake, the close frame repeats the reason and adds an
 		// explanation.
 		var closed *gws.CloseError
@@ -284,16 +284,16 @@ func (s *socket) endOf(err error) *DisconnectError {
 	}
 	if v := s.wire.violation(); v != nil {
 		if v.Code == cause.TooBig {
-			return violated(v.Code, fmt.Errorf("message from the server exceeds Config.MaxMessageBytes: %w", v))
+			return newViolationError(v.Code, fmt.Errorf("message from the server exceeds Config.MaxMessageBytes: %w", v))
 		}
-		return violated(v.Code, v)
+		return newViolationError(v.Code, v)
 	}
 	var closed *gws.CloseError
 	if errors.As(err, &closed) {
 		if closed.Code == 0 {
-			return disconnected(cause.NoStatus, "", nil)
+			return newDisconnectError(cause.NoStatus, "", nil)
 		}
-		return disconnected(cause.Code(closed.Code), string(closed.Reason), nil)
+		return newDisconnectError(cause.Code(closed.Code), string(closed.Reason), nil)
 	}
 	if unwritten := s.wire.writeError(); unwritten != nil {
 		return lostPeer(fmt.Errorf("write: %w", unwritten))

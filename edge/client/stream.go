@@ -33,7 +33,7 @@ func (c *Client) Stream(ctx context.Context, method string, data []byte) iter.Se
 	return func(yield func([]byte, error) bool) {
 		err := cmp.Or(names.CheckMethod(method), checkData(data))
 		if err == nil {
-			err = c.follow(ctx, &clientv1.Rpc{Method: method, Data: data, Stream: streamWindow}, func(data []byte) bool { return yield(data, nil) })
+			err = c.runStreamingRPC(ctx, &clientv1.Rpc{Method: method, Data: data, Stream: streamWindow}, func(data []byte) bool { return yield(data, nil) })
 		}
 		if err != nil {
 			yield(nil, fmt.Errorf("client: stream: %w", err))
@@ -65,9 +65,9 @@ func (a *answers) add(m *clientv1.ServerMessage, err error) {
 	}
 }
 
-// follow runs a streaming RPC and passes each response to the given callback. It returns
-// nil when the RPC completes or the callback returns false.
-func (c *Client) follow(ctx context.Context, rpc *clientv1.Rpc, take func([]byte) bool) error {
+// runStreamingRPC runs a streaming RPC and passes each response to the given callback. It
+// returns nil when the RPC completes or the callback returns false.
+func (c *Client) runStreamingRPC(ctx context.Context, rpc *clientv1.Rpc, take func([]byte) bool) error {
 	for {
 		answers := newAnswers()
 		s, id, err := c.beginStream(ctx, rpc, answers.add)
@@ -75,8 +75,8 @@ func (c *Client) follow(ctx context.Context, rpc *clientv1.Rpc, take func([]byte
 			return err
 		}
 		begun := false // once this is set, a retry would deliver responses twice
-		err = s.follow(ctx, id, answers, func(data []byte) bool { begun = true; return take(data) })
-		if begun || !superseded(err) {
+		err = s.receiveResponses(ctx, id, answers, func(data []byte) bool { begun = true; return take(data) })
+		if begun || !isSafeToResend(err) {
 			return err
 		}
 		c.abandonSocket(s)
@@ -91,19 +91,19 @@ func (c *Client) beginStream(ctx context.Context, rpc *clientv1.Rpc, done answer
 	ctx, cancel := c.withCommandTimeout(ctx)
 	defer cancel()
 	for {
-		s, err := c.connection(ctx)
+		s, err := c.waitForSocket(ctx)
 		if err != nil {
 			return nil, 0, err
 		}
 		id, err := s.send(ctx, m, done)
-		if !superseded(err) {
+		if !isSafeToResend(err) {
 			return s, id, err
 		}
 		c.abandonSocket(s)
 	}
 }
 
-func (s *socket) follow(ctx context.Context, id uint32, answers *answers, take func([]byte) bool) error {
+func (s *socket) receiveResponses(ctx context.Context, id uint32, answers *answers, take func([]byte) bool) error {
 	for taken := uint32(0); ; {
 		select {
 		case a := <-answers.come:
@@ -136,7 +136,7 @@ func (s *socket) follow(ctx context.Context, id uint32, answers *answers, take f
 
 // cancelStream cancels a streaming RPC whose responses are no longer being read.
 func (s *socket) cancelStream(id uint32) {
-	if s.forget(id) {
+	if s.cancelPending(id) {
 		s.sendFlowControl(id, &clientv1.Stream{End: true})
 	}
 }
@@ -145,7 +145,7 @@ func (s *socket) cancelStream(id uint32) {
 // respond to this command.
 func (s *socket) sendFlowControl(id uint32, how *clientv1.Stream) {
 	s.mu.Lock()
-	s.pace.spend(time.Now())
+	s.pace.takeToken(time.Now())
 	s.mu.Unlock()
 	select {
 	case s.out <- codec.AppendClient(nil, s.codec, &clientv1.ClientMessage{Id: id, Body: &clientv1.ClientMessage_Stream{Stream: how}}):

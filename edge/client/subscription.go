@@ -90,8 +90,8 @@ const (
 	rests               // rejected temporarily; will be retried after a backoff
 )
 
-// pending reports whether the subscription is waiting for a response.
-func (p phase) pending() bool { return p == paging || p == asked }
+// isPending reports whether the subscription is waiting for a response.
+func (p phase) isPending() bool { return p == paging || p == asked }
 
 // Subscribe subscribes to a channel and waits for the server to confirm. The handler runs
 // on the client's dispatch goroutine.
@@ -170,7 +170,7 @@ func (c *Client) SubscribeWith(ctx context.Context, cfg SubscriptionConfig) (*Su
 		return nil, err
 	}
 	if err := sub.await(ctx); err != nil {
-		c.leave(sub, err)
+		c.endSubscription(sub, err)
 		return nil, err
 	}
 	return sub, nil
@@ -224,7 +224,7 @@ func (s *Subscription) Err() error {
 // disconnected, it returns immediately. The handler is not called again after Unsubscribe
 // returns, although a call may still be in progress.
 func (s *Subscription) Unsubscribe(ctx context.Context) error {
-	s.client.leave(s, nil)
+	s.client.endSubscription(s, nil)
 	ctx, cancel := s.client.withCommandTimeout(ctx)
 	defer cancel()
 	select {

@@ -29,10 +29,10 @@ func (c *Client) wakeSession() {
 	}
 }
 
-// leave ends a subscription locally. The unsubscribe command is sent by the session
+// endSubscription ends a subscription locally. The unsubscribe command is sent by the session
 // goroutine, which guarantees that it precedes any later subscribe command for the same
 // channel.
-func (c *Client) leave(s *Subscription, err error) {
+func (c *Client) endSubscription(s *Subscription, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s.ended {
@@ -48,12 +48,12 @@ func (c *Client) leave(s *Subscription, err error) {
 	} else {
 		close(s.left)
 	}
-	c.drop(s, err)
+	c.removeSubscription(s, err)
 }
 
-// drop marks a subscription as ended and removes it from the client. The caller must hold
-// c.mu.
-func (c *Client) drop(s *Subscription, err error) {
+// removeSubscription marks a subscription as ended and removes it from the client. The
+// caller must hold c.mu.
+func (c *Client) removeSubscription(s *Subscription, err error) {
 	s.ended, s.err = true, err
 	close(s.done)
 	delete(c.subs, s.channel)
@@ -70,7 +70,7 @@ func (c *Client) endAll(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, s := range c.subs {
-		c.drop(s, err)
+		c.removeSubscription(s, err)
 		close(s.left)
 	}
 }
@@ -83,7 +83,7 @@ func (c *Client) handleSubscribed(s *socket, sub *Subscription, since *Position,
 		if sub.latest && !m.GetRecoverable() {
 			c.cfg.Logger.Warn("client ignored SubscriptionConfig.Latest because the channel has no history", "channel", sub.channel)
 		}
-		c.queue.push(func() func() { return c.grant(s, sub, since, m) }, s.quit)
+		c.queue.push(func() func() { return c.activateSubscription(s, sub, since, m) }, s.quit)
 	case errors.As(err, &refused):
 		c.refuseAnswer(s, sub, refused)
 	}
@@ -91,8 +91,9 @@ func (c *Client) handleSubscribed(s *socket, sub *Subscription, since *Position,
 	// connection.
 }
 
-// grant activates a subscription on s. It returns a callback for the application, or nil.
-func (c *Client) grant(s *socket, sub *Subscription, since *Position, m *clientv1.Subscribed) func() {
+// activateSubscription activates a subscription on s. It returns a callback for the
+// application, or nil.
+func (c *Client) activateSubscription(s *socket, sub *Subscription, since *Position, m *clientv1.Subscribed) func() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s.phases[sub] != asked || sub.past != nil && sub.past.socket != s {
@@ -140,7 +141,7 @@ func (c *Client) acceptSubscription(s *socket, m *clientv1.Subscribed) func() {
 	c.wakeSession() // if a move is in progress, subscribe on the new socket too
 	return func() {
 		if sub.handler = c.cfg.Accept(c.life, sub); sub.handler == nil {
-			c.leave(sub, nil)
+			c.endSubscription(sub, nil)
 		}
 	}
 }
@@ -151,11 +152,11 @@ func (c *Client) refuseAnswer(s *socket, sub *Subscription, err *Error) {
 	c.mu.Lock()
 	ended := false
 	switch {
-	case sub.ended || !s.phases[sub].pending():
+	case sub.ended || !s.phases[sub].isPending():
 	case err.Code == http.StatusConflict && s != c.subscriptionSocket():
 		delete(s.phases, sub)
 	default:
-		ended = c.refuse(s, sub, err)
+		ended = c.handleSubscribeError(s, sub, err)
 	}
 	c.mu.Unlock()
 	if ended {
@@ -163,11 +164,11 @@ func (c *Client) refuseAnswer(s *socket, sub *Subscription, err *Error) {
 	}
 }
 
-// refuse schedules a retry after a temporary error, and ends the subscription after any
-// other error. It reports whether the subscription ended. A subscription that has never
-// been active is retried only after a rate limit error, so that all other errors are
+// handleSubscribeError schedules a retry after a temporary error, and ends the subscription
+// after any other error. It reports whether the subscription ended. A subscription that has
+// never been active is retried only after a rate limit error, so that all other errors are
 // returned to the waiting caller. The caller must hold c.mu.
-func (c *Client) refuse(s *socket, sub *Subscription, err *Error) (ended bool) {
+func (c *Client) handleSubscribeError(s *socket, sub *Subscription, err *Error) (ended bool) {
 	overRate := err.Temporary && err.Code == http.StatusTooManyRequests
 	if overRate {
 		s.recordRateLimit(time.Now())
@@ -187,7 +188,7 @@ func (c *Client) refuse(s *socket, sub *Subscription, err *Error) (ended bool) {
 	} else {
 		close(sub.left)
 	}
-	c.drop(sub, err)
+	c.removeSubscription(sub, err)
 	return true
 }
 

@@ -10,8 +10,8 @@ import (
 // path on another host.
 type target struct{ url url.URL }
 
-// targets parses cfg.URL and cfg.MoreURLs, which must have been validated.
-func targets(cfg Config) []target {
+// parseTargets parses cfg.URL and cfg.MoreURLs, which must have been validated.
+func parseTargets(cfg Config) []target {
 	all := make([]target, 1+len(cfg.MoreURLs))
 	for i, raw := range append([]string{cfg.URL}, cfg.MoreURLs...) {
 		u, _ := url.Parse(raw)
@@ -20,9 +20,9 @@ func targets(cfg Config) []target {
 	return all
 }
 
-// at returns a copy of t that uses the scheme, host and port of raw, a URL provided by the
-// server. If raw is empty, it returns t unchanged.
-func (t target) at(raw string) (target, error) {
+// withEndpoint returns a copy of t that uses the scheme, host and port of raw, a URL
+// provided by the server. If raw is empty, it returns t unchanged.
+func (t target) withEndpoint(raw string) (target, error) {
 	if raw == "" {
 		return t, nil
 	}

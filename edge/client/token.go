@@ -73,7 +73,7 @@ func (c *Client) fetchToken(ctx context.Context, reason TokenReason) error {
 func tokenFailure(err error) *DisconnectError {
 	d := lostPeer(err)
 	if errors.Is(err, ErrUnauthorized) {
-		d = disconnected(cause.BadToken, "", err)
+		d = newDisconnectError(cause.BadToken, "", err)
 		d.Advice = cause.Stop
 	}
 	return d
@@ -88,7 +88,7 @@ func (c *Client) recordExpiry(expiresMs uint64) time.Duration {
 		c.tokenExpires = time.Time{}
 		return 0
 	}
-	life := millis(expiresMs)
+	life := durationFromMillis(expiresMs)
 	c.tokenExpires = time.Now().Add(life)
 	return life
 }

@@ -67,7 +67,7 @@ func (w *wire) Read(p []byte) (int, error) {
 	ok, broken := w.guard.Scan(p[:n])
 	if broken != nil {
 		w.ended = broken
-		w.finish(broken.Code, broken.Reason)
+		w.writeCloseFrame(broken.Code, broken.Reason)
 	} else if ok < n {
 		w.ended = io.EOF // ignore data after a close frame (RFC 6455 §5.5.1)
 	}
@@ -206,9 +206,9 @@ func isTimeout(err error) bool {
 	return errors.As(err, &timeout) && timeout.Timeout()
 }
 
-// finish writes the close frame and prevents further writes. If another write is in
+// writeCloseFrame writes the close frame and prevents further writes. If another write is in
 // progress, it waits for that write, which is limited by the write timeout.
-func (w *wire) finish(code cause.Code, reason string) {
+func (w *wire) writeCloseFrame(code cause.Code, reason string) {
 	w.writeMu.Lock()
 	defer w.writeMu.Unlock()
 	if w.finished {

@@ -340,8 +340,8 @@ func TestWireWritesNothingBehindAClose(t *testing.T) {
 		tail, _ := io.ReadAll(br)
 		rest <- string(tail)
 	}()
-	w.finish(cause.ClientClosed, "")
-	w.finish(cause.Internal, "again")
+	w.writeCloseFrame(cause.ClientClosed, "")
+	w.writeCloseFrame(cause.Internal, "again")
 	if n, err := w.Write([]byte("xyz")); n != 3 || err != nil {
 		t.Errorf("write behind close: %d, %v", n, err)
 	}
@@ -391,7 +391,7 @@ func TestTargetAddr(t *testing.T) {
 	for u, want := range map[string]string{
 		"ws://a/ws/t": "a:80", "wss://a/ws/t": "a:443", "ws://a:1/": "a:1", "wss://[::1]/": "[::1]:443",
 	} {
-		if got := targets(Config{URL: u})[0].addr(); got != want {
+		if got := parseTargets(Config{URL: u})[0].addr(); got != want {
 			t.Errorf("%s: got %s, want %s", u, got, want)
 		}
 	}
@@ -444,7 +444,7 @@ func TestBatch(t *testing.T) {
 			for range c.waiting {
 				s.out <- publish(p, c.size)
 			}
-			frame, next := s.batch(nil, publish(p, c.size))
+			frame, next := s.buildBatch(nil, publish(p, c.size))
 			messages, err := codec.DecodeClient(p, frame)
 			left := len(s.out)
 			if next != nil {

@@ -94,11 +94,11 @@ func AppendClosePayload(dst []byte, code cause.Code, reason string) []byte {
 		return dst
 	}
 	dst = binary.BigEndian.AppendUint16(dst, uint16(code))
-	return append(dst, clip(reason, MaxCloseReason)...)
+	return append(dst, truncateUTF8(reason, MaxCloseReason)...)
 }
 
-// clip truncates s to the given number of bytes without splitting a UTF-8 character.
-func clip(s string, limit int) string {
+// truncateUTF8 truncates s to the given number of bytes without splitting a UTF-8 character.
+func truncateUTF8(s string, limit int) string {
 	if len(s) <= limit {
 		return s
 	}

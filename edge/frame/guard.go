@@ -186,7 +186,7 @@ func (g *Guard) advance(p []byte) (n int, r rule) {
 	case stageKey:
 		return g.keyBytes(p)
 	case stagePayload:
-		return g.payload(p)
+		return g.consumePayload(p)
 	default:
 		return 0, g.broken
 	}
@@ -321,9 +321,9 @@ func (g *Guard) beginPayload() rule {
 	return noViolation
 }
 
-// payload consumes the part of the payload that is in p. If the completed frame is invalid,
-// its last byte is not consumed.
-func (g *Guard) payload(p []byte) (n int, r rule) {
+// consumePayload consumes the part of the payload that is in p. If the completed frame is
+// invalid, its last byte is not consumed.
+func (g *Guard) consumePayload(p []byte) (n int, r rule) {
 	p = p[:min(uint64(len(p)), g.left)]
 	n, r = g.checkContent(p)
 	if r != noViolation {
@@ -369,11 +369,11 @@ func (g *Guard) endFrame() rule {
 	switch {
 	case g.op() == Close:
 		g.stage = stageClosed
-		if !g.text.complete() {
+		if !g.text.isComplete() {
 			return badUTF8
 		}
 	case g.first&bitFIN != 0 && !g.op().Control():
-		if !g.text.complete() {
+		if !g.text.isComplete() {
 			return badUTF8
 		}
 		g.message, g.fragments, g.open = 0, 0, 0

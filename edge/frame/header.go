@@ -78,7 +78,7 @@ func payloadLength(b []byte) uint64 {
 // Mask masks or unmasks p in place (RFC 6455 §5.3). key[0] applies to p[0].
 func Mask(p []byte, key [4]byte) {
 	k := binary.LittleEndian.Uint32(key[:])
-	wide := widen(k)
+	wide := widenMaskKey(k)
 	for len(p) >= 8 {
 		binary.LittleEndian.PutUint64(p, binary.LittleEndian.Uint64(p)^wide)
 		p = p[8:]
@@ -88,5 +88,5 @@ func Mask(p []byte, key [4]byte) {
 	}
 }
 
-// widen repeats a masking key to fill 64 bits.
-func widen(key uint32) uint64 { return uint64(key)<<32 | uint64(key) }
+// widenMaskKey repeats a masking key to fill 64 bits.
+func widenMaskKey(key uint32) uint64 { return uint64(key)<<32 | uint64(key) }

@@ -20,8 +20,8 @@ const highBits = 0x8080808080808080
 func (s *textState) scan(p []byte, key uint32) int {
 	for i := 0; i < len(p); {
 		if s.need == 0 {
-			i += ascii(p[i:], rotateKey(key, i))
-			i += characters(p[i:], rotateKey(key, i))
+			i += asciiPrefixLen(p[i:], rotateKey(key, i))
+			i += multibytePrefixLen(p[i:], rotateKey(key, i))
 			if i == len(p) {
 				break
 			}
@@ -34,13 +34,13 @@ func (s *textState) scan(p []byte, key uint32) int {
 	return len(p)
 }
 
-// complete reports whether the text so far ends at a character boundary.
-func (s *textState) complete() bool { return s.need == 0 }
+// isComplete reports whether the text so far ends at a character boundary.
+func (s *textState) isComplete() bool { return s.need == 0 }
 
-// ascii returns the length of the ASCII prefix of the masked text p. It checks eight bytes
-// at a time.
-func ascii(p []byte, key uint32) int {
-	wide := widen(key)
+// asciiPrefixLen returns the length of the ASCII prefix of the masked text p. It checks
+// eight bytes at a time.
+func asciiPrefixLen(p []byte, key uint32) int {
+	wide := widenMaskKey(key)
 	n := 0
 	for len(p)-n >= 8 {
 		word := (binary.LittleEndian.Uint64(p[n:]) ^ wide) & highBits
@@ -55,12 +55,12 @@ func ascii(p []byte, key uint32) int {
 	return n
 }
 
-// characters returns the length of a prefix of p that consists of valid multibyte
+// multibytePrefixLen returns the length of a prefix of p that consists of valid multibyte
 // characters. It is a fast path that leaves the remaining cases to textState.step.
-func characters(p []byte, key uint32) int {
+func multibytePrefixLen(p []byte, key uint32) int {
 	n := 0
 	for len(p)-n >= 4 {
-		size := character(binary.LittleEndian.Uint32(p[n:]) ^ rotateKey(key, n))
+		size := multibyteCharLen(binary.LittleEndian.Uint32(p[n:]) ^ rotateKey(key, n))
 		if size == 0 {
 			break
 		}
@@ -69,10 +69,10 @@ func characters(p []byte, key uint32) int {
 	return n
 }
 
-// character returns the length of the multibyte character in the low bytes of word, or 0 if
-// it does not recognize a valid character. It applies the same ranges as textState.step,
-// expressed as bit masks over the first two bytes.
-func character(word uint32) int {
+// multibyteCharLen returns the length of the multibyte character in the low bytes of word,
+// or 0 if it does not recognize a valid character. It applies the same ranges as
+// textState.step, expressed as bit masks over the first two bytes.
+func multibyteCharLen(word uint32) int {
 	switch {
 	case word&0xc0e0 == 0x80c0 && word&0x1e != 0:
 		return 2

@@ -47,8 +47,8 @@ type adopter interface {
 	// adopt starts serving an admitted connection that has completed its handshake. On
 	// success, the engine owns nc. The call fails if the engine is closing.
 	adopt(nc net.Conn, s *pendingConn) error
-	leave(remote netip.Addr)
-	common() *core
+	releaseSlot(remote netip.Addr)
+	sharedCore() *core
 }
 
 // Sessions receives connections that have completed their handshake. A node uses the
@@ -122,15 +122,15 @@ func (e *core) init(c Config, a *admission.Admission, d Deps, g *relay.Guests) {
 	e.log, e.ready = d.Logger, d.Ready
 	e.placer, e.guests = d.Placer, g
 	e.acceptErrorLog.Interval, e.panicLog.Interval = 10*time.Second, time.Second
-	e.relays = relay.NewEntry(c.relayConfig(), relay.EntryDeps{Dialer: d.Relay, Recorder: relayRecorder{d.Recorder}, Logger: d.Logger, Release: e.leave})
+	e.relays = relay.NewEntry(c.relayConfig(), relay.EntryDeps{Dialer: d.Relay, Recorder: relayRecorder{d.Recorder}, Logger: d.Logger, Release: e.releaseSlot})
 	e.web = newWebServer(e.handler(), d.Logger)
 	e.assemblers = message.NewAssemblers(c.MaxMessageBytes, c.Compression)
 }
 
-// enter applies the admission limits to a new socket. If ok is false, the caller must
+// acquireSlot applies the admission limits to a new socket. If ok is false, the caller must
 // refuse the socket immediately. Otherwise, the caller must free the slot when the socket
-// closes. Use e.leave if in.Counted is true, and e.release if it is false.
-func (e *core) enter(from netip.Addr, descriptor int) (in admission.Entry, ok bool) {
+// closes. Use e.releaseSlot if in.Counted is true, and e.releaseRefusedSlot if it is false.
+func (e *core) acquireSlot(from netip.Addr, descriptor int) (in admission.Entry, ok bool) {
 	if in, ok = e.admission.Enter(from, descriptor); ok {
 		e.conns.Add(1)
 	}
@@ -191,18 +191,18 @@ func appendHealthy(b []byte) []byte {
 	return frame.AppendClose(frame.Append(b, frame.Text, []byte("OK")), cause.ClientClosed, "")
 }
 
-// common implements adopter.
-func (e *core) common() *core { return e }
+// sharedCore implements adopter.
+func (e *core) sharedCore() *core { return e }
 
-// leave frees the admission slot of a closed socket.
-func (e *core) leave(remote netip.Addr) {
+// releaseSlot frees the admission slot of a closed socket.
+func (e *core) releaseSlot(remote netip.Addr) {
 	e.admission.Leave(remote)
 	e.conns.Done()
 }
 
-// release is like leave, but for a refused socket that was held open only so that a
-// response could be sent.
-func (e *core) release() {
+// releaseRefusedSlot is like releaseSlot, but for a refused socket that was held open only
+// so that a response could be sent.
+func (e *core) releaseRefusedSlot() {
 	e.admission.Release()
 	e.conns.Done()
 }

@@ -17,13 +17,13 @@ var _ sse.Engine = sseEngine{}
 
 // Serve implements sse.Engine.
 func (e sseEngine) Serve(nc net.Conn, r admission.Request, client netip.Addr) error {
-	common := e.common()
+	common := e.sharedCore()
 	r.ViaProxy = admission.ViaProxy(r.HTTP)
 	r.Header, r.HTTP = admission.SelectHeaders(r.HTTP, common.config.PassHeaders), nil
 	common.conns.Add(1)
 	err := e.adopt(nc, &pendingConn{Request: r, remote: admission.NotCounted, client: client, handshakeAt: time.Now()})
 	if err != nil {
-		e.leave(admission.NotCounted)
+		e.releaseSlot(admission.NotCounted)
 	}
 	return err
 }

@@ -101,7 +101,7 @@ func (e *goroutineEngine) placeConn(nc net.Conn, s *pendingConn, buf []byte) boo
 		e.recorder.Placed(DecideUnusual)
 		return e.adopt(nc, s) == nil
 	}
-	switch to, how := e.place(s, token); how {
+	switch to, how := e.decidePlacement(s, token); how {
 	case DecideRelay:
 		go e.relayClient(nc, s, to) // tracked by e.conns
 		return true
@@ -148,9 +148,9 @@ func (e *goroutineEngine) addSocket(k *socket) bool {
 	return true
 }
 
-// goroutines returns the number of goroutines that the engine is using, excluding temporary
+// goroutineCount returns the number of goroutines that the engine is using, excluding temporary
 // writers.
-func (e *goroutineEngine) goroutines() int {
+func (e *goroutineEngine) goroutineCount() int {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	n := e.sockets + len(e.pending)
@@ -176,7 +176,7 @@ func (e *goroutineEngine) removeSocket(k *socket) {
 	}
 	e.sockets--
 	e.mu.Unlock()
-	e.leave(k.remote)
+	e.releaseSlot(k.remote)
 }
 
 // Stop implements Engine.

@@ -21,7 +21,7 @@ import (
 // unless the socket is refused immediately.
 func (e *goroutineEngine) accept(nc net.Conn) {
 	descriptor := admission.DescriptorOf(nc)
-	in, ok := e.enter(peerAddr(nc.RemoteAddr()), descriptor)
+	in, ok := e.acquireSlot(peerAddr(nc.RemoteAddr()), descriptor)
 	if !ok {
 		if e.config.TLS == nil { // a TLS client could not read a plaintext response
 			nc.SetWriteDeadline(time.Now().Add(time.Second))
@@ -52,10 +52,10 @@ func (e *goroutineEngine) handshake(raw net.Conn, in admission.Entry) {
 		case taken:
 		case in.Counted:
 			raw.Close()
-			e.leave(in.Remote)
+			e.releaseSlot(in.Remote)
 		default:
 			raw.Close()
-			e.release()
+			e.releaseRefusedSlot()
 		}
 	}()
 	raw.SetDeadline(time.Now().Add(e.config.HeaderTimeout))
@@ -100,7 +100,7 @@ func (e *goroutineEngine) handshake(raw net.Conn, in admission.Entry) {
 		e.refuse(nc, &in, req.HTTP, refusal)
 	case req.Fallback:
 		taken = true
-		e.web.serve(&webConn{Conn: nc, client: client, early: bytes.Clone((*buf)[:len(head)+len(early)]), onClose: func() { e.leave(in.Remote) }})
+		e.web.serve(&webConn{Conn: nc, client: client, early: bytes.Clone((*buf)[:len(head)+len(early)]), onClose: func() { e.releaseSlot(in.Remote) }})
 	case req.Health:
 		e.serveHealth(nc, &in, req.HTTP)
 	default:

@@ -45,13 +45,13 @@ var (
 
 // Enter implements h3.Gate.
 func (e multiplexEngine) Enter(from netip.Addr) (counted *admission.Link, onClose func()) {
-	in, ok := e.enter(from, 0)
+	in, ok := e.acquireSlot(from, 0)
 	if !ok {
 		return nil, nil
 	}
 	if in.NodeUnavailable() { // refuse the connection before spending time on cryptography
 		e.admission.Refuse(&in, nil, nil)
-		e.release()
+		e.releaseRefusedSlot()
 		return nil, nil
 	}
 	return e.admission.NewLink(in), e.conns.Done
@@ -83,7 +83,7 @@ func (e multiplexEngine) Serve(nc net.Conn, r admission.Request, remote, client 
 		}
 		if !taken {
 			nc.Close()
-			e.leave(remote)
+			e.releaseSlot(remote)
 		}
 	}()
 	taken = e.startConn(nc, &pendingConn{Request: r, remote: remote, client: client}, *buf)

@@ -85,10 +85,10 @@ func (e *core) needsFirstMessage(s *pendingConn) bool { return s.Early || e.plac
 // URLs would bypass the proxy.
 func (e *core) keepsURL(viaProxy bool) bool { return viaProxy && !e.config.PublicURLs }
 
-// place decides where to serve a connection, based on the resume token in its first
+// decidePlacement decides where to serve a connection, based on the resume token in its first
 // message. It records every decision except DecideRelay, which is recorded once the home
 // node has accepted the client.
-func (e *core) place(s *pendingConn, resumeToken string) (Placement, Decision) {
+func (e *core) decidePlacement(s *pendingConn, resumeToken string) (Placement, Decision) {
 	if !e.placementEnabled() {
 		return Placement{Here: true}, DecideHere
 	}
@@ -105,15 +105,15 @@ func (e *core) place(s *pendingConn, resumeToken string) (Placement, Decision) {
 	return p, how
 }
 
-// wire returns the connection's wire format.
-func (s *pendingConn) wire() ports.Wire {
+// wireFormat returns the connection's wire format.
+func (s *pendingConn) wireFormat() ports.Wire {
 	return ports.Wire{Protocol: s.Protocol, Deflate: s.Deflate}
 }
 
 // attach starts the actor for a pending connection. It passes the new Conn to the bind
 // callback before any other code can use t.
 func (e *core) attach(t ports.Transport, s *pendingConn, bind func(message.Conn)) {
-	params := actors.AttachParams{Transport: t, Wire: s.wire(), Tenant: s.Tenant, KeepsURL: e.keepsURL(s.ViaProxy), Handshake: ports.Handshake{Token: s.Token, Remote: addrText(s.clientAddr(t)), Header: s.Header, Path: s.Path}}
+	params := actors.AttachParams{Transport: t, Wire: s.wireFormat(), Tenant: s.Tenant, KeepsURL: e.keepsURL(s.ViaProxy), Handshake: ports.Handshake{Token: s.Token, Remote: addrText(s.clientAddr(t)), Header: s.Header, Path: s.Path}}
 	if !s.handshakeAt.IsZero() {
 		params.Age = time.Since(s.handshakeAt)
 	}

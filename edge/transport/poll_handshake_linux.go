@@ -158,7 +158,7 @@ func (s *pollSocket) handOffToHTTP(head []byte, client netip.Addr) {
 	if err != nil {
 		return
 	}
-	web := &webConn{Conn: nc, client: client, early: bytes.Clone(head), onClose: func() { e.leave(remote) }}
+	web := &webConn{Conn: nc, client: client, early: bytes.Clone(head), onClose: func() { e.releaseSlot(remote) }}
 	go e.web.serve(web) // tracked by e.conns; web.close unblocks it
 }
 
@@ -185,7 +185,7 @@ func (s *pollSocket) handlePeek(b []byte) {
 	case message.FirstOther:
 		s.openLocally(DecideUnusual)
 	case message.FirstConnect:
-		switch to, how := e.place(state.pending, token); how {
+		switch to, how := e.decidePlacement(state.pending, token); how {
 		case DecideRelay:
 			s.startRelay(to)
 		case DecideRedirect:

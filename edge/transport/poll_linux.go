@@ -125,7 +125,7 @@ func sockaddrIP(addr syscall.Sockaddr) netip.Addr {
 // admitSocket applies the admission limits to a new socket. Unless the socket is refused
 // immediately, it is assigned to the loop with the fewest sockets.
 func (e *pollEngine) admitSocket(fd int, from netip.Addr) {
-	in, ok := e.enter(from, fd)
+	in, ok := e.acquireSlot(from, fd)
 	if !ok {
 		syscall.Write(fd, e.admission.RefuseImmediately(in, fd))
 		syscall.Close(fd)
@@ -135,9 +135,9 @@ func (e *pollEngine) admitSocket(fd int, from netip.Addr) {
 		e.log.Warn("cannot register a client socket with epoll", "err", err)
 		syscall.Close(fd)
 		if in.Counted {
-			e.leave(in.Remote)
+			e.releaseSlot(in.Remote)
 		} else {
-			e.release()
+			e.releaseRefusedSlot()
 		}
 	}
 }

@@ -157,10 +157,10 @@ func (s *pollSocket) endWithError(err error) {
 	s.state = nil
 	s.in.Release()
 	if s.held {
-		s.loop.engine.release()
+		s.loop.engine.releaseRefusedSlot()
 		return
 	}
-	s.loop.engine.leave(s.countedAddr())
+	s.loop.engine.releaseSlot(s.countedAddr())
 }
 
 // cookie returns the socket's kernel cookie, or 0 unless Config.SocketCookies is set.
@@ -285,7 +285,7 @@ func (s *pollSocket) detach() (net.Conn, error) {
 	nc, err := net.FileConn(file) // duplicates the descriptor
 	file.Close()
 	if err != nil {
-		e.leave(s.countedAddr())
+		e.releaseSlot(s.countedAddr())
 	}
 	return nc, err
 }

@@ -31,13 +31,13 @@ var RelaySides = []RelaySide{RelayEntry, RelayHome}
 func (s *Server) ServeRelay(ln net.Listener) error { return s.relayHome.Serve(ln) }
 
 // Tunnels returns the number of clients that this node relays to other nodes.
-func (s *Server) Tunnels() int { return s.engine.common().relays.Tunnels() }
+func (s *Server) Tunnels() int { return s.engine.sharedCore().relays.Tunnels() }
 
 // RelayHomes returns the IDs of the home nodes of this node's open relay trunks.
-func (s *Server) RelayHomes() []string { return s.engine.common().relays.Homes() }
+func (s *Server) RelayHomes() []string { return s.engine.sharedCore().relays.Homes() }
 
 // CloseRelays disconnects the clients that are relayed to the given node over trunks.
-func (s *Server) CloseRelays(node string) { s.engine.common().relays.Disconnect(node) }
+func (s *Server) CloseRelays(node string) { s.engine.sharedCore().relays.Disconnect(node) }
 
 // Guest is a connection that another node relays to this node.
 type Guest struct {
@@ -97,7 +97,7 @@ func (e *goroutineEngine) relayClient(client net.Conn, s *pendingConn, to Placem
 	if err := e.adopt(client, s); err != nil {
 		e.log.Debug("cannot serve the client locally after a failed relay", "err", err)
 		client.Close()
-		e.leave(s.remote)
+		e.releaseSlot(s.remote)
 	}
 }
 
@@ -109,7 +109,7 @@ var _ relay.Engine = relayEngine{}
 
 // Admit implements relay.Engine.
 func (e relayEngine) Admit() *admission.Refusal {
-	common := e.common()
+	common := e.sharedCore()
 	refusal := common.admission.EnterRelayed()
 	if refusal == nil {
 		common.conns.Add(1)
@@ -118,14 +118,14 @@ func (e relayEngine) Admit() *admission.Refusal {
 }
 
 // Release implements relay.Engine.
-func (e relayEngine) Release() { e.leave(netip.Addr{}) }
+func (e relayEngine) Release() { e.releaseSlot(netip.Addr{}) }
 
 // Adopt implements relay.Engine.
 func (e relayEngine) Adopt(nc net.Conn, c relay.Client) error { return e.adopt(nc, pendingGuest(c)) }
 
 // Attach implements relay.Engine.
 func (e relayEngine) Attach(t ports.Transport, c relay.Client, bind func(message.Conn)) {
-	e.common().attach(t, pendingGuest(c), bind)
+	e.sharedCore().attach(t, pendingGuest(c), bind)
 }
 
 func pendingGuest(c relay.Client) *pendingConn {

@@ -57,7 +57,7 @@ func NewServer(c Config, d Deps) (*Server, error) {
 		d.Placer = nil // a relayed client is never relayed a second time
 		s.blockingEngine = newGoroutineEngine(c, s.admission, d, s.guests)
 	}
-	common := s.engine.common()
+	common := s.engine.sharedCore()
 	common.events = sse.New(sse.Config{Node: c.NodeID, MaxMessageBytes: c.MaxMessageBytes, RequireSecret: c.RequireStreamSecret},
 		sse.Deps{Admission: s.admission, Engine: sseEngine{s.blockingEngine}, Forwarder: d.Streams, Recorder: d.Recorder, Logger: d.Logger})
 	s.relayHome = relay.NewHome(c.relayConfig(), relay.HomeDeps{Engine: relayEngine{s.engine}, BlockingEngine: relayEngine{s.blockingEngine},
@@ -80,7 +80,7 @@ func (s *Server) Serve(ln net.Listener) error { return s.engine.Serve(ln) }
 // Command delivers commands that another node has forwarded to an event stream on this
 // node. It returns sse.ErrNoStream if the event stream does not exist.
 func (s *Server) Command(tenant, id string, commands []byte) error {
-	return s.engine.common().events.Command(tenant, id, commands)
+	return s.engine.sharedCore().events.Command(tenant, id, commands)
 }
 
 // Engine returns the name of the socket engine in use.
@@ -111,10 +111,10 @@ func (s *Server) Responses() uint64 { return s.admission.Responses() }
 // Connections in an epoll loop do not use any goroutines. Short-lived goroutines are not
 // included.
 func (s *Server) Goroutines() int {
-	common := s.engine.common()
+	common := s.engine.sharedCore()
 	n := common.relays.Goroutines() + sse.Goroutines*common.events.Count()
 	if e, ok := s.blockingEngine.(*goroutineEngine); ok { // also true if the main engine is the goroutine engine
-		n += e.goroutines()
+		n += e.goroutineCount()
 	}
 	return n
 }

@@ -138,11 +138,11 @@ func tryAppendRecord(dst []byte, kind byte, m proto.Message) ([]byte, error) {
 // withValidText returns a copy of m with all invalid UTF-8 replaced.
 func withValidText(m proto.Message) proto.Message {
 	m = proto.Clone(m)
-	repair(m.ProtoReflect())
+	repairUTF8(m.ProtoReflect())
 	return m
 }
 
-func repair(m protoreflect.Message) {
+func repairUTF8(m protoreflect.Message) {
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		switch {
 		case f.IsMap(): // all maps in the schema have string keys and values
@@ -152,13 +152,13 @@ func repair(m protoreflect.Message) {
 				if f.Kind() == protoreflect.StringKind {
 					v.List().Set(i, validText(v.List().Get(i)))
 				} else {
-					repair(v.List().Get(i).Message())
+					repairUTF8(v.List().Get(i).Message())
 				}
 			}
 		case f.Kind() == protoreflect.StringKind:
 			m.Set(f, validText(v))
 		case f.Kind() == protoreflect.MessageKind:
-			repair(v.Message())
+			repairUTF8(v.Message())
 		}
 		return true
 	})
@@ -185,25 +185,25 @@ func validText(v protoreflect.Value) protoreflect.Value {
 
 func decodeRecords[M proto.Message](frame []byte, kindOf func(M) byte, alloc func() M) ([]M, error) {
 	if len(frame) == 0 {
-		return nil, malformed("empty frame")
+		return nil, malformedError("empty frame")
 	}
 	var out []M
 	for len(frame) > 0 {
 		if len(out) == MaxMessagesPerFrame {
-			return nil, malformed("the frame contains more than %d messages", MaxMessagesPerFrame)
+			return nil, malformedError("the frame contains more than %d messages", MaxMessagesPerFrame)
 		}
 		kind := frame[0]
 		size, n := binary.Uvarint(frame[1:])
 		if n <= 0 || size > uint64(len(frame)-1-n) {
-			return nil, malformed("record %d: the record's length extends past the end of the frame", len(out))
+			return nil, malformedError("record %d: the record's length extends past the end of the frame", len(out))
 		}
 		m := alloc()
 		body := frame[1+n:][:size]
 		if err := proto.Unmarshal(body, m); err != nil {
-			return nil, malformed("record %d: invalid protobuf message", len(out))
+			return nil, malformedError("record %d: invalid protobuf message", len(out))
 		}
 		if known := kindOf(m); known != TypeUnknown && known != kind {
-			return nil, malformed("record %d: type byte 0x%02x does not match message type 0x%02x", len(out), kind, known)
+			return nil, malformedError("record %d: type byte 0x%02x does not match message type 0x%02x", len(out), kind, known)
 		}
 		out = append(out, m)
 		frame = frame[1+n+int(size):]

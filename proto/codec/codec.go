@@ -64,7 +64,7 @@ const MaxMessagesPerFrame = 128
 // connection with cause.BadRequest.
 var ErrMalformed = errors.New("malformed message")
 
-func malformed(format string, args ...any) error {
+func malformedError(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrMalformed, fmt.Sprintf(format, args...))
 }
 

@@ -70,7 +70,7 @@ func FuzzParts(f *testing.F) {
 			return
 		}
 		got := make(map[string]json.RawMessage)
-		for name, value := range parts(skipSpace(text)) {
+		for name, value := range jsonElements(skipSpace(text)) {
 			got[unquote(name)] = value
 		}
 		if !reflect.DeepEqual(got, want) {

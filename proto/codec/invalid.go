@@ -37,7 +37,7 @@ func DecodeCommands(p Protocol, frame []byte) (commands []*clientv1.ClientMessag
 			Stream json.RawMessage `json:"stream"`
 		}
 		if json.Unmarshal(raw, &head) != nil || head.Stream != nil {
-			return nil, malformed("%v", reason)
+			return nil, malformedError("%v", reason)
 		}
 		m := &clientv1.ClientMessage{Id: head.ID}
 		if invalid == nil {

@@ -108,7 +108,7 @@ type jsonClient struct {
 func clientFromJSON(raw []byte) (*clientv1.ClientMessage, error) {
 	var j jsonClient
 	if err := json.Unmarshal(raw, &j); err != nil {
-		return nil, malformed("%v", err)
+		return nil, malformedError("%v", err)
 	}
 	return j.proto()
 }
@@ -160,7 +160,7 @@ func (j *jsonClient) proto() (*clientv1.ClientMessage, error) {
 		m.Body = &clientv1.ClientMessage_Stream{Stream: &clientv1.Stream{Messages: j.Stream.Messages, End: j.Stream.End}}
 	}
 	if bodies > 1 {
-		return nil, malformed("a single JSON object contains %d commands; send multiple commands as an array of objects", bodies)
+		return nil, malformedError("a single JSON object contains %d commands; send multiple commands as an array of objects", bodies)
 	}
 	return m, nil
 }
@@ -272,7 +272,7 @@ type jsonServer struct {
 func serverFromJSON(raw []byte) (*clientv1.ServerMessage, error) {
 	var j jsonServer
 	if err := json.Unmarshal(raw, &j); err != nil {
-		return nil, malformed("%v", err)
+		return nil, malformedError("%v", err)
 	}
 	m := &clientv1.ServerMessage{Id: j.ID}
 	switch {
@@ -344,7 +344,7 @@ func (j *jsonServer) laterBody(m *clientv1.ServerMessage) {
 func decodeJSON[M any](frame []byte, one func([]byte) (M, error)) ([]M, error) {
 	trimmed := bytes.TrimLeft(frame, " \t\r\n")
 	if len(trimmed) == 0 || (trimmed[0] != '{' && trimmed[0] != '[') {
-		return nil, malformed("expected a JSON object or an array of objects")
+		return nil, malformedError("expected a JSON object or an array of objects")
 	}
 	if trimmed[0] == '{' {
 		m, err := one(trimmed)
@@ -355,17 +355,17 @@ func decodeJSON[M any](frame []byte, one func([]byte) (M, error)) ([]M, error) {
 	}
 	var raws []json.RawMessage
 	if err := json.Unmarshal(trimmed, &raws); err != nil {
-		return nil, malformed("%v", err)
+		return nil, malformedError("%v", err)
 	}
 	// An empty array is rejected because it would bypass the rate limit, which counts
 	// messages.
 	if len(raws) == 0 || len(raws) > MaxMessagesPerFrame {
-		return nil, malformed("the frame contains %d messages: must contain between 1 and %d", len(raws), MaxMessagesPerFrame)
+		return nil, malformedError("the frame contains %d messages: must contain between 1 and %d", len(raws), MaxMessagesPerFrame)
 	}
 	out := make([]M, 0, len(raws))
 	for i, raw := range raws {
 		if len(raw) == 0 || raw[0] != '{' {
-			return nil, malformed("element %d of the array is not an object", i)
+			return nil, malformedError("element %d of the array is not an object", i)
 		}
 		m, err := one(raw)
 		if err != nil {
@@ -387,37 +387,37 @@ func appendClientJSON(b []byte, m *clientv1.ClientMessage) []byte {
 	switch body := m.Body.(type) {
 	case *clientv1.ClientMessage_Connect:
 		o := object{b: append(b, `"connect":{`...)}
-		o.text("token", body.Connect.Token)
-		o.text("resume_token", body.Connect.ResumeToken)
-		o.text("client_name", body.Connect.ClientName)
-		o.text("client_version", body.Connect.ClientVersion)
+		o.writeText("token", body.Connect.Token)
+		o.writeText("resume_token", body.Connect.ResumeToken)
+		o.writeText("client_name", body.Connect.ClientName)
+		o.writeText("client_version", body.Connect.ClientVersion)
 		b = append(o.b, '}')
 	case *clientv1.ClientMessage_Subscribe:
 		o := object{b: append(b, `"subscribe":{`...)}
-		o.text("channel", body.Subscribe.Channel)
-		o.position("since", body.Subscribe.Since)
-		o.flag("presence", body.Subscribe.Presence)
-		o.text("recover", body.Subscribe.Recover)
-		o.filter("filter", body.Subscribe.Filter)
-		o.text("grant", body.Subscribe.Grant)
+		o.writeText("channel", body.Subscribe.Channel)
+		o.writePosition("since", body.Subscribe.Since)
+		o.writeFlag("presence", body.Subscribe.Presence)
+		o.writeText("recover", body.Subscribe.Recover)
+		o.writeFilter("filter", body.Subscribe.Filter)
+		o.writeText("grant", body.Subscribe.Grant)
 		b = append(o.b, '}')
 	case *clientv1.ClientMessage_Unsubscribe:
 		b = appendChannel(b, `"unsubscribe":{`, body.Unsubscribe.Channel)
 	case *clientv1.ClientMessage_Publish:
 		o := object{b: append(b, `"publish":{`...)}
-		o.text("channel", body.Publish.Channel)
-		o.data(body.Publish.Data)
-		o.tags("tags", body.Publish.Tags)
+		o.writeText("channel", body.Publish.Channel)
+		o.writeData(body.Publish.Data)
+		o.writeTags("tags", body.Publish.Tags)
 		b = append(o.b, '}')
 	case *clientv1.ClientMessage_Rpc:
 		o := object{b: append(b, `"rpc":{`...)}
-		o.text("method", body.Rpc.Method)
-		o.number("stream", uint64(body.Rpc.Stream))
-		o.data(body.Rpc.Data)
+		o.writeText("method", body.Rpc.Method)
+		o.writeNumber("stream", uint64(body.Rpc.Stream))
+		o.writeData(body.Rpc.Data)
 		b = append(o.b, '}')
 	case *clientv1.ClientMessage_Refresh:
 		o := object{b: append(b, `"refresh":{`...)}
-		o.text("token", body.Refresh.Token)
+		o.writeText("token", body.Refresh.Token)
 		b = append(o.b, '}')
 	case *clientv1.ClientMessage_Ping:
 		b = append(b, `"ping":{}`...)
@@ -425,17 +425,17 @@ func appendClientJSON(b []byte, m *clientv1.ClientMessage) []byte {
 		b = appendChannel(b, `"presence":{`, body.Presence.Channel)
 	case *clientv1.ClientMessage_History:
 		o := object{b: append(b, `"history":{`...)}
-		o.text("channel", body.History.Channel)
-		o.position("since", body.History.Since)
-		o.position("before", body.History.Before)
-		o.number("limit", uint64(body.History.Limit))
-		o.flag("newest", body.History.Newest)
-		o.filter("filter", body.History.Filter)
+		o.writeText("channel", body.History.Channel)
+		o.writePosition("since", body.History.Since)
+		o.writePosition("before", body.History.Before)
+		o.writeNumber("limit", uint64(body.History.Limit))
+		o.writeFlag("newest", body.History.Newest)
+		o.writeFilter("filter", body.History.Filter)
 		b = append(o.b, '}')
 	case *clientv1.ClientMessage_Stream:
 		o := object{b: append(b, `"stream":{`...)}
-		o.number("messages", uint64(body.Stream.Messages))
-		o.flag("end", body.Stream.End)
+		o.writeNumber("messages", uint64(body.Stream.Messages))
+		o.writeFlag("end", body.Stream.End)
 		b = append(o.b, '}')
 	}
 	return append(b, '}')
@@ -451,30 +451,30 @@ func appendServerJSON(b []byte, m *clientv1.ServerMessage, asBytes bool) []byte 
 	case *clientv1.ServerMessage_Connected:
 		c := body.Connected
 		o := object{b: append(b, `"connected":{`...)}
-		o.text("session", c.Session)
-		o.text("resume_token", c.ResumeToken)
-		o.number("ping_ms", uint64(c.PingMs))
-		o.number("pong_ms", uint64(c.PongMs))
-		o.number("resume_ms", uint64(c.ResumeMs))
-		o.text("node", c.Node)
-		o.flag("resumed", c.Resumed)
-		o.text("user", c.User)
-		o.number("expires_ms", c.ExpiresMs)
-		o.limits("limits", c.Limits)
+		o.writeText("session", c.Session)
+		o.writeText("resume_token", c.ResumeToken)
+		o.writeNumber("ping_ms", uint64(c.PingMs))
+		o.writeNumber("pong_ms", uint64(c.PongMs))
+		o.writeNumber("resume_ms", uint64(c.ResumeMs))
+		o.writeText("node", c.Node)
+		o.writeFlag("resumed", c.Resumed)
+		o.writeText("user", c.User)
+		o.writeNumber("expires_ms", c.ExpiresMs)
+		o.writeLimits("limits", c.Limits)
 		b = append(o.b, '}')
 	case *clientv1.ServerMessage_Subscribed:
 		o := object{b: append(b, `"subscribed":{`...)}
-		o.text("channel", body.Subscribed.Channel)
-		o.flag("recoverable", body.Subscribed.Recoverable)
-		o.position("position", body.Subscribed.Position)
-		o.flag("recovered", body.Subscribed.Recovered)
-		o.text("grant", body.Subscribed.Grant)
+		o.writeText("channel", body.Subscribed.Channel)
+		o.writeFlag("recoverable", body.Subscribed.Recoverable)
+		o.writePosition("position", body.Subscribed.Position)
+		o.writeFlag("recovered", body.Subscribed.Recovered)
+		o.writeText("grant", body.Subscribed.Grant)
 		b = append(o.b, '}')
 	case *clientv1.ServerMessage_Unsubscribed:
 		o := object{b: append(b, `"unsubscribed":{`...)}
-		o.text("channel", body.Unsubscribed.Channel)
+		o.writeText("channel", body.Unsubscribed.Channel)
 		if e := body.Unsubscribed.Error; e != nil {
-			o.name("error")
+			o.writeName("error")
 			o.b = appendError(o.b, e)
 		}
 		b = append(o.b, '}')
@@ -482,12 +482,12 @@ func appendServerJSON(b []byte, m *clientv1.ServerMessage, asBytes bool) []byte 
 		b = append(b, `"published":{}`...)
 	case *clientv1.ServerMessage_Rpc:
 		o := object{b: append(b, `"rpc":{`...)}
-		o.data(body.Rpc.Data)
-		o.flag("more", body.Rpc.More)
+		o.writeData(body.Rpc.Data)
+		o.writeFlag("more", body.Rpc.More)
 		b = append(o.b, '}')
 	case *clientv1.ServerMessage_Refreshed:
 		o := object{b: append(b, `"refreshed":{`...)}
-		o.number("expires_ms", body.Refreshed.ExpiresMs)
+		o.writeNumber("expires_ms", body.Refreshed.ExpiresMs)
 		b = append(o.b, '}')
 	case *clientv1.ServerMessage_Pong:
 		b = append(b, `"pong":{}`...)
@@ -495,7 +495,7 @@ func appendServerJSON(b []byte, m *clientv1.ServerMessage, asBytes bool) []byte 
 		b = appendError(append(b, `"error":`...), body.Error)
 	case *clientv1.ServerMessage_Direct:
 		o := object{b: append(b, `"direct":{`...)}
-		o.data(body.Direct.Data)
+		o.writeData(body.Direct.Data)
 		b = append(o.b, '}')
 	case *clientv1.ServerMessage_Disconnect:
 		d := body.Disconnect
@@ -508,14 +508,14 @@ func appendServerJSON(b []byte, m *clientv1.ServerMessage, asBytes bool) []byte 
 		b = append(b, `,"retry_after_ms":`...)
 		b = strconv.AppendUint(b, uint64(d.RetryAfterMs), 10)
 		o := object{b: b, some: true}
-		o.text("url", d.Url)
+		o.writeText("url", d.Url)
 		b = append(o.b, '}')
 	case *clientv1.ServerMessage_Move:
 		o := object{b: append(b, `"move":{`...)}
-		o.text("url", body.Move.Url)
-		o.text("node", body.Move.Node)
-		o.number("within_ms", uint64(body.Move.WithinMs))
-		o.text("reason", body.Move.Reason)
+		o.writeText("url", body.Move.Url)
+		o.writeText("node", body.Move.Node)
+		o.writeNumber("within_ms", uint64(body.Move.WithinMs))
+		o.writeText("reason", body.Move.Reason)
 		b = append(o.b, '}')
 	default:
 		b = appendLater(b, m, asBytes)
@@ -528,20 +528,20 @@ func appendLater(b []byte, m *clientv1.ServerMessage, asBytes bool) []byte {
 	switch body := m.Body.(type) {
 	case *clientv1.ServerMessage_Presence:
 		o := object{b: append(b, `"presence":{`...)}
-		o.text("channel", body.Presence.Channel)
+		o.writeText("channel", body.Presence.Channel)
 		appendList(&o, "members", body.Presence.Members, appendMember)
-		o.number("total", uint64(body.Presence.Total))
+		o.writeNumber("total", uint64(body.Presence.Total))
 		return append(o.b, '}')
 	case *clientv1.ServerMessage_History:
 		o := object{b: append(b, `"history":{`...)}
-		o.text("channel", body.History.Channel)
+		o.writeText("channel", body.History.Channel)
 		appendList(&o, "publications", body.History.Publications, func(b []byte, p *clientv1.Publication) []byte {
 			return appendPublication(b, p, asBytes)
 		})
-		o.position("position", body.History.Position)
-		o.flag("more", body.History.More)
-		o.flag("gap", body.History.Gap)
-		o.position("earlier", body.History.Earlier)
+		o.writePosition("position", body.History.Position)
+		o.writeFlag("more", body.History.More)
+		o.writeFlag("gap", body.History.Gap)
+		o.writePosition("earlier", body.History.Earlier)
 		return append(o.b, '}')
 	case *clientv1.ServerMessage_Join:
 		return appendPresent(append(b, `"join":{`...), body.Join.Channel, body.Join.Member)
@@ -549,8 +549,8 @@ func appendLater(b []byte, m *clientv1.ServerMessage, asBytes bool) []byte {
 		return appendPresent(append(b, `"leave":{`...), body.Leave.Channel, body.Leave.Member)
 	case *clientv1.ServerMessage_Degraded:
 		o := object{b: append(b, `"degraded":{`...)}
-		o.flag("on", body.Degraded.On)
-		o.text("reason", body.Degraded.Reason)
+		o.writeFlag("on", body.Degraded.On)
+		o.writeText("reason", body.Degraded.Reason)
 		return append(o.b, '}')
 	}
 	return b
@@ -558,34 +558,34 @@ func appendLater(b []byte, m *clientv1.ServerMessage, asBytes bool) []byte {
 
 func appendPublication(b []byte, p *clientv1.Publication, asBytes bool) []byte {
 	o := object{b: append(b, '{')}
-	o.text("channel", p.Channel)
-	o.number("seq", p.Seq)
+	o.writeText("channel", p.Channel)
+	o.writeNumber("seq", p.Seq)
 	if asBytes {
 		o.base64(p.Data)
 	} else {
-		o.data(p.Data)
+		o.writeData(p.Data)
 	}
-	o.sender("sender", p.Sender)
-	o.tags("tags", p.Tags)
-	o.text("traceparent", p.Traceparent)
-	o.text("tracestate", p.Tracestate)
+	o.writeSender("sender", p.Sender)
+	o.writeTags("tags", p.Tags)
+	o.writeText("traceparent", p.Traceparent)
+	o.writeText("tracestate", p.Tracestate)
 	return append(o.b, '}')
 }
 
 func appendMember(b []byte, m *clientv1.Member) []byte {
 	o := object{b: append(b, '{')}
-	o.text("session", m.GetSession())
-	o.text("user", m.GetUser())
-	o.claims("claims", m.GetClaims())
+	o.writeText("session", m.GetSession())
+	o.writeText("user", m.GetUser())
+	o.writeClaims("claims", m.GetClaims())
 	return append(o.b, '}')
 }
 
 // appendPresent appends the fields and closing brace of a join or leave message.
 func appendPresent(b []byte, channel string, m *clientv1.Member) []byte {
 	o := object{b: b}
-	o.text("channel", channel)
+	o.writeText("channel", channel)
 	if m != nil {
-		o.name("member")
+		o.writeName("member")
 		o.b = appendMember(o.b, m)
 	}
 	return append(o.b, '}')
@@ -596,7 +596,7 @@ func appendList[T any](o *object, name string, items []T, one func([]byte, T) []
 	if len(items) == 0 {
 		return
 	}
-	o.name(name)
+	o.writeName(name)
 	o.b = append(o.b, '[')
 	for i, item := range items {
 		if i > 0 {
@@ -620,7 +620,7 @@ func appendID(b []byte, id uint32) []byte {
 
 func appendChannel(b []byte, open, channel string) []byte {
 	o := object{b: append(b, open...)}
-	o.text("channel", channel)
+	o.writeText("channel", channel)
 	return append(o.b, '}')
 }
 
@@ -640,7 +640,7 @@ type object struct {
 	some bool
 }
 
-func (o *object) name(name string) {
+func (o *object) writeName(name string) {
 	if o.some {
 		o.b = append(o.b, ',')
 	}
@@ -650,61 +650,61 @@ func (o *object) name(name string) {
 	o.b = append(o.b, '"', ':')
 }
 
-func (o *object) text(name, value string) {
+func (o *object) writeText(name, value string) {
 	if value != "" {
-		o.name(name)
+		o.writeName(name)
 		o.b = appendString(o.b, value)
 	}
 }
 
-func (o *object) number(name string, value uint64) {
+func (o *object) writeNumber(name string, value uint64) {
 	if value != 0 {
-		o.name(name)
+		o.writeName(name)
 		o.b = strconv.AppendUint(o.b, value, 10)
 	}
 }
 
-func (o *object) flag(name string, value bool) {
+func (o *object) writeFlag(name string, value bool) {
 	if value {
-		o.name(name)
+		o.writeName(name)
 		o.b = append(o.b, "true"...)
 	}
 }
 
-func (o *object) position(name string, p *clientv1.Position) {
+func (o *object) writePosition(name string, p *clientv1.Position) {
 	if p == nil {
 		return
 	}
-	o.name(name)
+	o.writeName(name)
 	in := object{b: append(o.b, '{')}
-	in.text("incarnation", p.Incarnation)
-	in.number("seq", p.Seq)
+	in.writeText("incarnation", p.Incarnation)
+	in.writeNumber("seq", p.Seq)
 	o.b = append(in.b, '}')
 }
 
-// data writes application data in the form that suits its content. Valid JSON is written
+// writeData writes application data in the form that suits its content. Valid JSON is written
 // unchanged. Other text, including JSON that is nested too deeply, is written as a string.
 // Anything else is base64-encoded. For example, `nats pub hw.fire.demo.news hello` arrives
 // as "hello".
-func (o *object) data(data []byte) {
+func (o *object) writeData(data []byte) {
 	switch {
 	case len(data) == 0:
 	case !utf8.Valid(data): // checked first, because json.Valid accepts invalid UTF-8
 		o.base64(data)
 	case json.Valid(data) && !nestsBeyond(data, MaxDataDepth):
-		o.name("data")
+		o.writeName("data")
 		o.b = append(o.b, data...)
 	case bytes.ContainsFunc(data, isNoText):
 		o.base64(data)
 	default:
-		o.name("data")
+		o.writeName("data")
 		o.b = appendString(o.b, string(data))
 	}
 }
 
 // base64 writes application data as data_base64, even if it is empty.
 func (o *object) base64(data []byte) {
-	o.name("data_base64")
+	o.writeName("data_base64")
 	o.b = append(o.b, '"')
 	o.b = base64.StdEncoding.AppendEncode(o.b, data)
 	o.b = append(o.b, '"')

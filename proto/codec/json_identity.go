@@ -53,35 +53,35 @@ func (c *jsonClaims) UnmarshalJSON(raw []byte) error {
 	return nil
 }
 
-func (o *object) limits(name string, l *clientv1.Limits) {
+func (o *object) writeLimits(name string, l *clientv1.Limits) {
 	if l == nil {
 		return
 	}
-	o.name(name)
+	o.writeName(name)
 	in := object{b: append(o.b, '{')}
-	in.number("message_bytes", l.MessageBytes)
-	in.number("channels", uint64(l.Channels))
-	in.number("commands_per_second", uint64(l.CommandsPerSecond))
-	in.number("command_burst", uint64(l.CommandBurst))
+	in.writeNumber("message_bytes", l.MessageBytes)
+	in.writeNumber("channels", uint64(l.Channels))
+	in.writeNumber("commands_per_second", uint64(l.CommandsPerSecond))
+	in.writeNumber("command_burst", uint64(l.CommandBurst))
 	o.b = append(in.b, '}')
 }
 
-func (o *object) sender(name string, s *clientv1.Sender) {
+func (o *object) writeSender(name string, s *clientv1.Sender) {
 	if s == nil {
 		return
 	}
-	o.name(name)
+	o.writeName(name)
 	in := object{b: append(o.b, '{')}
-	in.text("user", s.User)
-	in.claims("claims", s.Claims)
+	in.writeText("user", s.User)
+	in.writeClaims("claims", s.Claims)
 	o.b = append(in.b, '}')
 }
 
-// claims writes the raw argument unchanged if it is a JSON object, and omits it otherwise.
+// writeClaims writes the raw argument unchanged if it is a JSON object, and omits it otherwise.
 // This check prevents one member's invalid claims from corrupting the whole frame.
-func (o *object) claims(name string, raw []byte) {
+func (o *object) writeClaims(name string, raw []byte) {
 	if IsObject(raw) {
-		o.name(name)
+		o.writeName(name)
 		o.b = append(o.b, raw...)
 	}
 }

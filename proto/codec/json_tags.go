@@ -49,7 +49,7 @@ func (f *jsonFilter) UnmarshalJSON(raw []byte) error {
 			*f = append(*f, &clientv1.Condition{Tag: tag})
 		}
 		for _, is := range slices.Sorted(maps.Keys(byComparison)) {
-			*f = append(*f, byComparison[is].condition(tag, is))
+			*f = append(*f, byComparison[is].toCondition(tag, is))
 		}
 	}
 	return nil
@@ -66,7 +66,7 @@ func (v *jsonValues) UnmarshalJSON(raw []byte) error {
 	if raw[0] != '[' {
 		return v.add(raw)
 	}
-	for _, item := range parts(raw) {
+	for _, item := range jsonElements(raw) {
 		if err := v.add(item); err != nil {
 			return err
 		}
@@ -85,7 +85,7 @@ func (v *jsonValues) add(raw []byte) error {
 	return nil
 }
 
-func (v jsonValues) condition(tag, is string) *clientv1.Condition {
+func (v jsonValues) toCondition(tag, is string) *clientv1.Condition {
 	c := &clientv1.Condition{Tag: tag, Is: is, Values: v.all}
 	if is == tags.In || is == tags.Not { // the other operators treat numbers and strings alike
 		c.Numbers = v.numbers
@@ -102,22 +102,22 @@ func DecodeFilter(raw []byte) ([]*clientv1.Condition, error) {
 	return f, err
 }
 
-func (o *object) tags(name string, all map[string]string) {
+func (o *object) writeTags(name string, all map[string]string) {
 	if len(all) == 0 {
 		return
 	}
-	o.name(name)
+	o.writeName(name)
 	in := object{b: append(o.b, '{')}
 	for _, tag := range slices.Sorted(maps.Keys(all)) {
-		in.key(tag)
+		in.writeEscapedName(tag)
 		in.b = appendString(in.b, all[tag])
 	}
 	o.b = append(in.b, '}')
 }
 
-// filter writes a filter in its shortest JSON form. JSON cannot represent two conditions
+// writeFilter writes a filter in its shortest JSON form. JSON cannot represent two conditions
 // with the same tag and operator, so only the last such condition is written.
-func (o *object) filter(name string, all []*clientv1.Condition) {
+func (o *object) writeFilter(name string, all []*clientv1.Condition) {
 	if len(all) == 0 {
 		return
 	}
@@ -128,17 +128,17 @@ func (o *object) filter(name string, all []*clientv1.Condition) {
 		}
 		byTag[c.GetTag()][c.GetIs()] = c
 	}
-	o.name(name)
+	o.writeName(name)
 	in := object{b: append(o.b, '{')}
 	for _, tag := range slices.Sorted(maps.Keys(byTag)) {
-		in.key(tag)
+		in.writeEscapedName(tag)
 		if c, is := byTag[tag][tags.In]; is && len(byTag[tag]) == 1 {
 			in.b = appendValues(in.b, c)
 			continue
 		}
 		one := object{b: append(in.b, '{')}
 		for _, is := range slices.Sorted(maps.Keys(byTag[tag])) {
-			one.key(is)
+			one.writeEscapedName(is)
 			one.b = appendValues(one.b, byTag[tag][is])
 		}
 		in.b = append(one.b, '}')
@@ -168,8 +168,8 @@ func appendValues(b []byte, c *clientv1.Condition) []byte {
 	return b
 }
 
-// key is like the name method, but escapes its argument, which comes from user input.
-func (o *object) key(name string) {
+// writeEscapedName is like writeName, but escapes its argument, which comes from user input.
+func (o *object) writeEscapedName(name string) {
 	if o.some {
 		o.b = append(o.b, ',')
 	}

@@ -49,12 +49,12 @@ func appendReflected(b []byte, m protoreflect.Message, asBytes bool) []byte {
 		if field.HasPresence() && !m.Has(field) {
 			continue
 		}
-		o.field(field, m.Get(field), asBytes)
+		o.writeField(field, m.Get(field), asBytes)
 	}
 	return append(o.b, '}')
 }
 
-func (o *object) field(field protoreflect.FieldDescriptor, value protoreflect.Value, asBytes bool) {
+func (o *object) writeField(field protoreflect.FieldDescriptor, value protoreflect.Value, asBytes bool) {
 	name := string(field.Name())
 	switch {
 	case field.IsMap(): // all maps in the schema have string keys and values
@@ -63,15 +63,15 @@ func (o *object) field(field protoreflect.FieldDescriptor, value protoreflect.Va
 			all[k.String()] = v.String()
 			return true
 		})
-		o.tags(name, all)
+		o.writeTags(name, all)
 	case isFilter(field):
 		conditions := make([]*clientv1.Condition, value.List().Len())
 		for i := range conditions {
 			conditions[i], _ = value.List().Get(i).Message().Interface().(*clientv1.Condition)
 		}
-		o.filter(name, conditions)
+		o.writeFilter(name, conditions)
 	case field.IsList():
-		o.name(name)
+		o.writeName(name)
 		o.b = append(o.b, '[')
 		for i := range value.List().Len() {
 			if i > 0 {
@@ -81,13 +81,13 @@ func (o *object) field(field protoreflect.FieldDescriptor, value protoreflect.Va
 		}
 		o.b = append(o.b, ']')
 	case field.Kind() == protoreflect.StringKind:
-		o.text(name, value.String())
+		o.writeText(name, value.String())
 	case field.Kind() == protoreflect.BytesKind && isClaims(name):
-		o.claims(name, value.Bytes())
+		o.writeClaims(name, value.Bytes())
 	case field.Kind() == protoreflect.BytesKind:
-		o.data(value.Bytes())
+		o.writeData(value.Bytes())
 	default:
-		o.name(name)
+		o.writeName(name)
 		o.b = appendValue(o.b, field, value, asBytes)
 	}
 }
@@ -115,12 +115,12 @@ func appendValue(b []byte, field protoreflect.FieldDescriptor, value protoreflec
 func UnmarshalMessage(raw []byte, m proto.Message) error {
 	raw = bytes.TrimPrefix(raw, []byte("\uFEFF"))
 	if !utf8.Valid(raw) {
-		return malformed("JSON is not valid UTF-8")
+		return malformedError("JSON is not valid UTF-8")
 	}
 	if !json.Valid(raw) {
 		syntax := new(json.SyntaxError)
 		errors.As(json.Unmarshal(raw, new(json.RawMessage)), &syntax) // json.Valid does not return the error
-		return malformed("invalid JSON: %v, at byte %d", syntax, syntax.Offset)
+		return malformedError("invalid JSON: %v, at byte %d", syntax, syntax.Offset)
 	}
 	value, _ := cutValue(skipSpace(raw))
 	return readMessage(value, m.ProtoReflect(), "")
@@ -141,7 +141,7 @@ func readMessage(raw []byte, m protoreflect.Message, path string) error {
 		encoded []byte                         // the value of data_base64
 		unknown []string
 	)
-	for quoted, value := range parts(raw) {
+	for quoted, value := range jsonElements(raw) {
 		name := unquote(quoted)
 		if field := fields.ByName(protoreflect.Name(name)); field != nil {
 			values[field.Index()] = value
@@ -161,7 +161,7 @@ func readMessage(raw []byte, m protoreflect.Message, path string) error {
 			continue
 		}
 		if one := field.ContainingOneof(); one != nil && m.WhichOneof(one) != nil {
-			return malformed("\"%s%s\" and \"%s%s\" cannot be used together", path, m.WhichOneof(one).Name(), path, name)
+			return malformedError("\"%s%s\" and \"%s%s\" cannot be used together", path, m.WhichOneof(one).Name(), path, name)
 		}
 		if err := readField(value, m, field, name, path+name); err != nil {
 			return err
@@ -216,7 +216,7 @@ func readField(raw []byte, m protoreflect.Message, field protoreflect.FieldDescr
 		return badValue(path, "an array")
 	}
 	list := m.Mutable(field).List()
-	for _, item := range parts(raw) {
+	for _, item := range jsonElements(raw) {
 		value, err := readValue(item, list.NewElement(), name, path+"["+strconv.Itoa(list.Len())+"]")
 		if err != nil {
 			return err
@@ -230,7 +230,7 @@ func readField(raw []byte, m protoreflect.Message, field protoreflect.FieldDescr
 func readTexts(raw []byte, all protoreflect.Map, path string) error {
 	decoded, err := tags.Decode(raw)
 	if err != nil {
-		return malformed("%s: %v", path, err)
+		return malformedError("%s: %v", path, err)
 	}
 	for name, text := range decoded {
 		all.Set(protoreflect.ValueOfString(name).MapKey(), protoreflect.ValueOfString(text))
@@ -247,7 +247,7 @@ func isFilter(field protoreflect.FieldDescriptor) bool {
 func readFilter(raw []byte, list protoreflect.List, path string) error {
 	conditions, err := DecodeFilter(raw)
 	if err != nil {
-		return malformed("%s: %v", path, err)
+		return malformedError("%s: %v", path, err)
 	}
 	for _, c := range conditions {
 		list.Append(protoreflect.ValueOfMessage(c.ProtoReflect()))
@@ -345,7 +345,7 @@ func isEmptyArray(raw []byte) bool {
 // value, which may be long or secret.
 func badValue(path, want string) error {
 	if path == "" {
-		return malformed("expected %s", want)
+		return malformedError("expected %s", want)
 	}
-	return malformed("%s: must be %s", path, want)
+	return malformedError("%s: must be %s", path, want)
 }

@@ -2,11 +2,11 @@ package codec
 
 import "iter"
 
-// parts iterates over the members of a JSON object or the elements of an array. Member
+// jsonElements iterates over the members of a JSON object or the elements of an array. Member
 // names are yielded with their quotes. For an array, the names are nil. raw must be valid
-// JSON that starts with the opening bracket. parts is faster than encoding/json, which
+// JSON that starts with the opening bracket. jsonElements is faster than encoding/json, which
 // validates the text again at every nesting level.
-func parts(raw []byte) iter.Seq2[[]byte, []byte] {
+func jsonElements(raw []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func(name, value []byte) bool) {
 		isObject := raw[0] == '{'
 		rest := skipSpace(raw[1:])

@@ -23,7 +23,7 @@ func TypedMethod(kind byte) string { return fmt.Sprintf("frame.0x%02x", kind) }
 // must come first, also produces a connect command.
 func decodeTyped(frame []byte) ([]*clientv1.ClientMessage, error) {
 	if len(frame) < 2 || frame[0] == TypeUnknown || frame[0] >= TypeOther {
-		return nil, malformed("expected a type byte from 0x01 to 0x7e followed by a google.protobuf.Any")
+		return nil, malformedError("expected a type byte from 0x01 to 0x7e followed by a google.protobuf.Any")
 	}
 	rpc := &clientv1.ClientMessage{Id: uint32(frame[0]), Body: &clientv1.ClientMessage_Rpc{
 		Rpc: &clientv1.Rpc{Method: TypedMethod(frame[0]), Data: bytes.Clone(frame[1:]), Stream: math.MaxUint32}}}

@@ -189,9 +189,9 @@ func Overlap(a, b string) bool {
 }
 
 // Covers reports whether pattern a matches every channel that pattern b matches.
-func Covers(a, b string) bool { return covers(a, b, ".") }
+func Covers(a, b string) bool { return coversWithSeparator(a, b, ".") }
 
-func covers(a, b, between string) bool {
+func coversWithSeparator(a, b, between string) bool {
 	for {
 		tokenA, restA, moreA := strings.Cut(a, between)
 		tokenB, restB, moreB := strings.Cut(b, between)

@@ -30,7 +30,7 @@ func MatchPath(pattern, path string) bool {
 }
 
 // CoversPath reports whether pattern a matches every path that pattern b matches.
-func CoversPath(a, b string) bool { return covers(a, b, "/") }
+func CoversPath(a, b string) bool { return coversWithSeparator(a, b, "/") }
 
 // CheckPathPattern returns an error if s is not a valid pattern for MatchPath.
 func CheckPathPattern(s string) error {

@@ -38,7 +38,7 @@ func Parse(header string) (Origin, bool) {
 	if err != nil || u.Scheme == "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" || strings.Trim(u.Path, "/") != "" || u.Opaque != "" {
 		return Origin{}, false
 	}
-	o := Origin{Scheme: u.Scheme, Host: canonical(u.Hostname()), Port: u.Port()}
+	o := Origin{Scheme: u.Scheme, Host: canonicalHost(u.Hostname()), Port: u.Port()}
 	port, ok := defaultPorts[o.Scheme]
 	if _, notIP := netip.ParseAddr(o.Host); ok && o.Host == "" || notIP != nil && strings.Contains(o.Host, ":") {
 		return Origin{}, false
@@ -107,11 +107,11 @@ func isLocal(host string) bool {
 // splitHost splits a Host header into a canonical host and a port.
 func splitHost(header string) (host, port string) {
 	u := url.URL{Host: header}
-	return canonical(u.Hostname()), u.Port()
+	return canonicalHost(u.Hostname()), u.Port()
 }
 
-// canonical converts host to lower case and normalizes IP addresses.
-func canonical(host string) string {
+// canonicalHost converts host to lower case and normalizes IP addresses.
+func canonicalHost(host string) string {
 	host = strings.ToLower(host)
 	if ip, err := netip.ParseAddr(host); err == nil {
 		return ip.String()

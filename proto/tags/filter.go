@@ -59,7 +59,7 @@ func Compile(all []*clientv1.Condition) (*Filter, error) {
 	f := &Filter{conditions: make([]condition, len(all))}
 	size := 0
 	for i, c := range all {
-		one, err := compile(c)
+		one, err := compileCondition(c)
 		if err != nil {
 			return nil, fmt.Errorf("filter: %w", err)
 		}
@@ -72,16 +72,16 @@ func Compile(all []*clientv1.Condition) (*Filter, error) {
 	if size > MaxFilterBytes {
 		return nil, fmt.Errorf("filter is %d bytes long: must be at most %d", size, MaxFilterBytes)
 	}
-	slices.SortFunc(f.conditions, func(a, b condition) int { return strings.Compare(a.text(), b.text()) })
+	slices.SortFunc(f.conditions, func(a, b condition) int { return strings.Compare(a.canonicalText(), b.canonicalText()) })
 	var key strings.Builder
 	for _, c := range f.conditions {
-		key.WriteString(c.text())
+		key.WriteString(c.canonicalText())
 	}
 	f.key = key.String()
 	return f, nil
 }
 
-func compile(c *clientv1.Condition) (one condition, err error) {
+func compileCondition(c *clientv1.Condition) (one condition, err error) {
 	one = condition{tag: c.GetTag(), is: c.GetIs(), values: slices.Clone(c.GetValues())}
 	if err := checkName(one.tag); err != nil {
 		return one, err
@@ -125,8 +125,8 @@ func (c *condition) addNumbers(numbers []string) error {
 	return nil
 }
 
-// text returns a canonical string that uniquely identifies the condition.
-func (c *condition) text() string {
+// canonicalText returns a canonical string that uniquely identifies the condition.
+func (c *condition) canonicalText() string {
 	b := append([]byte(c.tag), ' ')
 	b = append(append(b, c.is...), ' ')
 	for _, v := range c.values {
@@ -153,14 +153,14 @@ func (f *Filter) Fits(all map[string]string) bool {
 		return true
 	}
 	for i := range f.conditions {
-		if !f.conditions[i].holds(all) {
+		if !f.conditions[i].isSatisfiedBy(all) {
 			return false
 		}
 	}
 	return true
 }
 
-func (c *condition) holds(all map[string]string) bool {
+func (c *condition) isSatisfiedBy(all map[string]string) bool {
 	value, tagged := all[c.tag]
 	if !tagged {
 		return c.is == Not

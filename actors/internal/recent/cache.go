@@ -19,7 +19,7 @@ type Cache struct {
 func (h *Cache) Update(t *Tail, fresh bool, now uint32) (evicted int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.recount(t)
+	h.updateSize(t)
 	if fresh && t.countedBytes > 0 {
 		t.lastItemAt = now
 		h.unlink(t)
@@ -46,7 +46,7 @@ func (h *Cache) Remove(t *Tail) {
 	t.close()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.recount(t)
+	h.updateSize(t)
 	h.unlink(t)
 }
 
@@ -59,11 +59,11 @@ func (h *Cache) Bytes() int {
 
 func (h *Cache) evict(t *Tail) {
 	t.evict()
-	h.recount(t)
+	h.updateSize(t)
 	h.unlink(t)
 }
 
-func (h *Cache) recount(t *Tail) {
+func (h *Cache) updateSize(t *Tail) {
 	size := t.size()
 	h.total += size - t.countedBytes
 	t.countedBytes = size

@@ -64,7 +64,7 @@ func (t *Tail) SetStart(p *clientv1.Position) {
 	}
 	t.epoch = p.GetIncarnation()
 	for len(t.items) > 0 && t.items[0].Seq <= p.GetSeq() {
-		t.trim()
+		t.dropOldest()
 	}
 	t.seq, t.from = max(t.seq, p.GetSeq()), max(t.from, p.GetSeq())
 }
@@ -87,7 +87,7 @@ func (t *Tail) add(p *clientv1.Publication, now uint32) *Item {
 	it := &Item{Tail: t, Serial: t.serial, Seq: p.Seq, sender: p.Sender, Tags: p.Tags, data: p.Data, at: now}
 	t.items = append(t.items, it)
 	t.knownEmpty = false
-	t.charge(it, itemCost+len(p.Data)+senderCost(p.Sender)+tagCost(p.Tags))
+	t.addItemCost(it, itemCost+len(p.Data)+senderCost(p.Sender)+tagCost(p.Tags))
 	return it
 }
 
@@ -136,12 +136,12 @@ func (t *Tail) RecordLoss(p *clientv1.Position, now uint32) *Item {
 	return &Item{Tail: t, Serial: t.serial, Seq: t.seq, at: now, Position: t.position(), LostAfter: after}
 }
 
-// charge adds bytes to an item's cost and trims the buffer to its limits.
-func (t *Tail) charge(it *Item, bytes int) {
+// addItemCost adds bytes to an item's cost and trims the buffer to its limits.
+func (t *Tail) addItemCost(it *Item, bytes int) {
 	it.cost += int32(bytes)
 	t.bytes += bytes
 	for len(t.items) > 0 && t.exceedsLimits(it.at) {
-		t.trim()
+		t.dropOldest()
 	}
 }
 
@@ -149,8 +149,8 @@ func (t *Tail) exceedsLimits(now uint32) bool {
 	return len(t.items) > t.limits.Messages || t.bytes > t.limits.Bytes || int32(now-t.items[0].at) > t.limits.Age
 }
 
-// trim drops the oldest item.
-func (t *Tail) trim() {
+// dropOldest drops the oldest item.
+func (t *Tail) dropOldest() {
 	it := t.items[0]
 	t.bytes -= int(it.cost)
 	it.cost = 0
@@ -200,7 +200,7 @@ func (t *Tail) CacheFrames(it *Item, frames *[ports.WireCount]*outbox.Frame) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if it.cost > 0 {
-		t.charge(it, bytes)
+		t.addItemCost(it, bytes)
 	}
 }
 

@@ -113,12 +113,12 @@ func (c *client) sendIfDue(kind string) error {
 	}
 	c.count++
 	s.nonce, s.sent, s.awaitingAck, s.due = strconv.FormatUint(c.count, 10), now[kind].version, true, false
-	return c.send(&response{VersionInfo: s.sent, TypeUrl: kind, Nonce: s.nonce, Resources: now[kind].pick(s)})
+	return c.send(&response{VersionInfo: s.sent, TypeUrl: kind, Nonce: s.nonce, Resources: now[kind].selectResources(s)})
 }
 
-// pick returns the resources that a subscription selects. Clients assume that any resource
-// missing from the response does not exist.
-func (s *resourceSet) pick(wanted *subscription) (picked []*anypb.Any) {
+// selectResources returns the resources that a subscription selects. Clients assume that
+// any resource missing from the response does not exist.
+func (s *resourceSet) selectResources(wanted *subscription) (picked []*anypb.Any) {
 	names := wanted.names
 	if wanted.wildcard {
 		names = s.wildcard

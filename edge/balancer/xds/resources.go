@@ -141,7 +141,7 @@ func (s snapshot) addApplications(r Ring) {
 	}}}}})
 	s.add(listenerType, name, &xdsv1.Listener{Name: name, ApiListener: &xdsv1.ApiListener{ApiListener: marshalAny(
 		prefix+"extensions.filters.network.http_connection_manager.v3.HttpConnectionManager", &xdsv1.HttpConnectionManager{
-			StatPrefix: name, Rds: &xdsv1.Rds{ConfigSource: ads(), RouteConfigName: name},
+			StatPrefix: name, Rds: &xdsv1.Rds{ConfigSource: adsConfigSource(), RouteConfigName: name},
 			HttpFilters: []*xdsv1.HttpFilter{{Name: "router", TypedConfig: marshalAny(prefix+"extensions.filters.http.router.v3.Router", &xdsv1.Empty{})}},
 		})}})
 }
@@ -157,7 +157,7 @@ const (
 	draining     = 3
 )
 
-func ads() *xdsv1.ConfigSource {
+func adsConfigSource() *xdsv1.ConfigSource {
 	return &xdsv1.ConfigSource{Ads: &xdsv1.Empty{}, ResourceApiVersion: apiV3}
 }
 
@@ -170,7 +170,7 @@ const noLimit = 1_000_000_000
 // remain.
 func edsCluster(name, endpoints string) *xdsv1.Cluster {
 	limit := wrapperspb.UInt32(noLimit)
-	return &xdsv1.Cluster{Name: name, Type: eds, EdsClusterConfig: &xdsv1.EdsClusterConfig{EdsConfig: ads(), ServiceName: endpoints},
+	return &xdsv1.Cluster{Name: name, Type: eds, EdsClusterConfig: &xdsv1.EdsClusterConfig{EdsConfig: adsConfigSource(), ServiceName: endpoints},
 		CircuitBreakers: &xdsv1.CircuitBreakers{Thresholds: []*xdsv1.Thresholds{{MaxConnections: limit, MaxPendingRequests: limit, MaxRequests: limit, MaxRetries: limit}}},
 		ConnectTimeout:  durationpb.New(2 * time.Second), CommonLbConfig: &xdsv1.CommonLbConfig{HealthyPanicThreshold: &xdsv1.Percent{}}}
 }

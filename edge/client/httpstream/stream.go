@@ -124,7 +124,7 @@ func (s *stream) serve() error {
 		return answer.Write(s.far) // forward a rejection, or a response from a server other than hawser
 	}
 	said := bufio.NewReader(answer.Body)
-	first, err := s.line(said)
+	first, err := s.readLine(said)
 	if err != nil {
 		return err
 	}
@@ -132,7 +132,7 @@ func (s *stream) serve() error {
 	if json.Unmarshal(first, &opened) != nil || opened.Stream == "" {
 		return errors.New("invalid streaming response: the server is not hawser, or a proxy modified the response")
 	}
-	s.url += separator(s.url) + "stream=" + opened.Stream
+	s.url += querySeparator(s.url) + "stream=" + opened.Stream
 	if opened.Secret != "" { // release 1f2dc874 does not send a secret
 		s.secret = []byte("secret=" + opened.Secret + "\n")
 	}
@@ -143,7 +143,7 @@ func (s *stream) serve() error {
 	}
 	s.work.Go(func() { s.cancel(s.sendCommands(in)) })
 	for {
-		line, err := s.line(said)
+		line, err := s.readLine(said)
 		if err != nil {
 			return err
 		}
@@ -153,15 +153,15 @@ func (s *stream) serve() error {
 	}
 }
 
-func separator(url string) string {
+func querySeparator(url string) string {
 	if strings.Contains(url, "?") {
 		return "&"
 	}
 	return "?"
 }
 
-// line reads one line and strips the newline. A line that is too long is truncated.
-func (s *stream) line(in *bufio.Reader) (line []byte, err error) {
+// readLine reads one line and strips the newline. A line that is too long is truncated.
+func (s *stream) readLine(in *bufio.Reader) (line []byte, err error) {
 	for {
 		part, err := in.ReadSlice('\n')
 		line = append(line, part...)

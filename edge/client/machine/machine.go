@@ -79,9 +79,9 @@ func (m Machine) Step(ev Event) (Machine, []Effect) {
 		}
 	case Lost:
 		if ev.End.Unanswered {
-			return m.stray(ev)
+			return m.handleAbandonedAttempt(ev)
 		}
-		return m.end(ev)
+		return m.handleLost(ev)
 	case CloseCalled:
 		if m.state != Closed {
 			m, effects := m.cancelMove()
@@ -112,8 +112,8 @@ func (m Machine) establish(attempt int) (Machine, []Effect) {
 	return m, nil
 }
 
-// end handles a Lost event for the current attempt or for a move's attempt.
-func (m Machine) end(ev Lost) (Machine, []Effect) {
+// handleLost handles a Lost event for the current attempt or for a move's attempt.
+func (m Machine) handleLost(ev Lost) (Machine, []Effect) {
 	if m.state != Connecting && m.state != Connected {
 		return m, nil
 	}
@@ -123,10 +123,10 @@ func (m Machine) end(ev Lost) (Machine, []Effect) {
 	case ev.Attempt != m.attempt:
 		return m, nil
 	case m.moving == 0:
-		return m.lose(ev.End)
+		return m.applyReconnectAdvice(ev.End)
 	case ev.End.Advice == cause.Stop && !((m.fenced || m.goal.Continued) && ev.End.Code == cause.Replaced):
 		m, effects := m.cancelMove()
-		m, rest := m.lose(ev.End)
+		m, rest := m.applyReconnectAdvice(ev.End)
 		return m, append(effects, rest...)
 	}
 	// The move in progress is the fastest way to reconnect, so let it continue. The server
@@ -141,27 +141,27 @@ func (m Machine) end(ev Lost) (Machine, []Effect) {
 // limit, two clients that share a session could replace each other forever.
 const maxStrays = 3
 
-// stray handles an abandoned attempt whose connect command a node may still process. Even a
-// very late connect command would replace the current connection, so the attempt is
-// remembered until the connection has been stable for another full period. The Lost event
-// for a canceled move can arrive late and in any state.
-func (m Machine) stray(ev Lost) (Machine, []Effect) {
+// handleAbandonedAttempt handles an abandoned attempt whose connect command a node may
+// still process. Even a very late connect command would replace the current connection, so
+// the attempt is remembered until the connection has been stable for another full period.
+// The Lost event for a canceled move can arrive late and in any state.
+func (m Machine) handleAbandonedAttempt(ev Lost) (Machine, []Effect) {
 	m.strays = min(m.strays+1, maxStrays)
-	m, effects := m.end(ev)
+	m, effects := m.handleLost(ev)
 	if m.state == Connected {
 		effects = append(effects, StartStableTimer{})
 	}
 	return m, effects
 }
 
-// lose applies the reconnect advice for a lost connection or failed attempt.
+// applyReconnectAdvice applies the reconnect advice for a lost connection or failed attempt.
 //
 // A Replaced close normally stops the client, but it can also be caused by an attempt that
 // this client abandoned. A frozen or partitioned node may process a connect command long
 // after the client has connected elsewhere. The client therefore reconnects once for each
 // abandoned attempt. If another client really is using the session, that client will
 // replace this connection again.
-func (m Machine) lose(end End) (Machine, []Effect) {
+func (m Machine) applyReconnectAdvice(end End) (Machine, []Effect) {
 	stop := end.Advice == cause.Stop
 	if stop && m.strays > 0 && end.Code == cause.Replaced {
 		stop = false

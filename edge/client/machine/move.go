@@ -58,9 +58,9 @@ func (m Machine) failMove(end End) (Machine, []Effect) {
 	m = m.forgetMove()
 	switch {
 	case orphan:
-		return m.lose(end)
+		return m.applyReconnectAdvice(end)
 	case fenced:
-		m, effects := m.lose(end)
+		m, effects := m.applyReconnectAdvice(end)
 		return m, append([]Effect{Disconnect{}}, effects...)
 	case end.MoreURLs:
 		goal.Continued = true

@@ -129,13 +129,13 @@ func (a *Admission) countAddr(remote netip.Addr) netip.Addr {
 	return remote
 }
 
-// hold reports whether a refused socket may stay open until its request arrives. Waiting
-// for the request lets the server respond in a format that the client understands. If hold
-// returns true, the caller must call Release.
+// canHoldRefused reports whether a refused socket may stay open until its request arrives.
+// Waiting for the request lets the server respond in a format that the client understands.
+// If it returns true, the caller must call Release.
 //
-// Reading a request consumes resources, so hold is also rate-limited. Otherwise refused
+// Reading a request consumes resources, so holding is also rate-limited. Otherwise refused
 // clients could bypass the accept rate limit.
-func (a *Admission) hold(descriptor int) bool {
+func (a *Admission) canHoldRefused(descriptor int) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.files > 0 && descriptor >= a.heldFiles || a.held >= MaxHeld || !a.holdLimiter.Allow() {

@@ -36,7 +36,7 @@ func (a *Admission) Enter(from netip.Addr, descriptor int) (in Entry, ok bool) {
 		remote = countedAddr(from)
 	}
 	if in.Remote, in.refusal = a.countIn(remote, descriptor); in.refusal != nil {
-		if ok = a.hold(descriptor); !ok { // a held socket may still be admitted, so Refuse records it later
+		if ok = a.canHoldRefused(descriptor); !ok { // a held socket may still be admitted, so Refuse records it later
 			a.recordRefusal(in.refusal, func() netip.Addr { return from })
 		}
 		return in, ok

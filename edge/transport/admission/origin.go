@@ -27,13 +27,13 @@ func newOriginPolicy(l Limits) *originPolicy {
 	return p
 }
 
-// allow checks the Origin header of a handshake (RFC 6455 §10.2). The check only protects
+// isAllowed checks the Origin header of a handshake (RFC 6455 §10.2). The check only protects
 // browser users from other sites' pages, so requests without an Origin header are allowed.
 //
 // If Limits.Open is set, it also checks the Host header. A host name that is not local
 // indicates DNS rebinding. In that attack, another site's name resolves to the loopback
 // address.
-func (p *originPolicy) allow(header, host string) bool {
+func (p *originPolicy) isAllowed(header, host string) bool {
 	if header == "" {
 		return true
 	}
@@ -47,12 +47,12 @@ func (p *originPolicy) allow(header, host string) bool {
 	})
 }
 
-// allowFetch is like allow, but for plain HTTP requests. Browsers omit the Origin header
+// allowFetch is like isAllowed, but for plain HTTP requests. Browsers omit the Origin header
 // from same-origin GET requests. If Limits.Open is set, the Host header is therefore
 // checked even if Origin is missing.
 func (p *originPolicy) allowFetch(header, host string) bool {
 	if header == "" && p.open && !p.named {
 		return origin.LocalHost(host)
 	}
-	return p.allow(header, host)
+	return p.isAllowed(header, host)
 }

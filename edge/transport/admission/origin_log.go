@@ -35,7 +35,7 @@ func (l *originLog) logRejection(p *originPolicy, header, host string, now time.
 	if header == "" {
 		header = "http://" + host
 	}
-	page := printable(header)
+	page := sanitizeText(header)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.policy != p || now.Sub(l.since) >= originLogInterval {
@@ -50,10 +50,10 @@ func (l *originLog) logRejection(p *originPolicy, header, host string, now time.
 		return
 	}
 	if header == "null" {
-		l.log.Warn(`rejected origin "null", which indicates a local file or a sandboxed frame; serve the page over HTTP (for example, with python3 -m http.server) and add its origin to edge.origins`, "host", printable(host), "allowed", p.String())
+		l.log.Warn(`rejected origin "null", which indicates a local file or a sandboxed frame; serve the page over HTTP (for example, with python3 -m http.server) and add its origin to edge.origins`, "host", sanitizeText(host), "allowed", p.String())
 		return
 	}
-	l.log.Warn("origin not allowed; add it to edge.origins to let the page connect", "origin", page, "host", printable(host), "allowed", p.String())
+	l.log.Warn("origin not allowed; add it to edge.origins to let the page connect", "origin", page, "host", sanitizeText(host), "allowed", p.String())
 }
 
 // String describes the allowed origins for log messages.
@@ -67,9 +67,9 @@ func (p *originPolicy) String() string {
 	return "pages on the same host"
 }
 
-// printable makes client-supplied text safe for a log or a terminal. It truncates s. It
+// sanitizeText makes client-supplied text safe for a log or a terminal. It truncates s. It
 // also quotes the result if s contains a double quote or anything other than visible ASCII.
-func printable(s string) string {
+func sanitizeText(s string) string {
 	s = s[:min(len(s), maxLoggedBytes)]
 	if strings.IndexFunc(s, func(r rune) bool { return r <= ' ' || r > '~' || r == '"' }) < 0 {
 		return s

@@ -39,7 +39,7 @@ func TestPages(t *testing.T) {
 		{"open, behind a proxy", Limits{Open: true, Origins: []string{"https://app.example.org"}}, "https://app.example.org", "app.example.org", true},
 		{"anything", Limits{Open: true, Origins: []string{"*"}}, "strange", "evil.example", true},
 	} {
-		if got := newOriginPolicy(tt.limits).allow(tt.origin, tt.host); got != tt.want {
+		if got := newOriginPolicy(tt.limits).isAllowed(tt.origin, tt.host); got != tt.want {
 			t.Errorf("%s: got %v, want %v", tt.name, got, tt.want)
 		}
 	}

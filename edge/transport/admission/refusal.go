@@ -121,8 +121,8 @@ func (r *Refusal) body() any {
 		"code": r.Status, "reason": r.Reason, "message": r.Message, "temporary": r.RetryAfter > 0}}
 }
 
-// delay returns how long the client should wait before retrying.
-func (r *Refusal) delay() time.Duration {
+// retryDelay returns how long the client should wait before retrying.
+func (r *Refusal) retryDelay() time.Duration {
 	return cmp.Or(r.wait, time.Duration(r.RetryAfter)*time.Second)
 }
 
@@ -134,7 +134,7 @@ func (r *Refusal) delay() time.Duration {
 // redirected to a node's own host name.
 func (r *Refusal) disconnectFrames(protocol codec.Protocol) []byte {
 	return message.DisconnectFrames(protocol, &clientv1.Disconnect{Code: uint32(r.Close), Reason: r.Reason, Reconnect: r.Close != cause.BadRequest,
-		RetryAfterMs: uint32(r.delay().Milliseconds()), Url: r.url}, r.Reason+": "+r.Message)
+		RetryAfterMs: uint32(r.retryDelay().Milliseconds()), Url: r.url}, r.Reason+": "+r.Message)
 }
 
 // finalResponse returns the bytes to send to a refused client. The argument is nil if no

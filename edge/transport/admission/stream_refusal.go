@@ -48,7 +48,7 @@ func (a *Admission) RefuseStream(w http.ResponseWriter, r *http.Request, refusal
 	case allowed && refusal.RetryAfter > 0 && r.Method == http.MethodGet && StreamType(r) == TypeEvents:
 		SetStreamHeaders(w.Header(), TypeEvents)
 		w.WriteHeader(http.StatusOK)
-		w.Write(fmt.Appendf(AppendRetry(nil, refusal.delay()), "event: close\ndata: {\"code\":%d,\"reason\":%q}\n\n", cause.Overload, refusal.Reason))
+		w.Write(fmt.Appendf(AppendRetry(nil, refusal.retryDelay()), "event: close\ndata: {\"code\":%d,\"reason\":%q}\n\n", cause.Overload, refusal.Reason))
 	default:
 		refusal.Respond(w)
 	}

@@ -55,7 +55,7 @@ func openKernel(port uint16, room uint32) (k *kernel, err error) {
 		return k, err
 	}
 	k.reasons = a.reasons
-	if err = k.attach(a.programs(), types); err != nil {
+	if err = k.attach(a.buildPrograms(), types); err != nil {
 		return k, err
 	}
 	k.reader, err = ringbuf.NewReader(k.ring)
@@ -143,7 +143,7 @@ func (k *kernel) classifyEvent(kind, state uint16, value uint32) cause.Break {
 	return cause.BreakNone
 }
 
-func (k *kernel) lost() (lost uint64) {
+func (k *kernel) lostEventCount() (lost uint64) {
 	if k.missed.Lookup(uint32(0), &lost) != nil { // cannot fail, because key 0 always exists
 		return 0
 	}

@@ -11,7 +11,7 @@ func openKernel(uint16, uint32) (*kernel, error) {
 	return nil, errors.New("eBPF is supported only on Linux")
 }
 
-func (*kernel) limitations() string { return "" }
-func (*kernel) read([]event) int    { return 0 }
-func (*kernel) lost() (lost uint64) { return 0 }
-func (*kernel) close()              {}
+func (*kernel) limitations() string           { return "" }
+func (*kernel) read([]event) int              { return 0 }
+func (*kernel) lostEventCount() (lost uint64) { return 0 }
+func (*kernel) close()                        {}

@@ -136,7 +136,7 @@ func (p *Probe) readEvents(buf []event) {
 		}
 		p.mu.Unlock()
 		if n < len(buf) {
-			p.missed.Store(p.kernel.lost())
+			p.missed.Store(p.kernel.lostEventCount())
 			return
 		}
 	}

@@ -108,7 +108,7 @@ func TestKernel(t *testing.T) {
 			t.Errorf("%s: got %v, want %v", w.name, seen[sockets[i]], w.want)
 		}
 	}
-	if n := k.lost(); n > 0 {
+	if n := k.lostEventCount(); n > 0 {
 		t.Errorf("%d events lost, want none", n)
 	}
 }
@@ -124,10 +124,10 @@ func TestRingFull(t *testing.T) {
 	kept := 0
 	testkit.Eventually(t, "each event is kept or counted", func() bool {
 		kept += k.read(events)
-		return kept+int(k.lost()) == len(events)
+		return kept+int(k.lostEventCount()) == len(events)
 	})
-	if kept == 0 || k.lost() == 0 {
-		t.Errorf("%d events kept and %d lost, want some of both", kept, k.lost())
+	if kept == 0 || k.lostEventCount() == 0 {
+		t.Errorf("%d events kept and %d lost, want some of both", kept, k.lostEventCount())
 	}
 }
 

@@ -132,9 +132,9 @@ func memberOffset(members []btf.Member, path []string) (offset uint32, ok bool) 
 	return 0, false
 }
 
-// programs returns the three programs, keyed by tracepoint. The first argument of each
+// buildPrograms returns the three programs, keyed by tracepoint. The first argument of each
 // tracepoint is the socket.
-func (a *assembler) programs() map[string]*ebpf.ProgramSpec {
+func (a *assembler) buildPrograms() map[string]*ebpf.ProgramSpec {
 	reason := asm.Mov.Imm(asm.R1, 0)
 	if a.reasons != nil {
 		reason = asm.LoadMem(asm.R1, asm.R6, 16, asm.DWord) // the third argument
@@ -142,9 +142,9 @@ func (a *assembler) programs() map[string]*ebpf.ProgramSpec {
 	failure := asm.LoadMem(asm.R1, asm.R7, a.failure, asm.Word)
 	all := make(map[string]*ebpf.ProgramSpec)
 	for name, body := range map[string]asm.Instructions{
-		"tcp_receive_reset": a.program(resetReceived, nil, asm.Mov.Imm(asm.R1, 0)),
-		"tcp_send_reset":    a.program(resetSent, nil, reason),
-		"inet_sk_error_report": a.program(socketError, asm.Instructions{ // skip resets, which tcp_receive_reset reports
+		"tcp_receive_reset": a.buildProgram(resetReceived, nil, asm.Mov.Imm(asm.R1, 0)),
+		"tcp_send_reset":    a.buildProgram(resetSent, nil, reason),
+		"inet_sk_error_report": a.buildProgram(socketError, asm.Instructions{ // skip resets, which tcp_receive_reset reports
 			failure,
 			asm.JEq.Imm(asm.R1, int32(unix.ECONNRESET), "out"),
 			asm.JEq.Imm(asm.R1, int32(unix.EPIPE), "out"),
@@ -155,11 +155,11 @@ func (a *assembler) programs() map[string]*ebpf.ProgramSpec {
 	return all
 }
 
-// program returns a program that records an event of the given kind for sockets on the
+// buildProgram returns a program that records an event of the given kind for sockets on the
 // client port. The instructions in the "skip" argument jump to "out" to ignore an event.
 // The instruction in the "value" argument loads the event's value into R1. Both can use the
 // tracepoint's arguments in R6 and the socket in R7.
-func (a *assembler) program(kind int64, skip asm.Instructions, value asm.Instruction) asm.Instructions {
+func (a *assembler) buildProgram(kind int64, skip asm.Instructions, value asm.Instruction) asm.Instructions {
 	p := asm.Instructions{
 		asm.Mov.Reg(asm.R6, asm.R1),
 		asm.LoadMem(asm.R7, asm.R6, 0, asm.DWord),

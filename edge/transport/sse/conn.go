@@ -62,9 +62,9 @@ func (c *streamConn) open(name string) {
 	c.out.flush() // any error is returned by the next write
 }
 
-// command passes the commands to the engine as one client message. If there are no
+// forwardCommands passes the commands to the engine as one client message. If there are no
 // commands, it closes the connection normally.
-func (c *streamConn) command(commands []byte) error {
+func (c *streamConn) forwardCommands(commands []byte) error {
 	if len(commands) == 0 {
 		return c.send(frame.Close, frame.AppendClosePayload(nil, cause.ClientClosed, ""))
 	}

@@ -17,8 +17,9 @@ const maxFollowed = 16
 
 var refuseFilter = admission.NewRefusal(400, "bad_request", `the "filter" parameter must be a JSON object, such as {"region":"eu"}`, 0)
 
-// follow serves a GET request with a read-only event stream of the requested channels.
-func (s *Server) follow(w http.ResponseWriter, r *http.Request, tenant string) {
+// serveReadOnlyStream serves a GET request with a read-only event stream of the requested
+// channels.
+func (s *Server) serveReadOnlyStream(w http.ResponseWriter, r *http.Request, tenant string) {
 	query := r.URL.Query()
 	if refusal := checkQuery(query); refusal != nil {
 		refusal.Respond(w)

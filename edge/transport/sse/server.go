@@ -103,7 +103,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case refusal != nil:
 		refusal.Respond(w)
 	case r.Method == http.MethodGet:
-		s.follow(w, r, tenant)
+		s.serveReadOnlyStream(w, r, tenant)
 	default:
 		s.servePost(w, r, tenant)
 	}
@@ -186,7 +186,7 @@ func (s *Server) Command(tenant, name string, body []byte) error {
 	}
 	select {
 	case <-c.started:
-		return c.command(commands)
+		return c.forwardCommands(commands)
 	case <-c.done:
 		return ErrNoStream
 	}
@@ -216,7 +216,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, tenant string, co
 	if s.engine.Serve(c, request, clientOf(r)) != nil {
 		c.Close()
 	} else if len(commands) > 0 {
-		c.command(commands) // fails only if the stream has ended
+		c.forwardCommands(commands) // fails only if the stream has ended
 	}
 	close(c.started)
 	select {

@@ -12,7 +12,7 @@ import (
 // ClassifyEnd determines how the connection on fd ended. err is the result of the last read
 // or write. It is io.EOF at the end of the stream, and nil if this node is closing the
 // connection. The result is cause.EndUnknown if TCP shows no sign of failure.
-func ClassifyEnd(fd int, err error) cause.End { return classify(err, readKernelState(fd)) }
+func ClassifyEnd(fd int, err error) cause.End { return classifyEnd(err, readKernelState(fd)) }
 
 // ClassifyConnEnd is like ClassifyEnd for a net.Conn, which may use TLS. If c has no socket
 // or is already closed, the result depends only on err.
@@ -20,7 +20,7 @@ func ClassifyConnEnd(c net.Conn, err error) (end cause.End) {
 	if withDescriptor(c, func(fd int) { end = ClassifyEnd(fd, err) }) {
 		return end
 	}
-	return classify(err, kernelState{})
+	return classifyEnd(err, kernelState{})
 }
 
 // ConnCookie is like Cookie for a net.Conn, which may use TLS. It returns 0 if c has no
@@ -54,11 +54,11 @@ type kernelState struct {
 	probed   bool          // keepalive or zero-window probes are unanswered
 }
 
-// classify determines how a connection ended. The error takes priority over the kernel
+// classifyEnd determines how a connection ended. The error takes priority over the kernel
 // state, because the error describes the moment of failure. However, err can be nil even if
 // the connection has failed. The kernel reports an error only once, and another goroutine
 // may have received it. The kernel also reports the end of the stream before any error.
-func classify(err error, s kernelState) cause.End {
+func classifyEnd(err error, s kernelState) cause.End {
 	errno := s.pending
 	errors.As(err, &errno)
 	switch errno {

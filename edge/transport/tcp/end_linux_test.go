@@ -96,7 +96,7 @@ func TestJudge(t *testing.T) {
 		{os.ErrDeadlineExceeded, kernelState{}, cause.EndUnknown},
 		{nil, kernelState{}, cause.EndUnknown},
 	} {
-		if got := classify(c.err, c.saw); got != c.want {
+		if got := classifyEnd(c.err, c.saw); got != c.want {
 			t.Errorf("%v, %+v: got %v, want %v", c.err, c.saw, got, c.want)
 		}
 	}

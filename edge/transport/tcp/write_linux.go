@@ -79,7 +79,7 @@ func (c *writevCall) writev(fd uintptr) {
 func (w *Writer) WriteBatch(bufs [][]byte) (n int, err error) {
 	c := writevPool.Get().(*writevCall)
 	defer writevPool.Put(c)
-	offered := c.load(bufs)
+	offered := c.setBuffers(bufs)
 	// Use Control instead of Write to avoid a deadlock. Write would wait for the writer
 	// goroutine, which needs the outbox lock that the caller holds.
 	if err := w.raw.Control(c.run); err != nil {
@@ -90,7 +90,7 @@ func (w *Writer) WriteBatch(bufs [][]byte) (n int, err error) {
 	return n, err
 }
 
-func (c *writevCall) load(bufs [][]byte) (offered int) {
+func (c *writevCall) setBuffers(bufs [][]byte) (offered int) {
 	for i, b := range bufs {
 		c.vec[i].Base = &b[0]
 		c.vec[i].SetLen(len(b))
@@ -117,7 +117,7 @@ func Writev(fd uintptr, bufs [][]byte) (n int, blocked bool, err error) {
 	}
 	c := writevPool.Get().(*writevCall)
 	defer writevPool.Put(c)
-	offered := c.load(bufs)
+	offered := c.setBuffers(bufs)
 	c.writev(fd)
 	n, err = c.finish()
 	return n, n < offered, err

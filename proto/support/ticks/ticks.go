@@ -31,7 +31,7 @@ func New(every time.Duration) *Ticker {
 	t.C = t.out
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.timer = time.AfterFunc(next(time.Now(), every), t.tick)
+	t.timer = time.AfterFunc(untilNextTick(time.Now(), every), t.tick)
 	return t
 }
 
@@ -46,7 +46,7 @@ func (t *Ticker) tick() {
 	case t.out <- now:
 	default:
 	}
-	wait := next(now, t.every)
+	wait := untilNextTick(now, t.every)
 	if wait < t.every/2 { // the timer fired slightly early relative to the wall clock
 		wait += t.every
 	}
@@ -69,12 +69,12 @@ func Within(d time.Duration) time.Duration {
 	if d < Step {
 		return d
 	}
-	first := next(time.Now(), Step)
+	first := untilNextTick(time.Now(), Step)
 	return first + (d-first)/Step*Step
 }
 
-// next returns the time until the wall clock reaches the next multiple of the given
+// untilNextTick returns the time until the wall clock reaches the next multiple of the given
 // interval.
-func next(now time.Time, every time.Duration) time.Duration {
+func untilNextTick(now time.Time, every time.Duration) time.Duration {
 	return every - time.Duration(now.UnixNano())%every
 }

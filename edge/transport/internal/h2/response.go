@@ -84,9 +84,9 @@ func (r *response) set(deadline func() error) error {
 	return deadline()
 }
 
-// seal prevents further writes. If a write is blocked, the stream is reset. Otherwise the
+// stopWrites prevents further writes. If a write is blocked, the stream is reset. Otherwise the
 // client receives all data written so far.
-func (r *response) seal() {
+func (r *response) stopWrites() {
 	r.SetWriteDeadline(past)
 	r.writing.Lock()
 	defer r.writing.Unlock()
@@ -95,7 +95,7 @@ func (r *response) seal() {
 
 // end is called when the handler returns.
 func (r *response) end() {
-	r.seal()
+	r.stopWrites()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.finished = true

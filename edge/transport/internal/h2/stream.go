@@ -95,7 +95,7 @@ func (s *stream) NetConn() net.Conn {
 func (s *stream) CloseWrite() error {
 	s.closeOnce.Do(func() {
 		s.closed.Store(true)
-		s.response.seal()
+		s.response.stopWrites()
 		s.input.Close()
 		s.response.SetReadDeadline(past) // unblocks copyRequestBody
 		close(s.done)
