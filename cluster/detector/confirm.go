@@ -26,9 +26,9 @@ const maxVotes = 16
 // errBusy is reported if another health or freeze proposal is in progress.
 var errBusy = errors.New("detector: another command is in progress")
 
-// confirm asks all voters to probe a suspected node. It evicts the node if a majority of
-// them cannot reach it.
-func (c *Monitor) confirm(p Placement, e health.Confirm) {
+// confirmSuspect asks all voters to probe a suspected node. It evicts the node if a
+// majority of them cannot reach it.
+func (c *Monitor) confirmSuspect(p Placement, e health.Confirm) {
 	outcome, down, voters := c.collectVotes(p, e)
 	if outcome == health.Dead {
 		outcome = c.evict(p, e, down, voters)

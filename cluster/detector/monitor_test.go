@@ -557,14 +557,14 @@ func TestSuccessors(t *testing.T) {
 			{"n0", "n1 n2 n3"}, {"n3", "n4 n5 n0"}, {"n5", "n0 n1 n2"}, {"x", "n0 n1 n2"}, {"a", "n0 n1 n2"},
 		} {
 			var got []string
-			for _, s := range successors(w.view(), test.self, 3) {
+			for _, s := range successorTargets(w.view(), test.self, 3) {
 				got = append(got, s.node)
 			}
 			if strings.Join(got, " ") != test.want {
 				t.Errorf("successors of %s: got %v, want %s", test.self, got, test.want)
 			}
 		}
-		if got := successors(w.view(), "n0", 9); len(got) != 5 {
+		if got := successorTargets(w.view(), "n0", 9); len(got) != 5 {
 			t.Errorf("got %d successors of 6 nodes, want 5", len(got))
 		}
 	})

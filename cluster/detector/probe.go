@@ -35,7 +35,7 @@ func (c *Monitor) probeLoop() {
 // probeSuccessors probes the successors and saves the results for the next heartbeat. It
 // also passes the results to this node's health detector.
 func (c *Monitor) probeSuccessors() {
-	targets := successors(c.deps.View(), c.cfg.NodeID, c.cfg.Successors)
+	targets := successorTargets(c.deps.View(), c.cfg.NodeID, c.cfg.Successors)
 	seen := make([]*clusterv1.PeerSeen, len(targets))
 	var probes sync.WaitGroup
 	for i, t := range targets {
@@ -88,9 +88,9 @@ func isRefused(err error) bool {
 	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET)
 }
 
-// successors returns the n running nodes that follow "self" in ID order, wrapping around at
-// the end. Every node is therefore probed by n other nodes.
-func successors(v *ring.View, self string, n int) []target {
+// successorTargets returns the n running nodes that follow "self" in ID order, wrapping
+// around at the end. Every node is therefore probed by n other nodes.
+func successorTargets(v *ring.View, self string, n int) []target {
 	var others []*clusterv1.Node
 	for _, r := range v.State.GetNodes() {
 		switch r.GetState() {

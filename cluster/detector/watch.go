@@ -35,7 +35,7 @@ func (c *Monitor) watchLoop() {
 	ticker := ticks.New(tick)
 	defer ticker.Stop()
 	for {
-		c.watch(&r, time.Now())
+		c.runChecks(&r, time.Now())
 		select {
 		case <-c.ctx.Done():
 			return
@@ -44,7 +44,7 @@ func (c *Monitor) watchLoop() {
 	}
 }
 
-func (c *Monitor) watch(r *role, now time.Time) {
+func (c *Monitor) runChecks(r *role, now time.Time) {
 	c.watchSelf(&r.self, now)
 	p := c.deps.Placement()
 	if p == nil {
@@ -62,7 +62,7 @@ func (c *Monitor) watch(r *role, now time.Time) {
 		c.setMedianOffset(nil) // discard the value from an earlier term as leader
 	}
 	for _, e := range c.tickDetector(now, r.leading) {
-		c.execute(p, e)
+		c.executeEffect(p, e)
 	}
 	if !r.leading.IsZero() && now.Sub(r.loads) >= c.cfg.LoadsInterval {
 		r.loads = now
@@ -124,8 +124,8 @@ func (c *Monitor) tickDetector(now, leading time.Time) []health.Effect {
 	return c.detector.Tick(now, s)
 }
 
-// execute starts the action that an effect requests.
-func (c *Monitor) execute(p Placement, e health.Effect) {
+// executeEffect starts the action that an effect requests.
+func (c *Monitor) executeEffect(p Placement, e health.Effect) {
 	switch e := e.(type) {
 	case health.Notice:
 		c.emit(Kind(e.Kind), e.Node, e.Why)
@@ -136,7 +136,7 @@ func (c *Monitor) execute(p Placement, e health.Effect) {
 			c.recordProbe(result)
 		})
 	case health.Confirm:
-		c.startTask(func() { c.confirm(p, e) })
+		c.startTask(func() { c.confirmSuspect(p, e) })
 	case health.SetHealth:
 		c.proposeHealth(p, e)
 	case health.SetFrozen:
@@ -148,7 +148,7 @@ func (c *Monitor) proposeHealth(p Placement, e health.SetHealth) {
 	command := &clusterv1.Command{Body: &clusterv1.Command_SetHealth{SetHealth: &clusterv1.SetHealth{Nodes: e.Nodes}}}
 	c.proposeOne(p, command, func(failed error) {
 		if failed != nil {
-			c.refund(e)
+			c.refundBudget(e)
 			return
 		}
 		for _, n := range e.Nodes {
@@ -157,8 +157,8 @@ func (c *Monitor) proposeHealth(p Placement, e health.SetHealth) {
 	})
 }
 
-// refund returns the budget spent on a failed health change to the health detector.
-func (c *Monitor) refund(e health.SetHealth) {
+// refundBudget returns the budget spent on a failed health change to the health detector.
+func (c *Monitor) refundBudget(e health.SetHealth) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.detector != nil {

@@ -26,8 +26,8 @@ type Candidate struct {
 	Reason      string
 }
 
-// effective returns the node's effective weight at the given health.
-func (c Candidate) effective(health uint32) uint64 { return uint64(c.Weight) * uint64(health) }
+// effectiveWeight returns the node's effective weight at the given health.
+func (c Candidate) effectiveWeight(health uint32) uint64 { return uint64(c.Weight) * uint64(health) }
 
 // Change assigns a new health value to a node.
 type Change struct {
@@ -71,7 +71,7 @@ func (b *Budget) Plan(now time.Time, candidates []Candidate) []Change {
 		if c.Target >= c.Current || c.Current == Full && lowered >= b.maxReduced(len(sorted)) {
 			continue
 		}
-		health := p.reduce(c)
+		health := p.reduceHealth(c)
 		if health == c.Current {
 			continue
 		}
@@ -79,7 +79,7 @@ func (b *Budget) Plan(now time.Time, candidates []Candidate) []Change {
 			lowered++
 		}
 		changes = append(changes, Change{c, health})
-		b.spent = append(b.spent, reduction{now, c.effective(c.Current) - c.effective(health)})
+		b.spent = append(b.spent, reduction{now, c.effectiveWeight(c.Current) - c.effectiveWeight(health)})
 	}
 	return changes
 }
@@ -108,7 +108,7 @@ type allowance struct {
 func (b *Budget) newAllowance(all []Candidate) allowance {
 	var p allowance
 	for _, c := range all {
-		p.total += c.effective(c.Current)
+		p.total += c.effectiveWeight(c.Current)
 	}
 	for _, s := range b.spent {
 		p.spent += s.amount
@@ -117,16 +117,16 @@ func (b *Budget) newAllowance(all []Candidate) allowance {
 	return p
 }
 
-// reduce returns the lowest health that the budget allows for c. It charges the reduction
-// to the budget.
-func (p *allowance) reduce(c Candidate) (health uint32) {
+// reduceHealth returns the lowest health that the budget allows for c. It charges the
+// reduction to the budget.
+func (p *allowance) reduceHealth(c Candidate) (health uint32) {
 	health = c.Current
-	if c.effective(c.Current) == p.total {
+	if c.effectiveWeight(c.Current) == p.total {
 		return health // no other node could accept the sessions
 	}
 	for health > c.Target {
 		next := health - min(stepSize, health-c.Target)
-		step := c.effective(health) - c.effective(next)
+		step := c.effectiveWeight(health) - c.effectiveWeight(next)
 		// The first reduction in a window is always allowed, because in a small cluster
 		// even a reduction by one level exceeds the budget.
 		if p.spent > 0 && p.spent+step > p.limit {

@@ -124,7 +124,7 @@ func checkBounds(t *testing.T, b *Budget, all []Candidate) {
 	var left, spent uint64
 	lowered, steps := 0, 0
 	for _, c := range all {
-		left += c.effective(c.Current)
+		left += c.effectiveWeight(c.Current)
 		if c.Current < Full {
 			lowered++
 		}

@@ -98,8 +98,8 @@ func (j *Jitter) evaluateWindow(now time.Time) {
 	}
 	p99 := window.Quantile(0.99)
 	j.reading.P99 = p99
-	if !j.baseline.known() {
-		j.baseline.learn(p99)
+	if !j.baseline.isEstablished() {
+		j.baseline.addWindow(p99)
 		return
 	}
 	j.reading.Threshold = j.baseline.threshold()
@@ -108,7 +108,7 @@ func (j *Jitter) evaluateWindow(now time.Time) {
 	switch {
 	case p99 < limit:
 		j.reading.Abnormal = false
-		j.baseline.learn(p99)
+		j.baseline.addWindow(p99)
 		j.penalty.recordNormal()
 	// A single stall of a third of a second affects more than 1% of the samples in four
 	// consecutive windows. To ignore such stalls, treat a window as abnormal only if its
@@ -145,9 +145,9 @@ func newBaseline() baseline { return baseline{untilNew: jitterSteps} }
 // step advances the baseline by one step.
 func (u *baseline) step() { u.untilNew = max(u.untilNew-1, 0) }
 
-// learn adds the value of a normal window, unless that window overlaps the previously added
-// window.
-func (u *baseline) learn(value time.Duration) {
+// addWindow adds the value of a normal window, unless that window overlaps the previously
+// added window.
+func (u *baseline) addWindow(value time.Duration) {
 	if u.untilNew > 0 {
 		return
 	}
@@ -156,7 +156,7 @@ func (u *baseline) learn(value time.Duration) {
 	u.untilNew = jitterSteps
 }
 
-func (u *baseline) known() bool { return u.learned >= baselineSize }
+func (u *baseline) isEstablished() bool { return u.learned >= baselineSize }
 
 // threshold returns the upper end of the normal range, which is the median plus a margin
 // for variation.

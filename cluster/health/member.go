@@ -76,8 +76,8 @@ func (m *member) resetObservations(now time.Time) {
 	clear(m.seen)
 }
 
-// observe returns the inputs to the node's raw score at the given time.
-func (m *member) observe(now time.Time, p Policy) Observation {
+// observationAt returns the inputs to the node's raw score at the given time.
+func (m *member) observationAt(now time.Time, p Policy) Observation {
 	o := Observation{Ready: true, Fresh: m.suspicion.Missed(now, p.Heartbeat) < 2}
 	if b := m.beat; b != nil {
 		o.Ready = b.GetReady()

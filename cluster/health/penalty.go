@@ -44,7 +44,7 @@ func (m *member) endStartup(now time.Time) {
 
 // updateScore advances the score and the level, and records why the score is low.
 func (m *member) updateScore(now time.Time, p Policy) {
-	o := m.observe(now, p)
+	o := m.observationAt(now, p)
 	m.score = m.score.Step(now, o.Raw())
 	m.steps = m.steps.Step(now, m.score.Value(), p)
 	// Update the cause only for significant problems, so that a minor problem does not hide

@@ -187,7 +187,7 @@ func (r *Releases) Step(now time.Time) (news []Notice) {
 		}
 		before := t.penalty.cap
 		t.penalty.step()
-		why, known := r.compare(name, running, all, name == youngest)
+		why, known := r.describeSlowdown(name, running, all, name == youngest)
 		switch {
 		case !known:
 		case why != "":
@@ -308,10 +308,10 @@ func (r *Releases) aggregate(now time.Time, byGroup bool) *groups {
 	return all
 }
 
-// compare returns a description of how the given release slows down clients, or "" if it
-// does not slow them down. The "known" result is false if there are too few samples to
-// decide.
-func (r *Releases) compare(name string, running []string, all *groups, youngest bool) (why string, known bool) {
+// describeSlowdown returns a description of how the given release slows down clients, or ""
+// if it does not slow them down. The "known" result is false if there are too few samples
+// to decide.
+func (r *Releases) describeSlowdown(name string, running []string, all *groups, youngest bool) (why string, known bool) {
 	its, others, samples := new(sample), new(latency.Sum), 0.0
 	for _, key := range all.order {
 		if key.release != name {
@@ -367,7 +367,7 @@ func (r *Releases) slowNodes(name string, share int, limit time.Duration, younge
 		judged++
 		usual, bad := &n.baselines[share], youngest
 		is := n.sample.quantile(quantiles[share])
-		if usual.known() {
+		if usual.isEstablished() {
 			bad = is >= time.Duration(jitterTrip*float64(usual.threshold()))
 		}
 		if bad && is >= limit {
@@ -394,14 +394,14 @@ func (r *Releases) updateBaselines(now time.Time) {
 			if n.sample.all.Total() < nodeSamples || is == 0 || t != nil && now.Sub(t.lastAbnormal) <= jitterSteps*jitterStep {
 				continue
 			}
-			if u.known() && is >= time.Duration(jitterTrip*float64(u.threshold())) {
+			if u.isEstablished() && is >= time.Duration(jitterTrip*float64(u.threshold())) {
 				if n.abnormalSteps[i]++; time.Duration(n.abnormalSteps[i])*jitterStep > jitterForget {
 					*u, n.abnormalSteps[i] = newBaseline(), 0
 				}
 				continue
 			}
 			n.abnormalSteps[i] = 0
-			u.learn(is)
+			u.addWindow(is)
 		}
 	}
 }

@@ -15,9 +15,9 @@ type assignments[C comparable] struct {
 
 func newAssignments[C comparable]() assignments[C] { return assignments[C]{to: make(map[C]string)} }
 
-// unassigned returns the connections in "all" that have no destination yet. It also
+// filterUnassigned returns the connections in "all" that have no destination yet. It also
 // discards the assignments of closed connections.
-func (a *assignments[C]) unassigned(all []C) (queue []C) {
+func (a *assignments[C]) filterUnassigned(all []C) (queue []C) {
 	up := make(map[C]bool, len(all))
 	for _, c := range all {
 		up[c] = true

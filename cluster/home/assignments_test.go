@@ -17,7 +17,7 @@ func TestAssignments(t *testing.T) {
 			{Id: "a", State: clusterv1.NodeState_NODE_STATE_ACTIVE}, {Id: "b", State: b}}})
 	}
 	a := newAssignments[int]()
-	if got := a.unassigned([]int{one, two, three}); len(got) != 3 {
+	if got := a.filterUnassigned([]int{one, two, three}); len(got) != 3 {
 		t.Fatalf("%d are to be told, want all 3", len(got))
 	}
 	a.to[one], a.to[two], a.to[three] = "a", "b", ""
@@ -31,10 +31,10 @@ func TestAssignments(t *testing.T) {
 	if got := a.removeStranded(down); got != nil {
 		t.Errorf("%d are lost again with nothing new", len(got))
 	}
-	if got := a.unassigned([]int{one, two, three}); !slices.Equal(got, []int{two, three}) {
+	if got := a.filterUnassigned([]int{one, two, three}); !slices.Equal(got, []int{two, three}) {
 		t.Errorf("%d are to be told, want the lost one and the one without a session", len(got))
 	}
-	if a.unassigned(nil); len(a.to) != 0 {
+	if a.filterUnassigned(nil); len(a.to) != 0 {
 		t.Errorf("%d that have gone are remembered", len(a.to))
 	}
 }

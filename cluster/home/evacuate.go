@@ -210,7 +210,7 @@ func (e *Evacuation[C]) planAll(now time.Time, s Survey, conns []C, proven bool)
 	e.batch = max(e.batch, minStepBatch, len(conns)/stepsForAll)
 	var again []C // clients that were invited before are handled last
 	for _, c := range conns {
-		switch state := e.track(now, c); {
+		switch state := e.evacueeFor(now, c); {
 		case state == nil || now.Before(state.next):
 		case state.invitations > 0:
 			again = append(again, c)
@@ -238,7 +238,7 @@ func (e *Evacuation[C]) planSample(now time.Time, s Survey, conns []C) (p Plan[C
 	first := e.turn
 	for i := range min(len(conns), roundSample) {
 		c := conns[(first+i)%len(conns)]
-		if state := e.track(now, c); state != nil {
+		if state := e.evacueeFor(now, c); state != nil {
 			p.Invite = append(p.Invite, e.invite(now, s, c, state))
 		}
 	}
@@ -246,9 +246,9 @@ func (e *Evacuation[C]) planSample(now time.Time, s Survey, conns []C) (p Plan[C
 	return p
 }
 
-// track returns the evacuation state of a client, or nil if the client's connection does
-// not have a session.
-func (e *Evacuation[C]) track(now time.Time, c C) *evacuee {
+// evacueeFor returns the evacuation state of a client, or nil if the client's connection
+// does not have a session.
+func (e *Evacuation[C]) evacueeFor(now time.Time, c C) *evacuee {
 	if state := e.clients[c]; state != nil {
 		return state
 	}

@@ -21,10 +21,10 @@ const (
 // invitations chooses the clients that a rebalance invites to move and tracks where they
 // arrive. A client that ignores its invitation stays connected.
 type invitations[C Conn] struct {
-	self    string
-	station MoverHost[C]
-	open    map[C]invitation
-	count   map[string]int // number of invitations per session key
+	self  string
+	host  MoverHost[C]
+	open  map[C]invitation
+	count map[string]int // number of invitations per session key
 
 	// The following maps are keyed by destination node.
 	queues    map[string][]C
@@ -48,7 +48,7 @@ type invitation struct {
 // newInvitations returns an invitations value that is initialized with the transfer
 // progress recorded in the ring.
 func newInvitations[C Conn](self string, s MoverHost[C], mine []*clusterv1.Transfer) invitations[C] {
-	i := invitations[C]{self: self, station: s, open: map[C]invitation{}, count: map[string]int{}, queues: map[string][]C{}, searched: map[string]time.Time{},
+	i := invitations[C]{self: self, host: s, open: map[C]invitation{}, count: map[string]int{}, queues: map[string][]C{}, searched: map[string]time.Time{},
 		exhausted: map[string]bool{}, waiting: map[string]int{}, left: map[string]int{}, arrived: map[string]int{}}
 	for _, t := range mine {
 		i.left[t.GetTo()], i.arrived[t.GetTo()] = int(t.GetMoved()), int(t.GetMoved())
@@ -71,18 +71,18 @@ func (i *invitations[C]) send(v *ring.View, now time.Time, to string) bool {
 		}
 		c := i.queues[to][0]
 		i.queues[to] = i.queues[to][1:]
-		if tenant, session, ok := i.eligible(c); ok {
-			i.open[c] = invitation{tenant, session, to, now.Add(i.station.MoveWithin())}
+		if tenant, session, ok := i.eligibleSession(c); ok {
+			i.open[c] = invitation{tenant, session, to, now.Add(i.host.MoveWithin())}
 			i.count[ring.KeyText(tenant, session)]++
 			i.waiting[to]++
 			i.sent++
-			i.station.Invite(c, to)
+			i.host.Invite(c, to)
 			return true
 		}
 	}
 }
 
-func (i *invitations[C]) eligible(c C) (tenant, session string, ok bool) {
+func (i *invitations[C]) eligibleSession(c C) (tenant, session string, ok bool) {
 	tenant, session, _, ok = c.Session()
 	_, invited := i.open[c]
 	return tenant, session, ok && !invited && !c.Moving() && i.count[ring.KeyText(tenant, session)] < maxInvitations
@@ -94,12 +94,12 @@ func (i *invitations[C]) eligible(c C) (tenant, session string, ok bool) {
 // sends them there.
 func (i *invitations[C]) findCandidates(v *ring.View, to string) []C {
 	relayed := make(map[C]bool)
-	for _, c := range i.station.RelayedHere() {
+	for _, c := range i.host.RelayedHere() {
 		relayed[c] = true
 	}
 	var guests, owned, others, again []C
-	for _, c := range i.station.Snapshot() {
-		tenant, session, ok := i.eligible(c)
+	for _, c := range i.host.Snapshot() {
+		tenant, session, ok := i.eligibleSession(c)
 		if !ok {
 			continue
 		}
@@ -118,14 +118,14 @@ func (i *invitations[C]) findCandidates(v *ring.View, to string) []C {
 	return slices.Concat(guests, owned, others, again)
 }
 
-// resolve completes the invitations whose outcome is known. It returns the number of
-// sessions that have moved to other nodes.
-func (i *invitations[C]) resolve(now time.Time) (moved int) {
+// resolveOutcomes completes the invitations whose outcome is known. It returns the number
+// of sessions that have moved to other nodes.
+func (i *invitations[C]) resolveOutcomes(now time.Time) (moved int) {
 	for c, sent := range i.open {
 		_, _, _, stays := c.Session()
 		node := ""
 		if !stays {
-			node = i.station.NodeOf(sent.tenant, sent.session)
+			node = i.host.NodeOf(sent.tenant, sent.session)
 		}
 		switch {
 		case node == "" && now.Before(sent.expires):

@@ -55,7 +55,7 @@ type MoverHost[C Conn] interface {
 // continues after a change of leader and stops when an operator cancels the operation.
 type Mover[C Conn] struct {
 	self      string
-	station   MoverHost[C]
+	host      MoverHost[C]
 	drain     drainState[C]
 	rebalance rebalanceState[C]
 	done      int
@@ -64,7 +64,7 @@ type Mover[C Conn] struct {
 
 // NewMover returns a Mover for the node whose ID is "self".
 func NewMover[C Conn](self string, s MoverHost[C]) *Mover[C] {
-	return &Mover[C]{self: self, station: s}
+	return &Mover[C]{self: self, host: s}
 }
 
 // Progress describes the progress of a Mover.
@@ -142,13 +142,13 @@ func (m *Mover[C]) drainStep(v *ring.View, incarnation uint64, now time.Time, p 
 	if id := record.GetDrain().GetId(); d.id != id || d.assigned.to == nil {
 		*d = drainState[C]{id: id, assigned: newAssignments[C]()}
 	}
-	left := m.station.Conns()
-	p.Drain, p.Pending = d.id, left+m.station.Relayed()
+	left := m.host.Conns()
+	p.Drain, p.Pending = d.id, left+m.host.Relayed()
 	p.Leave = p.Pending == 0 && record.GetDrain().GetLeave()
 	d.pace.refill(d.rate(record.GetDrain(), left, now))
 	d.asked -= len(d.assigned.removeStranded(v)) // these clients will be asked to move to a new destination
 	if len(d.queue) == 0 {
-		d.queue = d.assigned.unassigned(m.station.Snapshot())
+		d.queue = d.assigned.filterUnassigned(m.host.Snapshot())
 	}
 	for len(d.queue) > 0 && d.pace.tryTake() {
 		c := d.queue[0]
@@ -160,7 +160,7 @@ func (m *Mover[C]) drainStep(v *ring.View, incarnation uint64, now time.Time, p 
 	d.moved = max(d.moved, min(d.asked, d.peak-left))
 	p.Drained, p.Waiting = d.moved, min(left, max(0, d.asked-(d.peak-left)))
 	if p.Waiting > 0 {
-		p.Wait = max(0, d.last.Add(m.station.MoveWithin()).Sub(now))
+		p.Wait = max(0, d.last.Add(m.host.MoveWithin()).Sub(now))
 	}
 }
 
@@ -171,11 +171,11 @@ func (m *Mover[C]) move(c C, reason string) string {
 	if !ok {
 		return ""
 	}
-	to := m.station.Place(tenant, session)
+	to := m.host.Place(tenant, session)
 	if to == "" || to == m.self {
-		m.station.Release(c)
+		m.host.Release(c)
 	} else {
-		m.station.Send(c, to, reason)
+		m.host.Send(c, to, reason)
 	}
 	m.done++
 	return to

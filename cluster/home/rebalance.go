@@ -59,12 +59,12 @@ func (m *Mover[C]) rebalanceStep(v *ring.View, now time.Time, p *Progress) {
 		*r = rebalanceState[C]{}
 		return
 	case plan.GetId() != r.id:
-		*r = rebalanceState[C]{id: plan.GetId(), invites: newInvitations(m.self, m.station, mine), start: m.sessionCounts(v), fewest: -1}
+		*r = rebalanceState[C]{id: plan.GetId(), invites: newInvitations(m.self, m.host, mine), start: m.sessionCounts(v), fewest: -1}
 	}
 	if len(mine) > 0 {
 		p.Rebalance = r.id
 	}
-	m.done += r.invites.resolve(now)
+	m.done += r.invites.resolveOutcomes(now)
 	if paused {
 		return
 	}
@@ -92,7 +92,7 @@ func (m *Mover[C]) sessionCounts(v *ring.View) map[string]int {
 	counts := make(map[string]int)
 	for _, n := range v.State.GetNodes() {
 		if n.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE {
-			counts[n.GetId()] = m.station.Counted(n.GetId())
+			counts[n.GetId()] = m.host.Counted(n.GetId())
 		}
 	}
 	return counts
@@ -126,12 +126,12 @@ func (m *Mover[C]) invitePlanned(v *ring.View, now time.Time, mine []*clusterv1.
 // below its share.
 func (m *Mover[C]) inviteSurplus(v *ring.View, now time.Time) {
 	r, plan := &m.rebalance, v.State.GetRebalance()
-	to := r.shares.neediest(v, r.start)
+	to := r.shares.furthestBelowShare(v, r.start)
 	if r.shares.needed == 0 || to == "" || to == m.self {
 		return
 	}
 	r.pace.refill(float64(max(plan.GetRate(), 1)) / float64(max(r.shares.over, 1)))
-	surplus := m.station.Sessions() - len(r.invites.open) - r.shares.due[m.self]
+	surplus := m.host.Sessions() - len(r.invites.open) - r.shares.due[m.self]
 	for ; surplus > 0 && r.pace.tryTake(); surplus-- {
 		if !r.invites.send(v, now, to) {
 			return
@@ -158,7 +158,7 @@ func (m *Mover[C]) hasEnded(v *ring.View, mine []*clusterv1.Transfer, outstandin
 	// If the rebalance rate is low, allow more time than stallAfter. Behind a load
 	// balancer, only a few clients would reach the intended node in that time.
 	tries := time.Duration(len(r.start)) * stallAfter / time.Duration(max(v.State.GetRebalance().GetRate(), 1))
-	stalled := r.ran-r.improved >= max(stallAfter, 2*m.station.MoveWithin(), tries)
+	stalled := r.ran-r.improved >= max(stallAfter, 2*m.host.MoveWithin(), tries)
 	switch {
 	case outstanding && !stalled:
 		return false

@@ -57,10 +57,10 @@ func (s *shares) update(v *ring.View, counts map[string]int, at time.Duration) {
 	}
 }
 
-// neediest returns the node that is furthest below its share, or "" if there is none. It
-// excludes source nodes that started at or below their share, because only an operator's
-// custom plan moves sessions away from such nodes.
-func (s *shares) neediest(v *ring.View, start map[string]int) (node string) {
+// furthestBelowShare returns the node that is furthest below its share, or "" if there is
+// none. It excludes source nodes that started at or below their share, because only an
+// operator's custom plan moves sessions away from such nodes.
+func (s *shares) furthestBelowShare(v *ring.View, start map[string]int) (node string) {
 	most := 0
 	for _, id := range v.Ring.Nodes() {
 		if lack := s.due[id] - s.counts[id]; lack > most && (start[id] > s.due[id] || len(transfersOf(v.State.GetRebalance(), id)) == 0) {

@@ -28,18 +28,18 @@ func ClassifyOldToken(v *ring.View, issuer, self string, began, now time.Time, w
 	switch {
 	case window == 0 || record == nil:
 	case issuer == self: // this process tracks its own sessions, so the token must be from the previous process
-		return within(began, now, window)
+		return tokenStatusAt(began, now, window)
 	case record.GetState() == clusterv1.NodeState_NODE_STATE_DRAINING:
 		return TokenValid // the issuer is moving its sessions away
 	case record.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE:
 		return TokenAskIssuer
 	default:
-		return within(time.UnixMilli(record.GetStateSinceMs()), now, window)
+		return tokenStatusAt(time.UnixMilli(record.GetStateSinceMs()), now, window)
 	}
 	return TokenExpired
 }
 
-func within(since, now time.Time, window time.Duration) TokenStatus {
+func tokenStatusAt(since, now time.Time, window time.Duration) TokenStatus {
 	if now.Sub(since) < window {
 		return TokenValid
 	}

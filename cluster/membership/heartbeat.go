@@ -44,9 +44,9 @@ const (
 	schedLatency = "/sched/latencies:seconds"
 )
 
-// fill sets the CPU usage, scheduling delay and error rate in b, measured since the
-// previous call.
-func (u *usage) fill(b *clusterv1.Heartbeat, now time.Time, f fabric.Stats) {
+// fillHeartbeat sets the CPU usage, scheduling delay and error rate in b, measured since
+// the previous call.
+func (u *usage) fillHeartbeat(b *clusterv1.Heartbeat, now time.Time, f fabric.Stats) {
 	samples := []metrics.Sample{{Name: cpuTotal}, {Name: cpuIdle}, {Name: schedLatency}}
 	metrics.Read(samples)
 	cpu := samples[0].Value.Float64() - samples[1].Value.Float64()
@@ -96,7 +96,7 @@ func (m *Member) heartbeat(figures func() HeartbeatStats) *clusterv1.Heartbeat {
 		Sessions: uint32(f.Sessions), Connections: uint32(f.Connections), Ready: f.Ready, Saturated: f.Saturated,
 		MovesPending: uint32(f.MovesPending), MovesDone: uint64(f.MovesDone), MoveStatus: f.MoveStatus, Reports: true, Troubles: f.Troubles,
 		TicketGeneration: f.TicketGeneration, RoundTrips: f.RoundTrips, Opened: f.Opened, Release: f.Release}
-	m.usage.fill(b, time.Now(), m.fabric.Stats())
+	m.usage.fillHeartbeat(b, time.Now(), m.fabric.Stats())
 	return b
 }
 

@@ -168,7 +168,7 @@ func (m *Member) bootstrapTogether(ctx context.Context) error {
 // switches to a higher incarnation number. This is necessary because a node with a new disk
 // has no record of its earlier incarnations.
 func (m *Member) skipKnownIncarnations(ctx context.Context) error {
-	for _, seed := range m.seeds() {
+	for _, seed := range m.seedURLs() {
 		// Ignore errors here, because another seed may respond. If none of the seeds
 		// responds, the join request reports the error.
 		if h, err := m.requestHello(ctx, seed); err == nil && h.Cluster != "" && h.Node != m.Self {
@@ -178,10 +178,10 @@ func (m *Member) skipKnownIncarnations(ctx context.Context) error {
 	return nil
 }
 
-// seeds returns the admin URLs in cluster.join. If that list is empty, it returns the URLs
-// of the other nodes in the last ring. The list can be empty on a removed node that
+// seedURLs returns the admin URLs in cluster.join. If that list is empty, it returns the
+// URLs of the other nodes in the last ring. The list can be empty on a removed node that
 // originally bootstrapped the cluster.
-func (m *Member) seeds() []string {
+func (m *Member) seedURLs() []string {
 	if len(m.cfg.Join) > 0 {
 		return m.cfg.Join
 	}
@@ -195,7 +195,7 @@ func (m *Member) join(ctx context.Context) error {
 	if err := m.skipKnownIncarnations(ctx); err != nil {
 		return err
 	}
-	seeds, err := adminclient.New(adminclient.Config{URLs: m.seeds(), HTTP: m.deps.Web})
+	seeds, err := adminclient.New(adminclient.Config{URLs: m.seedURLs(), HTTP: m.deps.Web})
 	if err != nil {
 		return err
 	}
@@ -224,7 +224,7 @@ func (m *Member) join(ctx context.Context) error {
 }
 
 func (m *Member) requestJoin(ctx context.Context, client *adminclient.Client, how ...adminclient.Option) (*api.Joined, error) {
-	record, seeds := m.Record(), m.seeds()
+	record, seeds := m.Record(), m.seedURLs()
 	weight := record.GetWeight()
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(1+len(seeds))*requestTimeout) // some seeds may be unreachable
 	defer cancel()
@@ -244,7 +244,7 @@ func (m *Member) requestJoin(ctx context.Context, client *adminclient.Client, ho
 // afterward.
 func (m *Member) startNATS(ctx context.Context) error {
 	var routes []string
-	for _, seed := range m.seeds() {
+	for _, seed := range m.seedURLs() {
 		if h, err := m.requestHello(ctx, seed); err == nil && h.NATSRoute != "" {
 			routes = append(routes, "nats://"+h.NATSRoute)
 			break // the other routes are discovered through this server

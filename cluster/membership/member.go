@@ -211,13 +211,13 @@ func (m *Member) ClusterID() string {
 
 // JoinError returns the reason why the node is not in the cluster yet. It returns nil if the
 // node is in the cluster or no attempt has failed.
-func (m *Member) JoinError() error { return load(&m.joinErr) }
+func (m *Member) JoinError() error { return loadError(&m.joinErr) }
 
 // NATSCheckError returns an error if this node appears not to share a NATS system with the
 // other nodes. It also returns an error if the NATS check has not run yet.
-func (m *Member) NATSCheckError() error { return load(&m.natsCheckErr) }
+func (m *Member) NATSCheckError() error { return loadError(&m.natsCheckErr) }
 
-func load(p *atomic.Pointer[error]) error {
+func loadError(p *atomic.Pointer[error]) error {
 	if err := p.Load(); err != nil {
 		return *err
 	}

@@ -152,7 +152,7 @@ func (m *Member) checkNATSWithRing(ctx context.Context) error {
 func (m *Member) checkNATSWithSeed(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	for _, seed := range m.seeds() {
+	for _, seed := range m.seedURLs() {
 		if h, err := m.requestHello(ctx, seed); err == nil && h.Node != m.Self {
 			m.hintPeer(h.Node, h.PeerAddr)
 			return m.checkNATS(ctx, []string{h.Node})

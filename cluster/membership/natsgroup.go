@@ -101,7 +101,7 @@ func (g *NATSGroup) Run(ctx context.Context) {
 			continue
 		}
 		for _, s := range g.dueForExpulsion(ids, now) {
-			g.expel(ctx, s)
+			g.removeServer(ctx, s)
 		}
 	}
 }
@@ -197,7 +197,7 @@ func (g *NATSGroup) gracePeriod(l *orphanServer, s embedded.GroupServer) time.Du
 // expelTimeout limits one attempt to expel a server.
 const expelTimeout = 20 * time.Second
 
-func (g *NATSGroup) expel(ctx context.Context, s embedded.GroupServer) {
+func (g *NATSGroup) removeServer(ctx context.Context, s embedded.GroupServer) {
 	ctx, cancel := context.WithTimeout(ctx, expelTimeout)
 	defer cancel()
 	if !g.isGone(ctx, s.Node) {
@@ -250,7 +250,7 @@ func (g *NATSGroup) State() *api.NATS {
 	if group := g.fabric.Group(slices.Concat(ids, former)); group != nil {
 		state.Leader, state.Quorum, spare = group.Leader, group.Quorum, group.Spare()
 		for _, s := range group.Servers {
-			state.Servers = append(state.Servers, g.server(s, ids))
+			state.Servers = append(state.Servers, g.describeServer(s, ids))
 		}
 	}
 	for _, s := range g.streams() {
@@ -266,7 +266,7 @@ func (g *NATSGroup) State() *api.NATS {
 	return state
 }
 
-func (g *NATSGroup) server(s embedded.GroupServer, ids []string) api.NATSServer {
+func (g *NATSGroup) describeServer(s embedded.GroupServer, ids []string) api.NATSServer {
 	server := api.NATSServer{Node: cmp.Or(s.Node, s.Peer), Up: s.Up, Member: slices.Contains(ids, s.Node)}
 	if !server.Member {
 		g.mu.Lock()

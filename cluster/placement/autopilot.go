@@ -113,13 +113,13 @@ type decision struct {
 	Reason string
 }
 
-// decide returns the most urgent membership change. It returns only one change, because
+// nextChange returns the most urgent membership change. It returns only one change, because
 // Raft applies configuration changes one at a time.
 //
 // The rules follow raft-autopilot and also take zones into account. Nodes that have left
 // are removed first. A dead voter is replaced before it is removed, so a false suspicion
 // never reduces the number of voters. The number of voters is kept odd.
-func (c AutopilotConfig) decide(members []member) decision {
+func (c AutopilotConfig) nextChange(members []member) decision {
 	p := planner{c: c, members: slices.Clone(members)}
 	slices.SortFunc(p.members, func(a, b member) int { return cmp.Compare(a.ID, b.ID) })
 	if !p.hasQuorum(p.count(isVoter), p.count(isVoter, isHealthy)) {
@@ -301,9 +301,9 @@ func (p *planner) addStandby() decision {
 	return decision{changeAdd, best.ID, "there are too few standbys"}
 }
 
-// eligible reports whether a node may vote. The node's record must allow voting, and the
+// canVote reports whether a node may vote. The node's record must allow voting, and the
 // node must not be leaving.
-func eligible(n *clusterv1.Node) bool {
+func canVote(n *clusterv1.Node) bool {
 	if !n.GetVoterEligible() || n.GetDrain().GetLeave() {
 		return false
 	}

@@ -131,7 +131,7 @@ func (g *Group) runAutopilot(ctx context.Context) {
 	if g.cfg.Autopilot.Off {
 		return
 	}
-	d := g.cfg.Autopilot.decide(members)
+	d := g.cfg.Autopilot.nextChange(members)
 	if d.Change == "" {
 		g.autopilotFailure.Report(nil)
 		return
@@ -200,11 +200,11 @@ func (g *Group) listMembers(view *ring.View, servers []Server) (members []member
 		in[s.ID] = true
 		n := view.Node(s.ID) // nil for an initial voter that has not registered yet
 		members = append(members, member{ID: s.ID, Zone: n.GetZone(), Leader: s.ID == g.cfg.NodeID, Member: true, Voter: s.Voter,
-			Eligible: n == nil || eligible(n), Leaving: n.GetDrain().GetLeave(), Left: n.GetState() == clusterv1.NodeState_NODE_STATE_LEFT})
+			Eligible: n == nil || canVote(n), Leaving: n.GetDrain().GetLeave(), Left: n.GetState() == clusterv1.NodeState_NODE_STATE_LEFT})
 	}
 	candidates := 0
 	for _, n := range view.State.GetNodes() {
-		if in[n.GetId()] || !eligible(n) || candidates == maxCandidates {
+		if in[n.GetId()] || !canVote(n) || candidates == maxCandidates {
 			continue
 		}
 		candidates++

@@ -88,7 +88,7 @@ func TestDecide(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			cfg := DefaultAutopilotConfig()
 			cfg.Voters = c.voters
-			d := cfg.decide(c.members)
+			d := cfg.nextChange(c.members)
 			got := ""
 			if d.Change != "" {
 				got = string(d.Change) + " " + d.ID
@@ -128,7 +128,7 @@ func settle(t *testing.T, seed uint64, cfg AutopilotConfig, members []member) {
 	for range 60 {
 		p := planner{c: cfg, members: members}
 		had := p.hasQuorum(p.count(isVoter), p.count(isVoter, isHealthy))
-		d := cfg.decide(members)
+		d := cfg.nextChange(members)
 		if d.Change == "" {
 			return
 		}

@@ -59,7 +59,7 @@ func (g *Group) Bootstrap(ctx context.Context, peers []Voter) error {
 func (g *Group) writeInitialConfig(voters []Voter) error {
 	var configuration raft.Configuration
 	for _, v := range voters {
-		configuration.Servers = append(configuration.Servers, server(v.ID))
+		configuration.Servers = append(configuration.Servers, raftServer(v.ID))
 	}
 	err := g.raft.BootstrapCluster(configuration).Error()
 	if errors.Is(err, raft.ErrCantBootstrap) {
@@ -72,7 +72,7 @@ func (g *Group) writeInitialConfig(voters []Voter) error {
 	return nil
 }
 
-func server(id string) raft.Server {
+func raftServer(id string) raft.Server {
 	return raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(id), Address: raft.ServerAddress(id)}
 }
 

@@ -33,7 +33,7 @@ func (g *Group) electLoop() {
 		}
 		if candidate := g.chooseCandidate(try); candidate != "" {
 			try++
-			g.nominate(candidate)
+			g.requestElection(candidate)
 		}
 	}
 }
@@ -76,8 +76,9 @@ func (g *Group) chooseCandidate(try int) string {
 	return reachable[try%len(reachable)].Node
 }
 
-// nominate asks a voter to start an election, using the same RPC as a leadership transfer.
-func (g *Group) nominate(id string) {
+// requestElection asks a voter to start an election, using the same RPC as a leadership
+// transfer.
+func (g *Group) requestElection(id string) {
 	address := raft.ServerAddress(id) // a server's Raft address is its node ID; see streams
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(g.cfg.NodeID),
 		Addr: g.transport.EncodePeer(raft.ServerID(g.cfg.NodeID), raft.ServerAddress(g.cfg.NodeID))}

@@ -286,7 +286,7 @@ func TestMembers(t *testing.T) {
 		t.Fatalf("a command was committed without a majority: %v", result)
 	}
 	c.stop(leader)
-	c.net.forget("n2") // n2 gets a new port, and there is no quorum to update its record
+	c.net.discardAddress("n2") // n2 gets a new port, and there is no quorum to update its record
 	c.start("n2")
 	peers = c.voters("n2")
 	c.start("n1")

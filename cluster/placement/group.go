@@ -140,7 +140,7 @@ func (g *Group) open() error {
 	if err := g.loadClusterID(); err != nil {
 		return err
 	}
-	if err := checkpoint(g.cfg.DataDir, g.store, g.snaps); err != nil {
+	if err := writeCheckpoint(g.cfg.DataDir, g.store, g.snaps); err != nil {
 		return err
 	}
 	logger := newRaftLog(g.log)
@@ -149,7 +149,7 @@ func (g *Group) open() error {
 		MaxRPCsInFlight: 1, // pipelining can stall replication permanently; see cluster/DESIGN.md
 	})
 	g.heartbeats = heartbeatTransport{g.transport, g.cfg.LeaseTimeout, new(heartbeatGate)}
-	if g.raft, err = raft.NewRaft(g.cfg.raft(logger), g.fsm, g.store, g.store, g.snaps, g.heartbeats); err != nil {
+	if g.raft, err = raft.NewRaft(g.cfg.raftConfig(logger), g.fsm, g.store, g.store, g.snaps, g.heartbeats); err != nil {
 		return fmt.Errorf("placement: start raft in %s: %w", g.cfg.DataDir, err)
 	}
 	g.streams.start() // must come after NewRaft, because status requests use raft
@@ -176,8 +176,8 @@ func openDir(dir string, logger *raftLog) (*store, *raft.FileSnapshotStore, erro
 // subdirectory.
 const logFile = "raft.db"
 
-// raft converts c to a configuration for hashicorp/raft.
-func (c Config) raft(logger *raftLog) *raft.Config {
+// raftConfig converts c to a configuration for hashicorp/raft.
+func (c Config) raftConfig(logger *raftLog) *raft.Config {
 	r := raft.DefaultConfig()
 	r.LocalID = raft.ServerID(c.NodeID)
 	r.HeartbeatTimeout, r.ElectionTimeout = c.HeartbeatTimeout, c.ElectionTimeout

@@ -106,11 +106,11 @@ func (d *offlineDir) replay(r *Report) error {
 			h.members = raft.DecodeConfiguration(entry.Data)
 		}
 	}
-	r.describe(h.state, h.members)
+	r.setServersAndState(h.state, h.members)
 	return nil
 }
 
-func (r *Report) describe(state *clusterv1.State, configuration raft.Configuration) {
+func (r *Report) setServersAndState(state *clusterv1.State, configuration raft.Configuration) {
 	view := ring.NewView(state)
 	for _, s := range configuration.Servers {
 		r.Servers = append(r.Servers, Server{ID: string(s.ID), Addr: view.Node(string(s.ID)).GetPeerAddr(), Voter: s.Suffrage == raft.Voter})

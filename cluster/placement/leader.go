@@ -100,7 +100,7 @@ func (g *Group) establishLeadership(term uint64) error {
 		return err
 	}
 	defer end()
-	if err := g.barrier(ctx, term); err != nil {
+	if err := g.commitBarrier(ctx, term); err != nil {
 		return err
 	}
 	if g.View().State.GetClusterId() == "" {

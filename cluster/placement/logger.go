@@ -83,7 +83,7 @@ func (l *raftLog) Log(level hclog.Level, msg string, args ...any) {
 	if !l.out.Enabled(at) {
 		return
 	}
-	attrs := append(attributes(l.implied), attributes(args)...)
+	attrs := append(toSlogAttrs(l.implied), toSlogAttrs(args)...)
 	if text := l.name + ": " + msg; at >= slog.LevelWarn {
 		l.out.Event(at, text, text, attrs...)
 	} else {
@@ -116,8 +116,8 @@ func slogLevel(level hclog.Level) slog.Level {
 	}
 }
 
-// attributes converts hclog's alternating keys and values to slog attributes.
-func attributes(args []any) (attrs []any) {
+// toSlogAttrs converts hclog's alternating keys and values to slog attributes.
+func toSlogAttrs(args []any) (attrs []any) {
 	for i := 0; i+1 < len(args); i += 2 {
 		key, value := fmt.Sprint(args[i]), args[i+1]
 		if key == "error" {
@@ -150,21 +150,21 @@ func (l *raftLog) Warn(msg string, args ...any) { l.Log(hclog.Warn, msg, args...
 func (l *raftLog) Error(msg string, args ...any) { l.Log(hclog.Error, msg, args...) }
 
 // IsTrace reports whether Trace messages are logged.
-func (l *raftLog) IsTrace() bool { return l.enabled(hclog.Trace) }
+func (l *raftLog) IsTrace() bool { return l.isEnabled(hclog.Trace) }
 
 // IsDebug reports whether Debug messages are logged.
-func (l *raftLog) IsDebug() bool { return l.enabled(hclog.Debug) }
+func (l *raftLog) IsDebug() bool { return l.isEnabled(hclog.Debug) }
 
 // IsInfo reports whether Info messages are logged.
-func (l *raftLog) IsInfo() bool { return l.enabled(hclog.Info) }
+func (l *raftLog) IsInfo() bool { return l.isEnabled(hclog.Info) }
 
 // IsWarn reports whether Warn messages are logged.
-func (l *raftLog) IsWarn() bool { return l.enabled(hclog.Warn) }
+func (l *raftLog) IsWarn() bool { return l.isEnabled(hclog.Warn) }
 
 // IsError reports whether Error messages are logged.
-func (l *raftLog) IsError() bool { return l.enabled(hclog.Error) }
+func (l *raftLog) IsError() bool { return l.isEnabled(hclog.Error) }
 
-func (l *raftLog) enabled(level hclog.Level) bool {
+func (l *raftLog) isEnabled(level hclog.Level) bool {
 	return l.out.Enabled(slogLevel(level))
 }
 

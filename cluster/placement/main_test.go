@@ -412,9 +412,9 @@ func mustCode(t testing.TB, g *Group, command *clusterv1.Command) clusterv1.Code
 	return result.GetCode()
 }
 
-// forget discards a node's address, so that the node listens on a new port after its next
-// start.
-func (n *testNet) forget(node string) {
+// discardAddress discards a node's address, so that the node listens on a new port after
+// its next start.
+func (n *testNet) discardAddress(node string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	delete(n.addrs, node)

@@ -127,7 +127,7 @@ func (d *offlineDir) loadSnapshot() (*replayState, error) {
 	return &replayState{state: &clusterv1.State{}}, nil
 }
 
-// checkpoint writes a snapshot at the commit index. As a result, View returns the last
+// writeCheckpoint writes a snapshot at the commit index. As a result, View returns the last
 // committed state as soon as the member starts, even without a quorum.
 //
 // raft.Config.RestoreCommittedLogs is meant to have the same effect, but it has two bugs in
@@ -140,7 +140,7 @@ func (d *offlineDir) loadSnapshot() (*replayState, error) {
 // With a snapshot at the commit index, there is nothing to replay, which avoids both bugs.
 // RestoreCommittedLogs stays enabled because raft does not store the commit index without
 // it.
-func checkpoint(dir string, log *store, snaps *raft.FileSnapshotStore) error {
+func writeCheckpoint(dir string, log *store, snaps *raft.FileSnapshotStore) error {
 	committed, err := log.GetCommitIndex()
 	if err != nil {
 		return err

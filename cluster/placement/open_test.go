@@ -64,7 +64,7 @@ func TestOpenRefuses(t *testing.T) {
 	c := newTestCluster(t, func(cfg *Config, _ *Deps) { cfg.ClusterID = cluster })
 	g := c.bootstrap("n1")
 
-	c.net.forget("n1")
+	c.net.discardAddress("n1")
 	if _, err := c.open("n1"); !errors.Is(err, ErrLocked) {
 		t.Errorf("in use: got %v, want ErrLocked", err)
 	}

@@ -69,7 +69,7 @@ func (g *Group) propose(ctx context.Context, command *clusterv1.Command) (*clust
 		return nil, fmt.Errorf("placement: encode command: %w", err)
 	}
 	if len(data) > maxCommandBytes {
-		return g.rejection(clusterv1.Code_CODE_INVALID, fmt.Sprintf("the command is too large: %d bytes (maximum %d)", len(data), maxCommandBytes)), nil
+		return g.newRejection(clusterv1.Code_CODE_INVALID, fmt.Sprintf("the command is too large: %d bytes (maximum %d)", len(data), maxCommandBytes)), nil
 	}
 	return g.commit(ctx, data, stamped.GetIdempotencyKey())
 }
@@ -116,16 +116,16 @@ func (g *Group) prepareCommand(command *clusterv1.Command) (*clusterv1.Command, 
 func (g *Group) precheck(command *clusterv1.Command) *clusterv1.Result {
 	agreed := max(g.View().State.GetCommandSet(), 1)
 	if wants := command.GetCommandSet(); wants > agreed {
-		return g.rejection(clusterv1.Code_CODE_UNSUPPORTED, fmt.Sprintf("the command requires command set %d, but the cluster uses %d; "+
+		return g.newRejection(clusterv1.Code_CODE_UNSUPPORTED, fmt.Sprintf("the command requires command set %d, but the cluster uses %d; "+
 			"upgrade every voter, then raise the command set", wants, agreed))
 	}
 	if !ring.Known(command) {
-		return g.rejection(clusterv1.Code_CODE_INVALID, "the command is empty or is not supported by the leader's version")
+		return g.newRejection(clusterv1.Code_CODE_INVALID, "the command is empty or is not supported by the leader's version")
 	}
 	return nil
 }
 
-func (g *Group) rejection(code clusterv1.Code, message string) *clusterv1.Result {
+func (g *Group) newRejection(code clusterv1.Code, message string) *clusterv1.Result {
 	state := g.View().State
 	return &clusterv1.Result{Code: code, Message: message, ModifyIndex: state.GetModifyIndex(), Version: state.GetVersion()}
 }

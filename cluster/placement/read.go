@@ -113,9 +113,9 @@ func (g *Group) catchUp(ctx context.Context) error {
 	return nil
 }
 
-// barrier commits one barrier entry per term. Until that entry is committed, a new leader
-// cannot determine which entries its predecessor committed.
-func (g *Group) barrier(ctx context.Context, term uint64) error {
+// commitBarrier commits one barrier entry per term. Until that entry is committed, a new
+// leader cannot determine which entries its predecessor committed.
+func (g *Group) commitBarrier(ctx context.Context, term uint64) error {
 	if g.barrierTerm.Load() == term {
 		return nil
 	}

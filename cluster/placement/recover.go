@@ -44,7 +44,7 @@ func Recover(dir, nodeID string, peers []Voter, log *slog.Logger) error {
 	cfg := DefaultConfig()
 	cfg.NodeID, cfg.DataDir = nodeID, dir
 	_, nowhere := raft.NewInmemTransport(raft.ServerAddress(nodeID)) // only used to encode addresses
-	err = raft.RecoverCluster(cfg.raft(logger), newFSM(), entries, entries, snaps, nowhere, configuration)
+	err = raft.RecoverCluster(cfg.raftConfig(logger), newFSM(), entries, entries, snaps, nowhere, configuration)
 	if err = errors.Join(err, entries.Close()); err != nil {
 		return fmt.Errorf("placement: recover %s: %w", dir, err)
 	}
@@ -59,7 +59,7 @@ func recoveredMembers(nodeID string, peers []Voter) (raft.Configuration, error) 
 		if err := checkID("peer ID", v.ID); err != nil {
 			return configuration, err
 		}
-		configuration.Servers = append(configuration.Servers, server(v.ID))
+		configuration.Servers = append(configuration.Servers, raftServer(v.ID))
 		self = self || v.ID == nodeID
 	}
 	if !self {

@@ -79,7 +79,7 @@ func openStore(path string) (*store, error) {
 		return nil, err
 	}
 	s := &store{path: path, db: db}
-	if err := s.prepare(); err != nil {
+	if err := s.createBuckets(); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
 	return s, nil
@@ -99,9 +99,9 @@ func readStore(path string) (*store, error) {
 	return s, nil
 }
 
-// prepare creates the buckets and syncs the directory, because bbolt only syncs the file's
-// contents.
-func (s *store) prepare() error {
+// createBuckets creates the buckets and syncs the directory, because bbolt only syncs the
+// file's contents.
+func (s *store) createBuckets() error {
 	err := s.db.Update(func(tx *bbolt.Tx) error {
 		for _, name := range [][]byte{logBucket, stableBucket} {
 			if _, err := tx.CreateBucketIfNotExists(name); err != nil {

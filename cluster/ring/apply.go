@@ -61,13 +61,13 @@ func Apply(s *clusterv1.State, index, term uint64, c *clusterv1.Command) (*clust
 func checkEnvelope(s *clusterv1.State, c *clusterv1.Command) outcome {
 	requested := c.GetClusterId()
 	if requested != "" && s.GetClusterId() != "" && requested != s.GetClusterId() {
-		return forbidden("wrong cluster: this is cluster %s, but the command is for cluster %s; check that you are using the right address", s.GetClusterId(), quote(requested))
+		return forbiddenOutcome("wrong cluster: this is cluster %s, but the command is for cluster %s; check that you are using the right address", s.GetClusterId(), quote(requested))
 	}
 	if n := len(c.GetIdempotencyKey()); n > MaxIdempotencyKeyBytes {
-		return invalid("idempotency key is too long: %d bytes (maximum %d)", n, MaxIdempotencyKeyBytes)
+		return invalidOutcome("idempotency key is too long: %d bytes (maximum %d)", n, MaxIdempotencyKeyBytes)
 	}
 	if s.GetClusterId() == "" && c.GetBootstrap() == nil {
-		return conflict("the cluster has not been bootstrapped yet")
+		return conflictOutcome("the cluster has not been bootstrapped yet")
 	}
 	return done
 }
@@ -77,7 +77,7 @@ func applyCommand(s *clusterv1.State, index, term uint64, c *clusterv1.Command) 
 	if s.GetClusterId() != "" && c.GetCommandSet() > s.GetCommandSet() {
 		// Check the command set before examining the body, so that old and new versions
 		// reject the command in the same way.
-		return s, unsupported("the command requires command set %d, but the cluster uses %d; upgrade every voter, then raise the command set", c.GetCommandSet(), s.GetCommandSet())
+		return s, unsupportedOutcome("the command requires command set %d, but the cluster uses %d; upgrade every voter, then raise the command set", c.GetCommandSet(), s.GetCommandSet())
 	}
 	apply := handlerFor(c)
 	if apply == nil || c.GetCommandSet() > CommandSet {
@@ -172,16 +172,16 @@ func checkPrecondition(s *clusterv1.State, c *clusterv1.Command) outcome {
 	subject := TargetNode(c)
 	if subject == "" {
 		if got := s.GetModifyIndex(); got != want {
-			return conflict("the cluster state has changed: modify_index is %d, expected %d; read the current state and retry", got, want)
+			return conflictOutcome("the cluster state has changed: modify_index is %d, expected %d; read the current state and retry", got, want)
 		}
 		return done
 	}
 	n := nodeOf(s, subject)
 	if n == nil {
-		return conflict("node %s does not exist, but the command expects it to have modify_index %d", quote(subject), want)
+		return conflictOutcome("node %s does not exist, but the command expects it to have modify_index %d", quote(subject), want)
 	}
 	if got := n.GetModifyIndex(); got != want {
-		return conflict("node %s has changed: modify_index is %d, expected %d; read the current state and retry", subject, got, want)
+		return conflictOutcome("node %s has changed: modify_index is %d, expected %d; read the current state and retry", subject, got, want)
 	}
 	return done
 }

@@ -17,7 +17,7 @@ func (ch *change) bootstrap(b *clusterv1.Bootstrap) outcome {
 		if have == id {
 			return unchanged
 		}
-		return forbidden("this cluster already has the ID %s, not %s; if the node belonged to another cluster, clear its data directory before it joins", have, quote(id))
+		return forbiddenOutcome("this cluster already has the ID %s, not %s; if the node belonged to another cluster, clear its data directory before it joins", have, quote(id))
 	}
 	config, health := withRingDefaults(b.GetConfig()), withHealthDefaults(b.GetHealth())
 	if o := firstFailure(checkID("cluster_id", id), checkRingConfig(config), checkHealthPolicy(health)); !o.ok() {
@@ -107,7 +107,7 @@ func checkHealthPolicy(p *clusterv1.HealthPolicy) outcome {
 
 func checkRange(what string, got, least, most uint32) outcome {
 	if got < least || got > most {
-		return invalid("%s %d: must be between %d and %d", what, got, least, most)
+		return invalidOutcome("%s %d: must be between %d and %d", what, got, least, most)
 	}
 	return done
 }
@@ -133,7 +133,7 @@ func (ch *change) setPin(p *clusterv1.Pin) outcome {
 		ch.state.Pins[i] = proto.CloneOf(p)
 		return done
 	case len(pins) >= MaxPins:
-		return invalid("the limit of %d pins has been reached; use node weights to distribute load, and reserve pins for exceptions", len(pins))
+		return invalidOutcome("the limit of %d pins has been reached; use node weights to distribute load, and reserve pins for exceptions", len(pins))
 	}
 	ch.state.Pins = slices.Insert(slices.Clone(pins), i, proto.CloneOf(p))
 	return done
@@ -163,11 +163,11 @@ func (ch *change) setCommandSet(set uint32) outcome {
 		return unchanged
 	}
 	if set < have {
-		return conflict("cannot lower the command set from %d to %d: the log may already contain newer commands", have, set)
+		return conflictOutcome("cannot lower the command set from %d to %d: the log may already contain newer commands", have, set)
 	}
 	for _, n := range ch.state.GetNodes() {
 		if IsUp(n) && n.GetCommandSet() < set {
-			return unsupported("node %s only supports command set %d; upgrade it before raising the command set to %d", n.GetId(), n.GetCommandSet(), set)
+			return unsupportedOutcome("node %s only supports command set %d; upgrade it before raising the command set to %d", n.GetId(), n.GetCommandSet(), set)
 		}
 	}
 	if set > CommandSet {

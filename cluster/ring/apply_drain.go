@@ -24,13 +24,13 @@ func (ch *change) startDrain(b *clusterv1.StartDrain) outcome {
 	case clusterv1.NodeState_NODE_STATE_DRAINING:
 		return ch.changeDrain(n, b)
 	default:
-		return conflict("cannot drain node %s: it is down or has left the cluster", n.GetId())
+		return conflictOutcome("cannot drain node %s: it is down or has left the cluster", n.GetId())
 	}
 	edited := ch.editNode(n.GetId())
 	ch.setState(edited, clusterv1.NodeState_NODE_STATE_DRAINING, b.GetReason())
 	edited.Drain = proto.CloneOf(b.GetDrain())
 	if !slices.ContainsFunc(ch.state.GetNodes(), Placeable) {
-		return conflict("cannot drain node %s: no other node can accept its sessions; add a node or raise another node's weight first. If you stop this node instead, its clients are asked to reconnect later", n.GetId())
+		return conflictOutcome("cannot drain node %s: no other node can accept its sessions; add a node or raise another node's weight first. If you stop this node instead, its clients are asked to reconnect later", n.GetId())
 	}
 	ch.closeTransfers(n.GetId())
 	return done
@@ -39,7 +39,7 @@ func (ch *change) startDrain(b *clusterv1.StartDrain) outcome {
 // changeDrain updates the rate or deadline of a drain in progress.
 func (ch *change) changeDrain(n *clusterv1.Node, b *clusterv1.StartDrain) outcome {
 	if under := n.GetDrain().GetId(); under != b.GetDrain().GetId() {
-		return conflict("node %s is already draining (drain %s); cancel that drain first, or specify its ID to update it", n.GetId(), under)
+		return conflictOutcome("node %s is already draining (drain %s); cancel that drain first, or specify its ID to update it", n.GetId(), under)
 	}
 	if proto.Equal(n.GetDrain(), b.GetDrain()) {
 		return unchanged
@@ -53,10 +53,10 @@ func (ch *change) checkDrain(d *clusterv1.Drain) outcome {
 		return o
 	}
 	if d.GetRate() > MaxRate {
-		return invalid("rate %d: must be at most %d sessions per second, or 0 for the default (2%% of the sessions per second, but at least 50 per second)", d.GetRate(), MaxRate)
+		return invalidOutcome("rate %d: must be at most %d sessions per second, or 0 for the default (2%% of the sessions per second, but at least 50 per second)", d.GetRate(), MaxRate)
 	}
 	if at := d.GetDeadlineMs(); at != 0 && at <= ch.now {
-		return invalid("deadline_ms %d is in the past (current time %d); use a later time, or 0 for no deadline", at, ch.now)
+		return invalidOutcome("deadline_ms %d is in the past (current time %d); use a later time, or 0 for no deadline", at, ch.now)
 	}
 	return done
 }
@@ -71,7 +71,7 @@ func (ch *change) cancelDrain(b *clusterv1.CancelDrain) outcome {
 	case n.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE:
 		return unchanged
 	case n.GetState() != clusterv1.NodeState_NODE_STATE_DRAINING:
-		return conflict("node %s is not draining; if it is down or has left the cluster, start the node to bring it back", n.GetId())
+		return conflictOutcome("node %s is not draining; if it is down or has left the cluster, start the node to bring it back", n.GetId())
 	}
 	ch.setState(ch.editNode(n.GetId()), clusterv1.NodeState_NODE_STATE_ACTIVE, "drain cancelled")
 	return done

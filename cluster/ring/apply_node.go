@@ -17,16 +17,16 @@ func (ch *change) registerNode(b *clusterv1.RegisterNode) outcome {
 		return o
 	}
 	if requested.GetIncarnation() == 0 {
-		return invalid("node %s has incarnation 0: the incarnation must be at least 1", requested.GetId())
+		return invalidOutcome("node %s has incarnation 0: the incarnation must be at least 1", requested.GetId())
 	}
 	if have := ch.state.GetCommandSet(); requested.GetCommandSet() < have {
-		return unsupported("node %s supports command set %d, but the cluster uses %d; upgrade the node", requested.GetId(), requested.GetCommandSet(), have)
+		return unsupportedOutcome("node %s supports command set %d, but the cluster uses %d; upgrade the node", requested.GetId(), requested.GetCommandSet(), have)
 	}
 	if old := ch.node(requested.GetId()); old != nil {
 		return ch.renewNode(old, requested, b.GetJoining())
 	}
 	if n := len(ch.state.GetNodes()); n >= MaxNodes {
-		return invalid("the limit of %d nodes has been reached; remove nodes that have left the cluster", n)
+		return invalidOutcome("the limit of %d nodes has been reached; remove nodes that have left the cluster", n)
 	}
 	return ch.addNode(b)
 }
@@ -90,10 +90,10 @@ func (ch *change) renewNode(old, requested *clusterv1.Node, joining bool) outcom
 func incarnationConflict(old, requested *clusterv1.Node) outcome {
 	id, have := old.GetId(), old.GetIncarnation()
 	if IsUp(old) {
-		return conflict("node %s is already registered with incarnation %d at %s, so incarnation %d at %s is rejected: two machines are using the same node ID. Change the ID of one machine, or remove the old node first",
+		return conflictOutcome("node %s is already registered with incarnation %d at %s, so incarnation %d at %s is rejected: two machines are using the same node ID. Change the ID of one machine, or remove the old node first",
 			id, have, old.GetPeerAddr(), requested.GetIncarnation(), requested.GetPeerAddr())
 	}
-	return conflict("node %s was last registered with incarnation %d and must register with a higher incarnation, not %d", id, have, requested.GetIncarnation())
+	return conflictOutcome("node %s was last registered with incarnation %d and must register with a higher incarnation, not %d", id, have, requested.GetIncarnation())
 }
 
 // IsUp reports whether n is running, that is, whether it is joining, active or draining.
@@ -115,7 +115,7 @@ func (ch *change) setNodeState(b *clusterv1.SetNodeState) outcome {
 		return o
 	}
 	if n.GetIncarnation() != b.GetIncarnation() {
-		return conflict("node %s has restarted: its incarnation is %d, but the command is for incarnation %d", n.GetId(), n.GetIncarnation(), b.GetIncarnation())
+		return conflictOutcome("node %s has restarted: its incarnation is %d, but the command is for incarnation %d", n.GetId(), n.GetIncarnation(), b.GetIncarnation())
 	}
 	if n.GetState() == b.GetState() {
 		return unchanged
@@ -128,7 +128,7 @@ func (ch *change) setNodeState(b *clusterv1.SetNodeState) outcome {
 	}
 	ch.setState(ch.editNode(n.GetId()), b.GetState(), b.GetReason())
 	if ch.automatic && b.GetState() == clusterv1.NodeState_NODE_STATE_DOWN && ch.emptiedRing() {
-		return conflict("cannot evict node %s: it is the last node that accepts sessions", n.GetId())
+		return conflictOutcome("cannot evict node %s: it is the last node that accepts sessions", n.GetId())
 	}
 	ch.closeTransfers(n.GetId())
 	return done
@@ -142,25 +142,25 @@ func checkTransition(n *clusterv1.Node, to clusterv1.NodeState) outcome {
 	switch to {
 	case clusterv1.NodeState_NODE_STATE_ACTIVE:
 		if from == clusterv1.NodeState_NODE_STATE_DRAINING {
-			return conflict("node %s is draining; cancel the drain to make it active", n.GetId())
+			return conflictOutcome("node %s is draining; cancel the drain to make it active", n.GetId())
 		}
 		if from == clusterv1.NodeState_NODE_STATE_LEFT {
-			return conflict("node %s has left the cluster; start it again to make it active", n.GetId())
+			return conflictOutcome("node %s has left the cluster; start it again to make it active", n.GetId())
 		}
 		return done
 	case clusterv1.NodeState_NODE_STATE_DOWN:
 		if from == clusterv1.NodeState_NODE_STATE_LEFT {
-			return conflict("cannot mark node %s as down: it has already left the cluster", n.GetId())
+			return conflictOutcome("cannot mark node %s as down: it has already left the cluster", n.GetId())
 		}
 		return done
 	case clusterv1.NodeState_NODE_STATE_LEFT:
 		return done
 	}
-	return invalid("state %d: must be ACTIVE, DOWN or LEFT; use the drain command to start a drain", to)
+	return invalidOutcome("state %d: must be ACTIVE, DOWN or LEFT; use the drain command to start a drain", to)
 }
 
 func (ch *change) frozenConflict() outcome {
-	return conflict("the ring is frozen (%s); until it is unfrozen, only an operator can change it", ch.state.GetFrozenReason())
+	return conflictOutcome("the ring is frozen (%s); until it is unfrozen, only an operator can change it", ch.state.GetFrozenReason())
 }
 
 // setWeight changes a node's weight. Existing sessions stay on their nodes.
@@ -177,7 +177,7 @@ func (ch *change) setWeight(b *clusterv1.SetWeight) outcome {
 	}
 	ch.editNode(n.GetId()).Weight = b.GetWeight()
 	if ch.emptiedRing() {
-		return conflict("node %s is the last node that accepts sessions; raise another node's weight first", n.GetId())
+		return conflictOutcome("node %s is the last node that accepts sessions; raise another node's weight first", n.GetId())
 	}
 	return done
 }
@@ -208,7 +208,7 @@ func (ch *change) setHealth(b *clusterv1.SetHealth) outcome {
 		return unchanged
 	}
 	if ch.emptiedRing() {
-		return conflict("after this health change, no node would be able to accept sessions")
+		return conflictOutcome("after this health change, no node would be able to accept sessions")
 	}
 	return done
 }
@@ -221,7 +221,7 @@ func (ch *change) removeNode(b *clusterv1.RemoveNode) outcome {
 	}
 	serving := n.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE || n.GetState() == clusterv1.NodeState_NODE_STATE_DRAINING
 	if serving && !b.GetForce() {
-		return conflict("node %s still has sessions; drain it first, or remove it by force", n.GetId())
+		return conflictOutcome("node %s still has sessions; drain it first, or remove it by force", n.GetId())
 	}
 	ch.deleteNode(n.GetId())
 	if pins := ch.state.GetPins(); slices.ContainsFunc(pins, pinnedTo(n.GetId())) {

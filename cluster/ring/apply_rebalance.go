@@ -21,16 +21,16 @@ const (
 func (ch *change) startRebalance(requested *clusterv1.Rebalance) outcome {
 	last := ch.state.GetRebalance()
 	if inProgress(last) {
-		return conflict("rebalance %s is in progress; cancel it or wait for it to finish", last.GetId())
+		return conflictOutcome("rebalance %s is in progress; cancel it or wait for it to finish", last.GetId())
 	}
 	if o := firstFailure(checkID("rebalance", requested.GetId()), checkText("reason", requested.GetReason())); !o.ok() {
 		return o
 	}
 	if last.GetId() == requested.GetId() {
-		return conflict("the previous rebalance already used the ID %s; choose a different ID", requested.GetId())
+		return conflictOutcome("the previous rebalance already used the ID %s; choose a different ID", requested.GetId())
 	}
 	if rate := requested.GetRate(); rate == 0 || rate > MaxRate {
-		return invalid("rate %d: must be between 1 and %d sessions per second", rate, MaxRate)
+		return invalidOutcome("rate %d: must be between 1 and %d sessions per second", rate, MaxRate)
 	}
 	plan := clonePlan(requested.GetTransfers())
 	if o := ch.checkPlan(plan); !o.ok() {
@@ -61,11 +61,11 @@ func compareTransfers(a, b *clusterv1.Transfer) int {
 
 func (ch *change) checkPlan(plan []*clusterv1.Transfer) outcome {
 	if len(plan) == 0 || len(plan) > MaxTransfers {
-		return invalid("the plan contains %d transfers, but it must contain between 1 and %d", len(plan), MaxTransfers)
+		return invalidOutcome("the plan contains %d transfers, but it must contain between 1 and %d", len(plan), MaxTransfers)
 	}
 	for i, t := range plan {
 		if i > 0 && compareTransfers(plan[i-1], t) == 0 {
-			return invalid("the plan contains two transfers from %s to %s; combine them into one", quote(t.GetFrom()), quote(t.GetTo()))
+			return invalidOutcome("the plan contains two transfers from %s to %s; combine them into one", quote(t.GetFrom()), quote(t.GetTo()))
 		}
 		if o := ch.checkTransfer(t); !o.ok() {
 			return o
@@ -76,7 +76,7 @@ func (ch *change) checkPlan(plan []*clusterv1.Transfer) outcome {
 
 func (ch *change) checkTransfer(t *clusterv1.Transfer) outcome {
 	if t.GetSessions() == 0 || t.GetFrom() == t.GetTo() {
-		return invalid("invalid transfer of %d sessions from %s to %s: a transfer must move at least 1 session between two different nodes", t.GetSessions(), quote(t.GetFrom()), quote(t.GetTo()))
+		return invalidOutcome("invalid transfer of %d sessions from %s to %s: a transfer must move at least 1 session between two different nodes", t.GetSessions(), quote(t.GetFrom()), quote(t.GetTo()))
 	}
 	from, to := ch.node(t.GetFrom()), ch.node(t.GetTo())
 	if from == nil {
@@ -86,10 +86,10 @@ func (ch *change) checkTransfer(t *clusterv1.Transfer) outcome {
 		return nodeNotFound(t.GetTo())
 	}
 	if from.GetState() != clusterv1.NodeState_NODE_STATE_ACTIVE {
-		return conflict("source node %s is not active; create a new rebalance plan", from.GetId())
+		return conflictOutcome("source node %s is not active; create a new rebalance plan", from.GetId())
 	}
 	if !Placeable(to) {
-		return conflict("destination node %s is not accepting sessions; create a new rebalance plan", to.GetId())
+		return conflictOutcome("destination node %s is not accepting sessions; create a new rebalance plan", to.GetId())
 	}
 	return done
 }
@@ -102,13 +102,13 @@ func (ch *change) setRebalance(b *clusterv1.SetRebalance) outcome {
 	}
 	to := b.GetState()
 	if to != running && to != paused && to != cancelled {
-		return invalid("state %d: must be RUNNING, PAUSED or CANCELLED; a rebalance finishes automatically when all transfers are complete", to)
+		return invalidOutcome("state %d: must be RUNNING, PAUSED or CANCELLED; a rebalance finishes automatically when all transfers are complete", to)
 	}
 	if r.GetState() == to {
 		return unchanged
 	}
 	if !inProgress(r) {
-		return conflict("rebalance %s has already ended; start a new rebalance", r.GetId())
+		return conflictOutcome("rebalance %s has already ended; start a new rebalance", r.GetId())
 	}
 	ch.editRebalance().State = to
 	return done

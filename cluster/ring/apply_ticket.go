@@ -14,20 +14,20 @@ const TicketSet = 2
 // previous one, so if two updates race, one of them must be rejected.
 func (ch *change) setTicketKeys(k *clusterv1.TicketKeys) outcome {
 	if have := ch.state.GetCommandSet(); have < TicketSet {
-		return unsupported("TLS session ticket keys require command set %d, but the cluster uses %d; upgrade every node, then raise the command set", TicketSet, have)
+		return unsupportedOutcome("TLS session ticket keys require command set %d, but the cluster uses %d; upgrade every node, then raise the command set", TicketSet, have)
 	}
 	if have := ch.state.GetTicketKeys().GetGeneration(); k.GetGeneration() != have+1 {
-		return conflict("the TLS session ticket keys have changed: generation %d cannot be followed by generation %d; read the current keys and retry", have, k.GetGeneration())
+		return conflictOutcome("the TLS session ticket keys have changed: generation %d cannot be followed by generation %d; read the current keys and retry", have, k.GetGeneration())
 	}
 	if n := len(k.GetKeys()); n == 0 || n > MaxTicketKeys {
-		return invalid("got %d TLS session ticket keys, but the number must be between 1 and %d", n, MaxTicketKeys)
+		return invalidOutcome("got %d TLS session ticket keys, but the number must be between 1 and %d", n, MaxTicketKeys)
 	}
 	for _, one := range k.GetKeys() {
 		if o := checkID("TLS session ticket key ID", one.GetId()); !o.ok() {
 			return o
 		}
 		if n := len(one.GetWrapped()); n == 0 || n > MaxWrappedKeyBytes {
-			return invalid("TLS session ticket key %s is %d bytes long, but its length must be between 1 and %d bytes", one.GetId(), n, MaxWrappedKeyBytes)
+			return invalidOutcome("TLS session ticket key %s is %d bytes long, but its length must be between 1 and %d bytes", one.GetId(), n, MaxWrappedKeyBytes)
 		}
 	}
 	ch.state.TicketKeys = proto.CloneOf(k)

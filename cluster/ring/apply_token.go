@@ -14,20 +14,20 @@ func (ch *change) putJoinToken(t *clusterv1.JoinToken) outcome {
 		return o
 	}
 	if n := len(t.GetHash()); n != JoinTokenHashBytes {
-		return invalid("the hash of join token %s is %d bytes long, but it must be a %d-byte SHA-256 hash", t.GetId(), n, JoinTokenHashBytes)
+		return invalidOutcome("the hash of join token %s is %d bytes long, but it must be a %d-byte SHA-256 hash", t.GetId(), n, JoinTokenHashBytes)
 	}
 	if t.GetExpiresMs() <= ch.now {
-		return invalid("the expiry time of join token %s is in the past: %d (current time %d)", t.GetId(), t.GetExpiresMs(), ch.now)
+		return invalidOutcome("the expiry time of join token %s is in the past: %d (current time %d)", t.GetId(), t.GetExpiresMs(), ch.now)
 	}
 	if i := findToken(ch.state, t.GetId()); i >= 0 {
 		if proto.Equal(ch.state.GetJoinTokens()[i], t) {
 			return unchanged
 		}
-		return conflict("join token %s already exists; delete it first, or choose a different ID", t.GetId())
+		return conflictOutcome("join token %s already exists; delete it first, or choose a different ID", t.GetId())
 	}
 	kept := slices.DeleteFunc(slices.Clone(ch.state.GetJoinTokens()), func(t *clusterv1.JoinToken) bool { return t.GetExpiresMs() <= ch.now })
 	if len(kept) >= MaxJoinTokens {
-		return invalid("the limit of %d join tokens has been reached; delete unused tokens", len(kept))
+		return invalidOutcome("the limit of %d join tokens has been reached; delete unused tokens", len(kept))
 	}
 	ch.state.JoinTokens = append(kept, proto.CloneOf(t))
 	return done
@@ -48,11 +48,11 @@ func (ch *change) deleteJoinToken(id string) outcome {
 func (ch *change) useToken(id string) (*clusterv1.JoinToken, outcome) {
 	i := findToken(ch.state, id)
 	if i < 0 {
-		return nil, forbidden("join token %s not found: it may have been used up or deleted; create a new token", quote(id))
+		return nil, forbiddenOutcome("join token %s not found: it may have been used up or deleted; create a new token", quote(id))
 	}
 	t := ch.state.GetJoinTokens()[i]
 	if t.GetExpiresMs() <= ch.now {
-		return nil, forbidden("join token %s has expired (at Unix time %d ms); create a new token", t.GetId(), t.GetExpiresMs())
+		return nil, forbiddenOutcome("join token %s has expired (at Unix time %d ms); create a new token", t.GetId(), t.GetExpiresMs())
 	}
 	switch t.GetUsesLeft() {
 	case 0:

@@ -20,7 +20,7 @@ func sized(n int) *clusterv1.State {
 		one.State, one.HealthPermille = active, HealthyPermille
 		s.Nodes = append(s.Nodes, one)
 	}
-	s.RingHash = newRing(layout(s)).Hash()
+	s.RingHash = newRing(placeableSlots(s)).Hash()
 	return s
 }
 

@@ -106,7 +106,7 @@ func (ch *change) node(id string) *clusterv1.Node { return nodeOf(ch.state, id) 
 // every command, so the previous state is always within the limit.
 func (ch *change) checkPointLimit() outcome {
 	if after, most := potentialPoints(ch.state), maxPoints(ch.state); after > most {
-		return invalid("the ring would have %d points, which exceeds max_points (%d); lower the node weights, or raise max_points (each point uses 24 bytes on every node). Lowering points_per_weight_100 also works, but it remaps sessions on all nodes", after, most)
+		return invalidOutcome("the ring would have %d points, which exceeds max_points (%d); lower the node weights, or raise max_points (each point uses 24 bytes on every node). Lowering points_per_weight_100 also works, but it remaps sessions on all nodes", after, most)
 	}
 	return done
 }
@@ -134,8 +134,8 @@ func (ch *change) emptiedRing() bool {
 func (ch *change) commit() *clusterv1.State {
 	s := ch.state
 	s.ModifyIndex, s.Term = ch.index, ch.term
-	slots := layout(s)
-	moved := !slices.Equal(slots, layout(ch.before))
+	slots := placeableSlots(s)
+	moved := !slices.Equal(slots, placeableSlots(ch.before))
 	if moved || s.GetRingHash() == 0 {
 		s.RingHash = newRing(slots).Hash()
 	}

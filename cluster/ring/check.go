@@ -71,16 +71,16 @@ func checkLists(s *clusterv1.State) error {
 			return fmt.Errorf("ring: invalid state: %s", o.message)
 		}
 	}
-	if !ascending(s.GetNodes(), func(a, b *clusterv1.Node) int { return cmp.Compare(a.GetId(), b.GetId()) }) ||
-		!ascending(s.GetPins(), func(a, b *clusterv1.Pin) int { return cmp.Compare(a.GetKey(), b.GetKey()) }) ||
-		!ascending(s.GetRebalance().GetTransfers(), compareTransfers) {
+	if !isStrictlyAscending(s.GetNodes(), func(a, b *clusterv1.Node) int { return cmp.Compare(a.GetId(), b.GetId()) }) ||
+		!isStrictlyAscending(s.GetPins(), func(a, b *clusterv1.Pin) int { return cmp.Compare(a.GetKey(), b.GetKey()) }) ||
+		!isStrictlyAscending(s.GetRebalance().GetTransfers(), compareTransfers) {
 		return errors.New("ring: a list in the state is not sorted; the state may have been edited manually")
 	}
 	return nil
 }
 
-// ascending reports whether list is sorted and has no duplicates.
-func ascending[T any](list []T, compare func(a, b T) int) bool {
+// isStrictlyAscending reports whether list is sorted and has no duplicates.
+func isStrictlyAscending[T any](list []T, compare func(a, b T) int) bool {
 	if len(list) == 0 {
 		return true
 	}

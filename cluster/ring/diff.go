@@ -22,7 +22,7 @@ func Diff(before, after *Ring) []Move {
 		return nil
 	}
 	sums := map[[2]string]uint64{}
-	for arc := range arcs(before, after) {
+	for arc := range splitIntoArcs(before, after) {
 		from, _ := before.Owner(arc.end)
 		to, _ := after.Owner(arc.end)
 		if from != to {
@@ -66,8 +66,9 @@ type arc struct {
 	share uint64
 }
 
-// arcs splits the hash space at every point of a and b, and yields the resulting arcs.
-func arcs(a, b *Ring) func(yield func(arc) bool) {
+// splitIntoArcs splits the hash space at every point of a and b, and yields the resulting
+// arcs.
+func splitIntoArcs(a, b *Ring) func(yield func(arc) bool) {
 	ends := make([]uint64, 0, a.Len()+b.Len())
 	for _, r := range []*Ring{a, b} {
 		for _, p := range r.points {

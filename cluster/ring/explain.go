@@ -67,8 +67,8 @@ func (v *View) Explain(tenant, session string, load Load, home string) *Explanat
 	}
 	e.Reason, e.Why = v.explainReason(p, home)
 	b := v.newLoadChecker(load)
-	for _, node := range v.candidates(hash, e) {
-		e.Candidates = append(e.Candidates, v.candidate(node, e, b))
+	for _, node := range v.listCandidates(hash, e) {
+		e.Candidates = append(e.Candidates, v.newCandidate(node, e, b))
 	}
 	return e
 }
@@ -109,9 +109,9 @@ func (p Placement) describe() string {
 	return "No node is accepting sessions, because there is no active node whose weight and health are both above 0."
 }
 
-// candidates returns the first nodes on the ring after hash, followed by the chosen, pinned
-// and home nodes if they are not already listed.
-func (v *View) candidates(hash uint64, e *Explanation) []string {
+// listCandidates returns the first nodes on the ring after hash, followed by the chosen,
+// pinned and home nodes if they are not already listed.
+func (v *View) listCandidates(hash uint64, e *Explanation) []string {
 	nodes := v.Ring.Owners(hash, MaxCandidates)
 	for _, extra := range []string{e.Node, e.Pin, e.Home} {
 		if extra != "" && !slices.Contains(nodes, extra) {
@@ -121,7 +121,7 @@ func (v *View) candidates(hash uint64, e *Explanation) []string {
 	return nodes
 }
 
-func (v *View) candidate(node string, e *Explanation, b *loadChecker) Candidate {
+func (v *View) newCandidate(node string, e *Explanation, b *loadChecker) Candidate {
 	n := v.Node(node)
 	c := Candidate{
 		Node: node, Zone: n.GetZone(), State: StateName(n.GetState()), Weight: n.GetWeight(), HealthPermille: n.GetHealthPermille(),

@@ -31,7 +31,7 @@ func (o outcome) result(s *clusterv1.State) *clusterv1.Result {
 // change.
 func IsDone(r *clusterv1.Result) bool { return r.GetCode() <= clusterv1.Code_CODE_UNCHANGED }
 
-func invalid(format string, args ...any) outcome {
+func invalidOutcome(format string, args ...any) outcome {
 	return outcome{clusterv1.Code_CODE_INVALID, fmt.Sprintf(format, args...)}
 }
 
@@ -39,15 +39,15 @@ func notFound(format string, args ...any) outcome {
 	return outcome{clusterv1.Code_CODE_NOT_FOUND, fmt.Sprintf(format, args...)}
 }
 
-func conflict(format string, args ...any) outcome {
+func conflictOutcome(format string, args ...any) outcome {
 	return outcome{clusterv1.Code_CODE_CONFLICT, fmt.Sprintf(format, args...)}
 }
 
-func forbidden(format string, args ...any) outcome {
+func forbiddenOutcome(format string, args ...any) outcome {
 	return outcome{clusterv1.Code_CODE_FORBIDDEN, fmt.Sprintf(format, args...)}
 }
 
-func unsupported(format string, args ...any) outcome {
+func unsupportedOutcome(format string, args ...any) outcome {
 	return outcome{clusterv1.Code_CODE_UNSUPPORTED, fmt.Sprintf(format, args...)}
 }
 

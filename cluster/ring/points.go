@@ -62,9 +62,9 @@ func Placeable(n *clusterv1.Node) bool {
 	return n.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE && n.GetWeight() > 0 && n.GetHealthPermille() > 0
 }
 
-// layout returns the slots of all placeable nodes in s. The ring does not depend on any
-// other part of the state.
-func layout(s *clusterv1.State) []slot {
+// placeableSlots returns the slots of all placeable nodes in s. The ring does not depend on
+// any other part of the state.
+func placeableSlots(s *clusterv1.State) []slot {
 	var slots []slot
 	for _, n := range s.GetNodes() {
 		if Placeable(n) {

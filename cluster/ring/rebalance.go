@@ -36,7 +36,7 @@ func PlanRebalance(v *View, sessions map[string]int) []*clusterv1.Transfer {
 	budget := fewest + fewest*extraPermille/1000
 	// Binary search works because the number of moves never increases with the tolerance.
 	tolerance := sort.Search(TolerancePermille, func(t int) bool { return p.minMoves(uint64(t)) <= budget })
-	p.distribute(uint64(tolerance))
+	p.assignChanges(uint64(tolerance))
 	return p.buildTransfers()
 }
 
@@ -80,11 +80,11 @@ func (p *plan) targetRange(h *planNode, tolerance uint64) (least, most uint64) {
 // minMoves returns the minimum number of moves needed to bring all nodes within the
 // tolerance. That number is the larger of the total surplus and the total deficit.
 func (p *plan) minMoves(tolerance uint64) uint64 {
-	give, take := p.excess(tolerance)
+	give, take := p.imbalance(tolerance)
 	return max(give, take)
 }
 
-func (p *plan) excess(tolerance uint64) (give, take uint64) {
+func (p *plan) imbalance(tolerance uint64) (give, take uint64) {
 	for i := range p.nodes {
 		h := &p.nodes[i]
 		least, most := p.targetRange(h, tolerance)
@@ -98,10 +98,10 @@ func (p *plan) excess(tolerance uint64) (give, take uint64) {
 	return give, take
 }
 
-// distribute sets the change for each node. It first brings every node into its target
+// assignChanges sets the change for each node. It first brings every node into its target
 // range. It then balances gains and losses using the nodes with the most headroom.
-func (p *plan) distribute(tolerance uint64) {
-	give, take := p.excess(tolerance)
+func (p *plan) assignChanges(tolerance uint64) {
+	give, take := p.imbalance(tolerance)
 	for i := range p.nodes {
 		h := &p.nodes[i]
 		least, most := p.targetRange(h, tolerance)
@@ -113,13 +113,13 @@ func (p *plan) distribute(tolerance uint64) {
 		}
 	}
 	if give > take {
-		p.spread(give-take, 1, func(h *planNode) uint64 {
+		p.divideAmongNodes(give-take, 1, func(h *planNode) uint64 {
 			_, most := p.targetRange(h, tolerance)
 			return headroom(int64(most), int64(h.sessions)+h.change)
 		})
 		return
 	}
-	p.spread(take-give, -1, func(h *planNode) uint64 {
+	p.divideAmongNodes(take-give, -1, func(h *planNode) uint64 {
 		least, _ := p.targetRange(h, tolerance)
 		return headroom(int64(h.sessions)+h.change, int64(least))
 	})
@@ -127,10 +127,10 @@ func (p *plan) distribute(tolerance uint64) {
 
 func headroom(high, low int64) uint64 { return uint64(max(0, high-low)) }
 
-// spread divides the given amount among the nodes, starting with the node that has the most
-// headroom. The total headroom is always sufficient, because every target range includes
-// the node's share.
-func (p *plan) spread(amount uint64, sign int64, space func(*planNode) uint64) {
+// divideAmongNodes divides the given amount among the nodes, starting with the node that
+// has the most headroom. The total headroom is always sufficient, because every target
+// range includes the node's share.
+func (p *plan) divideAmongNodes(amount uint64, sign int64, space func(*planNode) uint64) {
 	order := make([]*planNode, len(p.nodes))
 	for i := range p.nodes {
 		order[i] = &p.nodes[i]

@@ -41,6 +41,6 @@ func Restore(now, backup *clusterv1.State) (restored *clusterv1.State, absent []
 	if points, most := potentialPoints(s), maxPoints(s); points > most {
 		return nil, nil, fmt.Errorf("the ring would have %d points, which exceeds the backup's max_points (%d); lower the weights of the new nodes first", points, most)
 	}
-	s.RingHash = newRing(layout(s)).Hash()
+	s.RingHash = newRing(placeableSlots(s)).Hash()
 	return s, absent, nil
 }

@@ -27,7 +27,7 @@ func isID(s string) bool {
 
 func checkID(what, s string) outcome {
 	if !isID(s) {
-		return invalid("%s %s: must be 1 to %d letters, digits, underscores or hyphens", what, quote(s), MaxIDBytes)
+		return invalidOutcome("%s %s: must be 1 to %d letters, digits, underscores or hyphens", what, quote(s), MaxIDBytes)
 	}
 	return done
 }
@@ -36,10 +36,10 @@ func checkID(what, s string) outcome {
 // break tables and log lines.
 func checkText(what, s string) outcome {
 	if len(s) > MaxTextBytes {
-		return invalid("%s is too long: %d bytes (maximum %d)", what, len(s), MaxTextBytes)
+		return invalidOutcome("%s is too long: %d bytes (maximum %d)", what, len(s), MaxTextBytes)
 	}
 	if !utf8.ValidString(s) || strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f }) {
-		return invalid("%s %s: must be UTF-8 without control characters", what, quote(s))
+		return invalidOutcome("%s %s: must be UTF-8 without control characters", what, quote(s))
 	}
 	return done
 }
@@ -51,10 +51,10 @@ func checkAddress(what, s string, most int, schemes ...string) outcome {
 		return done
 	}
 	if len(s) > most {
-		return invalid("%s is too long: %d bytes (maximum %d)", what, len(s), most)
+		return invalidOutcome("%s is too long: %d bytes (maximum %d)", what, len(s), most)
 	}
 	if strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r >= 0x7f }) {
-		return invalid("%s %s: must be printable ASCII without spaces", what, quote(s))
+		return invalidOutcome("%s %s: must be printable ASCII without spaces", what, quote(s))
 	}
 	if len(schemes) == 0 {
 		return done
@@ -64,17 +64,17 @@ func checkAddress(what, s string, most int, schemes ...string) outcome {
 			return done
 		}
 	}
-	return invalid("%s %s: must have the form %shost:port", what, quote(s), strings.Join(schemes, "host:port or "))
+	return invalidOutcome("%s %s: must have the form %shost:port", what, quote(s), strings.Join(schemes, "host:port or "))
 }
 
 // checkPinKey checks that key has the form tenant/session.
 func checkPinKey(key string) outcome {
 	tenant, session, _ := strings.Cut(key, "/")
 	if len(key) > MaxKeyBytes || tenant == "" || session == "" {
-		return invalid("pin key %s: must have the form tenant/session and be at most %d bytes long", quote(key), MaxKeyBytes)
+		return invalidOutcome("pin key %s: must have the form tenant/session and be at most %d bytes long", quote(key), MaxKeyBytes)
 	}
 	if !utf8.ValidString(key) || strings.ContainsFunc(key, func(r rune) bool { return r < ' ' || r == 0x7f }) {
-		return invalid("pin key %s: must be UTF-8 without control characters", quote(key))
+		return invalidOutcome("pin key %s: must be UTF-8 without control characters", quote(key))
 	}
 	return done
 }
@@ -108,7 +108,7 @@ func checkNode(n *clusterv1.Node) outcome {
 
 func checkWeight(weight uint32) outcome {
 	if weight > MaxWeight {
-		return invalid("weight %d: must be between 0 (no new sessions) and %d; the default is %d", weight, MaxWeight, NominalWeight)
+		return invalidOutcome("weight %d: must be between 0 (no new sessions) and %d; the default is %d", weight, MaxWeight, NominalWeight)
 	}
 	return done
 }
@@ -120,5 +120,5 @@ func checkHealth(permille uint32) outcome {
 	case 0, 250, 500, 750, HealthyPermille:
 		return done
 	}
-	return invalid("health %d: must be 0, 250, 500, 750 or 1000 permille", permille)
+	return invalidOutcome("health %d: must be 0, 250, 500, 750 or 1000 permille", permille)
 }

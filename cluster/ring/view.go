@@ -32,7 +32,7 @@ func buildView(s *clusterv1.State, before *View) *View {
 	for _, n := range s.GetNodes() {
 		v.total += effectiveWeight(n)
 	}
-	slots := layout(s)
+	slots := placeableSlots(s)
 	if before != nil && before.Ring.builtFrom(slots) {
 		v.Ring = before.Ring
 	} else {

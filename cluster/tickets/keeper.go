@@ -108,7 +108,7 @@ func (k *Keeper) installKeys() {
 	var keys [][keyBytes]byte
 	var foreign error
 	for _, one := range k.used.GetKeys() {
-		key, err := k.vault.unwrap(state.GetClusterId(), one)
+		key, err := k.vault.unwrapKey(state.GetClusterId(), one)
 		if err != nil {
 			foreign = err
 			continue

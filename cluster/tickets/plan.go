@@ -34,7 +34,7 @@ func (v vault) nextKeySet(s *clusterv1.State, now time.Time, followed bool) *clu
 	}
 	switch first := keys[0]; {
 	case next != nil && (followed || hasElapsed(next.GetMadeMs(), now, FollowWait)):
-		return v.promote(s, next, now)
+		return v.promoteKey(s, next, now)
 	case next == nil && (hasElapsed(first.GetSealingMs(), now, RotateEvery) || !v.canUnwrap(s, first)):
 		return v.withNext(s, now)
 	case slices.ContainsFunc(keys, func(k *clusterv1.TicketKey) bool { return isExpired(k, now) }):
@@ -48,12 +48,12 @@ func (v vault) nextKeySet(s *clusterv1.State, now time.Time, followed bool) *clu
 func (v vault) withNext(s *clusterv1.State, now time.Time) *clusterv1.TicketKeys {
 	keys := slices.DeleteFunc(slices.Clone(s.GetTicketKeys().GetKeys()), isPending)
 	keys = keys[:min(len(keys), ring.MaxTicketKeys-1)] // the oldest keys are at the end
-	return nextGeneration(s, append(keys, v.generate(s.GetClusterId(), now)))
+	return nextGeneration(s, append(keys, v.generateKey(s.GetClusterId(), now)))
 }
 
-// promote returns a new key set that uses the pending key to encrypt new tickets. The
+// promoteKey returns a new key set that uses the pending key to encrypt new tickets. The
 // previous sealing key is retired.
-func (v vault) promote(s *clusterv1.State, next *clusterv1.TicketKey, now time.Time) *clusterv1.TicketKeys {
+func (v vault) promoteKey(s *clusterv1.State, next *clusterv1.TicketKey, now time.Time) *clusterv1.TicketKeys {
 	sealing := proto.CloneOf(next)
 	sealing.SealingMs = now.UnixMilli()
 	keys := []*clusterv1.TicketKey{sealing}
@@ -73,7 +73,7 @@ func (v vault) promote(s *clusterv1.State, next *clusterv1.TicketKey, now time.T
 // replaceAll returns a key set that consists of a single new key, which is immediately used
 // to encrypt tickets.
 func (v vault) replaceAll(s *clusterv1.State, now time.Time) *clusterv1.TicketKeys {
-	one := v.generate(s.GetClusterId(), now)
+	one := v.generateKey(s.GetClusterId(), now)
 	one.SealingMs = one.GetMadeMs()
 	return nextGeneration(s, []*clusterv1.TicketKey{one})
 }
@@ -83,7 +83,7 @@ func nextGeneration(s *clusterv1.State, keys []*clusterv1.TicketKey) *clusterv1.
 }
 
 func (v vault) canUnwrap(s *clusterv1.State, k *clusterv1.TicketKey) bool {
-	_, err := v.unwrap(s.GetClusterId(), k)
+	_, err := v.unwrapKey(s.GetClusterId(), k)
 	return err == nil
 }
 

@@ -37,27 +37,27 @@ func newVault(secret string) (vault, error) {
 	return vault{wrapping}, err
 }
 
-// generate creates a wrapped key for the given cluster. The key is not yet used to encrypt
-// tickets.
-func (v vault) generate(cluster string, now time.Time) *clusterv1.TicketKey {
+// generateKey creates a wrapped key for the given cluster. The key is not yet used to
+// encrypt tickets.
+func (v vault) generateKey(cluster string, now time.Time) *clusterv1.TicketKey {
 	key := make([]byte, keyBytes)
 	rand.Read(key) // crypto/rand.Read never fails
 	one := &clusterv1.TicketKey{Id: rand.Text()[:8], MadeMs: now.UnixMilli()}
-	one.Wrapped = v.wrapping.Seal(nil, nil, key, label(cluster, one))
+	one.Wrapped = v.wrapping.Seal(nil, nil, key, additionalData(cluster, one))
 	return one
 }
 
-// unwrap decrypts a wrapped key.
-func (v vault) unwrap(cluster string, one *clusterv1.TicketKey) (key [keyBytes]byte, err error) {
-	plain, err := v.wrapping.Open(nil, nil, one.GetWrapped(), label(cluster, one))
+// unwrapKey decrypts a wrapped key.
+func (v vault) unwrapKey(cluster string, one *clusterv1.TicketKey) (key [keyBytes]byte, err error) {
+	plain, err := v.wrapping.Open(nil, nil, one.GetWrapped(), additionalData(cluster, one))
 	if err != nil || len(plain) != keyBytes {
 		return key, errWrapped
 	}
 	return [keyBytes]byte(plain), nil
 }
 
-// label returns the additional authenticated data that binds a wrapped key to its cluster
-// and key ID.
-func label(cluster string, one *clusterv1.TicketKey) []byte {
+// additionalData returns the additional authenticated data that binds a wrapped key to its
+// cluster and key ID.
+func additionalData(cluster string, one *clusterv1.TicketKey) []byte {
 	return []byte(cluster + "/" + one.GetId())
 }

@@ -16,11 +16,11 @@ type layout struct {
 	replicas []string // nodes that store a replica, including the stream's leader
 }
 
-// crowding returns a score for how unevenly replicas are spread. Lower is better. The score
-// is the sum of the squared replica counts of all zones. As in voter placement, all nodes
-// without a zone are treated as a single zone. Each replica on such a node adds 1 to the
-// score, so that known zones are preferred.
-func crowding(replicas []string, zoneOf map[string]string) int {
+// crowdingScore returns a score for how unevenly replicas are spread. Lower is better. The
+// score is the sum of the squared replica counts of all zones. As in voter placement, all
+// nodes without a zone are treated as a single zone. Each replica on such a node adds 1 to
+// the score, so that known zones are preferred.
+func crowdingScore(replicas []string, zoneOf map[string]string) int {
 	inZone := map[string]int{}
 	for _, node := range replicas {
 		inZone[zoneOf[node]]++
@@ -46,7 +46,7 @@ func planMove(l layout, zoneOf map[string]string, load map[string]int, allowed f
 		crowding, elections int
 	}
 	var options []option
-	before := crowding(l.replicas, zoneOf)
+	before := crowdingScore(l.replicas, zoneOf)
 	for _, to := range slices.Sorted(maps.Keys(zoneOf)) {
 		if slices.Contains(l.replicas, to) {
 			continue
@@ -54,7 +54,7 @@ func planMove(l layout, zoneOf map[string]string, load map[string]int, allowed f
 		for i, from := range l.replicas {
 			after := slices.Clone(l.replicas)
 			after[i] = to
-			o := option{move: move{l.stream, from, to}, crowding: crowding(after, zoneOf)}
+			o := option{move: move{l.stream, from, to}, crowding: crowdingScore(after, zoneOf)}
 			if from == l.leader {
 				o.elections = 1
 			}

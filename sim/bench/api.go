@@ -70,7 +70,7 @@ type apiTarget struct {
 
 // runAPI measures hawser and, if requested, Centrifugo.
 func runAPI(ctx context.Context, out, progress io.Writer, o apiOptions, launch server.Launcher) error {
-	ctx, stop := interruptible(ctx)
+	ctx, stop := withInterrupt(ctx)
 	defer stop()
 	report := newReport(o.options)
 	openers := []func(context.Context, server.Launcher, apiOptions) (*apiTarget, error){openHawserAPI}
@@ -94,7 +94,7 @@ func runAPI(ctx context.Context, out, progress io.Writer, o apiOptions, launch s
 		}
 		t.close()
 	}
-	report.compare()
+	report.computeRatios()
 	return report.write(out, o.format)
 }
 
@@ -149,8 +149,8 @@ func openCentrifugoAPI(ctx context.Context, launch server.Launcher, o apiOptions
 	return t, nil
 }
 
-// request returns an encoded HTTP request with the given number of publications.
-func (t *apiTarget) request(publications, payload int) []byte {
+// encodeRequest returns an encoded HTTP request with the given number of publications.
+func (t *apiTarget) encodeRequest(publications, payload int) []byte {
 	type object map[string]any
 	one := object{"channel": "bench.api", "data": strings.Repeat("x", max(payload-2, 0))}
 	body, path := one, t.path
@@ -169,11 +169,11 @@ func (t *apiTarget) request(publications, payload int) []byte {
 // measure publishes over all connections for the duration of one case.
 func (t *apiTarget) measure(ctx context.Context, o apiOptions, publications int) (Run, error) {
 	run := Run{Target: t.name, Scenario: "api", Case: fmt.Sprint(publications), Conns: o.conns}
-	request := t.request(publications, o.payload)
+	request := t.encodeRequest(publications, o.payload)
 	if err := t.post(ctx, request, time.Now(), new(latency.Histogram)); err != nil { // send one request first, to fail early if the server rejects it
 		return run, err
 	}
-	before, err := t.cpu(ctx)
+	before, err := t.cpuTime(ctx)
 	if err != nil {
 		return run, err
 	}
@@ -187,7 +187,7 @@ func (t *apiTarget) measure(ctx context.Context, o apiOptions, publications int)
 	}
 	posting.Wait()
 	took := time.Since(began)
-	after, err := t.cpu(ctx)
+	after, err := t.cpuTime(ctx)
 	if err := errors.Join(append(errs, err)...); err != nil {
 		return run, err
 	}
@@ -202,7 +202,7 @@ func (t *apiTarget) measure(ctx context.Context, o apiOptions, publications int)
 	return run, nil
 }
 
-func (t *apiTarget) cpu(ctx context.Context) (sum time.Duration, err error) {
+func (t *apiTarget) cpuTime(ctx context.Context) (sum time.Duration, err error) {
 	for _, m := range t.meters {
 		u, err := m.Read(ctx)
 		if err != nil {

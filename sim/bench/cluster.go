@@ -130,7 +130,7 @@ func (o clusterOptions) channel(client int) string {
 // runCluster measures a hawser cluster and, if requested, a second cluster for comparison.
 // After an error, it prints the results collected so far.
 func runCluster(ctx context.Context, out, progress io.Writer, o clusterOptions, launch server.Launcher) error {
-	ctx, stop := interruptible(ctx)
+	ctx, stop := withInterrupt(ctx)
 	defer stop()
 	ctx, cancel := context.WithTimeoutCause(ctx, clusterTimeout, fmt.Errorf("bench: cluster: timed out after %v", clusterTimeout))
 	defer cancel()
@@ -153,7 +153,7 @@ func runCluster(ctx context.Context, out, progress io.Writer, o clusterOptions, 
 	if len(report.Runs) == 0 {
 		return err
 	}
-	report.compare()
+	report.computeRatios()
 	return errors.Join(err, report.write(out, o.format))
 }
 

@@ -17,14 +17,14 @@ func runDeliver(ctx context.Context, s *clusterRun, r *Run) error {
 	}
 	defer p.Close()
 	s.swarm.setScript(func(l *loop) script { return counter{l} })
-	s.swarm.each(func(l *loop) {
+	s.swarm.forEachLoop(func(l *loop) {
 		for _, p := range l.peers {
 			p.order = stampOrder{next: s.number}
 			p.visit.client.moved = false
 		}
 	})
 	payload := newStampedPayload(s.options.payload)
-	if err := s.round(ctx, p, payload); err != nil { // warm-up
+	if err := s.runRound(ctx, p, payload); err != nil { // warm-up
 		return err
 	}
 	s.swarm.takeCounts()
@@ -35,7 +35,7 @@ func runDeliver(ctx context.Context, s *clusterRun, r *Run) error {
 	}
 	sum := new(tally)
 	for began := time.Now(); time.Since(began) < s.options.duration; {
-		if err := s.round(ctx, p, payload); err != nil {
+		if err := s.runRound(ctx, p, payload); err != nil {
 			return err
 		}
 		sum.add(s.swarm.takeCounts())
@@ -61,7 +61,7 @@ func runDeliver(ctx context.Context, s *clusterRun, r *Run) error {
 // messages, and the second is the part of that total missed by clients that moved.
 func (s *clusterRun) awaitLate(ctx context.Context) (lost, inMoves int, err error) {
 	_, err = s.swarm.await(ctx, 0, socketTimeout, func() int {
-		lost, inMoves = s.swarm.losses(s.number)
+		lost, inMoves = s.swarm.lossBreakdown(s.number)
 		return inMoves - lost
 	})
 	return lost, inMoves, err
@@ -72,9 +72,9 @@ func (s *clusterRun) awaitLate(ctx context.Context) (lost, inMoves int, err erro
 // miss a message on a channel without history.
 const lateMessage = time.Second
 
-// round publishes one message to each channel. It returns when every client has received a
-// message or when deliveries have stopped.
-func (s *clusterRun) round(ctx context.Context, p *fabric.Publisher, payload []byte) error {
+// runRound publishes one message to each channel. It returns when every client has received
+// a message or when deliveries have stopped.
+func (s *clusterRun) runRound(ctx context.Context, p *fabric.Publisher, payload []byte) error {
 	putStamp(payload, s.number, s.swarm.now())
 	s.number++
 	for i := range min(s.options.channels, s.options.conns) {
@@ -88,7 +88,7 @@ func (s *clusterRun) round(ctx context.Context, p *fabric.Publisher, payload []b
 		return fmt.Errorf("bench: publish: %w", err)
 	}
 	for got, since := 0, time.Now(); got < s.options.conns && time.Since(since) < lateMessage; {
-		if now := s.swarm.received(); now > got {
+		if now := s.swarm.receivedCount(); now > got {
 			got, since = now, time.Now()
 		}
 		if err := pause(ctx, 200*time.Microsecond); err != nil {

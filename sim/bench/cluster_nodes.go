@@ -94,8 +94,8 @@ func (c *cluster) close() {
 	_ = os.RemoveAll(c.dir)
 }
 
-// edges returns the client addresses of the nodes.
-func (c *cluster) edges() (all []netip.AddrPort) {
+// clientAddrs returns the client addresses of the nodes.
+func (c *cluster) clientAddrs() (all []netip.AddrPort) {
 	for _, m := range c.servers {
 		all = append(all, m.Edge)
 	}

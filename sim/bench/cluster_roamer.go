@@ -79,8 +79,8 @@ func (v *visit) handleMessage(m *clientv1.ServerMessage) {
 	}
 }
 
-// joined makes p the active connection and closes the previous connection, if any.
-func (v *visit) joined(p *peer) {
+// handleJoined makes p the active connection and closes the previous connection, if any.
+func (v *visit) handleJoined(p *peer) {
 	if v == nil {
 		return
 	}
@@ -101,16 +101,16 @@ func (v *visit) joined(p *peer) {
 	}
 }
 
-// ended schedules a reconnect unless the client has another connection. A failed move does
-// not affect the active connection.
-func (v *visit) ended(p *peer, err error) {
+// handleEnded schedules a reconnect unless the client has another connection. A failed move
+// does not affect the active connection.
+func (v *visit) handleEnded(p *peer, err error) {
 	if v == nil {
 		return
 	}
 	r := v.client
 	switch p {
 	case r.active:
-		r.leave()
+		r.recordDisconnect()
 		r.all.countCut(err)
 	case r.next:
 		r.next = nil
@@ -158,7 +158,7 @@ func (r *roamer) dial() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if r.next != nil || r.active != nil && !r.moving { // already connected, or an attempt is pending
-		l.swarm.release()
+		l.swarm.releaseSlot()
 		return
 	}
 	to := r.redirect
@@ -166,12 +166,12 @@ func (r *roamer) dial() {
 	if !to.IsValid() {
 		to = r.all.nextNode()
 	}
-	r.next = &peer{loop: l, index: r.all.dials(), channel: r.channel, began: l.swarm.now(), visit: &visit{r, to}}
+	r.next = &peer{loop: l, index: r.all.nextDialIndex(), channel: r.channel, began: l.swarm.now(), visit: &visit{r, to}}
 	l.open(r.next)
 }
 
-// leave records that the active connection has ended. The caller must hold mu.
-func (r *roamer) leave() {
+// recordDisconnect records that the active connection has ended. The caller must hold mu.
+func (r *roamer) recordDisconnect() {
 	r.order = r.active.order
 	r.active, r.lost = nil, r.all.swarm.now()
 }
@@ -185,8 +185,8 @@ func (r *roamer) drop() {
 		return
 	}
 	r.loop.tally.ready--
-	r.loop.end(r.active)
-	r.leave()
+	r.loop.closePeer(r.active)
+	r.recordDisconnect()
 	r.all.countDrop()
 	if r.next == nil {
 		r.reconnect(nil)

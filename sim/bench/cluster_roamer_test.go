@@ -62,16 +62,16 @@ func (r *roaming) dialed(n int, to string) *peer {
 func (r *roaming) accept(p *peer, token string) {
 	r.loop.mu.Lock()
 	defer r.loop.mu.Unlock()
-	r.loop.opened(p)
-	r.loop.arrived(p, []byte(upgraded))
+	r.loop.handleOpened(p)
+	r.loop.handleData(p, []byte(upgraded))
 	connected := &clientv1.ServerMessage{Id: 1, Body: &clientv1.ServerMessage_Connected{Connected: &clientv1.Connected{ResumeToken: token}}}
-	r.loop.arrived(p, messages(codec.Proto, connected, subscribed()))
+	r.loop.handleData(p, messages(codec.Proto, connected, subscribed()))
 }
 
 func (r *roaming) says(p *peer, m *clientv1.ServerMessage) {
 	r.loop.mu.Lock()
 	defer r.loop.mu.Unlock()
-	r.loop.arrived(p, messages(codec.Proto, m))
+	r.loop.handleData(p, messages(codec.Proto, m))
 }
 
 func (r *roaming) fails(p *peer, err error) {
@@ -128,12 +128,12 @@ func TestRoamerLosesInMove(t *testing.T) {
 	r := newRoaming(t)
 	first := r.dialed(1, "127.0.0.1:1")
 	r.accept(first, "token-1")
-	if all, inMoves := r.loop.swarm.losses(2); all != 2 || inMoves != 0 {
+	if all, inMoves := r.loop.swarm.lossBreakdown(2); all != 2 || inMoves != 0 {
 		t.Errorf("before the move: got %d lost, %d of them in moves: want 2 and 0", all, inMoves)
 	}
 	r.says(first, moveTo("ws://127.0.0.1:3"))
 	r.accept(r.dialed(2, "127.0.0.1:3"), "token-2")
-	if all, inMoves := r.loop.swarm.losses(2); all != 2 || inMoves != 2 {
+	if all, inMoves := r.loop.swarm.lossBreakdown(2); all != 2 || inMoves != 2 {
 		t.Errorf("after the move: got %d lost, %d of them in moves: want 2 and 2", all, inMoves)
 	}
 }

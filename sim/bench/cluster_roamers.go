@@ -68,9 +68,9 @@ func (r *roamers) nextNode() netip.AddrPort {
 	return r.nodes[int(r.turns.Add(1)-1)%len(r.nodes)]
 }
 
-// dials returns the index of the next connection, which determines its source address. See
-// sourcePorts.
-func (r *roamers) dials() int { return int(r.dialed.Add(1) - 1) }
+// nextDialIndex returns the index of the next connection, which determines its source
+// address. See sourcePorts.
+func (r *roamers) nextDialIndex() int { return int(r.dialed.Add(1) - 1) }
 
 // nodeAt extracts the address from a URL that the server sent. The second result reports
 // whether the address belongs to a node of this cluster. Other addresses must not be

@@ -45,7 +45,7 @@ func newClusterRun(ctx context.Context, c *cluster, o clusterOptions, progress i
 	if err != nil {
 		return nil, err
 	}
-	s.clients = newRoamers(s.swarm, c.edges(), o.conns, o.channel)
+	s.clients = newRoamers(s.swarm, c.clientAddrs(), o.conns, o.channel)
 	return s, nil
 }
 
@@ -83,12 +83,12 @@ func (c *cluster) measureMemory(ctx context.Context, rest time.Duration) (w clus
 	if w.usage, err = all.Read(ctx); err != nil {
 		return w, err
 	}
-	w.files, err = c.sum(ctx, "process_open_fds")
+	w.files, err = c.sumMetric(ctx, "process_open_fds")
 	return w, err
 }
 
-// sum returns the total of a metric across all nodes.
-func (c *cluster) sum(ctx context.Context, name string) (sum float64, err error) {
+// sumMetric returns the total of a metric across all nodes.
+func (c *cluster) sumMetric(ctx context.Context, name string) (sum float64, err error) {
 	for _, m := range c.servers {
 		values, err := m.Metrics(ctx)
 		if err != nil {
@@ -125,7 +125,7 @@ func (s *clusterRun) addPlaces(ctx context.Context, r *Run) error {
 	if s.cluster.dialect != nil {
 		return nil
 	}
-	p, err := s.places(ctx)
+	p, err := s.readPlacement(ctx)
 	if err != nil {
 		return err
 	}
@@ -133,7 +133,7 @@ func (s *clusterRun) addPlaces(ctx context.Context, r *Run) error {
 	if err := pause(ctx, s.options.rest); err != nil {
 		return err
 	}
-	if p, err = s.places(ctx); err != nil {
+	if p, err = s.readPlacement(ctx); err != nil {
 		return err
 	}
 	r.add("relayed_after_rest_percent", 100*p.relayed/p.total)
@@ -161,9 +161,10 @@ type clusterPlaces struct {
 	relayed  float64
 }
 
-// places reads the session distribution from the nodes' metrics. It polls until the total
-// connection count equals the number of clients, but for no longer than sessionsSettle.
-func (s *clusterRun) places(ctx context.Context) (p clusterPlaces, err error) {
+// readPlacement reads the session distribution from the nodes' metrics. It polls until the
+// total connection count equals the number of clients, but for no longer than
+// sessionsSettle.
+func (s *clusterRun) readPlacement(ctx context.Context) (p clusterPlaces, err error) {
 	for began := time.Now(); ; {
 		p = clusterPlaces{health: 1}
 		for _, m := range s.cluster.servers {

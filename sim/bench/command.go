@@ -53,7 +53,7 @@ func newBareCommand(name string, serve func(context.Context, io.Writer) error) *
 	return &cobra.Command{Use: name, Hidden: true, Args: cobra.NoArgs,
 		Short: "Run the comparison server for --compare " + name,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			ctx, stop := interruptible(cmd.Context())
+			ctx, stop := withInterrupt(cmd.Context())
 			defer stop()
 			return serve(ctx, cmd.OutOrStdout())
 		}}
@@ -83,15 +83,15 @@ func addFlags(cmd *cobra.Command, o *options) {
 	f.StringVarP(&o.format, "output", "o", "table", "output format: table or json")
 }
 
-// interruptible returns a context that is canceled on SIGINT or SIGTERM.
-func interruptible(ctx context.Context) (context.Context, context.CancelFunc) {
+// withInterrupt returns a context that is canceled on SIGINT or SIGTERM.
+func withInterrupt(ctx context.Context) (context.Context, context.CancelFunc) {
 	return signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
 }
 
 // runCommand runs the scenarios on all targets and prints the report. If a scenario fails,
 // it prints the results collected so far.
 func runCommand(ctx context.Context, out, progress io.Writer, o options, launch server.Launcher, which []scenario) error {
-	ctx, stop := interruptible(ctx)
+	ctx, stop := withInterrupt(ctx)
 	defer stop()
 	r := &runner{options: o, launch: launch, progress: progress, report: newReport(o)}
 	var err error
@@ -104,7 +104,7 @@ func runCommand(ctx context.Context, out, progress io.Writer, o options, launch 
 	if len(r.report.Runs) == 0 {
 		return err
 	}
-	r.report.compare()
+	r.report.computeRatios()
 	return errors.Join(err, r.report.write(out, o.format))
 }
 

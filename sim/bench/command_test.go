@@ -230,11 +230,11 @@ func TestServerGoesAway(t *testing.T) {
 		t.Fatal(err)
 	}
 	f := &fanout{target: target, options: o, swarm: s, publisher: discard{}, payload: newStampedPayload(64)}
-	complete, err := f.round(t.Context(), 1)
+	complete, err := f.runRound(t.Context(), 1)
 	if err != nil || complete {
 		t.Errorf("nothing published: got %v, %v, want incomplete after %v", complete, err, o.tolerance)
 	}
-	if got := s.lost(f.number); got != 10 {
+	if got := s.lostCount(f.number); got != 10 {
 		t.Errorf("got %d lost, want 10", got)
 	}
 	c.Stop()
@@ -243,7 +243,7 @@ func TestServerGoesAway(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := f.round(t.Context(), 1); err == nil {
+	if _, err := f.runRound(t.Context(), 1); err == nil {
 		t.Error("round without a server: no error")
 	}
 }

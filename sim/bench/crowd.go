@@ -62,7 +62,7 @@ func (o options) validateCrowd() error {
 // runCrowd runs the crowd benchmark and prints the report. If some connections did not
 // respond, it still prints the report and returns an error.
 func runCrowd(ctx context.Context, out, progress io.Writer, o options, launch server.Launcher) error {
-	ctx, stop := interruptible(ctx)
+	ctx, stop := withInterrupt(ctx)
 	defer stop()
 	ctx, cancel := context.WithTimeoutCause(ctx, crowdTimeout, fmt.Errorf("bench: crowd: timed out after %v", crowdTimeout))
 	defer cancel()
@@ -128,7 +128,7 @@ func (c *crowd) measure(ctx context.Context) (Run, error) {
 	if err := pause(ctx, c.options.duration); err != nil {
 		return r, err
 	}
-	if err := settle(ctx, c.meters()); err != nil {
+	if err := waitForStableRSS(ctx, c.meters()); err != nil {
 		return r, err
 	}
 	after, err := c.measureMemory(ctx)
@@ -175,13 +175,13 @@ func (c *crowd) openServers(ctx context.Context) error {
 // connect starts the client processes and waits until all of them have connected.
 func (c *crowd) connect(ctx context.Context) (joined int, err error) {
 	for i, t := range c.servers {
-		client, err := startCrowdClient(c.launch, c.options, t, i*sources(c.options.conns))
+		client, err := startCrowdClient(c.launch, c.options, t, i*sourceAddrCount(c.options.conns))
 		if err != nil {
 			return 0, err
 		}
 		c.clients = append(c.clients, client)
 	}
-	sum, err := c.gather(ctx, crowdJoining)
+	sum, err := c.collectReports(ctx, crowdJoining)
 	if err != nil {
 		return 0, err
 	}
@@ -200,12 +200,12 @@ func (c *crowd) pingAll(ctx context.Context) (crowdReport, error) {
 			return crowdReport{}, err
 		}
 	}
-	return c.gather(ctx, c.options.tolerance+server.StartTimeout)
+	return c.collectReports(ctx, c.options.tolerance+server.StartTimeout)
 }
 
-// gather waits for the next report from every client process and returns the combined
-// report.
-func (c *crowd) gather(ctx context.Context, most time.Duration) (sum crowdReport, err error) {
+// collectReports waits for the next report from every client process and returns the
+// combined report.
+func (c *crowd) collectReports(ctx context.Context, most time.Duration) (sum crowdReport, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, most, fmt.Errorf("no response within %v", most))
 	defer cancel()
 	for _, client := range c.clients {

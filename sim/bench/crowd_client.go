@@ -95,7 +95,7 @@ func (s *swarm) crowdReport() crowdReport {
 // arrived or the timeout expires.
 func (s *swarm) pingAll(ctx context.Context, most time.Duration) error {
 	asked := 0
-	s.each(func(l *loop) {
+	s.forEachLoop(func(l *loop) {
 		for _, p := range l.peers {
 			if p.phase == ready {
 				asked++
@@ -103,7 +103,7 @@ func (s *swarm) pingAll(ctx context.Context, most time.Duration) error {
 			}
 		}
 	})
-	for begin := s.now(); s.answered() < asked && s.now()-begin < most; {
+	for begin := s.now(); s.pingResponseCount() < asked && s.now()-begin < most; {
 		if err := pause(ctx, time.Millisecond); err != nil {
 			return err
 		}
@@ -111,10 +111,10 @@ func (s *swarm) pingAll(ctx context.Context, most time.Duration) error {
 	return nil
 }
 
-// answered returns the number of ping responses since the last call to takeCounts.
-func (s *swarm) answered() int {
+// pingResponseCount returns the number of ping responses since the last call to takeCounts.
+func (s *swarm) pingResponseCount() int {
 	n := 0
-	s.each(func(l *loop) { n += l.tally.answered })
+	s.forEachLoop(func(l *loop) { n += l.tally.answered })
 	return n
 }
 

@@ -13,11 +13,11 @@ import (
 // dialect is the client protocol of another product. Its methods are called with the loop's
 // mu held.
 type dialect interface {
-	// hello returns a message with the connect command and a subscribe command for the
+	// encodeHello returns a message with the connect command and a subscribe command for the
 	// peer's channel.
-	hello(p *peer) []byte
-	// message processes the payload of one message. An error closes the peer.
-	message(p *peer, payload []byte) error
+	encodeHello(p *peer) []byte
+	// handleMessage processes the payload of one message. An error closes the peer.
+	handleMessage(p *peer, payload []byte) error
 }
 
 // centrifugal implements the protobuf variant of Centrifugo's client protocol. Each message
@@ -39,7 +39,7 @@ const (
 	centrifugoData            = 4 // in Publication
 )
 
-func (centrifugal) hello(p *peer) []byte {
+func (centrifugal) encodeHello(p *peer) []byte {
 	command := func(b []byte, id uint64, body protowire.Number, request []byte) []byte {
 		var c []byte
 		c = protowire.AppendTag(c, centrifugoID, protowire.VarintType)
@@ -53,7 +53,7 @@ func (centrifugal) hello(p *peer) []byte {
 	return command(command(nil, 1, centrifugoConnect, nil), 2, centrifugoSubscribe, subscribe)
 }
 
-func (centrifugal) message(p *peer, payload []byte) error {
+func (centrifugal) handleMessage(p *peer, payload []byte) error {
 	for len(payload) > 0 {
 		length, n := binary.Uvarint(payload)
 		if n <= 0 || length > uint64(len(payload)-n) {
@@ -65,19 +65,19 @@ func (centrifugal) message(p *peer, payload []byte) error {
 			p.loop.send(p, frame.Binary, []byte{0})
 			continue
 		}
-		if push, ok := field(reply, centrifugoPush); ok {
-			if publication, ok := field(push, centrifugoPub); ok {
-				data, _ := field(publication, centrifugoData)
-				p.loop.publication(p, data)
+		if push, ok := findField(reply, centrifugoPush); ok {
+			if publication, ok := findField(push, centrifugoPub); ok {
+				data, _ := findField(publication, centrifugoData)
+				p.loop.handlePublication(p, data)
 			}
 			continue
 		}
-		if refusal, ok := field(reply, centrifugoError); ok {
+		if refusal, ok := findField(reply, centrifugoError); ok {
 			return fmt.Errorf("rejected by Centrifugo: %q", refusal)
 		}
-		if _, ok := field(reply, centrifugoSubscribeResult); ok && p.phase != ready {
+		if _, ok := findField(reply, centrifugoSubscribeResult); ok && p.phase != ready {
 			p.phase = ready
-			p.loop.joined(p)
+			p.loop.recordJoined(p)
 		}
 	}
 	return nil

@@ -14,8 +14,8 @@ import (
 // hearing is a script that records the publications it receives.
 type hearing struct{ heard *[]string }
 
-func (h hearing) publication(_ *peer, data []byte) { *h.heard = append(*h.heard, string(data)) }
-func (hearing) refused(*peer, *clientv1.Error)     {}
+func (h hearing) handlePublication(_ *peer, data []byte) { *h.heard = append(*h.heard, string(data)) }
+func (hearing) handleError(*peer, *clientv1.Error)       {}
 
 func TestCentrifugal(t *testing.T) {
 	s, l, p, _ := newScripted(t, codec.Proto)
@@ -23,7 +23,7 @@ func TestCentrifugal(t *testing.T) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	// {id: 1, connect: {}} and {id: 2, subscribe: {channel: "c"}}
-	if got, want := hex.EncodeToString(s.dialect.hello(p)), "0408012200"+"0708022a030a0163"; got != want {
+	if got, want := hex.EncodeToString(s.dialect.encodeHello(p)), "0408012200"+"0708022a030a0163"; got != want {
 		t.Errorf("hello: got %s, want %s", got, want)
 	}
 	var heard []string
@@ -33,9 +33,9 @@ func TestCentrifugal(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		l.arrived(p, frame.Append(nil, frame.Binary, b))
+		l.handleData(p, frame.Append(nil, frame.Binary, b))
 	}
-	l.arrived(p, []byte(upgraded))
+	l.handleData(p, []byte(upgraded))
 	says("0408012a00")                  // {id: 1, connect: {}}
 	says("0408023200")                  // {id: 2, subscribe: {}}
 	says("09220722052203686579" + "00") // {push: {pub: {data: "hey"}}}, and a ping

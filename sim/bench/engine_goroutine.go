@@ -56,13 +56,13 @@ func (e *goroutineEngine) read(p *peer, s *goroutineSocket) {
 		return
 	}
 	s.conn = conn
-	l.opened(p)
+	l.handleOpened(p)
 	b := make([]byte, 16<<10)
 	for p.phase != gone {
 		l.mu.Unlock()
 		n, err := conn.Read(b)
 		l.mu.Lock()
-		l.arrived(p, b[:n])
+		l.handleData(p, b[:n])
 		if err != nil {
 			l.fail(p, err)
 		}

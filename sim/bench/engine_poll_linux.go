@@ -166,12 +166,12 @@ func (p *poll) handle(event *unix.EpollEvent) {
 		return
 	}
 	if event.Events&(unix.EPOLLOUT|unix.EPOLLERR|unix.EPOLLHUP) != 0 {
-		if err := s.writable(); err != nil {
+		if err := s.handleWritable(); err != nil {
 			p.loop.fail(s.peer, err)
 		}
 	}
 	if event.Events&(unix.EPOLLIN|unix.EPOLLHUP) != 0 && s.peer.phase != gone {
-		s.readable()
+		s.handleReadable()
 	}
 }
 
@@ -199,8 +199,8 @@ func (s *pollSocket) event() unix.EpollEvent {
 	return event
 }
 
-// writable completes a pending connect or writes buffered output.
-func (s *pollSocket) writable() error {
+// handleWritable completes a pending connect or writes buffered output.
+func (s *pollSocket) handleWritable() error {
 	if !s.open {
 		code, err := unix.GetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_ERROR)
 		if err == nil && code != 0 {
@@ -210,7 +210,7 @@ func (s *pollSocket) writable() error {
 			return os.NewSyscallError("connect", err)
 		}
 		s.open = true
-		s.peer.loop.opened(s.peer)
+		s.peer.loop.handleOpened(s.peer)
 		if s.peer.phase == gone {
 			return nil
 		}
@@ -220,14 +220,14 @@ func (s *pollSocket) writable() error {
 		s.out = nil
 		return s.write(rest)
 	}
-	return s.watch(false)
+	return s.watchWritable(false)
 }
 
 // write implements socket.
 func (s *pollSocket) write(b []byte) error {
 	if len(s.out) > 0 || !s.open {
 		s.out = append(s.out, b...)
-		return s.watch(true)
+		return s.watchWritable(true)
 	}
 	for len(b) > 0 {
 		n, err := unix.Write(s.fd, b)
@@ -235,18 +235,18 @@ func (s *pollSocket) write(b []byte) error {
 		case errors.Is(err, unix.EINTR):
 		case errors.Is(err, unix.EAGAIN):
 			s.out = append([]byte(nil), b...)
-			return s.watch(true)
+			return s.watchWritable(true)
 		case err != nil:
 			return os.NewSyscallError("write", err)
 		default:
 			b = b[n:]
 		}
 	}
-	return s.watch(false)
+	return s.watchWritable(false)
 }
 
-// watch enables or disables write readiness events.
-func (s *pollSocket) watch(writing bool) error {
+// watchWritable enables or disables write readiness events.
+func (s *pollSocket) watchWritable(writing bool) error {
 	if s.writing == writing {
 		return nil
 	}
@@ -270,8 +270,8 @@ func (s *pollSocket) stall() error {
 	return os.NewSyscallError("epoll_ctl", unix.EpollCtl(s.poll.fd, unix.EPOLL_CTL_MOD, s.fd, &event))
 }
 
-// readable performs one read. Epoll reports the socket again if more data remains.
-func (s *pollSocket) readable() {
+// handleReadable performs one read. Epoll reports the socket again if more data remains.
+func (s *pollSocket) handleReadable() {
 	n, err := unix.Read(s.fd, s.poll.buf)
 	switch {
 	case errors.Is(err, unix.EAGAIN), errors.Is(err, unix.EINTR):
@@ -280,7 +280,7 @@ func (s *pollSocket) readable() {
 	case n == 0:
 		s.peer.loop.fail(s.peer, io.ErrUnexpectedEOF)
 	default:
-		s.peer.loop.arrived(s.peer, s.poll.buf[:n])
+		s.peer.loop.handleData(s.peer, s.poll.buf[:n])
 	}
 }
 

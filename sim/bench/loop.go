@@ -24,8 +24,8 @@ type socket interface {
 // script handles the messages that a scenario's peers receive. Its methods are called with
 // the loop's mu held and must not block.
 type script interface {
-	publication(p *peer, data []byte)
-	refused(p *peer, e *clientv1.Error)
+	handlePublication(p *peer, data []byte)
+	handleError(p *peer, e *clientv1.Error)
 }
 
 // loop holds a subset of a swarm's peers. Both the engine and the command's goroutine
@@ -80,19 +80,19 @@ func (l *loop) open(p *peer) {
 	p.socket = s
 }
 
-// opened sends the upgrade request after TCP has connected. The caller must hold mu.
-func (l *loop) opened(p *peer) {
+// handleOpened sends the upgrade request after TCP has connected. The caller must hold mu.
+func (l *loop) handleOpened(p *peer) {
 	if err := p.socket.write(l.swarm.request); err != nil {
 		l.fail(p, err)
 	}
 }
 
-// arrived processes bytes read from the socket. The caller must hold mu.
-func (l *loop) arrived(p *peer, b []byte) {
+// handleData processes bytes read from the socket. The caller must hold mu.
+func (l *loop) handleData(p *peer, b []byte) {
 	if p.phase == gone {
 		return
 	}
-	if err := p.received(b); err != nil {
+	if err := p.handleData(b); err != nil {
 		l.fail(p, err)
 	}
 }
@@ -100,7 +100,7 @@ func (l *loop) arrived(p *peer, b []byte) {
 // join sends the connect and subscribe commands in one frame. The caller must hold mu.
 func (l *loop) join(p *peer) {
 	if d := l.swarm.dialect; d != nil {
-		l.send(p, frame.Binary, d.hello(p))
+		l.send(p, frame.Binary, d.encodeHello(p))
 		return
 	}
 	connect := &clientv1.ClientMessage{Id: 1, Body: &clientv1.ClientMessage_Connect{Connect: &clientv1.Connect{
@@ -141,8 +141,8 @@ func (l *loop) sendPing(p *peer) {
 
 const pingID = 3 // the connect and subscribe commands use IDs 1 and 2
 
-// answered counts the first response to sendPing. The caller must hold mu.
-func (l *loop) answered(p *peer) {
+// recordPingResponse counts the first response to sendPing. The caller must hold mu.
+func (l *loop) recordPingResponse(p *peer) {
 	if p.pingPending {
 		p.pingPending = false
 		l.tally.answered++
@@ -162,34 +162,34 @@ func (l *loop) send(p *peer, op frame.Opcode, payload []byte) {
 	}
 }
 
-// joined records that a peer has subscribed. The caller must hold mu.
-func (l *loop) joined(p *peer) {
+// recordJoined records that a peer has subscribed. The caller must hold mu.
+func (l *loop) recordJoined(p *peer) {
 	l.tally.joins.Add(l.swarm.now()-p.began, 1)
 	l.tally.joined++
 	l.tally.ready++
-	l.swarm.release()
-	p.visit.joined(p)
+	l.swarm.releaseSlot()
+	p.visit.handleJoined(p)
 }
 
-// publication passes a publication to the script. The caller must hold mu.
-func (l *loop) publication(p *peer, data []byte) {
+// handlePublication passes a publication to the script. The caller must hold mu.
+func (l *loop) handlePublication(p *peer, data []byte) {
 	l.tally.received++
 	if l.script != nil {
-		l.script.publication(p, data)
+		l.script.handlePublication(p, data)
 	}
 }
 
-// refused records an error response. The caller must hold mu.
-func (l *loop) refused(p *peer, e *clientv1.Error) {
+// handleError records an error response. The caller must hold mu.
+func (l *loop) handleError(p *peer, e *clientv1.Error) {
 	l.tally.refused++
 	if l.script != nil {
-		l.script.refused(p, e)
+		l.script.handleError(p, e)
 	}
 }
 
-// stamped parses the sequence number and send time in a message, and records the message's
-// order and latency. The caller must hold mu.
-func (l *loop) stamped(p *peer, data []byte) (sent time.Duration, ok bool) {
+// recordStamp parses the sequence number and send time in a message, and records the
+// message's order and latency. The caller must hold mu.
+func (l *loop) recordStamp(p *peer, data []byte) (sent time.Duration, ok bool) {
 	number, sent, ok := readStamp(data)
 	if !ok {
 		l.tally.unstamped++
@@ -213,7 +213,7 @@ func (l *loop) fail(p *peer, err error) {
 	}
 	if p.phase == stalled { // the server is allowed to close a stalled peer
 		l.tally.cut++
-		l.end(p)
+		l.closePeer(p)
 		return
 	}
 	l.tally.failed++
@@ -223,14 +223,14 @@ func (l *loop) fail(p *peer, err error) {
 	if p.phase == ready {
 		l.tally.ready--
 	} else {
-		l.swarm.release()
+		l.swarm.releaseSlot()
 	}
-	l.end(p)
-	p.visit.ended(p, err)
+	l.closePeer(p)
+	p.visit.handleEnded(p, err)
 }
 
-// end closes a peer's socket. The caller must hold mu.
-func (l *loop) end(p *peer) {
+// closePeer closes a peer's socket. The caller must hold mu.
+func (l *loop) closePeer(p *peer) {
 	p.phase = gone
 	p.in, p.text = nil, nil
 	if p.socket != nil {
@@ -249,7 +249,7 @@ func (l *loop) closeGracefully(p *peer) {
 		l.send(p, frame.Close, frame.AppendClosePayload(room[:0], cause.ClientClosed, ""))
 	}
 	if p.phase != gone {
-		l.end(p)
+		l.closePeer(p)
 	}
 }
 

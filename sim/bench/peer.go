@@ -19,7 +19,7 @@ import (
 	"hawser/sim/bench/bare"
 )
 
-// peer is the protocol state of one connection. Input is passed to peer.received, and
+// peer is the protocol state of one connection. Input is passed to peer.handleData, and
 // output goes through loop.send. A peer is guarded by its loop's mu.
 type peer struct {
 	loop        *loop
@@ -61,8 +61,8 @@ func upgradeRequest(u *url.URL, p codec.Protocol) []byte {
 		u.RequestURI(), u.Host, bare.Key, p.Subprotocol())
 }
 
-// received processes the next bytes from the socket. An error closes the peer.
-func (p *peer) received(b []byte) error {
+// handleData processes the next bytes from the socket. An error closes the peer.
+func (p *peer) handleData(b []byte) error {
 	whole := b
 	if p.in != nil {
 		p.in = append(p.in, b...)
@@ -106,7 +106,7 @@ func (p *peer) consume(b []byte) ([]byte, error) {
 			}
 			return b, nil
 		}
-		if err := p.frame(h, b[h.Offset:size]); err != nil {
+		if err := p.handleFrame(h, b[h.Offset:size]); err != nil {
 			return nil, err
 		}
 		b = b[size:]
@@ -125,7 +125,7 @@ func checkUpgrade(head []byte) error {
 	return nil
 }
 
-func (p *peer) frame(h frame.Header, payload []byte) error {
+func (p *peer) handleFrame(h frame.Header, payload []byte) error {
 	switch {
 	case h.Masked:
 		return errors.New("the server sent a masked frame")
@@ -137,7 +137,7 @@ func (p *peer) frame(h frame.Header, payload []byte) error {
 	case h.Op.Control():
 		return nil
 	case h.FIN && h.Op != frame.Continuation:
-		return p.message(payload)
+		return p.handleMessage(payload)
 	}
 	if p.text = append(p.text, payload...); len(p.text) > maxMessage {
 		return fmt.Errorf("message exceeds %d bytes", maxMessage)
@@ -147,7 +147,7 @@ func (p *peer) frame(h frame.Header, payload []byte) error {
 	}
 	whole := p.text
 	p.text = nil
-	return p.message(whole)
+	return p.handleMessage(whole)
 }
 
 func closeError(payload []byte) error {
@@ -158,11 +158,11 @@ func closeError(payload []byte) error {
 	return fmt.Errorf("closed by the server: %d %s", code, payload[2:])
 }
 
-// message processes the payload of one message. Binary publications make up almost all
-// traffic, so they take a fast path that avoids full decoding.
-func (p *peer) message(payload []byte) error {
+// handleMessage processes the payload of one message. Binary publications make up almost
+// all traffic, so they take a fast path that avoids full decoding.
+func (p *peer) handleMessage(payload []byte) error {
 	if d := p.loop.swarm.dialect; d != nil {
-		return d.message(p, payload)
+		return d.handleMessage(p, payload)
 	}
 	if p.loop.codec == codec.Proto {
 		for len(payload) > 0 {
@@ -170,7 +170,7 @@ func (p *peer) message(payload []byte) error {
 			if size == 0 {
 				break
 			}
-			p.loop.publication(p, data)
+			p.loop.handlePublication(p, data)
 			payload = payload[size:]
 		}
 		if len(payload) == 0 {
@@ -182,30 +182,30 @@ func (p *peer) message(payload []byte) error {
 		return err
 	}
 	for _, m := range messages {
-		if err := p.answer(m); err != nil {
+		if err := p.handleServerMessage(m); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (p *peer) answer(m *clientv1.ServerMessage) error {
+func (p *peer) handleServerMessage(m *clientv1.ServerMessage) error {
 	p.visit.handleMessage(m)
 	switch body := m.Body.(type) {
 	case *clientv1.ServerMessage_Connected:
 		p.phase = joining
 	case *clientv1.ServerMessage_Subscribed:
 		p.phase = ready
-		p.loop.joined(p)
+		p.loop.recordJoined(p)
 	case *clientv1.ServerMessage_Publication:
-		p.loop.publication(p, body.Publication.Data)
+		p.loop.handlePublication(p, body.Publication.Data)
 	case *clientv1.ServerMessage_Pong:
-		p.loop.answered(p)
+		p.loop.recordPingResponse(p)
 	case *clientv1.ServerMessage_Error:
 		if p.phase != ready {
 			return fmt.Errorf("rejected by the server: %d %s", body.Error.Code, body.Error.Message)
 		}
-		p.loop.refused(p, body.Error)
+		p.loop.handleError(p, body.Error)
 	case *clientv1.ServerMessage_Unsubscribed:
 		return fmt.Errorf("unsubscribed by the server: %s", body.Unsubscribed.GetError().GetMessage())
 	}
@@ -229,16 +229,16 @@ func publicationData(b []byte) (data []byte, size int) {
 		return nil, 0
 	}
 	record := b[1+n:][:length]
-	publication, ok := field(record, fieldPublication)
+	publication, ok := findField(record, fieldPublication)
 	if !ok {
 		return nil, 0
 	}
-	data, _ = field(publication, fieldData)
+	data, _ = findField(publication, fieldData)
 	return data, 1 + n + int(length)
 }
 
-// field returns the contents of a length-delimited protobuf field.
-func field(b []byte, number protowire.Number) ([]byte, bool) {
+// findField returns the contents of a length-delimited protobuf field.
+func findField(b []byte, number protowire.Number) ([]byte, bool) {
 	for len(b) > 0 {
 		num, kind, n := protowire.ConsumeTag(b)
 		if n < 0 {

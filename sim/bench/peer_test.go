@@ -55,7 +55,7 @@ func newScripted(t *testing.T, p codec.Protocol) (*swarm, *loop, *peer, *scripte
 	s.loops = []*loop{l}
 	s.slots <- struct{}{}
 	l.dial(0, "c")
-	l.opened(l.peers[0])
+	l.handleOpened(l.peers[0])
 	return s, l, l.peers[0], e.sockets[0]
 }
 
@@ -97,14 +97,14 @@ func TestPeerCountsWhatItGets(t *testing.T) {
 			s.setScript(func(l *loop) script { return counter{l} })
 			for rest := []byte(stream); len(rest) > 0; {
 				n := min(size, len(rest))
-				l.arrived(peer, rest[:n])
+				l.handleData(peer, rest[:n])
 				rest = rest[n:]
 			}
 			got := s.takeCounts()
 			if got.firstError != nil || got.joined != 1 || got.received != 5 || got.reordered != 1 ||
-				got.duplicated != 1 || got.refused != 1 || got.deliveries.Total() != 4 || s.lost(6) != 2 {
+				got.duplicated != 1 || got.refused != 1 || got.deliveries.Total() != 4 || s.lostCount(6) != 2 {
 				t.Errorf("%s in pieces of %d: got %d joined, %d received, %d reordered, %d duplicated, %d refused, %d lost, %v",
-					p.Subprotocol(), size, got.joined, got.received, got.reordered, got.duplicated, got.refused, s.lost(6), got.firstError)
+					p.Subprotocol(), size, got.joined, got.received, got.reordered, got.duplicated, got.refused, s.lostCount(6), got.firstError)
 			}
 			if peer.in != nil || peer.text != nil {
 				t.Errorf("%s in pieces of %d: buffers are kept", p.Subprotocol(), size)
@@ -161,8 +161,8 @@ func TestPeerFailures(t *testing.T) {
 		"unsubscribed": {upgraded + string(messages(codec.Proto, connected(), subscribed(), ended)), "over"},
 	} {
 		s, l, peer, socket := newScripted(t, codec.Proto)
-		l.arrived(peer, []byte(c.sent))
-		l.arrived(peer, []byte("more")) // input is ignored after the peer has closed
+		l.handleData(peer, []byte(c.sent))
+		l.handleData(peer, []byte("more")) // input is ignored after the peer has closed
 		got := s.takeCounts()
 		if got.failed != 1 || got.ready != 0 || got.firstError == nil || !strings.Contains(got.firstError.Error(), c.want) || !socket.closed {
 			t.Errorf("%s: got %d failed, %v, want %q", name, got.failed, got.firstError, c.want)
@@ -176,7 +176,7 @@ func TestPeerFailures(t *testing.T) {
 func TestPeerWriteFailure(t *testing.T) {
 	s, l, peer, socket := newScripted(t, codec.Proto)
 	socket.err = errors.New("broken pipe")
-	l.arrived(peer, []byte(upgraded))
+	l.handleData(peer, []byte(upgraded))
 	if got := s.takeCounts(); got.failed != 1 || got.firstError == nil {
 		t.Errorf("got %d failed, %v", got.failed, got.firstError)
 	}

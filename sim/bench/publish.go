@@ -91,14 +91,14 @@ func (p *socketPublisher) handshake(c swarmConfig) error {
 	if err := p.write(); err != nil {
 		return err
 	}
-	if err := p.connected(br); err != nil {
+	if err := p.readConnectResponse(br); err != nil {
 		return err
 	}
 	return p.conn.SetDeadline(time.Time{})
 }
 
-// connected reads the response to the connect command.
-func (p *socketPublisher) connected(br *bufio.Reader) error {
+// readConnectResponse reads the response to the connect command.
+func (p *socketPublisher) readConnectResponse(br *bufio.Reader) error {
 	head, err := br.Peek(4) // longest possible header for a frame under 64 KiB
 	if err != nil {
 		return err

@@ -56,7 +56,7 @@ func TestStallShare(t *testing.T) {
 		o.stall, o.conns = c.stall, c.conns
 		if err := o.validateStall(); err != nil && pollOffered {
 			t.Errorf("%s of %d: %v", c.stall, c.conns, err)
-		} else if got := o.stallers(); got != c.want {
+		} else if got := o.stallCount(); got != c.want {
 			t.Errorf("%s of %d: got %d, want %d", c.stall, c.conns, got, c.want)
 		}
 	}

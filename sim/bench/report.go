@@ -101,9 +101,9 @@ func (r *Run) value(name string) (float64, bool) {
 var compared = []string{"server_cpu_us_per_connection", "server_cpu_ns_per_delivery", "server_cpu_us_per_echo", "server_cpu_us_per_publication",
 	"user_bytes_per_connection", "rss_bytes_per_connection"}
 
-// compare fills in Ratios by dividing the second target's costs by those of the first
+// computeRatios fills in Ratios by dividing the second target's costs by those of the first
 // target.
-func (r *Report) compare() {
+func (r *Report) computeRatios() {
 	for _, own := range r.Runs {
 		for _, other := range r.Runs {
 			if other.Target == own.Target || own.Target != r.Runs[0].Target ||
@@ -128,50 +128,51 @@ func (r *Report) write(w io.Writer, format string) error {
 		encoder.SetIndent("", "  ")
 		return encoder.Encode(r)
 	}
-	return r.table(w)
+	return r.writeTable(w)
 }
 
-// table prints one table per scenario, with a row for each measurement and a column for
-// each case and target.
-func (r *Report) table(w io.Writer) error {
+// writeTable prints one table per scenario, with a row for each measurement and a column
+// for each case and target.
+func (r *Report) writeTable(w io.Writer) error {
 	fmt.Fprintf(w, "%s/%s, %d CPUs, %s; %s, payload %d bytes\n",
 		r.Machine.OS, r.Machine.Arch, r.Machine.CPUs, r.Machine.Go, r.Protocol, r.Payload)
-	for _, name := range distinct(r.Runs, func(run Run) string { return run.Scenario }) {
-		columns := r.columns(name)
+	for _, name := range distinctNames(r.Runs, func(run Run) string { return run.Scenario }) {
+		columns := r.columnRuns(name)
 		fmt.Fprintf(w, "\n%s, %d connections\n", name, columns[0].Conns)
 		out := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-		row(out, "", columns, func(run Run) string { return run.Target })
+		writeRow(out, "", columns, func(run Run) string { return run.Target })
 		if columns[0].Case != "" {
-			row(out, "", columns, func(run Run) string { return run.Case })
+			writeRow(out, "", columns, func(run Run) string { return run.Case })
 		}
-		for _, figure := range figures(columns) {
-			row(out, figure, columns, func(run Run) string {
+		for _, figure := range measurementNames(columns) {
+			writeRow(out, figure, columns, func(run Run) string {
 				v, ok := run.value(figure)
 				if !ok {
 					return "-"
 				}
-				return number(v)
+				return formatNumber(v)
 			})
 		}
 		if err := out.Flush(); err != nil {
 			return err
 		}
 	}
-	r.footer(w)
+	r.writeFooter(w)
 	return nil
 }
 
-// figures returns the names of all measurements in runs, in order of first appearance.
-func figures(runs []Run) []string {
+// measurementNames returns the names of all measurements in runs, in order of first
+// appearance.
+func measurementNames(runs []Run) []string {
 	var all []Value
 	for _, run := range runs {
 		all = append(all, run.Values...)
 	}
-	return distinct(all, func(v Value) string { return v.Name })
+	return distinctNames(all, func(v Value) string { return v.Name })
 }
 
-// distinct returns the names of the list's elements without duplicates.
-func distinct[T any](list []T, name func(T) string) []string {
+// distinctNames returns the names of the list's elements without duplicates.
+func distinctNames[T any](list []T, name func(T) string) []string {
 	var names []string
 	for _, v := range list {
 		if n := name(v); !slices.Contains(names, n) {
@@ -181,8 +182,8 @@ func distinct[T any](list []T, name func(T) string) []string {
 	return names
 }
 
-// columns returns the runs of a scenario, grouped by case.
-func (r *Report) columns(scenario string) []Run {
+// columnRuns returns the runs of a scenario, grouped by case.
+func (r *Report) columnRuns(scenario string) []Run {
 	var runs []Run
 	first := make(map[string]int) // index of each case's first run
 	for i, run := range r.Runs {
@@ -197,21 +198,21 @@ func (r *Report) columns(scenario string) []Run {
 	return runs
 }
 
-// footer prints ratios and notes.
-func (r *Report) footer(w io.Writer) {
+// writeFooter prints ratios and notes.
+func (r *Report) writeFooter(w io.Writer) {
 	if len(r.Ratios) > 0 {
 		fmt.Fprintf(w, "\ncost of %s relative to %s\n", r.Runs[len(r.Runs)-1].Target, r.Runs[0].Target)
 	}
 	for _, ratio := range r.Ratios {
-		fmt.Fprintf(w, "  %s\t%s %s %s\n", number(ratio.Ratio), ratio.Scenario, ratio.Case, ratio.Name)
+		fmt.Fprintf(w, "  %s\t%s %s %s\n", formatNumber(ratio.Ratio), ratio.Scenario, ratio.Case, ratio.Name)
 	}
 	for _, note := range r.Notes {
 		fmt.Fprintf(w, "\nnote: %s\n", note)
 	}
 }
 
-// row prints a table row with one cell per run.
-func row(w io.Writer, name string, runs []Run, cell func(Run) string) {
+// writeRow prints a table row with one cell per run.
+func writeRow(w io.Writer, name string, runs []Run, cell func(Run) string) {
 	fmt.Fprintf(w, "%s\t", name)
 	for _, run := range runs {
 		fmt.Fprintf(w, "%s\t", cell(run))
@@ -219,9 +220,9 @@ func row(w io.Writer, name string, runs []Run, cell func(Run) string) {
 	fmt.Fprintln(w)
 }
 
-// number formats v with up to three decimal places. Larger numbers get fewer decimal
+// formatNumber formats v with up to three decimal places. Larger numbers get fewer decimal
 // places, because the extra digits would be noise.
-func number(v float64) string {
+func formatNumber(v float64) string {
 	digits := 0
 	switch {
 	case v == float64(int64(v)):

@@ -55,7 +55,7 @@ func sample() *Report {
 		weight{servers: server.Usage{RSS: 204_000 * 1500, Heap: 204_000 * 900, Stack: 204_000 * 200, Runtime: 204_000 * 100, Go: true},
 			kernel: server.Memory{Slab: 204_000 * 9500}, known: true}, 204_000)
 	r.Runs = slices.Insert(r.Runs, 3, stalled, crowd) // insert after hawser's runs, as in a real report
-	r.compare()
+	r.computeRatios()
 	return r
 }
 
@@ -83,7 +83,7 @@ func TestReportGolden(t *testing.T) {
 
 func TestNumber(t *testing.T) {
 	for v, want := range map[float64]string{0: "0", 12: "12", 1.23456: "1.235", 12.3456: "12.3", 1234.56: "1235", -0.5: "-0.500"} {
-		if got := number(v); got != want {
+		if got := formatNumber(v); got != want {
 			t.Errorf("number(%v) = %s, want %s", v, got, want)
 		}
 	}

@@ -39,7 +39,7 @@ func runConnect(ctx context.Context, t *target, o options) ([]Run, error) {
 	}
 	defer s.close()
 	begin := s.now()
-	before, after, known, err := t.metered(ctx, func() error {
+	before, after, known, err := t.measureUsage(ctx, func() error {
 		return s.connect(ctx, o.conns, o.rate, sameChannel("bench.connect"))
 	})
 	if err != nil {
@@ -68,12 +68,12 @@ func runIdle(ctx context.Context, t *target, o options) ([]Run, error) {
 	}
 	defer s.close()
 	t.meter.Collect(ctx)
-	before, after, known, err := t.metered(ctx, func() error {
+	before, after, known, err := t.measureUsage(ctx, func() error {
 		if _, err := s.join(ctx, o.conns, sameChannel("bench.idle")); err != nil {
 			return err
 		}
 		t.meter.Collect(ctx)
-		if err := settle(ctx, t.meter); err != nil {
+		if err := waitForStableRSS(ctx, t.meter); err != nil {
 			return err
 		}
 		t.meter.Collect(ctx)
@@ -114,10 +114,10 @@ const (
 	settleReturn   = 3 * time.Second  // time for Go to return freed memory to the OS
 )
 
-// settle waits until the server's resident set size stops decreasing, so that garbage
-// created while connecting is not attributed to idle connections. If the server does not
-// release any memory, settle returns after settleQuiet.
-func settle(ctx context.Context, m server.Meter) error {
+// waitForStableRSS waits until the server's resident set size stops decreasing, so that
+// garbage created while connecting is not attributed to idle connections. If the server
+// does not release any memory, the function returns after settleQuiet.
+func waitForStableRSS(ctx context.Context, m server.Meter) error {
 	look := min(settleInterval, settleQuiet)
 	ticker := time.NewTicker(look)
 	defer ticker.Stop()
@@ -159,8 +159,8 @@ func warmUp(ctx context.Context, t *target, o options) error {
 // counter is a script that records the order and latency of publications.
 type counter struct{ loop *loop }
 
-func (c counter) publication(p *peer, data []byte) { c.loop.stamped(p, data) }
-func (c counter) refused(*peer, *clientv1.Error)   {}
+func (c counter) handlePublication(p *peer, data []byte) { c.loop.recordStamp(p, data) }
+func (c counter) handleError(*peer, *clientv1.Error)     {}
 
 func runFanout(ctx context.Context, t *target, o options) ([]Run, error) {
 	s, err := newSwarm(t.swarmConfig(o))
@@ -178,7 +178,7 @@ func runFanout(ctx context.Context, t *target, o options) ([]Run, error) {
 	defer publisher.close()
 	s.setScript(func(l *loop) script { return counter{l} })
 	f := &fanout{target: t, options: o, swarm: s, publisher: publisher, payload: newStampedPayload(o.payload)}
-	if _, err := f.round(ctx, o.bursts[0]); err != nil { // warm-up
+	if _, err := f.runRound(ctx, o.bursts[0]); err != nil { // warm-up
 		return nil, err
 	}
 	s.takeCounts()
@@ -217,15 +217,15 @@ type fanout struct {
 
 // measure runs rounds of one burst size for --duration.
 func (f *fanout) measure(ctx context.Context, burst int) (Run, error) {
-	lostBefore := f.swarm.lost(f.number)
+	lostBefore := f.swarm.lostCount(f.number)
 	messages, stuck := 0, false
 	var took time.Duration
 	sum := new(tally)
-	before, after, known, err := f.target.metered(ctx, func() error {
+	before, after, known, err := f.target.measureUsage(ctx, func() error {
 		begin := f.swarm.now() // exclude the time spent reading the meter
 		defer func() { took = f.swarm.now() - begin }()
 		for f.swarm.now()-begin < f.options.duration && !stuck {
-			complete, err := f.round(ctx, burst)
+			complete, err := f.runRound(ctx, burst)
 			if err != nil {
 				return err
 			}
@@ -243,7 +243,7 @@ func (f *fanout) measure(ctx context.Context, burst int) (Run, error) {
 	r := Run{Target: f.target.name, Scenario: "fanout", Case: "burst " + strconv.Itoa(burst), Conns: f.options.conns}
 	r.add("messages_count", float64(messages))
 	r.add("deliveries_count", float64(deliveries))
-	r.add("lost_count", float64(f.swarm.lost(f.number)-lostBefore))
+	r.add("lost_count", float64(f.swarm.lostCount(f.number)-lostBefore))
 	r.add("duplicated_count", float64(sum.duplicated))
 	r.add("reordered_count", float64(sum.reordered))
 	r.add("failed_count", float64(sum.failed)) // counts connections, not messages
@@ -257,11 +257,11 @@ func (f *fanout) measure(ctx context.Context, burst int) (Run, error) {
 	return r, nil
 }
 
-// round publishes one burst and waits for its delivery. It returns false if some messages
-// did not arrive within --loss-timeout.
-func (f *fanout) round(ctx context.Context, burst int) (complete bool, err error) {
+// runRound publishes one burst and waits for its delivery. It returns false if some
+// messages did not arrive within --loss-timeout.
+func (f *fanout) runRound(ctx context.Context, burst int) (complete bool, err error) {
 	want := 0
-	f.swarm.each(func(l *loop) { want += l.tally.ready * burst })
+	f.swarm.forEachLoop(func(l *loop) { want += l.tally.ready * burst })
 	if want == 0 {
 		return false, errors.New("bench: the server closed all connections")
 	}
@@ -283,7 +283,7 @@ func (f *fanout) round(ctx context.Context, burst int) (complete bool, err error
 // awaitReceived waits until the given number of publications have arrived since the last
 // call to takeCounts.
 func (s *swarm) awaitReceived(ctx context.Context, want int, most time.Duration) (bool, error) {
-	return s.await(ctx, want, most, s.received)
+	return s.await(ctx, want, most, s.receivedCount)
 }
 
 // await waits until the result of the count callback reaches the given value. It returns
@@ -321,8 +321,8 @@ func (e *echo) send(p *peer, due time.Duration) bool {
 	return true
 }
 
-func (e *echo) publication(p *peer, data []byte) {
-	if _, ok := e.loop.stamped(p, data); !ok {
+func (e *echo) handlePublication(p *peer, data []byte) {
+	if _, ok := e.loop.recordStamp(p, data); !ok {
 		return
 	}
 	e.echoes++
@@ -331,9 +331,9 @@ func (e *echo) publication(p *peer, data []byte) {
 	}
 }
 
-// refused schedules a retry for the next tick, which gives the server's rate limiter time
-// to refill.
-func (e *echo) refused(p *peer, _ *clientv1.Error) { p.waits = true }
+// handleError schedules a retry for the next tick, which gives the server's rate limiter
+// time to refill.
+func (e *echo) handleError(p *peer, _ *clientv1.Error) { p.waits = true }
 
 func runEcho(ctx context.Context, t *target, o options) ([]Run, error) {
 	s, err := newSwarm(t.swarmConfig(o))
@@ -348,7 +348,7 @@ func runEcho(ctx context.Context, t *target, o options) ([]Run, error) {
 		return &echo{loop: l, closed: o.rate == 0, payload: newStampedPayload(o.payload)}
 	})
 	begin := s.now()
-	before, after, known, err := t.metered(ctx, func() error {
+	before, after, known, err := t.measureUsage(ctx, func() error {
 		if o.rate == 0 {
 			return s.closedLoop(ctx, o.duration)
 		}
@@ -394,7 +394,7 @@ func (s *swarm) closedLoop(ctx context.Context, d time.Duration) error {
 			}
 		})
 	}
-	s.each(func(l *loop) { l.script.(*echo).stopped = true })
+	s.forEachLoop(func(l *loop) { l.script.(*echo).stopped = true })
 	return nil
 }
 
@@ -428,7 +428,7 @@ func (s *swarm) openLoop(ctx context.Context, d, tolerance time.Duration, rate i
 
 // eachPeer calls the "do" callback for each peer while holding the mutex of the peer's loop.
 func (s *swarm) eachPeer(do func(*echo, *peer)) {
-	s.each(func(l *loop) {
+	s.forEachLoop(func(l *loop) {
 		for _, p := range l.peers {
 			do(l.script.(*echo), p)
 		}

@@ -48,9 +48,9 @@ func (o options) validateStall() error {
 	return nil
 }
 
-// stallers returns the number of connections to stall. The result is at least 1 and less
+// stallCount returns the number of connections to stall. The result is at least 1 and less
 // than the total number of connections.
-func (o options) stallers() int {
+func (o options) stallCount() int {
 	share, err := o.stallShare()
 	if err != nil {
 		panic(fmt.Sprintf("bench: stallers called before validate: %v", err))
@@ -62,7 +62,7 @@ func (o options) stallers() int {
 // latency for the other peers. It then replaces the stalled peers so that the next burst
 // size starts from the same state.
 func (f *fanout) measureStalled(ctx context.Context, burst int, healthy Run) (Run, error) {
-	n := f.options.stallers()
+	n := f.options.stallCount()
 	if err := f.swarm.stall(n); err != nil {
 		return Run{}, err
 	}
@@ -111,10 +111,10 @@ func (l *loop) stall(p *peer) error {
 // first message to have the given sequence number. replaceStalled must not be called while
 // messages are in flight.
 func (s *swarm) replaceStalled(ctx context.Context, n int, number uint32) error {
-	s.each(func(l *loop) {
+	s.forEachLoop(func(l *loop) {
 		for _, p := range l.peers {
 			if p.phase == stalled {
-				l.end(p)
+				l.closePeer(p)
 			}
 		}
 	})
@@ -122,7 +122,7 @@ func (s *swarm) replaceStalled(ctx context.Context, n int, number uint32) error 
 	if _, err := s.join(ctx, n, sameChannel(fanoutChannel)); err != nil {
 		return err
 	}
-	s.each(func(l *loop) {
+	s.forEachLoop(func(l *loop) {
 		for _, p := range l.peers {
 			if p.index >= first {
 				p.order.next = number

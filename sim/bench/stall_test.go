@@ -85,11 +85,11 @@ func TestStalledReadersAreCut(t *testing.T) {
 	defer publisher.close()
 	s.setScript(func(l *loop) script { return counter{l} })
 	f := &fanout{target: target, options: o, swarm: s, publisher: publisher, payload: newStampedPayload(o.payload)}
-	if err := s.stall(o.stallers()); err != nil {
+	if err := s.stall(o.stallCount()); err != nil {
 		t.Fatal(err)
 	}
-	for cut := 0; cut < o.stallers(); {
-		if complete, err := f.round(t.Context(), 1); err != nil || !complete {
+	for cut := 0; cut < o.stallCount(); {
+		if complete, err := f.runRound(t.Context(), 1); err != nil || !complete {
 			t.Fatalf("healthy peers: got %v, %v", complete, err)
 		}
 		sum := s.takeCounts()
@@ -97,10 +97,10 @@ func TestStalledReadersAreCut(t *testing.T) {
 			t.Fatalf("%d healthy peers failed: %v", sum.failed, sum.firstError)
 		}
 	}
-	if err := s.replaceStalled(t.Context(), o.stallers(), f.number); err != nil {
+	if err := s.replaceStalled(t.Context(), o.stallCount(), f.number); err != nil {
 		t.Fatal(err)
 	}
-	if complete, err := f.round(t.Context(), 1); err != nil || !complete || s.lost(f.number) != 0 {
-		t.Errorf("with new peers: got %v, %v, %d lost", complete, err, s.lost(f.number))
+	if complete, err := f.runRound(t.Context(), 1); err != nil || !complete || s.lostCount(f.number) != 0 {
+		t.Errorf("with new peers: got %v, %v, %d lost", complete, err, s.lostCount(f.number))
 	}
 }

@@ -101,8 +101,8 @@ func (o *stampOrder) observe(n uint32) arrival {
 	return arrivedTwice
 }
 
-// lost returns the number of missing messages, given how many were sent.
-func (o *stampOrder) lost(sent uint32) int {
+// lostCount returns the number of missing messages, given how many were sent.
+func (o *stampOrder) lostCount(sent uint32) int {
 	n := len(o.missing)
 	if sent > o.next {
 		n += int(sent - o.next)

@@ -50,7 +50,7 @@ func TestStampOrder(t *testing.T) {
 				duplicatedCount++
 			}
 		}
-		if got := o.lost(c.sent); got != c.lost || reorderedCount != c.reordered || duplicatedCount != c.duplicated {
+		if got := o.lostCount(c.sent); got != c.lost || reorderedCount != c.reordered || duplicatedCount != c.duplicated {
 			t.Errorf("%s: got %d lost, %d reordered, %d duplicated, want %d, %d, %d",
 				c.name, got, reorderedCount, duplicatedCount, c.lost, c.reordered, c.duplicated)
 		}

@@ -19,7 +19,7 @@ import (
 // connection.
 type engine interface {
 	// dial starts a connection and is called with the loop's mu held. The engine later
-	// calls loop.opened, loop.arrived and loop.fail for the peer.
+	// calls loop.handleOpened, loop.handleData and loop.fail for the peer.
 	dial(p *peer) (socket, error)
 	// close stops reading and waits for the engine's goroutines to exit.
 	close()
@@ -62,8 +62,8 @@ type swarmConfig struct {
 // swarm may still be in TIME_WAIT.
 const sourcePorts = 10_000
 
-// sources returns the number of source addresses needed for n connections.
-func sources(n int) int { return 1 + n/sourcePorts }
+// sourceAddrCount returns the number of source addresses needed for n connections.
+func sourceAddrCount(n int) int { return 1 + n/sourcePorts }
 
 func newSwarm(c swarmConfig) (*swarm, error) {
 	s := &swarm{
@@ -102,8 +102,8 @@ func newEngine(name string, s *swarm) (engine, error) {
 // now returns the current time on the clock that is used for payload timestamps.
 func (s *swarm) now() time.Duration { return time.Since(s.epoch) }
 
-// release frees the connection attempt slot of a peer that has subscribed or failed.
-func (s *swarm) release() { <-s.slots }
+// releaseSlot frees the connection attempt slot of a peer that has subscribed or failed.
+func (s *swarm) releaseSlot() { <-s.slots }
 
 // connect adds n peers and waits until all of them have subscribed or failed. It limits
 // concurrent attempts to the window size. The rate parameter is the maximum number of
@@ -126,29 +126,29 @@ func (s *swarm) connect(ctx context.Context, n, rate int, channel func(index int
 		s.loops[s.dialed%len(s.loops)].dial(s.dialed, channel(s.dialed))
 		s.dialed++
 	}
-	return s.settled(ctx)
+	return s.waitForAttempts(ctx)
 }
 
-// settled waits until no connection attempts are pending.
-func (s *swarm) settled(ctx context.Context) error {
+// waitForAttempts waits until no connection attempts are pending.
+func (s *swarm) waitForAttempts(ctx context.Context) error {
 	for filled := range cap(s.slots) {
 		select {
 		case s.slots <- struct{}{}:
 		case <-ctx.Done():
 			for range filled {
-				s.release()
+				s.releaseSlot()
 			}
 			return fmt.Errorf("bench: connection attempts are still pending: %w", context.Cause(ctx))
 		}
 	}
 	for range cap(s.slots) {
-		s.release()
+		s.releaseSlot()
 	}
 	return nil
 }
 
-// each calls the "do" callback for each loop while holding that loop's mutex.
-func (s *swarm) each(do func(*loop)) {
+// forEachLoop calls the "do" callback for each loop while holding that loop's mutex.
+func (s *swarm) forEachLoop(do func(*loop)) {
 	for _, l := range s.loops {
 		l.mu.Lock()
 		do(l)
@@ -158,7 +158,7 @@ func (s *swarm) each(do func(*loop)) {
 
 // setScript installs a script in each loop, using the given function to create it.
 func (s *swarm) setScript(make func(*loop) script) {
-	s.each(func(l *loop) { l.script = make(l) })
+	s.forEachLoop(func(l *loop) { l.script = make(l) })
 }
 
 // takeCounts returns the combined counters of all loops and resets them.
@@ -171,10 +171,11 @@ func (s *swarm) takeCounts() *tally {
 	return sum
 }
 
-// received returns the number of publications received since the last call to takeCounts.
-func (s *swarm) received() int {
+// receivedCount returns the number of publications received since the last call to
+// takeCounts.
+func (s *swarm) receivedCount() int {
 	n := 0
-	s.each(func(l *loop) { n += l.tally.received })
+	s.forEachLoop(func(l *loop) { n += l.tally.received })
 	return n
 }
 
@@ -182,26 +183,26 @@ func (s *swarm) received() int {
 // to takeCounts.
 func (s *swarm) responseCount() int {
 	n := 0
-	s.each(func(l *loop) { n += l.tally.received + l.tally.refused })
+	s.forEachLoop(func(l *loop) { n += l.tally.received + l.tally.refused })
 	return n
 }
 
-// lost returns the number of messages that have not reached the subscribed peers, given how
-// many were sent.
-func (s *swarm) lost(sent uint32) int {
-	all, _ := s.losses(sent)
+// lostCount returns the number of messages that have not reached the subscribed peers,
+// given how many were sent.
+func (s *swarm) lostCount(sent uint32) int {
+	all, _ := s.lossBreakdown(sent)
 	return all
 }
 
-// losses returns the same total as swarm.lost. It also returns how many of those messages
-// were missed by clients that moved to another node.
-func (s *swarm) losses(sent uint32) (all, inMoves int) {
-	s.each(func(l *loop) {
+// lossBreakdown returns the same total as swarm.lostCount. It also returns how many of
+// those messages were missed by clients that moved to another node.
+func (s *swarm) lossBreakdown(sent uint32) (all, inMoves int) {
+	s.forEachLoop(func(l *loop) {
 		for _, p := range l.peers {
 			if p.phase != ready {
 				continue
 			}
-			n := p.order.lost(sent)
+			n := p.order.lostCount(sent)
 			all += n
 			if p.visit != nil && p.visit.client.moved {
 				inMoves += n
@@ -213,7 +214,7 @@ func (s *swarm) losses(sent uint32) (all, inMoves int) {
 
 // close closes all peers and stops the engine.
 func (s *swarm) close() {
-	s.each(func(l *loop) {
+	s.forEachLoop(func(l *loop) {
 		for _, p := range l.peers {
 			l.closeGracefully(p)
 		}

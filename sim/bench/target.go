@@ -92,7 +92,7 @@ func (t *target) swarmConfig(o options) swarmConfig {
 	// Give each swarm new source addresses where possible, because the previous swarm's
 	// ports stay in TIME_WAIT for a minute.
 	source := t.source
-	t.source += sources(o.conns)
+	t.source += sourceAddrCount(o.conns)
 	return swarmConfig{url: t.url, addr: t.addr, token: o.token, codec: o.codec(), engine: o.engine, window: o.window, source: source}
 }
 
@@ -103,9 +103,9 @@ func (t *target) publisher(ctx context.Context, o options, channel string) (publ
 	return dialSocket(ctx, t.swarmConfig(o), channel)
 }
 
-// metered returns the server's resource usage before and after calling the "do" callback.
-// The third result is false if the target does not have a meter.
-func (t *target) metered(ctx context.Context, do func() error) (before, after server.Usage, known bool, err error) {
+// measureUsage returns the server's resource usage before and after calling the "do"
+// callback. The third result is false if the target does not have a meter.
+func (t *target) measureUsage(ctx context.Context, do func() error) (before, after server.Usage, known bool, err error) {
 	before, err = t.meter.Read(ctx)
 	known = !errors.Is(err, server.ErrNoMeter)
 	if err != nil && known {

@@ -17,21 +17,21 @@ func (m *machine) damageDisk(how string) error {
 	case "kept":
 		return nil
 	case "empty":
-		return refill(m.disk(), "")
+		return replaceDir(m.diskDir(), "")
 	case "old":
-		return refill(m.disk(), m.backup())
+		return replaceDir(m.diskDir(), m.backupDir())
 	case "unsynced-lost":
-		return tear(filepath.Join(m.disk(), "audit.jsonl"))
+		return truncateLastLine(filepath.Join(m.diskDir(), "audit.jsonl"))
 	}
 	return fmt.Errorf("chaos: unsupported value disk=%s", how)
 }
 
-// backup returns the path of the disk copy taken at the start of the run.
-func (m *machine) backup() string { return filepath.Join(m.dir, "backup") }
+// backupDir returns the path of the disk copy taken at the start of the run.
+func (m *machine) backupDir() string { return filepath.Join(m.dir, "backup") }
 
-// refill replaces dir with a copy of the source directory. If no source is given, it leaves
-// dir empty.
-func refill(dir, by string) error {
+// replaceDir replaces dir with a copy of the source directory. If no source is given, it
+// leaves dir empty.
+func replaceDir(dir, by string) error {
 	if err := os.RemoveAll(dir); err != nil {
 		return err
 	}
@@ -41,9 +41,9 @@ func refill(dir, by string) error {
 	return os.CopyFS(dir, os.DirFS(by))
 }
 
-// tear truncates a file in the middle of its last line, which simulates the effect of a
-// power failure on unsynced appends. Nodes sync all their other files.
-func tear(file string) error {
+// truncateLastLine truncates a file in the middle of its last line, which simulates the
+// effect of a power failure on unsynced appends. Nodes sync all their other files.
+func truncateLastLine(file string) error {
 	info, err := os.Stat(file)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
@@ -63,7 +63,7 @@ func (w *world) backUp() error {
 	}
 	for _, n := range w.driver.All() {
 		m := n.Machine.(*machine)
-		if err := m.copyDisk(m.backup()); err != nil {
+		if err := m.copyDisk(m.backupDir()); err != nil {
 			return err
 		}
 	}
@@ -75,6 +75,6 @@ func (m *machine) copyDisk(to string) error {
 	if err := m.process.Pause(); err != nil {
 		return err
 	}
-	err := refill(to, m.disk())
+	err := replaceDir(to, m.diskDir())
 	return errors.Join(err, m.process.Signal(syscall.SIGCONT))
 }

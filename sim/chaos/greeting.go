@@ -19,11 +19,11 @@ const maxHelloBytes = 1 << 10
 // greetWithin is the timeout for a node to send its hello message.
 const greetWithin = 5 * time.Second
 
-// greeting reads the hello message from a peer connection and returns the sender's node ID.
-// The port does not identify the sender, because all nodes dial the same address for a
+// readHello reads the hello message from a peer connection and returns the sender's node
+// ID. The port does not identify the sender, because all nodes dial the same address for a
 // given peer. When no certificates are configured, every peer connection starts with a
 // plaintext hello message.
-func greeting(c net.Conn) (from string, read []byte, err error) {
+func readHello(c net.Conn) (from string, read []byte, err error) {
 	_ = c.SetReadDeadline(time.Now().Add(greetWithin)) // if this call fails, the next read also fails
 	head := make([]byte, 2, 2+maxHelloBytes)
 	if _, err := io.ReadFull(c, head); err != nil {

@@ -33,7 +33,7 @@ func (w *world) newMachine(id string, c *config.Config) *machine {
 		log: NewTail(func(line []byte) { w.driver.ReadLog(id, line) })}
 }
 
-func (m *machine) disk() string { return filepath.Join(m.dir, "disk") }
+func (m *machine) diskDir() string { return filepath.Join(m.dir, "disk") }
 
 // powerFault returns the ID of the network rules that isolate the machine during a power
 // failure.

@@ -64,7 +64,7 @@ func (n *Network) add(rules *[]rule, r rule) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	*rules = append(*rules, r)
-	n.change()
+	n.notifyChange()
 }
 
 // Mend removes all faults with the given ID.
@@ -78,36 +78,37 @@ func (n *Network) Mend(id string) {
 		}
 	}
 	n.faults = kept
-	n.change()
+	n.notifyChange()
 }
 
-// change wakes the streams that are waiting for a rule change. The caller must hold mu.
-func (n *Network) change() {
+// notifyChange wakes the streams that are waiting for a rule change. The caller must hold
+// mu.
+func (n *Network) notifyChange() {
 	close(n.changed)
 	n.changed = make(chan struct{})
 }
 
-// between returns the current conditions for traffic from one endpoint to another. It also
-// returns a channel that is closed when the rules change.
-func (n *Network) between(from, to string) (Toxic, <-chan struct{}) {
+// conditionsBetween returns the current conditions for traffic from one endpoint to
+// another. It also returns a channel that is closed when the rules change.
+func (n *Network) conditionsBetween(from, to string) (Toxic, <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	var t Toxic
 	for _, r := range n.links {
-		if fits(r.from, from) && fits(r.to, to) {
+		if isInGroup(r.from, from) && isInGroup(r.to, to) {
 			t = r.toxic
 		}
 	}
 	for _, r := range n.faults {
-		if fits(r.from, from) && fits(r.to, to) {
+		if isInGroup(r.from, from) && isInGroup(r.to, to) {
 			t = t.combine(r.toxic)
 		}
 	}
 	return t, n.changed
 }
 
-// fits reports whether an endpoint belongs to a group.
-func fits(group []string, end string) bool {
+// isInGroup reports whether an endpoint belongs to a group.
+func isInGroup(group []string, end string) bool {
 	return slices.ContainsFunc(group, func(word string) bool { return scenario.MatchesHost(word, end) })
 }
 
@@ -127,7 +128,7 @@ func (n *Network) Dial(ctx context.Context, from, to, address string) (net.Conn,
 		return nil, err
 	}
 	near, inner := net.Pipe()
-	if !n.carry(newStream(n, from, to, inner), func(context.Context) (net.Conn, error) { return far, nil }) {
+	if !n.startForwarding(newStream(n, from, to, inner), func(context.Context) (net.Conn, error) { return far, nil }) {
 		_ = far.Close() // the caller never receives this end of the pipe
 		return nil, errCut
 	}
@@ -139,8 +140,8 @@ func (n *Network) handshake(ctx context.Context, from, to string) error {
 	random := n.random()
 	for _, way := range [][2]string{{from, to}, {to, from}} {
 		for {
-			t, changed := n.between(way[0], way[1])
-			if !t.stops() {
+			t, changed := n.conditionsBetween(way[0], way[1])
+			if !t.isBlocking() {
 				if !ticks.Sleep(ctx, t.delay(1, random)) {
 					return context.Cause(ctx)
 				}
@@ -192,7 +193,7 @@ func (n *Network) acceptLoop(l net.Listener, to, address string, sender func(net
 		}
 		s := newStream(n, "", to, conn)
 		s.sender = sender
-		n.carry(s, func(ctx context.Context) (net.Conn, error) {
+		n.startForwarding(s, func(ctx context.Context) (net.Conn, error) {
 			if err := n.handshake(ctx, s.from, to); err != nil { // the run method has already set s.from
 				return nil, err
 			}
@@ -202,8 +203,8 @@ func (n *Network) acceptLoop(l net.Listener, to, address string, sender func(net
 	}
 }
 
-// carry starts forwarding a stream. It returns false if the network is closed.
-func (n *Network) carry(s *stream, dial func(context.Context) (net.Conn, error)) bool {
+// startForwarding starts forwarding a stream. It returns false if the network is closed.
+func (n *Network) startForwarding(s *stream, dial func(context.Context) (net.Conn, error)) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.closed {
@@ -236,7 +237,7 @@ func (n *Network) Drop(some, others []string, how Ending) (dropped int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for s := range n.streams {
-		if fits(some, s.from) && fits(others, s.to) || fits(some, s.to) && fits(others, s.from) {
+		if isInGroup(some, s.from) && isInGroup(others, s.to) || isInGroup(some, s.to) && isInGroup(others, s.from) {
 			s.drop(how)
 			dropped++
 		}

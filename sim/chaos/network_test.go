@@ -261,7 +261,7 @@ func TestRulesAdd(t *testing.T) {
 		{"c3", "n2", Toxic{Latency: 110, Bandwidth: 3, Loss: 0.5}},
 		{"n2", "c3", Toxic{Latency: 1}},
 	} {
-		if got, _ := n.between(c.from, c.to); got != c.want {
+		if got, _ := n.conditionsBetween(c.from, c.to); got != c.want {
 			t.Errorf("%s to %s: %+v, want %+v", c.from, c.to, got, c.want)
 		}
 	}

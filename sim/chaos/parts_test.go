@@ -74,7 +74,7 @@ func TestGreeting(t *testing.T) {
 			_, _ = near.Write([]byte(c.sent)) // if the reader stops early, the result check reports it
 			near.Close()
 		}()
-		from, read, err := greeting(far)
+		from, read, err := readHello(far)
 		far.Close()
 		if from != c.from || (err == nil) != (c.from != "") || c.from != "" && string(read) != c.sent {
 			t.Errorf("%s: got %q, %q, %v; want %q", c.name, from, read, err, c.from)

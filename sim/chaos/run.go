@@ -47,7 +47,7 @@ func Run(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Conf
 //
 // An error indicates that the run is invalid, not that the cluster violated a guarantee.
 func (p Programs) Run(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log) (err error) {
-	if err := p.fill(); err != nil {
+	if err := p.setDefaults(); err != nil {
 		return err
 	}
 	p.Embedded = p.Embedded || s.Embedded
@@ -84,7 +84,7 @@ const restartAfter = 2 * time.Second
 
 func newTransport() *http.Transport { return &http.Transport{MaxIdleConnsPerHost: 2} }
 
-func (p *Programs) fill() error {
+func (p *Programs) setDefaults() error {
 	own, err := os.Executable()
 	if err != nil {
 		return err
@@ -111,7 +111,7 @@ func (w *world) startCluster(cfg config.Config) (err error) {
 	for range w.scenario.Nodes {
 		numbers = append(numbers, w.driver.Number())
 	}
-	nodes, err := w.plan(numbers...)
+	nodes, err := w.configureNodes(numbers...)
 	if err != nil {
 		return err
 	}

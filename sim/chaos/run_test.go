@@ -62,7 +62,7 @@ settle 8s
 // TestShaken verifies that the checkers find no violations in a real cluster under faults.
 // It also verifies that they would find violations if clients lost their positions.
 func TestShaken(t *testing.T) {
-	forgetful := forget(check.All(parse(t, shaken)))
+	forgetful := newForgetter(check.All(parse(t, shaken)))
 	r := programs(t).play(t, shaken, forgetful.take)
 	wantUnbroken(t, r, parse(t, shaken).Proves...)
 	for _, c := range forgetful.checks.Finish(r.Virtual) {
@@ -99,7 +99,7 @@ type forgetter struct {
 	back   map[string]time.Duration // reconnect time by client
 }
 
-func forget(checks *check.Set) *forgetter {
+func newForgetter(checks *check.Set) *forgetter {
 	return &forgetter{checks, make(map[string]time.Duration), make(map[string]time.Duration)}
 }
 

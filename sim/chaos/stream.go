@@ -46,14 +46,14 @@ func (s *stream) drop(how Ending) {
 		close(s.done)
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		end(s.near, how)
+		closeConn(s.near, how)
 		if s.far != nil {
-			end(s.far, how)
+			closeConn(s.far, how)
 		}
 	})
 }
 
-func end(c net.Conn, how Ending) {
+func closeConn(c net.Conn, how Ending) {
 	if tcp, isTCP := c.(*net.TCPConn); isTCP && how == Reset {
 		_ = tcp.SetLinger(0) // fails if the connection is already closed
 	}
@@ -67,7 +67,7 @@ func (s *stream) setFar(far net.Conn) bool {
 	defer s.mu.Unlock()
 	select {
 	case <-s.done:
-		end(far, Reset)
+		closeConn(far, Reset)
 		return false
 	default:
 		s.far = far

@@ -40,26 +40,26 @@ type Toxic struct {
 func (t Toxic) combine(u Toxic) Toxic {
 	t.Latency, t.Jitter = t.Latency+u.Latency, t.Jitter+u.Jitter
 	t.Loss = 1 - (1-t.Loss)*(1-u.Loss)
-	t.Bandwidth = int(least(int64(t.Bandwidth), int64(u.Bandwidth)))
-	t.Slicer, t.SlicerDelay = int(least(int64(t.Slicer), int64(u.Slicer))), t.SlicerDelay+u.SlicerDelay
+	t.Bandwidth = int(smallerLimit(int64(t.Bandwidth), int64(u.Bandwidth)))
+	t.Slicer, t.SlicerDelay = int(smallerLimit(int64(t.Slicer), int64(u.Slicer))), t.SlicerDelay+u.SlicerDelay
 	t.SlowClose += u.SlowClose
 	t.Cut = t.Cut || u.Cut
-	t.Timeout = time.Duration(least(int64(t.Timeout), int64(u.Timeout)))
-	t.ResetPeer = time.Duration(least(int64(t.ResetPeer), int64(u.ResetPeer)))
-	t.LimitData = least(t.LimitData, u.LimitData)
+	t.Timeout = time.Duration(smallerLimit(int64(t.Timeout), int64(u.Timeout)))
+	t.ResetPeer = time.Duration(smallerLimit(int64(t.ResetPeer), int64(u.ResetPeer)))
+	t.LimitData = smallerLimit(t.LimitData, u.LimitData)
 	return t
 }
 
-// least returns the smaller of two limits, where 0 means unlimited.
-func least(a, b int64) int64 {
+// smallerLimit returns the smaller of two limits, where 0 means unlimited.
+func smallerLimit(a, b int64) int64 {
 	if a == 0 || b == 0 {
 		return a + b
 	}
 	return min(a, b)
 }
 
-// stops reports whether t blocks all traffic.
-func (t Toxic) stops() bool { return t.Cut || t.Timeout > 0 }
+// isBlocking reports whether t blocks all traffic.
+func (t Toxic) isBlocking() bool { return t.Cut || t.Timeout > 0 }
 
 const (
 	segmentBytes       = 1448                   // TCP segment size on Ethernet with timestamps

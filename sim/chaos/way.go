@@ -54,7 +54,7 @@ func (w *way) currentToxic(l *ruleCache) Toxic {
 			return l.toxic
 		}
 	}
-	l.toxic, l.changed = w.stream.network.between(w.from, w.to)
+	l.toxic, l.changed = w.stream.network.conditionsBetween(w.from, w.to)
 	return l.toxic
 }
 
@@ -115,7 +115,7 @@ func (w *way) write(dst net.Conn) {
 			w.finish(dst, c.end)
 			return
 		}
-		if err := w.put(dst, c.data); err != nil {
+		if err := w.writeShaped(dst, c.data); err != nil {
 			w.stream.drop(Reset)
 			return
 		}
@@ -193,8 +193,8 @@ func (w *way) wait(d time.Duration, changed <-chan struct{}) bool {
 	}
 }
 
-// put writes data to dst, applying the link's bandwidth limit and slicing.
-func (w *way) put(dst net.Conn, data []byte) error {
+// writeShaped writes data to dst, applying the link's bandwidth limit and slicing.
+func (w *way) writeShaped(dst net.Conn, data []byte) error {
 	for len(data) > 0 {
 		t, piece := w.currentToxic(&w.writer), data
 		if t.Slicer > 0 {

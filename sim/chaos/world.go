@@ -113,7 +113,7 @@ func (w *world) newNode(number int, free *freeport.Reservation) (*driver.Node, e
 	driver.SetNode(c, w.scenario, number)
 	n.ID = c.Node.ID
 	m := w.newMachine(n.ID, c)
-	n.Machine, c.Node.DataDir = m, m.disk()
+	n.Machine, c.Node.DataDir = m, m.diskDir()
 	if err := w.pickAddresses(n.ID, c, host, free); err != nil {
 		return nil, err
 	}
@@ -124,7 +124,7 @@ func (w *world) newNode(number int, free *freeport.Reservation) (*driver.Node, e
 			return nil, err
 		}
 		w.natsURLs, w.routes = append(w.natsURLs, "nats://"+c.NATS.Listen), append(w.routes, "nats://"+c.NATS.ClusterListen)
-		return n, refill(m.disk(), "")
+		return n, replaceDir(m.diskDir(), "")
 	}
 	var urls []string
 	for _, b := range w.brokers {
@@ -135,7 +135,7 @@ func (w *world) newNode(number int, free *freeport.Reservation) (*driver.Node, e
 		urls = append(urls, "nats://"+at)
 	}
 	c.NATS.URL = strings.Join(urls, ",")
-	return n, refill(m.disk(), "")
+	return n, replaceDir(m.diskDir(), "")
 }
 
 // pickAddresses assigns free ports to a node process and advertises a proxy for its peer
@@ -144,13 +144,13 @@ func (w *world) pickAddresses(id string, c *config.Config, host string, free *fr
 	if err := pickAll(free, host, &c.Edge.Listen, &c.Admin.Listen, &c.Cluster.Listen); err != nil {
 		return err
 	}
-	c.Cluster.Advertise, err = w.network.Listen(loopback(0), id, c.Cluster.Listen, greeting)
+	c.Cluster.Advertise, err = w.network.Listen(loopback(0), id, c.Cluster.Listen, readHello)
 	return err
 }
 
-// plan configures the nodes with the given numbers. The lowest-numbered nodes bootstrap the
-// cluster, and the others join through them.
-func (w *world) plan(numbers ...int) ([]*driver.Node, error) {
+// configureNodes configures the nodes with the given numbers. The lowest-numbered nodes
+// bootstrap the cluster, and the others join through them.
+func (w *world) configureNodes(numbers ...int) ([]*driver.Node, error) {
 	var free freeport.Reservation
 	defer free.Release()
 	founders := driver.Founders(w.scenario)
@@ -183,7 +183,7 @@ func (w *world) plan(numbers ...int) ([]*driver.Node, error) {
 
 // Join implements driver.Tier.
 func (w *world) Join(_ context.Context, number int) (*driver.Node, error) {
-	nodes, err := w.plan(number)
+	nodes, err := w.configureNodes(number)
 	if err != nil {
 		return nil, err
 	}
@@ -201,11 +201,11 @@ func (w *world) Twin(n *driver.Node) (driver.Process, error) {
 	if err := os.MkdirAll(twin.dir, 0o700); err != nil {
 		return nil, err
 	}
-	c.Node.DataDir = twin.disk()
+	c.Node.DataDir = twin.diskDir()
 	if err := w.pickAddresses(n.ID, &c, loopback(200), &free); err != nil {
 		return nil, err
 	}
-	if err := m.copyDisk(twin.disk()); err != nil {
+	if err := m.copyDisk(twin.diskDir()); err != nil {
 		return nil, err
 	}
 	return twin.Start()

@@ -29,25 +29,25 @@ func (c *accounts) Observe(e *event.Event) {
 	case event.JournalOpened:
 		c.countChecks(1)
 		if c.journal.double {
-			c.violate("%s recorded generation %d of session %s as opened twice", e.Node, e.N, e.Session)
+			c.recordViolation("%s recorded generation %d of session %s as opened twice", e.Node, e.N, e.Session)
 		}
 	case event.JournalClosed:
 		c.countChecks(1)
 		if !isCause(e.Cause) {
-			c.violate("%s closed generation %d of session %s with unknown cause %q", e.Node, e.N, e.Session, e.Cause)
+			c.recordViolation("%s closed generation %d of session %s with unknown cause %q", e.Node, e.N, e.Session, e.Cause)
 		}
 		switch {
 		case c.journal.twice:
-			c.violate("%s recorded generation %d of session %s as closed twice (second cause: %s)", e.Node, e.N, e.Session, e.Cause)
+			c.recordViolation("%s recorded generation %d of session %s as closed twice (second cause: %s)", e.Node, e.N, e.Session, e.Cause)
 		case c.journal.double && !c.hadJournalFault: // after a network fault, the JournalOpened event may have been lost
-			record := c.violate
+			record := c.recordViolation
 			if e.Cause == cause.NodeLost.String() { // the node may have died before publishing the JournalOpened event
-				record = c.suspect
+				record = c.recordSuspicion
 			}
 			record("%s closed generation %d of session %s, which was not open", e.Node, e.N, e.Session)
 		}
 	case event.Settled:
-		c.settle()
+		c.checkOpenRecords()
 	}
 }
 
@@ -71,23 +71,23 @@ func (c *accounts) checkCounters(e *event.Event) {
 	switch d := difference(e); {
 	case d == 0:
 	case was && difference(&before) == d:
-		c.violate("%s reports %d opened, %d closed and %d open connections; expected opened = closed + open", e.Node, e.N, e.Seq, e.Size)
+		c.recordViolation("%s reports %d opened, %d closed and %d open connections; expected opened = closed + open", e.Node, e.N, e.Seq, e.Size)
 	default:
 		c.inconsistent[e.Node] = *e
 	}
 }
 
-// settle reports the journal records that are still open even though their node has
-// stopped.
-func (c *accounts) settle() {
-	for _, a := range c.journal.all() {
+// checkOpenRecords reports the journal records that are still open even though their node
+// has stopped.
+func (c *accounts) checkOpenRecords() {
+	for _, a := range c.journal.openAccounts() {
 		n := c.Node(a.node)
 		since := c.Now - n.Changed
 		if n.Up && n.Incarnation == a.incarnation || since < sealedWithin+c.times.electionLimit() || c.journalEventsLost(c.Now-a.opened) {
 			continue
 		}
 		c.countChecks(1)
-		c.suspect("generation %d of session %s is still open in the journal, although its node %s stopped %s ago", a.generation, a.session, a.node, since.Round(time.Millisecond))
+		c.recordSuspicion("generation %d of session %s is still open in the journal, although its node %s stopped %s ago", a.generation, a.session, a.node, since.Round(time.Millisecond))
 	}
 }
 
@@ -95,7 +95,7 @@ func (c *accounts) settle() {
 func (c *accounts) Finish(time.Duration) {
 	for _, node := range sortedKeys(c.inconsistent) {
 		if e := c.inconsistent[node]; c.Settled.Happened && e.At >= c.Settled.At {
-			c.violate("%s reports %d opened, %d closed and %d open connections at the end of the run; expected opened = closed + open", node, e.N, e.Seq, e.Size)
+			c.recordViolation("%s reports %d opened, %d closed and %d open connections at the end of the run; expected opened = closed + open", node, e.N, e.Seq, e.Size)
 		}
 	}
 }

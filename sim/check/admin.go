@@ -58,10 +58,10 @@ func (c *admin) checkResponse(e *event.Event, q adminRequest) {
 	reads := strings.HasPrefix(q.text, "read")
 	switch {
 	case e.Seq < q.floor.version, !reads && e.Seq == q.floor.version:
-		c.violate("%s (%s) returned ring version %d, but %s had returned version %d before the request was sent", e.ID, q.text, e.Seq, q.floor.id, q.floor.version)
+		c.recordViolation("%s (%s) returned ring version %d, but %s had returned version %d before the request was sent", e.ID, q.text, e.Seq, q.floor.id, q.floor.version)
 	case reads:
 	case c.creators[e.Seq] != "":
-		c.violate("%s (%s) created ring version %d, but %s had already created that version", e.ID, q.text, e.Seq, c.creators[e.Seq])
+		c.recordViolation("%s (%s) created ring version %d, but %s had already created that version", e.ID, q.text, e.Seq, c.creators[e.Seq])
 	default:
 		c.creators[e.Seq] = e.ID
 	}

@@ -80,7 +80,7 @@ func All(s *scenario.Scenario) *Set { return Of(s, DefaultTimes()) }
 
 // Of is like [All], but uses t instead of the default timeouts.
 func Of(s *scenario.Scenario, t Times) *Set {
-	set := &Set{runState: newRunState(s, t.in(s))}
+	set := &Set{runState: newRunState(s, t.withSettings(s))}
 	for _, row := range Invariants {
 		v := &verdict{runState: set.runState, Check: report.Check{ID: row.ID, Title: row.Title}}
 		set.verdicts = append(set.verdicts, v)
@@ -157,10 +157,10 @@ func (s *Set) Broken() bool {
 	return false
 }
 
-// disturbed reports whether the node was recently affected by an unplanned fault or a state
-// change (start, stop, pause or resume). The "since" parameter specifies how far back to
-// look.
-func (s *runState) disturbed(node string, since time.Duration) bool {
+// wasDisturbed reports whether the node was recently affected by an unplanned fault or a
+// state change (start, stop, pause or resume). The "since" parameter specifies how far back
+// to look.
+func (s *runState) wasDisturbed(node string, since time.Duration) bool {
 	return s.Faults.Affecting(node, "", since)&event.Unplanned != 0 || s.Now-s.Node(node).Changed <= since
 }
 
@@ -218,23 +218,24 @@ type verdict struct {
 // countChecks adds n to the number of evaluations, whether they passed or failed.
 func (v *verdict) countChecks(n int) { v.Judged += uint64(n) }
 
-// violate records a violation at the current event. The message should be one sentence that
-// identifies the client or node and states the expected and observed behavior.
-func (v *verdict) violate(format string, args ...any) {
+// recordViolation records a violation at the current event. The message should be one
+// sentence that identifies the client or node and states the expected and observed
+// behavior.
+func (v *verdict) recordViolation(format string, args ...any) {
 	if v.early {
 		v.Judged--
 		return
 	}
-	v.record(v.broken(format, args...))
+	v.record(v.newViolation(format, args...))
 }
 
-// suspect records a possible violation that could also be explained by a missing journal
-// event. See the suspicion type.
-func (v *verdict) suspect(format string, args ...any) {
-	v.runState.suspicions = append(v.runState.suspicions, suspicion{v, v.broken(format, args...)})
+// recordSuspicion records a possible violation that could also be explained by a missing
+// journal event. See the suspicion type.
+func (v *verdict) recordSuspicion(format string, args ...any) {
+	v.runState.suspicions = append(v.runState.suspicions, suspicion{v, v.newViolation(format, args...)})
 }
 
-func (v *verdict) broken(format string, args ...any) report.Broken {
+func (v *verdict) newViolation(format string, args ...any) report.Broken {
 	return report.Broken{At: v.runState.Now, Step: v.runState.step, Text: fmt.Sprintf(format, args...)}
 }
 

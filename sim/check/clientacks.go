@@ -46,7 +46,7 @@ func (c *clientAcks) observe(e *event.Event) {
 // sent. In addition, enough time must have passed for p to arrive, with no gap notification
 // in the meantime.
 func (c *clientAcks) expectedReader(p *posted) *reader {
-	for _, r := range c.ledger.all() {
+	for _, r := range c.ledger.allReaders() {
 		who := c.Client(r.client)
 		if r.channel == p.channel && r.at.epoch != "" && r.subscribed && r.since < p.sent && c.gaps[[2]string{r.client, r.channel}] < p.sent &&
 			!c.hostile[r.client] && !who.Cut.Happened && c.Now-who.Since >= lateness {

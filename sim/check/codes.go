@@ -52,11 +52,11 @@ func (c *codes) checkCode(e *event.Event, what string) (row cause.Cause, ok bool
 	row = cause.Of(cause.Code(e.Code))
 	switch {
 	case int(row.Code) != e.Code:
-		c.violate("%s with unknown code %d", what, e.Code)
+		c.recordViolation("%s with unknown code %d", what, e.Code)
 	case e.Cause != "" && e.Cause != row.Name:
-		c.violate("%s with code %d and cause %s; expected cause %s", what, e.Code, e.Cause, row.Name)
+		c.recordViolation("%s with code %d and cause %s; expected cause %s", what, e.Code, e.Cause, row.Name)
 	case row.Code == cause.Internal:
-		c.violate("%s with cause %s, which indicates an unexpected server error", what, row.Name)
+		c.recordViolation("%s with cause %s, which indicates an unexpected server error", what, row.Name)
 	default:
 		return row, true
 	}
@@ -76,6 +76,6 @@ func (c *codes) checkStopped(client string) {
 	e, told := c.stopped[client]
 	delete(c.stopped, client)
 	if told && c.Now-e.At >= reconnectWithin {
-		c.violate("well-behaved client %s was disconnected by %s at %.3fs with a close code that forbids reconnecting (%d %s)", client, e.Node, e.At.Seconds(), e.Code, e.Cause)
+		c.recordViolation("well-behaved client %s was disconnected by %s at %.3fs with a close code that forbids reconnecting (%d %s)", client, e.Node, e.At.Seconds(), e.Code, e.Cause)
 	}
 }

@@ -43,7 +43,7 @@ func (c *converges) checkRing(at time.Duration) {
 	c.done = true
 	c.countChecks(1)
 	if behind := c.Behind(c.newest); len(behind) > 0 {
-		c.violate("%s: expected ring version %d (available since %.3fs), found version %d", strings.Join(behind, ", "), c.newest, c.since.Seconds(), c.Node(behind[0]).Version)
+		c.recordViolation("%s: expected ring version %d (available since %.3fs), found version %d", strings.Join(behind, ", "), c.newest, c.since.Seconds(), c.Node(behind[0]).Version)
 	}
 }
 
@@ -59,7 +59,7 @@ func (c *converges) checkLeader(at time.Duration) {
 		c.countChecks(1)
 	case c.Vacant.Happened && !c.vacant:
 		c.countChecks(1)
-		c.violate("the cluster has had no leader since %.3fs; the last leader was %s in term %d", c.Vacant.At.Seconds(), c.Leader, c.Term)
+		c.recordViolation("the cluster has had no leader since %.3fs; the last leader was %s in term %d", c.Vacant.At.Seconds(), c.Leader, c.Term)
 	}
 	c.vacant = c.Vacant.Happened
 }

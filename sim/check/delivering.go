@@ -59,7 +59,7 @@ func (c *delivering) Advance(at time.Duration) {
 			}
 			c.countChecks(1)
 			if !n.NotReady {
-				c.violate("%s was still reporting that it was ready %s after %q began", n.ID, redWithin, cut.Text)
+				c.recordViolation("%s was still reporting that it was ready %s after %q began", n.ID, redWithin, cut.Text)
 			}
 			c.checkClients(n.ID, cut)
 		}
@@ -84,7 +84,7 @@ func (c *delivering) checkClients(node string, cut *event.Span) {
 		}
 		c.countChecks(1)
 		if !last.degraded {
-			c.violate("%s had not been notified that %s was degraded %s after %q began", name, node, redWithin, cut.Text)
+			c.recordViolation("%s had not been notified that %s was degraded %s after %q began", name, node, redWithin, cut.Text)
 		}
 	}
 }

@@ -28,7 +28,7 @@ func (c *drains) Observe(e *event.Event) {
 		c.begun = append(c.begun, draining{e.ID, e.Fault, e.Node, e.At})
 	case e.Kind == event.FaultEnded && e.Fault == "F82": // the drain was ended before its deadline, so clients may return
 		c.begun = slices.DeleteFunc(c.begun, func(d draining) bool {
-			if d.fault == e.ID && c.Node(d.node).Up && len(c.left(d)) == 0 {
+			if d.fault == e.ID && c.Node(d.node).Up && len(c.remainingClients(d)) == 0 {
 				c.countChecks(1)
 			}
 			return d.fault == e.ID
@@ -48,23 +48,23 @@ func (c *drains) Advance(at time.Duration) {
 func (c *drains) checkDrain(d draining, limit time.Duration) {
 	n := c.Node(d.node)
 	before := n.Changed < d.began // the node has not started, stopped or paused since the drain began
-	if c.Settled.Happened || before && (!n.Up || c.disturbed(d.node, 0)) {
+	if c.Settled.Happened || before && (!n.Up || c.wasDisturbed(d.node, 0)) {
 		return
 	}
 	c.countChecks(1)
 	if d.code == "F80" {
 		if before {
-			c.violate("%s was asked to stop at %.3fs and is still running %s later", d.node, d.began.Seconds(), limit)
+			c.recordViolation("%s was asked to stop at %.3fs and is still running %s later", d.node, d.began.Seconds(), limit)
 		}
 		return
 	}
-	for _, name := range c.left(d) {
-		c.violate("%s is still connected to %s %s after the drain began", name, d.node, limit)
+	for _, name := range c.remainingClients(d) {
+		c.recordViolation("%s is still connected to %s %s after the drain began", name, d.node, limit)
 	}
 }
 
-// left returns the clients that the drain has not moved yet.
-func (c *drains) left(d draining) (names []string) {
+// remainingClients returns the clients that the drain has not moved yet.
+func (c *drains) remainingClients(d draining) (names []string) {
 	clients := c.Clients()
 	for _, name := range sortedKeys(clients) {
 		if who := clients[name]; who.Online && who.Node == d.node && who.Changed < d.began && !c.hostile[name] {

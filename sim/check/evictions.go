@@ -36,8 +36,8 @@ func (c *evictions) Observe(e *event.Event) {
 	}
 	c.reported[eviction{e.Session, e.N}] = true
 	c.countChecks(1)
-	if n := c.Node(e.Session); n.Up && !n.Paused && !c.disturbed(n.ID, recoveredAfter) {
-		c.violate("%s reports node %s as down, although that node has been running without faults for %s", e.Node, n.ID, (e.At - n.Changed).Round(time.Millisecond))
+	if n := c.Node(e.Session); n.Up && !n.Paused && !c.wasDisturbed(n.ID, recoveredAfter) {
+		c.recordViolation("%s reports node %s as down, although that node has been running without faults for %s", e.Node, n.ID, (e.At - n.Changed).Round(time.Millisecond))
 	}
 	c.last[e.Session] = e.At
 	recent := 0
@@ -47,7 +47,7 @@ func (c *evictions) Observe(e *event.Event) {
 		}
 	}
 	if limit := max(fewEvictions, len(c.Nodes)/3); recent > limit {
-		c.violate("%d of %d nodes were evicted within %s; at most %d evictions are allowed", recent, len(c.Nodes), recoveredAfter, limit)
+		c.recordViolation("%d of %d nodes were evicted within %s; at most %d evictions are allowed", recent, len(c.Nodes), recoveredAfter, limit)
 	}
 }
 

@@ -17,10 +17,10 @@ func newHalfOpen(s *runState, v *verdict) Checker { return &halfOpen{s, v} }
 func (c *halfOpen) Observe(e *event.Event) {
 	switch {
 	case e.Kind == event.JournalClosed && c.journal.closed != nil:
-		c.checkConnection(c.journal.closed, "closed", c.violate)
+		c.checkConnection(c.journal.closed, "closed", c.recordViolation)
 	case e.Kind == event.Settled:
-		for _, a := range c.journal.all() {
-			c.checkConnection(a, "still holds", c.suspect)
+		for _, a := range c.journal.openAccounts() {
+			c.checkConnection(a, "still holds", c.recordSuspicion)
 		}
 	}
 }
@@ -32,7 +32,7 @@ const sweeps = 2 * time.Second
 // checkConnection verifies that a running node did not keep a connection open for too long
 // after the client disappeared.
 func (c *halfOpen) checkConnection(a *account, did string, record func(string, ...any)) {
-	since, why, gone := c.journal.gone(a)
+	since, why, gone := c.journal.clientLoss(a)
 	if n := c.Node(a.node); !gone || !n.Up || n.Incarnation != a.incarnation || c.hostile[c.journal.owners[a.session]] {
 		return
 	}
@@ -42,7 +42,7 @@ func (c *halfOpen) checkConnection(a *account, did string, record func(string, .
 	if c.Healed.Happened {
 		since = max(since, c.Healed.At)
 	}
-	if after := c.Now - since; after > limit && !c.disturbed(a.node, after) && heard {
+	if after := c.Now - since; after > limit && !c.wasDisturbed(a.node, after) && heard {
 		record("%s %s generation %d of session %s %s after %s; the limit is %s", a.node, did, a.generation, a.session, after.Round(time.Millisecond), why, limit)
 	}
 }

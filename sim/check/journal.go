@@ -89,20 +89,20 @@ func (j *journal) begin(e *event.Event) {
 	j.open[e.Session] = append(j.open[e.Session], a)
 }
 
-// ended reports whether the process that owned the given connection has stopped. If it has,
-// the connection's last events may be missing, because a node publishes each event only
-// after writing the journal record.
-func (j *journal) ended(a *account) bool {
+// hasProcessEnded reports whether the process that owned the given connection has stopped.
+// If it has, the connection's last events may be missing, because a node publishes each
+// event only after writing the journal record.
+func (j *journal) hasProcessEnded(a *account) bool {
 	n := j.runState.Node(a.node)
 	return !n.Up || n.Incarnation != a.incarnation
 }
 
-// gone reports whether the given connection has lost its client. If so, it also returns the
-// time and the reason. A connection loses its client when the node stops, or when the
-// client disconnects or switches sessions.
-func (j *journal) gone(a *account) (since time.Duration, why string, yes bool) {
+// clientLoss reports whether the given connection has lost its client. If so, it also
+// returns the time and the reason. A connection loses its client when the node stops, or
+// when the client disconnects or switches sessions.
+func (j *journal) clientLoss(a *account) (since time.Duration, why string, yes bool) {
 	s := j.runState
-	if j.ended(a) {
+	if j.hasProcessEnded(a) {
 		return s.Node(a.node).Changed, "its node stopped", true
 	}
 	owner, known := j.owners[a.session]
@@ -118,8 +118,8 @@ func (j *journal) gone(a *account) (since time.Duration, why string, yes bool) {
 	return 0, "", false
 }
 
-// all returns the open connections, sorted by session.
-func (j *journal) all() (accounts []*account) {
+// openAccounts returns the open connections, sorted by session.
+func (j *journal) openAccounts() (accounts []*account) {
 	for _, session := range sortedKeys(j.open) {
 		accounts = append(accounts, j.open[session]...)
 	}

@@ -17,7 +17,7 @@ func (c *leaks) Observe(e *event.Event) {
 	}
 	c.countChecks(1)
 	if e.N > 0 {
-		c.violate("possible leak: there are %d more %s at the end of the run than at the start", e.N, e.Text)
+		c.recordViolation("possible leak: there are %d more %s at the end of the run than at the start", e.N, e.Text)
 	}
 }
 

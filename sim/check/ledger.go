@@ -92,24 +92,24 @@ func (l *ledger) observe(e *event.Event) {
 	l.delivery, l.leapt, l.left, l.stood = delivery{}, nil, nil, position{}
 	switch e.Kind {
 	case event.Published:
-		l.post(e)
+		l.recordPublish(e)
 	case event.Acked:
 		if e.Seq > 0 {
-			l.ack(e)
+			l.recordAck(e)
 		}
 	case event.Subscribed:
-		l.subscribe(e)
+		l.recordSubscribe(e)
 	case event.Unsubscribed:
 		delete(l.readers[e.Client], e.Channel)
 	case event.ClientEnded:
 		l.left = l.readers[e.Client]
 		delete(l.readers, e.Client)
 	case event.Gap:
-		l.gap(e)
+		l.recordGap(e)
 	case event.Dialed, event.SocketClosed, event.Connected, event.Disconnected, event.Moved:
 		l.shifted[e.Client] = e.At
 	case event.Delivered:
-		l.deliver(e)
+		l.recordDelivery(e)
 	}
 }
 
@@ -119,7 +119,7 @@ func (l *ledger) hasLater(channel string, after position) bool {
 	return s != nil && len(s.all) > 0 && s.all[len(s.all)-1].seq > after.seq
 }
 
-func (l *ledger) post(e *event.Event) {
+func (l *ledger) recordPublish(e *event.Event) {
 	if l.posts[e.ID] != nil || e.ID == "" {
 		return // the publisher is retrying an earlier publication
 	}
@@ -134,12 +134,12 @@ func (l *ledger) post(e *event.Event) {
 	l.next = (l.next + 1) % maxPosted
 }
 
-func (l *ledger) ack(e *event.Event) {
+func (l *ledger) recordAck(e *event.Event) {
 	channel := l.channelOf(e)
 	if e.Epoch == "" && l.last[channel].epoch != "" {
 		return // the acknowledgment does not identify the epoch
 	}
-	s, _, _ := l.store(channel, e)
+	s, _, _ := l.recordStored(channel, e)
 	if s != nil && s.acked == 0 {
 		s.acked = e.At
 	}
@@ -148,10 +148,10 @@ func (l *ledger) ack(e *event.Event) {
 	}
 }
 
-// store records a stored publication and detects subscribers that have already skipped it.
-// It returns the ledger entry, the preceding entry, and whether the entry is new. The entry
-// is nil if the publication is too old to check.
-func (l *ledger) store(channel string, e *event.Event) (s, before *stored, fresh bool) {
+// recordStored records a stored publication and detects subscribers that have already
+// skipped it. It returns the ledger entry, the preceding entry, and whether the entry is
+// new. The entry is nil if the publication is too old to check.
+func (l *ledger) recordStored(channel string, e *event.Event) (s, before *stored, fresh bool) {
 	byEpoch := l.streams[channel]
 	if byEpoch == nil {
 		byEpoch = make(map[string]*stream)
@@ -173,7 +173,7 @@ func (l *ledger) store(channel string, e *event.Event) (s, before *stored, fresh
 			leapt := t.all[i+1].leap
 			l.leapt, l.leapTo = &leapt, t.all[i+1].seq
 			if r := l.readers[leapt.client][channel]; r != nil && r.at.epoch == e.Epoch {
-				r.hole(e.Seq-1, e.Seq)
+				r.addHole(e.Seq-1, e.Seq)
 			}
 		}
 		if len(t.all) > maxStored {

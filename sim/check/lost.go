@@ -30,12 +30,12 @@ func (c *lost) Observe(e *event.Event) {
 		if h := &l.delivery; h.known && e.Seq > 0 && !c.hostile[e.Client] {
 			c.countChecks(1)
 			if h.missed != nil && h.missed.acked > 0 {
-				c.violate("%s on %s received %s after %s but never received %s, which was acknowledged at seq %d", e.Client, e.Channel, e.ID, h.before, h.missed.id, h.missed.seq)
+				c.recordViolation("%s on %s received %s after %s but never received %s, which was acknowledged at seq %d", e.Client, e.Channel, e.ID, h.before, h.missed.id, h.missed.seq)
 			}
 		}
 	case event.Acked:
 		if l.leapt != nil && !c.hostile[l.leapt.client] {
-			c.violate("%s on %s skipped from seq %d to %d and missed %s, which was acknowledged at seq %d", l.leapt.client, l.channelOf(e), l.leapt.from, l.leapTo, e.ID, e.Seq)
+			c.recordViolation("%s on %s skipped from seq %d to %d and missed %s, which was acknowledged at seq %d", l.leapt.client, l.channelOf(e), l.leapt.from, l.leapTo, e.ID, e.Seq)
 		}
 	case event.ClientEnded:
 		// A client detects a dead network path only after the ping interval and pong
@@ -46,29 +46,29 @@ func (c *lost) Observe(e *event.Event) {
 			}
 		}
 	case event.Settled:
-		c.settle()
+		c.checkLastPublications()
 	}
 }
 
 // Finish implements Checker.
 func (c *lost) Finish(at time.Duration) {
 	if c.Healed.Happened && at-c.Healed.At >= c.scenario.Settle && c.scenario.Settle > 0 {
-		c.settle()
+		c.checkLastPublications()
 	}
 }
 
-// settle checks whether any subscriber is missing the last publications of a channel. The
-// check is skipped unless clients have had time to catch up.
-func (c *lost) settle() {
+// checkLastPublications checks whether any subscriber is missing the last publications of a
+// channel. The check is skipped unless clients have had time to catch up.
+func (c *lost) checkLastPublications() {
 	if c.done || c.Faults.Affecting("", "", c.times.reconnectLimit()-1)&event.Unplanned != 0 {
 		return
 	}
 	c.done = true
-	for _, r := range c.ledger.all() {
+	for _, r := range c.ledger.allReaders() {
 		c.checkCaughtUp(r)
 	}
 	c.acks.reportLost(func(p *posted, r *reader, ago time.Duration) {
-		c.violate("publication %s was acknowledged to its publisher %s %s ago but was never delivered, although %s stayed subscribed to %s", p.id, p.by, ago.Round(time.Millisecond), r.client, p.channel)
+		c.recordViolation("publication %s was acknowledged to its publisher %s %s ago but was never delivered, although %s stayed subscribed to %s", p.id, p.by, ago.Round(time.Millisecond), r.client, p.channel)
 	})
 }
 
@@ -79,13 +79,13 @@ func (c *lost) checkCaughtUp(r *reader) {
 	if c.hostile[r.client] || !r.subscribed || who.Cut.Happened || c.Now-who.Since < lateness {
 		return
 	}
-	due, ok := c.ledger.due(r, c.Now-lateness)
+	due, ok := c.ledger.lastDue(r, c.Now-lateness)
 	if !ok {
 		return
 	}
 	c.countChecks(1)
 	if due.seq > r.at.seq || due.epoch != r.at.epoch {
-		c.violate("%s on %s is still at %s without a gap notification, although %s was acknowledged %s ago at %s", r.client, r.channel, r.at, due.id,
+		c.recordViolation("%s on %s is still at %s without a gap notification, although %s was acknowledged %s ago at %s", r.client, r.channel, r.at, due.id,
 			(c.Now - due.acked).Round(time.Millisecond), due.position)
 	}
 }

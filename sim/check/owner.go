@@ -37,12 +37,12 @@ func (c *owner) Observe(e *event.Event) {
 		c.checkDelivery(e)
 	case event.JournalClosed:
 		if a := c.journal.closed; a != nil {
-			c.checkOverlap(a, c.journal.open[a.session], c.violate)
+			c.checkOverlap(a, c.journal.open[a.session], c.recordViolation)
 		}
 	case event.Settled:
 		for _, session := range sortedKeys(c.journal.open) {
 			for i, a := range c.journal.open[session] {
-				c.checkOverlap(a, c.journal.open[session][:i], c.suspect)
+				c.checkOverlap(a, c.journal.open[session][:i], c.recordSuspicion)
 			}
 		}
 	}
@@ -58,8 +58,8 @@ func (c *owner) checkDelivery(e *event.Event) {
 		return
 	}
 	c.countChecks(1)
-	if post.sent > t.at+fenceWithin && !c.disturbed(who.Node, e.At-t.at) {
-		c.violate("%s on %s received %s from %s for session %s, which %s had taken over %s earlier", e.Client, e.Channel, e.ID, who.Node, who.Session, t.by,
+	if post.sent > t.at+fenceWithin && !c.wasDisturbed(who.Node, e.At-t.at) {
+		c.recordViolation("%s on %s received %s from %s for session %s, which %s had taken over %s earlier", e.Client, e.Channel, e.ID, who.Node, who.Session, t.by,
 			(e.At - t.at).Round(time.Millisecond))
 	}
 }
@@ -75,9 +75,9 @@ func (c *owner) checkOverlap(a *account, others []*account, record func(string, 
 		}
 		c.countChecks(1)
 		since, most := c.Now-newer.opened, c.times.MoveWithin+fenceWithin
-		if since > most && !c.disturbed(older.node, since+most) && !c.disturbed(newer.node, since+most) && !c.journalEventsLost(c.Now-older.opened) {
-			if older != a && c.journal.ended(older) {
-				record = c.suspect
+		if since > most && !c.wasDisturbed(older.node, since+most) && !c.wasDisturbed(newer.node, since+most) && !c.journalEventsLost(c.Now-older.opened) {
+			if older != a && c.journal.hasProcessEnded(older) {
+				record = c.recordSuspicion
 			}
 			record("%s kept generation %d of session %s open for %s after a newer connection opened; the limit is %s", older.node, older.generation, older.session,
 				since.Round(time.Millisecond), most)

@@ -19,14 +19,14 @@ func (c *panics) Observe(e *event.Event) {
 	switch e.Kind {
 	case event.NodePanicked:
 		c.countChecks(1)
-		c.violate("%s panicked: %s", e.Node, e.Text)
+		c.recordViolation("%s panicked: %s", e.Node, e.Text)
 	case event.NodeStopped:
 		if c.Settled.Happened {
 			return // the simulator is shutting down all nodes
 		}
 		c.countChecks(1)
 		if !e.OK && c.Faults.Affecting(e.Node, "", time.Minute)&event.Unplanned == 0 {
-			c.violate("%s exited with an error: %s", e.Node, e.Text)
+			c.recordViolation("%s exited with an error: %s", e.Node, e.Text)
 		}
 	}
 }

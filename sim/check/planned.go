@@ -49,17 +49,17 @@ func (c *planned) Observe(e *event.Event) {
 		c.countChecks(1)
 	case event.Disconnected:
 		row := cause.Of(cause.Code(e.Code))
-		if c.excused(e.Client) || row.Who == cause.Client || c.lossy && row.Who == cause.Network {
+		if c.isExcused(e.Client) || row.Who == cause.Client || c.lossy && row.Who == cause.Network {
 			return
 		}
 		c.countChecks(1)
-		c.violate("%s was disconnected from %s with cause %s although no fault was active (planned work: %s)", e.Client, e.Node, row.Name, c.work())
+		c.recordViolation("%s was disconnected from %s with cause %s although no fault was active (planned work: %s)", e.Client, e.Node, row.Name, c.describeWork())
 	}
 }
 
-// excused reports whether a disconnect of the client is acceptable, for example because of
-// a recent unplanned fault.
-func (c *planned) excused(client string) bool {
+// isExcused reports whether a disconnect of the client is acceptable, for example because
+// of a recent unplanned fault.
+func (c *planned) isExcused(client string) bool {
 	return c.Settled.Happened || c.hostile[client] || c.Faults.Affecting("", "", c.after)&event.Unplanned != 0
 }
 
@@ -68,15 +68,15 @@ func (c *planned) Advance(at time.Duration) {
 	for len(c.socketless) > 0 && at > c.socketless[0].at+socketlessLimit {
 		b := c.socketless[0]
 		c.socketless = c.socketless[1:]
-		if c.sockets[b.client] > 0 || c.since[b.client] != b.at || !c.Client(b.client).Online || c.excused(b.client) {
+		if c.sockets[b.client] > 0 || c.since[b.client] != b.at || !c.Client(b.client).Online || c.isExcused(b.client) {
 			continue
 		}
-		c.violate("%s has been without a socket since %.3fs and has not notified its application, although no fault was active (planned work: %s)", b.client, b.at.Seconds(), c.work())
+		c.recordViolation("%s has been without a socket since %.3fs and has not notified its application, although no fault was active (planned work: %s)", b.client, b.at.Seconds(), c.describeWork())
 	}
 }
 
-// work describes the most recent planned work.
-func (c *planned) work() string {
+// describeWork describes the most recent planned work.
+func (c *planned) describeWork() string {
 	for _, s := range slices.Backward(c.Faults.Spans()) {
 		if s.On || c.Now-s.Ended < c.after {
 			return s.Code + " " + s.Text

@@ -18,9 +18,9 @@ func (c *queues) Observe(e *event.Event) {
 	c.countChecks(1)
 	switch {
 	case e.Size <= 0:
-		c.violate("%s does not limit the size of its queue %q", e.Node, e.Text)
+		c.recordViolation("%s does not limit the size of its queue %q", e.Node, e.Text)
 	case e.N > e.Size:
-		c.violate("queue %q on %s has grown to %d, which exceeds its limit of %d", e.Text, e.Node, e.N, e.Size)
+		c.recordViolation("queue %q on %s has grown to %d, which exceeds its limit of %d", e.Text, e.Node, e.N, e.Size)
 	}
 }
 

@@ -51,7 +51,7 @@ func (l *ledger) reader(e *event.Event) *reader {
 	return r
 }
 
-func (l *ledger) subscribe(e *event.Event) {
+func (l *ledger) recordSubscribe(e *event.Event) {
 	r := l.reader(e)
 	if !r.subscribed {
 		r.subscribed, r.since = true, e.At
@@ -69,7 +69,7 @@ func (l *ledger) subscribe(e *event.Event) {
 	}
 }
 
-func (l *ledger) gap(e *event.Event) {
+func (l *ledger) recordGap(e *event.Event) {
 	r := l.reader(e)
 	if l.stood, r.stood = r.stood, (position{}); l.stood == (position{}) && r.known {
 		l.stood = r.at
@@ -85,25 +85,25 @@ func (r *reader) skip(p position) {
 	case p.seq <= r.at.seq:
 		return
 	default:
-		r.hole(r.at.seq, p.seq)
+		r.addHole(r.at.seq, p.seq)
 	}
 	r.at, r.known, r.begun = p, true, true
 }
 
-func (r *reader) hole(from, to uint64) {
+func (r *reader) addHole(from, to uint64) {
 	if len(r.holes) == maxHoles {
 		r.holes = slices.Delete(r.holes, 0, 1)
 	}
 	r.holes = append(r.holes, hole{from, to})
 }
 
-// received reports whether the client received the publication with the given sequence
+// hasReceived reports whether the client received the publication with the given sequence
 // number. The client's position must already be past that number.
-func (r *reader) received(seq uint64) bool {
+func (r *reader) hasReceived(seq uint64) bool {
 	return seq > r.first && !slices.ContainsFunc(r.holes, func(h hole) bool { return h.from < seq && seq <= h.to })
 }
 
-func (l *ledger) deliver(e *event.Event) {
+func (l *ledger) recordDelivery(e *event.Event) {
 	r := l.reader(e)
 	l.delivery = delivery{reader: r, before: r.at, known: r.known, post: l.posts[e.ID]}
 	h := &l.delivery
@@ -114,7 +114,7 @@ func (l *ledger) deliver(e *event.Event) {
 		h.compareRecent(r)
 		return
 	}
-	s, before, fresh := l.store(e.Channel, e)
+	s, before, fresh := l.recordStored(e.Channel, e)
 	if s != nil && s.id != e.ID {
 		h.other = s.id
 	}
@@ -132,13 +132,13 @@ func (l *ledger) deliver(e *event.Event) {
 		r.begun = true
 		return
 	case e.Seq <= r.at.seq:
-		h.again = !fresh && r.received(e.Seq)
+		h.again = !fresh && r.hasReceived(e.Seq)
 		h.late = !h.again
 		return
 	}
 	if before != nil && before.seq > r.at.seq {
 		h.missed = before
-		r.hole(r.at.seq, before.seq)
+		r.addHole(r.at.seq, before.seq)
 	}
 	if s != nil && (s.leap.client == "" || r.at.seq < s.leap.from) {
 		s.leap = leap{r.at.seq, e.Client}
@@ -171,8 +171,8 @@ func (h *delivery) compareRecent(r *reader) {
 	r.recent = append(r.recent, h.post)
 }
 
-// all returns all readers, sorted by client and channel.
-func (l *ledger) all() (readers []*reader) {
+// allReaders returns all readers, sorted by client and channel.
+func (l *ledger) allReaders() (readers []*reader) {
 	for _, client := range sortedKeys(l.readers) {
 		for _, channel := range sortedKeys(l.readers[client]) {
 			readers = append(readers, l.readers[client][channel])
@@ -188,9 +188,9 @@ type duePublication struct {
 	acked time.Duration
 }
 
-// due returns the last publication that was acknowledged while r was subscribed. It ignores
-// acknowledgments after the given time.
-func (l *ledger) due(r *reader, until time.Duration) (d duePublication, ok bool) {
+// lastDue returns the last publication that was acknowledged while r was subscribed. It
+// ignores acknowledgments after the given time.
+func (l *ledger) lastDue(r *reader, until time.Duration) (d duePublication, ok bool) {
 	epoch := l.last[r.channel].epoch
 	t := l.streams[r.channel][epoch]
 	if t == nil || !r.known || !t.delivered {

@@ -17,18 +17,18 @@ type readiness struct {
 
 func newReadiness(s *runState, v *verdict) Checker {
 	c := &readiness{runState: s, verdict: v}
-	c.once = once{verdict: v, within: readyWithin + s.times.electionLimit(), check: c.all}
+	c.once = once{verdict: v, within: readyWithin + s.times.electionLimit(), check: c.checkAllNodes}
 	return c
 }
 
-func (c *readiness) all() {
+func (c *readiness) checkAllNodes() {
 	for _, n := range c.Nodes {
 		if !n.Up || max(n.Changed, n.ReadinessChanged) > c.Healed.At && c.Now-max(n.Changed, n.ReadinessChanged) < c.within {
 			continue
 		}
 		c.countChecks(1)
 		if n.NotReady {
-			c.violate("%s has not been ready since %.3fs, although the last fault ended at %.3fs", n.ID, n.ReadinessChanged.Seconds(), c.Healed.At.Seconds())
+			c.recordViolation("%s has not been ready since %.3fs, although the last fault ended at %.3fs", n.ID, n.ReadinessChanged.Seconds(), c.Healed.At.Seconds())
 		}
 	}
 }

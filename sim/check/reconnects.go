@@ -18,7 +18,7 @@ type reconnects struct {
 
 func newReconnects(s *runState, v *verdict) Checker {
 	c := &reconnects{runState: s, verdict: v}
-	c.once = once{verdict: v, within: s.times.reconnectLimit(), check: c.all}
+	c.once = once{verdict: v, within: s.times.reconnectLimit(), check: c.checkAllClients}
 	return c
 }
 
@@ -29,17 +29,18 @@ func (c *reconnects) Observe(e *event.Event) {
 	}
 }
 
-// all verifies that every client has reconnected and caught up after the last fault.
-func (c *reconnects) all() {
+// checkAllClients verifies that every client has reconnected and caught up after the last
+// fault.
+func (c *reconnects) checkAllClients() {
 	c.checkOnline(0)
-	for _, r := range c.ledger.all() {
+	for _, r := range c.ledger.allReaders() {
 		if c.hostile[r.client] || !r.subscribed || !c.Client(r.client).Online {
 			continue
 		}
-		if due, ok := c.ledger.due(r, c.Healed.At); ok {
+		if due, ok := c.ledger.lastDue(r, c.Healed.At); ok {
 			c.countChecks(1)
 			if due.epoch == r.at.epoch && due.seq > r.at.seq {
-				c.violate("%s on %s is still at %s, but %s was stored at %s before the last fault ended at %.3fs", r.client, r.channel, r.at, due.id, due.position, c.Healed.At.Seconds())
+				c.recordViolation("%s on %s is still at %s, but %s was stored at %s before the last fault ended at %.3fs", r.client, r.channel, r.at, due.id, due.position, c.Healed.At.Seconds())
 			}
 		}
 	}
@@ -63,7 +64,7 @@ func (c *reconnects) checkOnline(least time.Duration) {
 			}
 		}
 		if !who.Online && c.Now-since >= least {
-			c.violate("%s has been disconnected since %.3fs, although the last fault ended at %.3fs", name, who.Changed.Seconds(), c.Healed.At.Seconds())
+			c.recordViolation("%s has been disconnected since %.3fs, although the last fault ended at %.3fs", name, who.Changed.Seconds(), c.Healed.At.Seconds())
 		}
 	}
 }

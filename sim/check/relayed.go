@@ -41,7 +41,7 @@ func (c *relayed) checkRelays() {
 	}
 	c.countChecks(online)
 	if away > online/part+1 {
-		c.violate("%d of %d clients are still relayed through another node", away, online)
+		c.recordViolation("%d of %d clients are still relayed through another node", away, online)
 	}
 }
 

@@ -29,19 +29,19 @@ func (c *ring) Observe(e *event.Event) {
 	case event.RingSeen:
 		c.countChecks(1)
 		if before := c.versions[e.Node]; e.Seq < before {
-			c.violate("%s installed ring version %d after version %d", e.Node, e.Seq, before)
+			c.recordViolation("%s installed ring version %d after version %d", e.Node, e.Seq, before)
 		}
 		c.versions[e.Node] = e.Seq
 		first, known := c.hashes[e.Seq]
 		if !known {
 			c.hashes[e.Seq] = ringHash{e.ID, e.Node}
 		} else if first.hash != e.ID {
-			c.violate("%s reports ring version %d with hash %s, but %s reports the same version with hash %s", e.Node, e.Seq, e.ID, first.node, first.hash)
+			c.recordViolation("%s reports ring version %d with hash %s, but %s reports the same version with hash %s", e.Node, e.Seq, e.ID, first.node, first.hash)
 		}
 	case event.LeaderSeen:
 		c.countChecks(1)
 		if first, known := c.leaders[e.Seq]; known && first != e.Node {
-			c.violate("%s claims to be the leader in term %d, but %s was already the leader in that term", e.Node, e.Seq, first)
+			c.recordViolation("%s claims to be the leader in term %d, but %s was already the leader in that term", e.Node, e.Seq, first)
 		}
 		c.leaders[e.Seq] = e.Node
 	}

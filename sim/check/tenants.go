@@ -28,9 +28,9 @@ func (c *tenants) Observe(e *event.Event) {
 	case event.Delivered:
 		c.countChecks(1)
 		if home := c.homes[e.Client]; home != "" && home != tenant {
-			c.violate("%s in tenant %s received %s from %s", e.Client, home, e.ID, e.Channel)
+			c.recordViolation("%s in tenant %s received %s from %s", e.Client, home, e.ID, e.Channel)
 		} else if p := c.ledger.delivery.post; p != nil && p.channel != e.Channel {
-			c.violate("%s on %s received %s, which was published to %s", e.Client, e.Channel, e.ID, p.channel)
+			c.recordViolation("%s on %s received %s, which was published to %s", e.Client, e.Channel, e.ID, p.channel)
 		}
 	}
 }

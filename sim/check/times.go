@@ -20,8 +20,8 @@ func DefaultTimes() Times {
 		Leader: 500 * time.Millisecond, MoveWithin: 10 * time.Second}
 }
 
-// in returns a copy of t with the scenario's "set" statements applied.
-func (t Times) in(s *scenario.Scenario) Times {
+// withSettings returns a copy of t with the scenario's "set" statements applied.
+func (t Times) withSettings(s *scenario.Scenario) Times {
 	for key, field := range map[string]*time.Duration{"edge.ping_interval": &t.Ping, "edge.pong_timeout": &t.Pong, "edge.close_timeout": &t.Close,
 		"node.drain_timeout": &t.Drain, "cluster.leader_timeout": &t.Leader, "cluster.move_within": &t.MoveWithin} {
 		if d, err := time.ParseDuration(s.Set[key]); err == nil {

@@ -21,7 +21,7 @@ func (h *hostile) repeat(every time.Duration, step func() error) error {
 
 // ignorePings reads all frames but never responds to pings.
 func (h *hostile) ignorePings(c *conn) error {
-	if err := h.greet(c, ""); err != nil {
+	if err := h.connectAndSubscribe(c, ""); err != nil {
 		return err
 	}
 	<-c.read
@@ -30,7 +30,7 @@ func (h *hostile) ignorePings(c *conn) error {
 
 // floodPings sends pings in bursts of 100.
 func (h *hostile) floodPings(c *conn) error {
-	if err := h.greet(c, ""); err != nil {
+	if err := h.connectAndSubscribe(c, ""); err != nil {
 		return err
 	}
 	const burst = 100
@@ -47,7 +47,7 @@ func (h *hostile) floodPings(c *conn) error {
 // forgeToken tries to resume a session with a stale, corrupted, truncated or fabricated
 // token.
 func (h *hostile) forgeToken(c *conn) error {
-	forged := []byte(h.token())
+	forged := []byte(h.randomResumeToken())
 	switch {
 	case len(forged) == 0:
 		forged = []byte("AgC1-made-up")
@@ -56,7 +56,7 @@ func (h *hostile) forgeToken(c *conn) error {
 	case h.random.IntN(2) == 0:
 		forged[h.random.IntN(len(forged))] ^= 1
 	}
-	if err := h.greet(c, string(forged)); err != nil {
+	if err := h.connectAndSubscribe(c, string(forged)); err != nil {
 		return err
 	}
 	h.pause(betweenAttacks)
@@ -65,7 +65,7 @@ func (h *hostile) forgeToken(c *conn) error {
 
 // doubleSession resumes a session whose original connection is still open.
 func (h *hostile) doubleSession(c *conn) error {
-	if err := h.greet(c, ""); err != nil {
+	if err := h.connectAndSubscribe(c, ""); err != nil {
 		return err
 	}
 	other, err := h.dial()
@@ -73,7 +73,7 @@ func (h *hostile) doubleSession(c *conn) error {
 		return err
 	}
 	defer other.close()
-	if err := h.greet(other, h.tokens[len(h.tokens)-1]); err != nil {
+	if err := h.connectAndSubscribe(other, h.tokens[len(h.tokens)-1]); err != nil {
 		return err
 	}
 	h.pause(betweenAttacks)
@@ -92,7 +92,7 @@ func (h *hostile) stretchHandshake(c *conn) error {
 
 // floodFragments sends an endless fragmented message.
 func (h *hostile) floodFragments(c *conn) error {
-	if err := h.greet(c, ""); err != nil {
+	if err := h.connectAndSubscribe(c, ""); err != nil {
 		return err
 	}
 	const burst = 1000
@@ -116,7 +116,7 @@ func (h *hostile) floodFragments(c *conn) error {
 
 // sendBadFrame sends a frame that violates RFC 6455, or random bytes.
 func (h *hostile) sendBadFrame(c *conn) error {
-	if err := h.greet(c, ""); err != nil {
+	if err := h.connectAndSubscribe(c, ""); err != nil {
 		return err
 	}
 	bad := frame.AppendMasked(nil, frame.Text, []byte(`{"id":3,"ping":{}}`), mask)

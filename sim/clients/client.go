@@ -53,7 +53,7 @@ func (c *Config) connect(ctx context.Context, p *slot) (*sdkClient, error) {
 	crowd := p.crowd
 	v := &sdkClient{cfg: c, name: p.name(), crowd: crowd, channels: make(map[string]*subscription), random: c.newRand(clientRandStream, p.number)}
 	cfg := client.Config{URL: "ws://" + Balancer + "/ws/" + Tenant(c.Scenario, crowd), Name: v.name, QueueLen: 64, Dial: v.dial,
-		OnState: v.recordState, OnResubscribed: v.recordResubscribed, OnGap: v.recordGap, OnDegraded: v.recordDegraded, OnMove: v.moved, Rand: c.newRand(backoffRandStream, p.number)}
+		OnState: v.recordState, OnResubscribed: v.recordResubscribed, OnGap: v.recordGap, OnDegraded: v.recordDegraded, OnMove: v.handleMoved, Rand: c.newRand(backoffRandStream, p.number)}
 	switch crowd.Kind {
 	case "json":
 		cfg.Protocol = client.JSON
@@ -177,9 +177,9 @@ func (v *sdkClient) recordMove(now client.Session) {
 	}
 }
 
-// moved records that the client moved to another node, but only if the previous socket has
-// already closed. Otherwise, socket.Close records the move.
-func (v *sdkClient) moved(_ context.Context, now client.Session) {
+// handleMoved records that the client moved to another node, but only if the previous
+// socket has already closed. Otherwise, socket.Close records the move.
+func (v *sdkClient) handleMoved(_ context.Context, now client.Session) {
 	if before := v.inUse.Swap(v.latest.Load()); before != nil && before.closed.Load() {
 		v.recordMove(now)
 	}

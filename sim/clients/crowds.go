@@ -11,10 +11,10 @@ import (
 // Tenant returns the tenant of a client group. The crowd argument must point into
 // s.Clients. Client groups alternate between two tenants.
 func Tenant(s *scenario.Scenario, crowd *scenario.ClientGroup) string {
-	return [...]string{"acme", "bolt"}[index(s, crowd)%2]
+	return [...]string{"acme", "bolt"}[groupIndex(s, crowd)%2]
 }
 
-func index(s *scenario.Scenario, crowd *scenario.ClientGroup) int {
+func groupIndex(s *scenario.Scenario, crowd *scenario.ClientGroup) int {
 	for i := range s.Clients {
 		if crowd == &s.Clients[i] {
 			return i
@@ -28,7 +28,7 @@ func index(s *scenario.Scenario, crowd *scenario.ClientGroup) int {
 func Channels(s *scenario.Scenario, crowd *scenario.ClientGroup) []string {
 	names := make([]string, max(crowd.Channels, 1))
 	for i := range names {
-		names[i] = fmt.Sprintf("%s.%d-%d", class(crowd), index(s, crowd)/2, i)
+		names[i] = fmt.Sprintf("%s.%d-%d", channelPrefix(crowd), groupIndex(s, crowd)/2, i)
 	}
 	return names
 }
@@ -56,8 +56,8 @@ func Targets(s *scenario.Scenario, app scenario.App) (all []Target) {
 	return all
 }
 
-// class returns the prefix of a client group's channel names.
-func class(crowd *scenario.ClientGroup) string {
+// channelPrefix returns the prefix of a client group's channel names.
+func channelPrefix(crowd *scenario.ClientGroup) string {
 	switch {
 	case !crowd.History:
 		return "sim.fire"
@@ -76,13 +76,13 @@ func Rules(s *scenario.Scenario, own []config.ChannelRule, replicas int) []confi
 		kept = own[i]
 	}
 	kept.Class, kept.Replicas = config.History, replicas
-	rules := []config.ChannelRule{rule(kept, &scenario.ClientGroup{History: true}), rule(config.ChannelRule{}, &scenario.ClientGroup{})}
+	rules := []config.ChannelRule{ruleForGroup(kept, &scenario.ClientGroup{History: true}), ruleForGroup(config.ChannelRule{}, &scenario.ClientGroup{})}
 	for i := range s.Clients {
 		crowd := &s.Clients[i]
 		if !crowd.History || crowd.Keep == 0 {
 			continue
 		}
-		few := rule(kept, crowd)
+		few := ruleForGroup(kept, crowd)
 		few.HistoryMessages = crowd.Keep
 		if !slices.ContainsFunc(rules, func(r config.ChannelRule) bool { return r.Pattern == few.Pattern }) {
 			rules = append(rules, few)
@@ -91,10 +91,10 @@ func Rules(s *scenario.Scenario, own []config.ChannelRule, replicas int) []confi
 	return rules
 }
 
-// rule returns a copy of r that matches a client group's channels and allows subscribing
-// and publishing.
-func rule(r config.ChannelRule, crowd *scenario.ClientGroup) config.ChannelRule {
-	r.Pattern = class(crowd) + ".>"
+// ruleForGroup returns a copy of r that matches a client group's channels and allows
+// subscribing and publishing.
+func ruleForGroup(r config.ChannelRule, crowd *scenario.ClientGroup) config.ChannelRule {
+	r.Pattern = channelPrefix(crowd) + ".>"
 	r.Subscribe, r.Publish, r.PublishTo = config.Allow, config.Allow, config.ToChannel
 	return r
 }

@@ -45,8 +45,8 @@ type hostile struct {
 
 const maxTokens = 8 // forgeToken picks one of the saved tokens at random
 
-// hostile returns the hostile client for a slot.
-func (c *Config) hostile(ctx context.Context, p *slot) *hostile {
+// newHostile returns the hostile client for a slot.
+func (c *Config) newHostile(ctx context.Context, p *slot) *hostile {
 	return &hostile{ctx: ctx, kind: p.crowd.Kind, tenant: Tenant(c.Scenario, p.crowd), channel: Channels(c.Scenario, p.crowd)[0],
 		random: c.newRand(clientRandStream, p.number), connect: func(ctx context.Context) (net.Conn, error) {
 			conn, _, err := c.Dial(ctx, p.name(), Balancer)
@@ -70,8 +70,8 @@ func (h *hostile) run() {
 
 func (h *hostile) pause(d time.Duration) { ticks.Sleep(h.ctx, d) } // callers check ctx
 
-// conn is a connection that closes when its client stops. The greet method starts its
-// reader goroutine.
+// conn is a connection that closes when its client stops. The connectAndSubscribe method
+// starts its reader goroutine.
 type conn struct {
 	net.Conn
 	stop func() bool
@@ -111,9 +111,9 @@ const answerWithin = 10 * time.Second
 
 var errRefused = errors.New("clients: refused")
 
-// greet performs a normal handshake, connects with the given resume token, and subscribes.
-// All later input is discarded.
-func (h *hostile) greet(c *conn, resume string) error {
+// connectAndSubscribe performs a normal handshake, connects with the given resume token,
+// and subscribes. All later input is discarded.
+func (h *hostile) connectAndSubscribe(c *conn, resume string) error {
 	if _, err := fmt.Fprintf(c, request, h.tenant); err != nil {
 		return err
 	}
@@ -172,8 +172,9 @@ func (h *hostile) keepToken(in *bufio.Reader) error {
 	}
 }
 
-// token returns a random resume token from an earlier connection, or "" if there is none.
-func (h *hostile) token() string {
+// randomResumeToken returns a random resume token from an earlier connection, or "" if
+// there is none.
+func (h *hostile) randomResumeToken() string {
 	if len(h.tokens) == 0 {
 		return ""
 	}

@@ -110,7 +110,7 @@ func (u *Users) Connect(ctx context.Context) error {
 	for _, p := range u.slots {
 		switch {
 		case p.now == nil:
-			u.running.Go(u.cfg.hostile(life, p).run)
+			u.running.Go(u.cfg.newHostile(life, p).run)
 		case p.crowd.Session > 0:
 			u.running.Go(func() { u.replaceClients(life, p) })
 		}

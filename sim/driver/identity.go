@@ -35,7 +35,7 @@ func (d *Driver) Replace(ctx context.Context, f *fault.Fault) error {
 				n.Config.Cluster.Join = append(n.Config.Cluster.Join, "http://"+other.Admin)
 			}
 		}
-		return d.serve(ctx, n)
+		return d.launchAndWait(ctx, n)
 	})
 }
 

@@ -184,9 +184,10 @@ func (d *Driver) AwaitReady(ctx context.Context, n *Node) error {
 	}
 }
 
-// serve launches a node and waits until it is ready. If the node does not become ready,
-// serve only records a note. The checkers decide whether the failure violates a guarantee.
-func (d *Driver) serve(ctx context.Context, n *Node) error {
+// launchAndWait launches a node and waits until it is ready. If the node does not become
+// ready, launchAndWait only records a note. The checkers decide whether the failure
+// violates a guarantee.
+func (d *Driver) launchAndWait(ctx context.Context, n *Node) error {
 	if err := d.Launch(n); err != nil {
 		return err
 	}

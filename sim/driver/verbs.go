@@ -63,14 +63,14 @@ func (d *Driver) End(ctx context.Context, f *fault.Fault) error {
 // Each calls the "do" callback for each node that f affects, one node at a time.
 func (d *Driver) Each(f *fault.Fault, do func(n *Node) error) error {
 	for _, id := range f.Nodes {
-		if err := d.with(id, do); err != nil {
+		if err := d.withNode(id, do); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (d *Driver) with(id string, do func(n *Node) error) error {
+func (d *Driver) withNode(id string, do func(n *Node) error) error {
 	for _, n := range d.All() {
 		if n.ID == id {
 			return do(n)
@@ -165,14 +165,14 @@ func (d *Driver) restart(ctx context.Context, f *fault.Fault) error {
 	var group sync.WaitGroup
 	for i, id := range f.Nodes {
 		group.Go(func() {
-			errs[i] = d.with(id, func(n *Node) error {
+			errs[i] = d.withNode(id, func(n *Node) error {
 				if ended, err := d.stopNode(ctx, n); err != nil || !ended {
 					return err
 				}
 				if !ticks.Sleep(ctx, d.cfg.DeployPause) {
 					return context.Cause(ctx)
 				}
-				return d.serve(ctx, n)
+				return d.launchAndWait(ctx, n)
 			})
 		})
 	}
@@ -188,7 +188,7 @@ func (d *Driver) join(ctx context.Context, f *fault.Fault) error {
 			return err
 		}
 		d.add(n)
-		if err := d.serve(ctx, n); err != nil {
+		if err := d.launchAndWait(ctx, n); err != nil {
 			return err
 		}
 	}
@@ -201,7 +201,7 @@ func (d *Driver) leave(ctx context.Context, f *fault.Fault) error {
 		if ended, err := d.stopNode(ctx, n); err != nil || !ended {
 			return err
 		}
-		d.operate(f, "remove "+n.ID, func(c *adminclient.Client) (*api.Outcome, error) { return c.RemoveNode(ctx, n.ID, true) })
+		d.sendAdminRequest(f, "remove "+n.ID, func(c *adminclient.Client) (*api.Outcome, error) { return c.RemoveNode(ctx, n.ID, true) })
 		return nil
 	})
 }
@@ -235,7 +235,7 @@ func (d *Driver) setWeight(ctx context.Context, f *fault.Fault) error {
 }
 
 func (d *Driver) rebalance(ctx context.Context, f *fault.Fault) error {
-	d.operate(f, "rebalance", func(c *adminclient.Client) (*api.Outcome, error) {
+	d.sendAdminRequest(f, "rebalance", func(c *adminclient.Client) (*api.Outcome, error) {
 		if plan, err := c.PlanRebalance(ctx, 0); err != nil || len(plan.Transfers) == 0 {
 			return nil, err
 		}
@@ -250,14 +250,14 @@ func (d *Driver) rebalance(ctx context.Context, f *fault.Fault) error {
 
 func (d *Driver) operateEach(f *fault.Fault, what string, ask func(c *adminclient.Client, id string) (*api.Outcome, error)) error {
 	return d.Each(f, func(n *Node) error {
-		d.operate(f, what+" "+n.ID, func(c *adminclient.Client) (*api.Outcome, error) { return ask(c, n.ID) })
+		d.sendAdminRequest(f, what+" "+n.ID, func(c *adminclient.Client) (*api.Outcome, error) { return ask(c, n.ID) })
 		return nil
 	})
 }
 
-// operate sends an admin request to any available node and records the result. A rejected
-// or failed request is recorded as an event and does not fail the run.
-func (d *Driver) operate(f *fault.Fault, what string, ask func(c *adminclient.Client) (*api.Outcome, error)) {
+// sendAdminRequest sends an admin request to any available node and records the result. A
+// rejected or failed request is recorded as an event and does not fail the run.
+func (d *Driver) sendAdminRequest(f *fault.Fault, what string, ask func(c *adminclient.Client) (*api.Outcome, error)) {
 	id := f.ID + " " + what
 	d.RecordEvent(event.Event{Kind: event.AdminInvoked, ID: id, Text: what})
 	outcome, err := ask(d.Admin())

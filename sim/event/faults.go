@@ -38,7 +38,7 @@ func (s *Span) Affects(node, client string) bool {
 	if node != "" && slices.Contains(s.nodes, node) {
 		return true
 	}
-	n, ok := number(client, 'c')
+	n, ok := parseNameNumber(client, 'c')
 	return ok && slices.ContainsFunc(s.clients, func(r [2]int) bool { return r[0] <= n && n <= r[1] })
 }
 
@@ -46,9 +46,9 @@ func (s *Span) Affects(node, client string) bool {
 // "clients". It ignores other words.
 func (s *Span) addTarget(word string) {
 	first, last, isRange := strings.Cut(word, "-")
-	a, isClient := number(first, 'c')
-	b, isLast := number(last, 'c')
-	_, isNode := number(word, 'n')
+	a, isClient := parseNameNumber(first, 'c')
+	b, isLast := parseNameNumber(last, 'c')
+	_, isNode := parseNameNumber(word, 'n')
 	switch {
 	case isNode:
 		s.nodes = append(s.nodes, word)
@@ -61,8 +61,8 @@ func (s *Span) addTarget(word string) {
 	}
 }
 
-// number returns the numeric part of a name, such as 17 for "c17".
-func number(name string, letter byte) (int, bool) {
+// parseNameNumber returns the numeric part of a name, such as 17 for "c17".
+func parseNameNumber(name string, letter byte) (int, bool) {
 	if name == "" || name[0] != letter {
 		return 0, false
 	}

@@ -107,14 +107,14 @@ func (s *State) Observe(e *Event) {
 	case NodeStarted, NodeCrashed, NodeStopped, NodePaused, NodeResumed, RingSeen, Ready:
 		s.Node(e.Node).observe(e)
 		if e.Kind == NodeCrashed || e.Kind == NodeStopped {
-			s.vacate(e)
+			s.vacateLeadership(e)
 		}
 	case LeaderSeen:
 		if e.Seq >= s.Term {
 			s.Leader, s.Term, s.Vacant = e.Node, e.Seq, Moment{}
 		}
 	case LeaderLost:
-		s.vacate(e)
+		s.vacateLeadership(e)
 	case Dialed, Connected, Disconnected, SocketClosed, Moved, ClientEnded:
 		c := s.Client(e.Client)
 		before := c.Online
@@ -126,8 +126,8 @@ func (s *State) Observe(e *Event) {
 	}
 }
 
-// vacate marks the leadership as vacant if the event's node was the leader.
-func (s *State) vacate(e *Event) {
+// vacateLeadership marks the leadership as vacant if the event's node was the leader.
+func (s *State) vacateLeadership(e *Event) {
 	if e.Node == s.Leader && !s.Vacant.Happened {
 		s.Vacant = Moment{e.At, true}
 	}

@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// compose begins a fault that is built from simpler faults.
-func (d *driver) compose(ctx context.Context, r *running) error {
+// beginComposite begins a fault that is built from simpler faults.
+func (d *driver) beginComposite(ctx context.Context, r *running) error {
 	f := r.fault
 	switch f.Verb {
 	case "nats-cut":
-		return d.begin(ctx, r.part(f.At, 0, f.Nodes, []string{natsEnd}), r, nil)
+		return d.begin(ctx, r.newPart(f.At, 0, f.Nodes, []string{natsEnd}), r, nil)
 	case "ragged":
-		late := r.part(f.At, 0, f.Nodes, []string{natsEnd})
+		late := r.newPart(f.At, 0, f.Nodes, []string{natsEnd})
 		late.OneWay = true
 		late.Args["latency"], late.Args["jitter"] = "0s", f.Word("delay")
 		return d.begin(ctx, late, r, nil)
@@ -36,7 +36,7 @@ func (d *driver) flap(ctx context.Context, r *running, draws *rand.Rand) error {
 	}
 	down, up := about("down"), about("up")
 	d.schedule(d.now()+down+up, r, func(ctx context.Context) error { return d.flap(ctx, r, draws) })
-	return d.begin(ctx, r.part(d.now(), down, f.Nodes, f.Others), r, nil)
+	return d.begin(ctx, r.newPart(d.now(), down, f.Nodes, f.Others), r, nil)
 }
 
 // swizzle disconnects nodes from the network one at a time and reconnects them in a
@@ -54,7 +54,7 @@ func (d *driver) swizzle(ctx context.Context, r *running) error {
 		}
 		others := slices.DeleteFunc(append(slices.Clone(ids), natsEnd, clientsEnd), func(end string) bool { return end == id })
 		d.schedule(f.At+gone, r, func(ctx context.Context) error {
-			return d.begin(ctx, r.part(d.now(), lasts, []string{id}, others), r, nil)
+			return d.begin(ctx, r.newPart(d.now(), lasts, []string{id}, others), r, nil)
 		})
 	}
 	return nil
@@ -63,11 +63,11 @@ func (d *driver) swizzle(ctx context.Context, r *running) error {
 // deploy restarts the first batch of the remaining nodes and schedules the next batch.
 func (d *driver) deploy(ctx context.Context, r *running, left []string) error {
 	if len(left) == 0 {
-		d.ended(r)
+		d.recordEnd(r)
 		return nil
 	}
 	batch := min(int(r.fault.Value("batch")), len(left))
-	return d.begin(ctx, r.part(d.now(), 0, left[:batch], nil), r, func(context.Context) error {
+	return d.begin(ctx, r.newPart(d.now(), 0, left[:batch], nil), r, func(context.Context) error {
 		if batch == len(left) {
 			return d.deploy(ctx, r, nil)
 		}

@@ -34,11 +34,11 @@ func Drive(ctx context.Context, schedule *Schedule, w World, sink event.Sink) er
 	if err := d.runUntil(ctx, s.HealAt()); err != nil {
 		return err
 	}
-	if err := d.heal(ctx); err != nil {
+	if err := d.endAllFaults(ctx); err != nil {
 		return err
 	}
 	sink.Add(event.Event{Kind: event.HealedAll})
-	d.settle(ctx, max(s.Length, d.now()+s.Settle))
+	d.waitForRecovery(ctx, max(s.Length, d.now()+s.Settle))
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -102,7 +102,7 @@ func (d *driver) schedule(at time.Duration, owner *running, do func(context.Cont
 // end time.
 func (d *driver) runUntil(ctx context.Context, end time.Duration) error {
 	for {
-		if err := d.finish(ctx); err != nil {
+		if err := d.runCompletions(ctx); err != nil {
 			return err
 		}
 		next := end
@@ -130,8 +130,9 @@ func (d *driver) runUntil(ctx context.Context, end time.Duration) error {
 	}
 }
 
-// heal ends all active faults in reverse order and waits for slow operations to finish.
-func (d *driver) heal(ctx context.Context) error {
+// endAllFaults ends all active faults in reverse order and waits for slow operations to
+// finish.
+func (d *driver) endAllFaults(ctx context.Context) error {
 	d.queue = nil
 	for _, r := range slices.Backward(slices.Clone(d.active)) {
 		if r.ended || r.works {
@@ -142,7 +143,7 @@ func (d *driver) heal(ctx context.Context) error {
 		}
 	}
 	for {
-		if err := d.finish(ctx); err != nil {
+		if err := d.runCompletions(ctx); err != nil {
 			return err
 		}
 		d.mu.Lock()
@@ -172,9 +173,9 @@ func (d *driver) sleep(ctx context.Context, at time.Duration) {
 	}
 }
 
-// settle blocks until the given time is reached, a [Settling] world has recovered, or ctx
-// is canceled.
-func (d *driver) settle(ctx context.Context, at time.Duration) {
+// waitForRecovery blocks until the given time is reached, a [Settling] world has recovered,
+// or ctx is canceled.
+func (d *driver) waitForRecovery(ctx context.Context, at time.Duration) {
 	if w, ok := d.w.(Settling); ok && w.Settled() != nil {
 		early, cancel := context.WithCancel(ctx)
 		var group sync.WaitGroup
@@ -192,8 +193,8 @@ func (d *driver) settle(ctx context.Context, at time.Duration) {
 	d.sleep(ctx, at)
 }
 
-// finish runs the completion callbacks of finished operations.
-func (d *driver) finish(ctx context.Context) error {
+// runCompletions runs the completion callbacks of finished operations.
+func (d *driver) runCompletions(ctx context.Context) error {
 	d.mu.Lock()
 	finished := d.finished
 	d.finished = nil

@@ -94,7 +94,7 @@ func (d *driver) begin(ctx context.Context, f *Fault, parent *running, then func
 	}
 	switch {
 	case r.verb.As != "":
-		return d.compose(ctx, r)
+		return d.beginComposite(ctx, r)
 	case r.verb.Slow && d.overlaps:
 		d.startOperation(ctx, r, then)
 		return nil
@@ -132,7 +132,7 @@ func (d *driver) startOperation(ctx context.Context, r *running, then func(conte
 
 // complete handles a fault that has finished on its own.
 func (d *driver) complete(ctx context.Context, r *running, then func(context.Context) error) error {
-	d.ended(r)
+	d.recordEnd(r)
 	if then == nil || r.parent != nil && r.parent.ended {
 		return nil
 	}
@@ -155,11 +155,11 @@ func (d *driver) end(ctx context.Context, r *running) error {
 			return fmt.Errorf("fault: cannot end %s: %w", r.fault.step().Words(), err)
 		}
 	}
-	d.ended(r)
+	d.recordEnd(r)
 	return nil
 }
 
-func (d *driver) ended(r *running) {
+func (d *driver) recordEnd(r *running) {
 	r.ended = true
 	if i := slices.Index(d.active, r); i >= 0 {
 		d.active = slices.Delete(d.active, i, i+1)
@@ -167,8 +167,8 @@ func (d *driver) ended(r *running) {
 	}
 }
 
-// part creates the next part of a composite fault.
-func (r *running) part(at, lasts time.Duration, nodes, others []string) *Fault {
+// newPart creates the next part of a composite fault.
+func (r *running) newPart(at, lasts time.Duration, nodes, others []string) *Fault {
 	r.parts++
 	as := scenario.VerbNamed(r.verb.As)
 	return &Fault{

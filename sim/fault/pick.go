@@ -38,14 +38,14 @@ type picker struct {
 // majority of the voters healthy.
 func (p *picker) resolve(verb *scenario.Verb, step *scenario.Step, careful bool) (nodes, others []string, err error) {
 	for _, word := range step.Target {
-		found, err := p.pick(word, nodes, verb.DisablesNode, careful)
+		found, err := p.resolveWord(word, nodes, verb.DisablesNode, careful)
 		if err != nil {
 			return nil, nil, err
 		}
 		nodes = append(nodes, found...)
 	}
 	if verb.Scope != scenario.Neighbour {
-		return p.ordered(nodes), nil, nil
+		return p.sortEndpoints(nodes), nil, nil
 	}
 	if len(step.Other) == 0 {
 		for _, end := range append(slices.Clone(p.ids), natsEnd, clientsEnd) {
@@ -55,7 +55,7 @@ func (p *picker) resolve(verb *scenario.Verb, step *scenario.Step, careful bool)
 		}
 	}
 	for _, word := range step.Other {
-		found, err := p.pick(word, slices.Concat(nodes, others), false, false)
+		found, err := p.resolveWord(word, slices.Concat(nodes, others), false, false)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -64,12 +64,12 @@ func (p *picker) resolve(verb *scenario.Verb, step *scenario.Step, careful bool)
 	if len(others) == 0 {
 		return nil, nil, errNoTarget("no hosts are left for the other side of the link")
 	}
-	return p.ordered(nodes), p.ordered(others), nil
+	return p.sortEndpoints(nodes), p.sortEndpoints(others), nil
 }
 
-// pick resolves one word of a step's target list, excluding the nodes that have already
-// been chosen.
-func (p *picker) pick(word string, taken []string, hurts, careful bool) ([]string, error) {
+// resolveWord resolves one word of a step's target list, excluding the nodes that have
+// already been chosen.
+func (p *picker) resolveWord(word string, taken []string, hurts, careful bool) ([]string, error) {
 	free := slices.DeleteFunc(slices.Clone(p.ids), func(id string) bool { return slices.Contains(taken, id) })
 	switch {
 	case word == "all" || word == "others":
@@ -80,21 +80,21 @@ func (p *picker) pick(word string, taken []string, hurts, careful bool) ([]strin
 		if p.leader == "" {
 			return nil, errNoTarget("there is no known leader")
 		}
-		return without([]string{p.leader}, taken), nil
+		return excludeIDs([]string{p.leader}, taken), nil
 	case word != "random" && strings.HasPrefix(word, "n"):
-		return without([]string{word}, taken), nil
+		return excludeIDs([]string{word}, taken), nil
 	}
-	n, asked := quantity(word, len(p.ids))
-	return p.draw(free, n, hurts, careful || !asked)
+	n, asked := targetCount(word, len(p.ids))
+	return p.pickRandomNodes(free, n, hurts, careful || !asked)
 }
 
-func without(ids, taken []string) []string {
+func excludeIDs(ids, taken []string) []string {
 	return slices.DeleteFunc(ids, func(id string) bool { return slices.Contains(taken, id) })
 }
 
-// quantity converts a count or percentage into a number of targets, given the total number
-// available. For "random", it returns 1 and false.
-func quantity(word string, all int) (n int, asked bool) {
+// targetCount converts a count or percentage into a number of targets, given the total
+// number available. For "random", it returns 1 and false.
+func targetCount(word string, all int) (n int, asked bool) {
 	if digits, percent := strings.CutSuffix(word, "%"); percent {
 		share, _ := strconv.Atoi(digits) // validated by the parser
 		return max(1, int(math.Round(float64(all*share)/100))), true
@@ -106,12 +106,12 @@ func quantity(word string, all int) (n int, asked bool) {
 	return min(n, all), true
 }
 
-// draw chooses n healthy nodes at random. The "hurts" parameter indicates that the fault
-// disables its targets. For such a fault, draw avoids voters whose loss would leave no
-// healthy majority, although it always allows one voter to be disabled. If too few nodes
-// remain, the "careful" parameter decides the outcome: draw returns an error if it is true
-// and adds more voters if it is false.
-func (p *picker) draw(free []string, n int, hurts, careful bool) ([]string, error) {
+// pickRandomNodes chooses n healthy nodes at random. The "hurts" parameter indicates that
+// the fault disables its targets. For such a fault, pickRandomNodes avoids voters whose
+// loss would leave no healthy majority, although it always allows one voter to be disabled.
+// If too few nodes remain, the "careful" parameter decides the outcome: pickRandomNodes
+// returns an error if it is true and adds more voters if it is false.
+func (p *picker) pickRandomNodes(free []string, n int, hurts, careful bool) ([]string, error) {
 	p.rand.Shuffle(len(free), func(i, j int) { free[i], free[j] = free[j], free[i] })
 	spare := max((p.voters-1)/2, 1)
 	for _, id := range p.ids[:min(p.voters, len(p.ids))] {
@@ -145,8 +145,8 @@ func (p *picker) draw(free []string, n int, hurts, careful bool) ([]string, erro
 	return drawn, nil
 }
 
-// ordered sorts network endpoints. Nodes come first, in start order.
-func (p *picker) ordered(ends []string) []string {
+// sortEndpoints sorts network endpoints. Nodes come first, in start order.
+func (p *picker) sortEndpoints(ends []string) []string {
 	rank := func(end string) int {
 		if i := slices.Index(p.ids, end); i >= 0 {
 			return i
@@ -173,7 +173,7 @@ func pickClients(words []string, count int, r *rand.Rand) ([]int, error) {
 				chosen[i] = true
 			}
 		default:
-			n, _ := quantity(word, count)
+			n, _ := targetCount(word, count)
 			for _, i := range r.Perm(count)[:min(n, count)] {
 				chosen[i] = true
 			}

@@ -87,7 +87,7 @@ func TestSwarm(t *testing.T) {
 	calm, crowded, faults := 0, 0, 0
 	times := map[string]int{}
 	for seed := range uint64(800) {
-		on := classes(s, seed)
+		on := randomFaultVerbs(s, seed)
 		for _, verb := range on {
 			times[verb.Name]++
 		}

@@ -28,8 +28,9 @@ type class struct {
 	u    float64
 }
 
-// classes returns the scenario verbs that are used for random faults with the given seed.
-func classes(s *scenario.Scenario, seed uint64) []*scenario.Verb {
+// randomFaultVerbs returns the scenario verbs that are used for random faults with the
+// given seed.
+func randomFaultVerbs(s *scenario.Scenario, seed uint64) []*scenario.Verb {
 	if seed%seedsInRow == calmSeed {
 		return nil
 	}
@@ -55,7 +56,7 @@ func classes(s *scenario.Scenario, seed uint64) []*scenario.Verb {
 // divides the total rate equally among the verbs and then scales each verb's rate by a
 // factor between 0.5 and 2.
 func (s *Schedule) addSwarm() {
-	on := classes(s.scenario, s.seed)
+	on := randomFaultVerbs(s.scenario, s.seed)
 	for _, verb := range on {
 		r := newRand(deriveSeed(s.seed, "swarm "+verb.Name, 0))
 		rate := s.scenario.Random.Rate / float64(len(on)) * math.Exp2(2*r.Float64()-1)

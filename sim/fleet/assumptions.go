@@ -13,13 +13,13 @@ func (c Config) Assumptions() []string {
 	var kinds []string
 	for _, k := range c.Clients.Kinds {
 		kinds = append(kinds, fmt.Sprintf("%.3g%% %s (round-trip time %s, network change %s, path reset %s, %.2g%% fail to move when asked)",
-			100*k.Share, k.Name, short(k.RTT), every(k.NetworkChange), every(k.PathReset), 100*k.MoveMiss))
+			100*k.Share, k.Name, formatDuration(k.RTT), formatInterval(k.NetworkChange), formatInterval(k.PathReset), 100*k.MoveMiss))
 	}
 	return []string{
 		fmt.Sprintf("Faults per node: crash %s (%.3g%% of crashes take down the machine); pause of %s %s; slowdown of %s %s.",
-			every(f.CrashMTBF), 100*f.MachineShare, short(f.PauseMean), every(f.PauseMTBF), short(f.JitterLength), every(f.JitterMTBF)),
+			formatInterval(f.CrashMTBF), 100*f.MachineShare, formatDuration(f.PauseMean), formatInterval(f.PauseMTBF), formatDuration(f.JitterLength), formatInterval(f.JitterMTBF)),
 		fmt.Sprintf("Other faults: failure of %.3g%% of network paths for %s %s; NATS outage of %s %s. Deploys per day: %.3g.",
-			100*f.CutShare, short(f.CutMean), every(f.CutMTBF), short(f.NATSMean), every(f.NATSMTBF), c.Operations.DeploysPerDay),
+			100*f.CutShare, formatDuration(f.CutMean), formatInterval(f.CutMTBF), formatDuration(f.NATSMean), formatInterval(f.NATSMTBF), c.Operations.DeploysPerDay),
 		"Clients: " + strings.Join(kinds, "; ") + ".",
 		fmt.Sprintf("A connection attempt takes %d round trips and %v of CPU (measured without TLS), so its duration depends mainly on the round-trip time.",
 			c.Costs.RoundTrips, c.Costs.Handshake),
@@ -34,13 +34,14 @@ func (c Config) writeAssumptions(w io.Writer) {
 	}
 }
 
-// every formats the mean time between events. A value of zero is formatted as "disabled".
-func every(mean time.Duration) string {
+// formatInterval formats the mean time between events. A value of zero is formatted as
+// "disabled".
+func formatInterval(mean time.Duration) string {
 	switch {
 	case mean == 0:
 		return "disabled"
 	case mean >= 2*day:
-		return "every " + days(mean)
+		return "every " + formatDays(mean)
 	}
 	return fmt.Sprintf("every %.3g h", mean.Hours())
 }

@@ -18,14 +18,14 @@ type calendar struct {
 	count  uint64 // number of events scheduled so far
 }
 
-// plan schedules an event.
-func (c *calendar) plan(at time.Duration, do func()) {
+// schedule schedules an event.
+func (c *calendar) schedule(at time.Duration, do func()) {
 	c.count++
 	heap.Push(c, event{at, c.count, do})
 }
 
-// first returns the time of the next event, if there is one.
-func (c *calendar) first() (at time.Duration, ok bool) {
+// nextTime returns the time of the next event, if there is one.
+func (c *calendar) nextTime() (at time.Duration, ok bool) {
 	if len(c.events) == 0 {
 		return 0, false
 	}
@@ -72,7 +72,7 @@ type cohorts struct {
 	clients int // total number of clients in all cohorts
 }
 
-func (q *cohorts) before(i, j int) bool {
+func (q *cohorts) isBefore(i, j int) bool {
 	a, b := &q.heap[i], &q.heap[j]
 	return a.at < b.at || a.at == b.at && a.order < b.order
 }
@@ -85,7 +85,7 @@ func (q *cohorts) add(c cohort) {
 	q.heap = append(q.heap, c)
 	for i := len(q.heap) - 1; i > 0; {
 		parent := (i - 1) / 2
-		if !q.before(i, parent) {
+		if !q.isBefore(i, parent) {
 			return
 		}
 		q.heap[i], q.heap[parent] = q.heap[parent], q.heap[i]
@@ -111,7 +111,7 @@ func (q *cohorts) siftDown() {
 	for i := 0; ; {
 		least := i
 		for child := 2*i + 1; child <= 2*i+2 && child < len(q.heap); child++ {
-			if q.before(child, least) {
+			if q.isBefore(child, least) {
 				least = child
 			}
 		}

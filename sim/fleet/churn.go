@@ -5,22 +5,22 @@ import (
 	"time"
 )
 
-// fill places the initial clients in 100 batches, so that bounded-load placement behaves as
-// if they had arrived gradually.
-func (f *fleet) fill() {
+// placeInitialClients places the initial clients in 100 batches, so that bounded-load
+// placement behaves as if they had arrived gradually.
+func (f *fleet) placeInitialClients() {
 	const parts = 100
 	for part := range parts {
 		f.stale = true
-		f.refresh()
+		f.refreshRouting()
 		for kind, k := range f.cfg.Clients.Kinds {
-			all := int(math.Round(f.target(k, 0)))
-			f.enter(uint8(kind), all*(part+1)/parts-all*part/parts)
+			all := int(math.Round(f.expectedClients(k, 0)))
+			f.openSessions(uint8(kind), all*(part+1)/parts-all*part/parts)
 		}
 	}
 }
 
-// enter opens the given number of new sessions, bypassing admission control.
-func (f *fleet) enter(kind uint8, count int) {
+// openSessions opens the given number of new sessions, bypassing admission control.
+func (f *fleet) openSessions(kind uint8, count int) {
 	f.entries.split(f.pick, count, func(entry, n int) {
 		f.placeNew(entry, kind, n)
 	})
@@ -48,24 +48,24 @@ func (f *fleet) open(home int, kind uint8, count int) {
 	f.ledger.opened += int64(count)
 }
 
-// arrive connects the users who arrive during the current time step. The arrival rate keeps
-// the number of connections at its target for the time of day.
-func (f *fleet) arrive() {
+// connectArrivals connects the users who arrive during the current time step. The arrival
+// rate keeps the number of connections at its target for the time of day.
+func (f *fleet) connectArrivals() {
 	for kind, k := range f.cfg.Clients.Kinds {
 		if k.Session == 0 {
 			continue
 		}
-		grow := f.target(k, f.now+step) - f.target(k, f.now)
-		mean := f.target(k, f.now)*step.Seconds()/k.Session.Seconds() + grow
+		grow := f.expectedClients(k, f.now+step) - f.expectedClients(k, f.now)
+		mean := f.expectedClients(k, f.now)*step.Seconds()/k.Session.Seconds() + grow
 		if n := f.churn.poisson(mean); n > 0 {
 			f.dial(cohort{at: f.now, count: n, kind: uint8(kind), cause: noCause, storm: -1, cut: f.now, detectedAt: f.now})
 		}
 	}
 }
 
-// leave closes the connections that end during the current time step. Connections end when
-// users leave, networks change, paths are reset or nodes are slow.
-func (f *fleet) leave() {
+// closeDepartures closes the connections that end during the current time step. Connections
+// end when users leave, networks change, paths are reset or nodes are slow.
+func (f *fleet) closeDepartures() {
 	for kind, k := range f.cfg.Clients.Kinds {
 		f.closeRandom(f.churn, uint8(kind), AppClosed, k.Session)
 		f.closeRandom(f.path, uint8(kind), NetworkChanged, k.NetworkChange)
@@ -76,7 +76,7 @@ func (f *fleet) leave() {
 			continue
 		}
 		for kind, online := range n.online {
-			f.cut(i, uint8(kind), f.path.binomial(online, step.Seconds()/f.cfg.Faults.JitterHazard.Seconds()), JitterTimeout, noStorm)
+			f.dropConnections(i, uint8(kind), f.path.binomial(online, step.Seconds()/f.cfg.Faults.JitterHazard.Seconds()), JitterTimeout, noStorm)
 		}
 	}
 }
@@ -93,5 +93,5 @@ func (f *fleet) closeRandom(d *dice, kind uint8, cause Cause, mean time.Duration
 	if n == 0 || online.total() == 0 {
 		return
 	}
-	online.split(d, n, func(i, n int) { f.cut(i, kind, n, cause, noStorm) })
+	online.split(d, n, func(i, n int) { f.dropConnections(i, kind, n, cause, noStorm) })
 }

@@ -97,11 +97,11 @@ func TestStormQueue(t *testing.T) {
 // all the others.
 func TestQueueOfHandshakes(t *testing.T) {
 	n := newNode(0, "n", Edge{})
-	first, last := n.work(0, time.Millisecond, 1000)
+	first, last := n.queueHandshakes(0, time.Millisecond, 1000)
 	if first != time.Millisecond || last != time.Second {
 		t.Errorf("idle: first after %v, last after %v, want 1ms and 1s", first, last)
 	}
-	if first, last = n.work(500*time.Millisecond, time.Millisecond, 10); first != 501*time.Millisecond || last != 510*time.Millisecond {
+	if first, last = n.queueHandshakes(500*time.Millisecond, time.Millisecond, 10); first != 501*time.Millisecond || last != 510*time.Millisecond {
 		t.Errorf("half way: first after %v, last after %v, want 501ms and 510ms", first, last)
 	}
 }

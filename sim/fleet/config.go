@@ -216,7 +216,7 @@ func (c Config) checkCapacity() error {
 func (c Config) Expect() time.Duration {
 	days, nodes := c.Length.Hours()/24, float64(c.Nodes)
 	changes := nodes * (1 + 2*c.Operations.DeploysPerDay*days)
-	return seconds(0.35*nodes*days + 40e-6*nodes*changes)
+	return fromSeconds(0.35*nodes*days + 40e-6*nodes*changes)
 }
 
-func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
+func fromSeconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }

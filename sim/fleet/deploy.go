@@ -35,7 +35,7 @@ func (f *fleet) planDeploys() {
 	}
 	every := time.Duration(float64(day) / per)
 	for at := every / 2; at < f.cfg.Length; at += every {
-		f.events.plan(at, f.startDeploy)
+		f.events.schedule(at, f.startDeploy)
 	}
 }
 
@@ -67,7 +67,7 @@ func (f *fleet) deployStep() {
 		d.stopped = append(d.stopped, f.stopNode(i))
 	}
 	if len(d.queue)+len(d.stopped) == 0 {
-		f.events.plan(f.now+rebalanceAfter, f.startRebalance)
+		f.events.schedule(f.now+rebalanceAfter, f.startRebalance)
 	}
 }
 
@@ -123,5 +123,5 @@ func (f *fleet) restartNode(i int) {
 	n := f.nodes[i]
 	f.stop(n)
 	f.setState(n, clusterv1.NodeState_NODE_STATE_LEFT, false, "deploy")
-	f.events.plan(f.now+f.cfg.Costs.Restart, func() { f.start(i) })
+	f.events.schedule(f.now+f.cfg.Costs.Restart, func() { f.start(i) })
 }

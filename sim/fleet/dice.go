@@ -27,8 +27,8 @@ func (d *dice) exponential(mean time.Duration) time.Duration {
 	return time.Duration(d.r.ExpFloat64() * float64(mean))
 }
 
-// below returns a random duration in [0, most).
-func (d *dice) below(most time.Duration) time.Duration {
+// durationBelow returns a random duration in [0, most).
+func (d *dice) durationBelow(most time.Duration) time.Duration {
 	if most <= 0 {
 		return 0
 	}
@@ -115,8 +115,8 @@ func (t *table) weight(i int) float64 {
 	return t.sums[i] - t.sums[i-1]
 }
 
-// draw returns a random index. The total weight must not be 0.
-func (t *table) draw(d *dice) int {
+// randomIndex returns a random index. The total weight must not be 0.
+func (t *table) randomIndex(d *dice) int {
 	at := d.uniform() * t.total()
 	return min(sort.Search(len(t.sums), func(i int) bool { return t.sums[i] > at }), len(t.sums)-1)
 }
@@ -127,7 +127,7 @@ func (t *table) draw(d *dice) int {
 func (t *table) split(d *dice, count int, part func(i, n int)) {
 	if count <= 2*len(t.sums) { // a single draw costs about a tenth of a binomial draw
 		for range count {
-			part(t.draw(d), 1)
+			part(t.randomIndex(d), 1)
 		}
 		return
 	}
@@ -151,6 +151,6 @@ func (t *table) split(d *dice, count int, part func(i, n int)) {
 		}
 	}
 	if count > 0 { // assign the items left over by rounding
-		part(t.draw(d), count)
+		part(t.randomIndex(d), count)
 	}
 }

@@ -80,7 +80,7 @@ func TestCohorts(t *testing.T) {
 	d := newDice(1, "test")
 	var q cohorts
 	for range 1000 {
-		q.add(cohort{at: d.below(100), count: 1})
+		q.add(cohort{at: d.durationBelow(100), count: 1})
 	}
 	last := cohort{at: -1}
 	for range 1000 {

@@ -19,7 +19,7 @@ func (f *fleet) planFaults() {
 	f.planRecurring(c.CutMTBF, func() { f.cutPaths(f.faults.exponential(c.CutMean)) })
 	f.planRecurring(c.NATSMTBF, func() { f.natsEnd = f.now + f.faults.exponential(c.NATSMean) })
 	if c.Storm > 0 {
-		f.events.plan(f.cfg.Length/2, func() { f.storm(c.Storm) })
+		f.events.schedule(f.cfg.Length/2, func() { f.storm(c.Storm) })
 	}
 }
 
@@ -29,8 +29,8 @@ func (f *fleet) planRecurring(mean time.Duration, do func()) {
 		return
 	}
 	for at := f.faults.exponential(mean); at < f.cfg.Length; at += f.faults.exponential(mean) {
-		f.events.plan(max(0, at-wakeBefore), f.wake)
-		f.events.plan(at, do)
+		f.events.schedule(max(0, at-wakeBefore), f.wakeDetector)
+		f.events.schedule(at, do)
 	}
 }
 
@@ -48,8 +48,8 @@ func (f *fleet) crash(i int, machine bool) {
 	n.machine = !machine
 	f.stop(n)
 	f.cutAll(i, cause, f.beginStorm(cause, n.id))
-	f.events.plan(f.now+back, func() { f.start(i) })
-	f.events.plan(f.now+back+rebalanceAfter, f.startRebalance)
+	f.events.schedule(f.now+back, func() { f.start(i) })
+	f.events.schedule(f.now+back+rebalanceAfter, f.startRebalance)
 }
 
 // stop marks a node's process as stopped. The caller must close its connections.
@@ -84,15 +84,15 @@ func (f *fleet) pause(i int, length time.Duration) {
 		f.pauseEnd = n.pausedUntil
 		s := f.beginStorm(NodePaused, n.id)
 		for kind, online := range n.online {
-			f.cut(i, uint8(kind), f.faults.binomial(online, share), NodePaused, s)
+			f.dropConnections(i, uint8(kind), f.faults.binomial(online, share), NodePaused, s)
 		}
 	}
 	life := n.incarnation
-	f.events.plan(f.now+length, func() {
+	f.events.schedule(f.now+length, func() {
 		f.stale = true
 		if n.up && n.evicted && n.incarnation == life {
-			f.events.plan(f.now+time.Second, func() { f.rejoin(n, life) })
-			f.events.plan(f.now+rebalanceAfter, f.startRebalance)
+			f.events.schedule(f.now+time.Second, func() { f.rejoin(n, life) })
+			f.events.schedule(f.now+rebalanceAfter, f.startRebalance)
 		}
 	})
 }
@@ -140,7 +140,7 @@ func (f *fleet) cutShare(share float64, cause Cause) {
 	s := f.beginStorm(cause, "")
 	for i, n := range f.nodes {
 		for kind, online := range n.online {
-			f.cut(i, uint8(kind), f.faults.binomial(online, share), cause, s)
+			f.dropConnections(i, uint8(kind), f.faults.binomial(online, share), cause, s)
 		}
 	}
 }

@@ -79,14 +79,14 @@ func newFleet(cfg Config) *fleet {
 		*s.dice = newDice(cfg.Seed, s.purpose)
 	}
 	for i, k := range cfg.Clients.Kinds {
-		f.rtt[i] = strata(k)
+		f.rtt[i] = rttMidpoints(k)
 	}
 	for i := range cfg.Nodes {
 		id := fmt.Sprintf("node-%0*d", len(fmt.Sprint(cfg.Nodes)), i+1)
 		f.nodes, f.byID[id] = append(f.nodes, newNode(i, id, cfg.Edge)), i
 	}
 	f.bootstrap()
-	f.fill()
+	f.placeInitialClients()
 	f.planFaults()
 	f.planDeploys()
 	f.watch = watch{asleep: true, policy: health.DefaultPolicy()}
@@ -108,13 +108,13 @@ func (c Config) withDefaults() Config {
 func (f *fleet) step(end time.Duration) {
 	f.runScheduled(end)
 	f.now = end
-	f.refresh()
-	f.leave()
-	f.arrive()
+	f.refreshRouting()
+	f.closeDepartures()
+	f.connectArrivals()
 	f.deployStep()
 	f.rebalanceStep()
 	f.ledger.tick(f)
-	f.check()
+	f.checkCounts()
 }
 
 // runScheduled runs the events and cohorts that are due before the given time, in
@@ -122,7 +122,7 @@ func (f *fleet) step(end time.Duration) {
 // first.
 func (f *fleet) runScheduled(end time.Duration) {
 	for {
-		at, due := f.events.first()
+		at, due := f.events.nextTime()
 		until := end
 		if due {
 			until = min(end, at)
@@ -140,8 +140,8 @@ func (f *fleet) runScheduled(end time.Duration) {
 	}
 }
 
-// check panics if the connection counts are inconsistent.
-func (f *fleet) check() {
+// checkCounts panics if the connection counts are inconsistent.
+func (f *fleet) checkCounts() {
 	online := 0
 	for _, n := range f.nodes {
 		if n.total < 0 || !n.up && n.total > 0 {
@@ -149,14 +149,14 @@ func (f *fleet) check() {
 		}
 		online += n.total
 	}
-	if l := &f.ledger; int64(online) != l.opened-l.closed() {
-		panic(fmt.Sprintf("fleet: inconsistent connection counts at %v: %d online, %d opened, %d closed", f.now, online, l.opened, l.closed()))
+	if l := &f.ledger; int64(online) != l.opened-l.totalClosed() {
+		panic(fmt.Sprintf("fleet: inconsistent connection counts at %v: %d online, %d opened, %d closed", f.now, online, l.opened, l.totalClosed()))
 	}
 }
 
-// target returns the expected number of clients of kind k at the given time. The number is
-// lowest at midnight, which is when the run starts.
-func (f *fleet) target(k Kind, at time.Duration) float64 {
+// expectedClients returns the expected number of clients of kind k at the given time. The
+// number is lowest at midnight, which is when the run starts.
+func (f *fleet) expectedClients(k Kind, at time.Duration) float64 {
 	all := k.Share * float64(f.cfg.Conns)
 	if k.Session == 0 {
 		return all

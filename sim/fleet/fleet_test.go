@@ -122,7 +122,7 @@ func TestLawIsChecked(t *testing.T) {
 			t.Errorf("got %q, want the panic of the law", why)
 		}
 	}()
-	f.check()
+	f.checkCounts()
 }
 
 // TestConfig_Expect verifies that the estimated run time is short for the default fleet and

@@ -18,7 +18,7 @@ var source string
 // pageTemplate is parsed at startup. The template is embedded, so a parse error is a bug in
 // this package.
 var pageTemplate = template.Must(template.New("report").Funcs(template.FuncMap{
-	"style": report.Style, "percent": percent, "count": report.Count[int64], "short": short, "days": days, "num": report.Count[int],
+	"style": report.Style, "percent": formatPercent, "count": report.Count[int64], "short": formatDuration, "days": formatDays, "num": report.Count[int],
 	"day": func(d time.Duration) string { return fmt.Sprintf("%.2f", d.Hours()/24) },
 }).Parse(source))
 
@@ -40,7 +40,7 @@ func (r *Report) WriteHTML(w io.Writer) error {
 		Charts               []chart
 		Marks                []mark
 		Width                int
-	}{r, r.Groups[Fabric], r.Groups[Network], r.Groups[Client], ReferenceRate, ReferenceP99, r.charts(), r.marks(), chartWidth})
+	}{r, r.Groups[Fabric], r.Groups[Network], r.Groups[Client], ReferenceRate, ReferenceP99, r.buildCharts(), r.buildMarks(), chartWidth})
 }
 
 // Chart dimensions in pixels.
@@ -67,17 +67,17 @@ type mark struct {
 	Title string
 }
 
-func (r *Report) charts() []chart {
+func (r *Report) buildCharts() []chart {
 	closes := func(g Group) func(Window) float64 {
 		return func(w Window) float64 { return 100 * float64(w.Closed[g]) / max(w.Online, 1) }
 	}
 	return []chart{
-		r.chart("online", "connections", plot{"a", func(w Window) float64 { return w.Online }}),
-		r.chart("disconnects caused by hawser", "% of connections per five minutes", plot{"b", closes(Fabric)}),
-		r.chart("disconnects caused by network paths (gray) and client networks", "% per five minutes", plot{"c", closes(Client)}, plot{"d", closes(Network)}),
-		r.chart("sessions moved without a disconnect", "per five minutes", plot{"a", func(w Window) float64 { return float64(w.Moved) }}),
-		r.chart("rejected connection attempts", "per five minutes", plot{"b", func(w Window) float64 { return float64(w.Refused) }}),
-		r.chart("most and least loaded nodes", "connections", plot{"a", func(w Window) float64 { return float64(w.Most) }}, plot{"d", func(w Window) float64 { return float64(w.Least) }}),
+		r.drawChart("online", "connections", plot{"a", func(w Window) float64 { return w.Online }}),
+		r.drawChart("disconnects caused by hawser", "% of connections per five minutes", plot{"b", closes(Fabric)}),
+		r.drawChart("disconnects caused by network paths (gray) and client networks", "% per five minutes", plot{"c", closes(Client)}, plot{"d", closes(Network)}),
+		r.drawChart("sessions moved without a disconnect", "per five minutes", plot{"a", func(w Window) float64 { return float64(w.Moved) }}),
+		r.drawChart("rejected connection attempts", "per five minutes", plot{"b", func(w Window) float64 { return float64(w.Refused) }}),
+		r.drawChart("most and least loaded nodes", "connections", plot{"a", func(w Window) float64 { return float64(w.Most) }}, plot{"d", func(w Window) float64 { return float64(w.Least) }}),
 	}
 }
 
@@ -87,10 +87,10 @@ type plot struct {
 	value func(Window) float64
 }
 
-// chart draws the given series on a shared scale from 0 to their maximum value. If several
-// five-minute windows map to the same pixel, the highest value is drawn so that peaks stay
-// visible.
-func (r *Report) chart(title, unit string, plots ...plot) chart {
+// drawChart draws the given series on a shared scale from 0 to their maximum value. If
+// several five-minute windows map to the same pixel, the highest value is drawn so that
+// peaks stay visible.
+func (r *Report) drawChart(title, unit string, plots ...plot) chart {
 	top := 0.0
 	for _, p := range plots {
 		for _, w := range r.Windows {
@@ -99,12 +99,12 @@ func (r *Report) chart(title, unit string, plots ...plot) chart {
 	}
 	c := chart{Title: title, Unit: unit, Top: fmt.Sprintf("%.3g", top)}
 	for _, p := range plots {
-		c.Lines = append(c.Lines, line{p.class, r.path(p.value, top)})
+		c.Lines = append(c.Lines, line{p.class, r.svgPath(p.value, top)})
 	}
 	return c
 }
 
-func (r *Report) path(value func(Window) float64, top float64) string {
+func (r *Report) svgPath(value func(Window) float64, top float64) string {
 	columns := min(chartWidth, len(r.Windows))
 	var b strings.Builder
 	for x := range columns {
@@ -118,7 +118,7 @@ func (r *Report) path(value func(Window) float64, top float64) string {
 	return b.String()
 }
 
-func (r *Report) marks() (marks []mark) {
+func (r *Report) buildMarks() (marks []mark) {
 	for _, s := range r.Storms {
 		x := chartWidth * float64(s.At) / float64(r.Config.Length)
 		marks = append(marks, mark{x, fmt.Sprintf("%s %s, day %.2f: %s clients", s.Cause, s.Node, s.At.Hours()/24, report.Count(s.Clients))})

@@ -60,13 +60,13 @@ type windowSum struct {
 	moved, refused int64 // totals at the start of the window
 }
 
-// close counts n closed connections.
-func (l *ledger) close(c Cause, n int) { l.closedBy[c] += int64(n) }
+// countClosed counts n closed connections.
+func (l *ledger) countClosed(c Cause, n int) { l.closedBy[c] += int64(n) }
 
-// of returns the histograms for a cause.
-func (l *ledger) of(c Cause) *tally { return &l.tallies[c] }
+// tallyFor returns the histograms for a cause.
+func (l *ledger) tallyFor(c Cause) *tally { return &l.tallies[c] }
 
-func (l *ledger) closed() (sum int64) {
+func (l *ledger) totalClosed() (sum int64) {
 	for _, n := range l.closedBy {
 		sum += n
 	}

@@ -12,11 +12,11 @@ func (f *fleet) move(i, count, to int, closed Cause) (gone int) {
 	before := n.total
 	for kind, k := range f.kindsOf(n, min(count, n.total)) {
 		if !f.cfg.Operations.Moves {
-			f.cut(i, uint8(kind), k, closed, noStorm)
+			f.dropConnections(i, uint8(kind), k, closed, noStorm)
 			continue
 		}
 		missed := f.path.binomial(k, f.missShare(kind))
-		f.cut(i, uint8(kind), missed, MoveMissed, noStorm)
+		f.dropConnections(i, uint8(kind), missed, MoveMissed, noStorm)
 		if to >= 0 {
 			f.handOver(i, to, uint8(kind), k-missed)
 			continue
@@ -57,11 +57,11 @@ func (f *fleet) kindsOf(n *node, count int) (picked [maxKinds]int) {
 // handOver transfers up to the given number of sessions, depending on how many the
 // destination node admits.
 func (f *fleet) handOver(from, to int, kind uint8, count int) {
-	if to < 0 || to == from || !f.nodes[to].responds(f.now) {
+	if to < 0 || to == from || !f.nodes[to].isResponsive(f.now) {
 		return
 	}
 	admitted, _ := f.nodes[to].admit(f.now, count)
-	f.queue(to, admitted, true)
+	f.queueHandshakes(to, admitted, true)
 	f.nodes[from].add(kind, -admitted)
 	f.nodes[to].add(kind, admitted)
 	f.ledger.moved += int64(admitted)

@@ -52,13 +52,13 @@ func (n *node) restart(e Edge) {
 	}
 }
 
-// serves reports whether the load balancer routes clients to the node.
-func (n *node) serves(now time.Duration) bool {
+// isServing reports whether the load balancer routes clients to the node.
+func (n *node) isServing(now time.Duration) bool {
 	return n.up && !n.draining && !n.evicted && now >= n.pausedUntil
 }
 
-// responds reports whether the node would respond to a probe.
-func (n *node) responds(now time.Duration) bool { return n.up && now >= n.pausedUntil }
+// isResponsive reports whether the node would respond to a probe.
+func (n *node) isResponsive(now time.Duration) bool { return n.up && now >= n.pausedUntil }
 
 // admit applies the connection limit and then the accept rate limit to k new sockets. It
 // returns the number of sockets admitted and the number rejected because the node is full.
@@ -79,9 +79,9 @@ func (n *node) admit(now time.Duration, k int) (admitted, full int) {
 	return k, full
 }
 
-// work queues k handshakes, which the CPU processes sequentially. It returns the time until
-// the first handshake completes and the time until the last one completes.
-func (n *node) work(now, each time.Duration, k int) (first, last time.Duration) {
+// queueHandshakes queues k handshakes, which the CPU processes sequentially. It returns the
+// time until the first handshake completes and the time until the last one completes.
+func (n *node) queueHandshakes(now, each time.Duration, k int) (first, last time.Duration) {
 	begin := max(n.busy, now)
 	n.busy = begin + time.Duration(k)*each
 	return begin - now + each, n.busy - now

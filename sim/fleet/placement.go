@@ -26,7 +26,7 @@ type onward struct {
 func (f *fleet) bootstrap() {
 	f.view = ring.NewView(nil)
 	percent := f.cfg.Edge.BoundedPercent
-	f.must(&clusterv1.Command{Body: &clusterv1.Command_Bootstrap{Bootstrap: &clusterv1.Bootstrap{
+	f.mustPropose(&clusterv1.Command{Body: &clusterv1.Command_Bootstrap{Bootstrap: &clusterv1.Bootstrap{
 		ClusterId: "fleet", Config: &clusterv1.RingConfig{BoundedLoadPercent: percent, MaxPoints: ring.MaxPointsLimit}}}})
 	for _, n := range f.nodes {
 		f.register(n)
@@ -39,7 +39,7 @@ func (f *fleet) register(n *node) {
 	if n.number < len(f.cfg.Weights) {
 		weight = f.cfg.Weights[n.number]
 	}
-	f.must(&clusterv1.Command{Body: &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{Node: &clusterv1.Node{
+	f.mustPropose(&clusterv1.Command{Body: &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{Node: &clusterv1.Node{
 		Id: n.id, Incarnation: n.incarnation, Weight: weight, CommandSet: ring.CommandSet,
 		PeerAddr:  n.id + ":8070",
 		PublicUrl: "ws://" + n.id + ":8080", AdminUrl: "http://" + n.id + ":8090",
@@ -60,16 +60,16 @@ func (f *fleet) propose(c *clusterv1.Command) *clusterv1.Result {
 	return result
 }
 
-// must is like propose, but panics if the command is rejected.
-func (f *fleet) must(c *clusterv1.Command) {
+// mustPropose is like propose, but panics if the command is rejected.
+func (f *fleet) mustPropose(c *clusterv1.Command) {
 	if r := f.propose(c); r.GetCode() > clusterv1.Code_CODE_UNCHANGED {
 		panic("fleet: the ring rejected " + ring.TargetNode(c) + ": " + r.GetMessage())
 	}
 }
 
-// refresh updates the routing tables. Real nodes update their routing after each ring
-// change and each load update.
-func (f *fleet) refresh() {
+// refreshRouting updates the routing tables. Real nodes update their routing after each
+// ring change and each load update.
+func (f *fleet) refreshRouting() {
 	changed := f.stale
 	if f.stale || f.now%loadsEvery < step {
 		changed = f.updateFull() || changed
@@ -80,13 +80,13 @@ func (f *fleet) refresh() {
 	f.stale = false
 	f.generation++
 	f.entries.set(len(f.nodes), func(i int) float64 {
-		if f.nodes[i].serves(f.now) {
+		if f.nodes[i].isServing(f.now) {
 			return 1
 		}
 		return 0
 	})
 	for i := range f.nodes {
-		f.onward[i].here = !f.full[i] && f.points(i) > 0 && f.points(i) == f.view.Ring.Points(f.nodes[i].id)
+		f.onward[i].here = !f.full[i] && f.fullPointCount(i) > 0 && f.fullPointCount(i) == f.view.Ring.Points(f.nodes[i].id)
 	}
 	f.homes.set(len(f.nodes), func(i int) float64 { return float64(f.view.Ring.Share(f.nodes[i].id)) })
 }
@@ -133,8 +133,8 @@ func (f *fleet) homesOf(i int) *table {
 		return &o.table
 	}
 	counts := make([]float64, len(f.nodes))
-	for p := range f.points(i) {
-		if to, ok := f.walk(xxhash.Sum64String(f.nodes[i].id + "_" + strconv.Itoa(p))); ok {
+	for p := range f.fullPointCount(i) {
+		if to, ok := f.firstAvailableNode(xxhash.Sum64String(f.nodes[i].id + "_" + strconv.Itoa(p))); ok {
 			counts[to]++
 		}
 	}
@@ -146,15 +146,16 @@ func (f *fleet) homesOf(i int) *table {
 	return &o.table
 }
 
-// points returns the number of ring points that node i owns when it is fully healthy.
-func (f *fleet) points(i int) int {
+// fullPointCount returns the number of ring points that node i owns when it is fully
+// healthy.
+func (f *fleet) fullPointCount(i int) int {
 	weight := f.view.Node(f.nodes[i].id).GetWeight()
 	return ring.PointsOf(f.view.State.GetConfig().GetPointsPerWeight_100(), weight, ring.HealthyPermille)
 }
 
-// walk returns the first node on the ring that is not full, starting at the given hash. If
-// all nodes are full, it returns the node that owns the hash.
-func (f *fleet) walk(hash uint64) (int, bool) {
+// firstAvailableNode returns the first node on the ring that is not full, starting at the
+// given hash. If all nodes are full, it returns the node that owns the hash.
+func (f *fleet) firstAvailableNode(hash uint64) (int, bool) {
 	owner := -1
 	for id := range f.view.Ring.Walk(hash) {
 		i := f.byID[id]

@@ -30,7 +30,7 @@ func watched(t *testing.T, change func(*Config)) *fleet {
 		change(&c)
 	}
 	f := newFleet(c)
-	f.events.plan(0, f.wake)
+	f.events.schedule(0, f.wakeDetector)
 	until(t, f, c.Length, func() bool { return f.now >= wakeBefore })
 	return f
 }
@@ -79,8 +79,8 @@ func TestPause(t *testing.T) {
 	}
 	f.pause(1, 8*time.Second)
 	until(t, f, f.now+time.Minute, func() bool { return f.nodes[1].incarnation == 2 })
-	if f.ledger.evictions != 1 || f.ledger.closed() != 0 || f.stateOf(1) != clusterv1.NodeState_NODE_STATE_ACTIVE {
-		t.Errorf("%d evictions, %d closed, state %v: want 1, none and active", f.ledger.evictions, f.ledger.closed(), f.stateOf(1))
+	if f.ledger.evictions != 1 || f.ledger.totalClosed() != 0 || f.stateOf(1) != clusterv1.NodeState_NODE_STATE_ACTIVE {
+		t.Errorf("%d evictions, %d closed, state %v: want 1, none and active", f.ledger.evictions, f.ledger.totalClosed(), f.stateOf(1))
 	}
 	had := f.nodes[2].total
 	f.pause(2, f.cfg.Edge.PongTimeout+f.cfg.Edge.PingInterval/2)
@@ -125,7 +125,7 @@ func TestHomesArePlaces(t *testing.T) {
 	before := f.view.Ring
 	f.crash(4, false)
 	f.setState(f.nodes[4], clusterv1.NodeState_NODE_STATE_DOWN, true, "test")
-	f.refresh()
+	f.refreshRouting()
 	table, whole := f.homesOf(4), float64(before.Share(f.nodes[4].id))
 	for _, m := range ring.Diff(before, f.view.Ring) {
 		want, got := float64(m.Share)/whole, table.weight(f.byID[m.To])/table.total()

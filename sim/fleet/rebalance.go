@@ -93,5 +93,5 @@ func (f *fleet) reportRebalance(r *clusterv1.Rebalance) {
 	for i, t := range r.GetTransfers() {
 		told = append(told, &clusterv1.Transfer{From: t.GetFrom(), To: t.GetTo(), Sessions: t.GetSessions(), Moved: min(f.balancing.moved[i], t.GetSessions())})
 	}
-	f.must(&clusterv1.Command{Body: &clusterv1.Command_ReportRebalance{ReportRebalance: &clusterv1.ReportRebalance{Id: r.GetId(), Transfers: told}}})
+	f.mustPropose(&clusterv1.Command{Body: &clusterv1.Command_ReportRebalance{ReportRebalance: &clusterv1.ReportRebalance{Id: r.GetId(), Transfers: told}}})
 }

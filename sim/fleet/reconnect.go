@@ -10,16 +10,16 @@ import (
 // noStorm is the storm index of clients whose disconnect is not part of a storm.
 const noStorm = -1
 
-// cut closes up to the given number of connections on node i and schedules the clients to
-// reconnect.
-func (f *fleet) cut(i int, kind uint8, count int, cause Cause, storm int16) {
+// dropConnections closes up to the given number of connections on node i and schedules the
+// clients to reconnect.
+func (f *fleet) dropConnections(i int, kind uint8, count int, cause Cause, storm int16) {
 	n := f.nodes[i]
 	count = min(count, n.online[kind])
 	if count <= 0 {
 		return
 	}
 	n.add(kind, -count)
-	f.ledger.close(cause, count)
+	f.ledger.countClosed(cause, count)
 	if cause == AppClosed {
 		return
 	}
@@ -32,7 +32,7 @@ func (f *fleet) cut(i int, kind uint8, count int, cause Cause, storm int16) {
 // cutAll closes all connections on node i.
 func (f *fleet) cutAll(i int, cause Cause, storm int16) {
 	for kind, online := range f.nodes[i].online {
-		f.cut(i, uint8(kind), online, cause, storm)
+		f.dropConnections(i, uint8(kind), online, cause, storm)
 	}
 }
 
@@ -43,22 +43,22 @@ func (f *fleet) scheduleDetection(c cohort) {
 	e, k := f.cfg.Edge, f.cfg.Clients.Kinds[c.kind]
 	switch c.cause {
 	case MachineLost:
-		f.spread(c, f.now+e.PongTimeout, e.PingInterval, true)
+		f.scheduleUniformly(c, f.now+e.PongTimeout, e.PingInterval, true)
 	case NodePaused:
-		f.spread(c, f.now+e.PongTimeout, min(e.PingInterval, f.pauseEnd-f.now-e.PongTimeout), true)
+		f.scheduleUniformly(c, f.now+e.PongTimeout, min(e.PingInterval, f.pauseEnd-f.now-e.PongTimeout), true)
 	case NetworkChanged:
-		f.gap(c, k.NetworkGap)
+		f.scheduleAfterOutage(c, k.NetworkGap)
 	case PathCut:
 		// The clients kept retrying during the outage, so they are partway through a
 		// backoff when the path recovers.
 		c.detectedAt = f.pathBack
-		f.spread(c, f.pathBack, min(f.cfg.Costs.BackoffMost, max(f.cfg.Costs.backoff(0), (f.pathBack-f.now)/2)), false)
+		f.scheduleUniformly(c, f.pathBack, min(f.cfg.Costs.BackoffMost, max(f.cfg.Costs.backoff(0), (f.pathBack-f.now)/2)), false)
 	case DeployClosed, RebalanceClosed, MoveMissed:
 		c.detectedAt = f.now
-		f.spread(c, f.now+f.cfg.Costs.RetryAfter, f.cfg.Costs.backoff(0), false)
+		f.scheduleUniformly(c, f.now+f.cfg.Costs.RetryAfter, f.cfg.Costs.backoff(0), false)
 	default:
 		c.detectedAt = f.now
-		f.spread(c, f.now, f.cfg.Costs.AtOnce, false)
+		f.scheduleUniformly(c, f.now, f.cfg.Costs.AtOnce, false)
 	}
 }
 
@@ -70,39 +70,40 @@ const spreadParts = 64
 // This limit keeps the memory use of a large storm to about 200 MB.
 const maxCohorts = 1 << 20
 
-// spread schedules a cohort's clients uniformly over an interval. The clients of a small
-// cohort are scheduled individually. A large cohort is split into spreadParts groups.
-func (f *fleet) spread(c cohort, from, over time.Duration, notices bool) {
+// scheduleUniformly schedules a cohort's clients uniformly over an interval. The clients of
+// a small cohort are scheduled individually. A large cohort is split into spreadParts
+// groups.
+func (f *fleet) scheduleUniformly(c cohort, from, over time.Duration, notices bool) {
 	c.notices = notices
 	each := func(count int, at time.Duration) {
 		c.at, c.count = at, count
 		f.away.add(c)
 	}
 	if len(f.away.heap) >= maxCohorts {
-		each(c.count, from+f.shape.below(over))
+		each(c.count, from+f.shape.durationBelow(over))
 		return
 	}
 	if c.count <= spreadParts {
 		for range c.count {
-			each(1, from+f.shape.below(over))
+			each(1, from+f.shape.durationBelow(over))
 		}
 		return
 	}
-	f.parts(c.count, func(i, n int) {
+	f.splitIntoParts(c.count, func(i, n int) {
 		width := over / spreadParts
-		each(n, from+time.Duration(i)*width+f.shape.below(width))
+		each(n, from+time.Duration(i)*width+f.shape.durationBelow(width))
 	})
 }
 
-// gap schedules the reconnects of a cohort whose clients are temporarily offline. The delay
-// is the sum of an exponentially distributed offline time and the SDK's initial delay. The
-// offline time is counted as detection time, because a client cannot reconnect while it is
-// offline.
-func (f *fleet) gap(c cohort, mean time.Duration) {
+// scheduleAfterOutage schedules the reconnects of a cohort whose clients are temporarily
+// offline. The delay is the sum of an exponentially distributed offline time and the SDK's
+// initial delay. The offline time is counted as detection time, because a client cannot
+// reconnect while it is offline.
+func (f *fleet) scheduleAfterOutage(c cohort, mean time.Duration) {
 	wait := f.cfg.Costs.AtOnce
 	each := func(count int, gap time.Duration) {
 		c.count, c.detectedAt = count, f.now+gap
-		c.at = c.detectedAt + f.shape.below(wait)
+		c.at = c.detectedAt + f.shape.durationBelow(wait)
 		f.away.add(c)
 	}
 	if c.count <= spreadParts {
@@ -111,15 +112,15 @@ func (f *fleet) gap(c cohort, mean time.Duration) {
 		}
 		return
 	}
-	f.parts(c.count, func(i, n int) {
+	f.splitIntoParts(c.count, func(i, n int) {
 		q := (float64(i) + f.shape.uniform()) / spreadParts
 		each(n, time.Duration(-math.Log1p(-q)*float64(mean)))
 	})
 }
 
-// parts distributes the given number of clients uniformly at random over spreadParts
-// groups.
-func (f *fleet) parts(count int, part func(i, n int)) {
+// splitIntoParts distributes the given number of clients uniformly at random over
+// spreadParts groups.
+func (f *fleet) splitIntoParts(count int, part func(i, n int)) {
 	for i := range spreadParts {
 		n := f.shape.binomial(count, 1/float64(spreadParts-i))
 		if n > 0 {
@@ -134,7 +135,7 @@ func (f *fleet) parts(count int, part func(i, n int)) {
 func (f *fleet) runCohort(c cohort) {
 	if c.notices {
 		c.detectedAt = f.now
-		f.spread(c, f.now, f.cfg.Costs.AtOnce, false)
+		f.scheduleUniformly(c, f.now, f.cfg.Costs.AtOnce, false)
 		return
 	}
 	f.dial(c)
@@ -146,7 +147,7 @@ func (f *fleet) dial(c cohort) {
 	f.ledger.attempts += int64(c.count)
 	f.countStormAttempts(c)
 	if f.stale {
-		f.refresh()
+		f.refreshRouting()
 	}
 	if f.entries.total() == 0 {
 		f.retry(c, c.count, 0)
@@ -156,8 +157,8 @@ func (f *fleet) dial(c cohort) {
 	f.entries.split(f.pick, c.count, func(entry, count int) {
 		n := f.nodes[entry]
 		admitted, full := n.admit(f.now, count)
-		f.establish(c, entry, admitted)
-		f.refuse(n, count-admitted-full, &slots)
+		f.establishSessions(c, entry, admitted)
+		f.assignRetryTimes(n, count-admitted-full, &slots)
 		slots[fullRetry] += full
 		n.refused += int64(count - admitted)
 	})
@@ -171,9 +172,9 @@ const (
 	fullRetry      = 5
 )
 
-// refuse assigns a retry time to each client that was rejected by the node's accept rate
-// limit.
-func (f *fleet) refuse(n *node, count int, slots *[maxSlotSeconds + 1]int) {
+// assignRetryTimes assigns a retry time to each client that was rejected by the node's
+// accept rate limit.
+func (f *fleet) assignRetryTimes(n *node, count int, slots *[maxSlotSeconds + 1]int) {
 	for range count {
 		wait := n.slots.Next(epoch.Add(f.now), f.cfg.Edge.AcceptRate)
 		slots[min(int(math.Ceil(wait.Seconds())), maxSlotSeconds)]++
@@ -209,20 +210,20 @@ func (f *fleet) retry(c cohort, count int, floor time.Duration) {
 		ceiling = f.cfg.Costs.backoff(int(c.tries))
 	}
 	c.tries = min(c.tries+1, 64)
-	f.spread(c, f.now+floor, ceiling, false)
+	f.scheduleUniformly(c, f.now+floor, ceiling, false)
 }
 
-// establish resumes or creates the sessions of admitted clients.
-func (f *fleet) establish(c cohort, entry, count int) {
+// establishSessions resumes or creates the sessions of admitted clients.
+func (f *fleet) establishSessions(c cohort, entry, count int) {
 	if count == 0 {
 		return
 	}
 	if c.cause == noCause {
-		f.queue(entry, count, false)
+		f.queueHandshakes(entry, count, false)
 		f.placeNew(entry, c.kind, count)
 		return
 	}
-	first, last := f.queue(entry, count, true)
+	first, last := f.queueHandshakes(entry, count, true)
 	f.countStormReconnects(c, count)
 	if f.now-c.cut > f.cfg.Edge.ResumeWindow {
 		f.ledger.lost += int64(count)
@@ -232,26 +233,26 @@ func (f *fleet) establish(c cohort, entry, count int) {
 	}
 	if f.servesLocally(entry) {
 		f.open(entry, c.kind, count)
-		f.measure(c, count, first, last)
+		f.recordReconnectTimes(c, count, first, last)
 		return
 	}
 	f.eachHome(-1, count, func(home, n int) {
 		home, relay := f.relay(entry, home)
 		f.open(home, c.kind, n)
-		f.measure(c, n, first+relay, last+relay)
+		f.recordReconnectTimes(c, n, first+relay, last+relay)
 	})
 }
 
-// queue adds the given number of handshakes to the entry node's CPU queue and returns the
-// delays of the first and last handshakes.
-func (f *fleet) queue(entry, count int, resumes bool) (first, last time.Duration) {
+// queueHandshakes adds the given number of handshakes to the entry node's CPU queue and
+// returns the delays of the first and last handshakes.
+func (f *fleet) queueHandshakes(entry, count int, resumes bool) (first, last time.Duration) {
 	costs := f.cfg.Costs
 	each := costs.Handshake
 	if resumes {
 		each += costs.Resume
 	}
 	each = time.Duration(float64(each) / (f.cfg.Cores * (1 - costs.Busy)))
-	return f.nodes[entry].work(f.now, each, count)
+	return f.nodes[entry].queueHandshakes(f.now, each, count)
 }
 
 // relay returns the node that will host a session and the delay that relaying adds. If the
@@ -261,7 +262,7 @@ func (f *fleet) relay(entry, home int) (at int, takes time.Duration) {
 	switch {
 	case home == entry || home < 0:
 		return entry, 0
-	case f.nodes[home].responds(f.now):
+	case f.nodes[home].isResponsive(f.now):
 		return home, 3 * costs.PeerRTT // TCP handshake, TLS handshake and RelayOpen
 	case f.nodes[home].machine && !f.nodes[home].up:
 		return entry, costs.PeerRTT
@@ -269,11 +270,11 @@ func (f *fleet) relay(entry, home int) (at int, takes time.Duration) {
 	return entry, costs.RelayTimeout
 }
 
-// measure records the reconnect times of the given number of clients. Their CPU delays are
-// drawn uniformly from the given range, and their round-trip times follow the distribution
-// for their client kind.
-func (f *fleet) measure(c cohort, count int, first, last time.Duration) {
-	l := f.ledger.of(c.cause)
+// recordReconnectTimes records the reconnect times of the given number of clients. Their
+// CPU delays are drawn uniformly from the given range, and their round-trip times follow
+// the distribution for their client kind.
+func (f *fleet) recordReconnectTimes(c cohort, count int, first, last time.Duration) {
+	l := f.ledger.tallyFor(c.cause)
 	paths := &f.rtt[c.kind]
 	trips := time.Duration(f.cfg.Costs.RoundTrips)
 	add := func(n int, stratum int, turn float64) {

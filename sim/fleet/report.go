@@ -140,7 +140,7 @@ func (f *fleet) report() *Report {
 	r := &Report{
 		Schema: schema, Tier: "S2", Modelled: true, Config: f.cfg,
 		MeanOnline: l.onlineSeconds / seconds, PeakOnline: l.peak, ConnHours: l.onlineSeconds / 3600,
-		Opened: l.opened, Closed: l.closed(), Online: l.opened - l.closed(), Away: f.away.clients,
+		Opened: l.opened, Closed: l.totalClosed(), Online: l.opened - l.totalClosed(), Away: f.away.clients,
 		Moved: l.moved, SessionsLost: l.lost, DegradedResumes: l.degradedResumes, DegradedHours: l.degradedSeconds / 3600,
 		Attempts: l.attempts, Refused: l.refused, LongestSlot: l.longestSlot,
 		Deploys: l.deploys, Rebalances: l.rebalances, RingChanges: l.ringChanges, HealthChanges: l.healthChanges,

@@ -7,9 +7,9 @@ import "time"
 // random band.
 const rttStrata = 128
 
-// strata returns the round-trip time at the midpoint of each band of the kind's log-normal
-// distribution.
-func strata(k Kind) (all [rttStrata]time.Duration) {
+// rttMidpoints returns the round-trip time at the midpoint of each band of the kind's
+// log-normal distribution.
+func rttMidpoints(k Kind) (all [rttStrata]time.Duration) {
 	for i := range all {
 		q := (float64(i) + 0.5) / rttStrata
 		all[i] = lognormal(k.RTT, k.RTTSpread, normalQuantile(q))

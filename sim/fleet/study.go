@@ -105,12 +105,12 @@ func (s *Study) WriteJSON(w io.Writer) error {
 func (s *Study) WriteText(w io.Writer) error {
 	t, c := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0), s.Config
 	fmt.Fprintf(t, "MODELLED (tier S2): %s peak connections, %d nodes, %s, %s clients, seeds %d to %d\n\n",
-		report.Count(c.Conns), c.Nodes, days(c.Length), c.Clients.Name, c.Seed, s.Runs[len(s.Runs)-1].Seed)
+		report.Count(c.Conns), c.Nodes, formatDays(c.Length), c.Clients.Name, c.Seed, s.Runs[len(s.Runs)-1].Seed)
 	fmt.Fprint(t, "\tmean\t95% interval of the mean\trange of runs\t\n")
 	row := func(name string, e Estimate, format func(float64) string) {
 		fmt.Fprintf(t, "%s\t%s\t%s to %s\t%s to %s\t\n", name, format(e.Mean), format(e.Low), format(e.High), format(e.Min), format(e.Max))
 	}
-	row("disconnect rate caused by hawser", s.Rate, percent)
+	row("disconnect rate caused by hawser", s.Rate, formatPercent)
 	row("reconnect p99, all causes", s.Reconnect, func(v float64) string { return fmt.Sprintf("%.3g s", v) })
 	fmt.Fprint(t, "\nThe rate is the percentage of connections closed per five minutes. The interval does not account for errors in the assumptions.\n")
 	c.writeAssumptions(t)

@@ -27,9 +27,9 @@ type watch struct {
 	detector *health.Detector
 }
 
-// wake starts the failure detector. If the detector is already running, wake extends its
-// active period.
-func (f *fleet) wake() {
+// wakeDetector starts the failure detector. If the detector is already running,
+// wakeDetector extends its active period.
+func (f *fleet) wakeDetector() {
 	if !f.cfg.Operations.Detector {
 		return
 	}
@@ -41,7 +41,7 @@ func (f *fleet) wake() {
 	w.asleep, w.began = false, f.now
 	w.detector = health.NewDetector(epoch.Add(f.now))
 	f.watchTick()
-	f.beat()
+	f.sendHeartbeats()
 }
 
 // watchTick runs one detector tick and schedules the next. It stops once the active period
@@ -63,7 +63,7 @@ func (f *fleet) watchTick() {
 	}) {
 		f.applyEffect(e)
 	}
-	f.events.plan(f.now+watchTick, f.watchTick)
+	f.events.schedule(f.now+watchTick, f.watchTick)
 }
 
 // allHealthy reports whether every node is running and has full health in the ring.
@@ -76,21 +76,21 @@ func (f *fleet) allHealthy() bool {
 	return true
 }
 
-// beat sends a heartbeat from every responsive node to the detector.
-func (f *fleet) beat() {
+// sendHeartbeats sends a heartbeat from every responsive node to the detector.
+func (f *fleet) sendHeartbeats() {
 	w := &f.watch
 	if w.asleep {
 		return
 	}
 	for _, n := range f.nodes {
-		if !n.responds(f.now) || f.now < f.natsEnd {
+		if !n.isResponsive(f.now) || f.now < f.natsEnd {
 			continue
 		}
 		n.beats++
 		w.detector.RecordHeartbeat(epoch.Add(f.now), &clusterv1.Heartbeat{
 			Node: n.id, Incarnation: n.incarnation, Seq: n.beats, Ready: true, Sessions: uint32(n.total), RttUs: f.echoesOf(n)})
 	}
-	f.events.plan(f.now+heartbeat, f.beat)
+	f.events.schedule(f.now+heartbeat, f.sendHeartbeats)
 }
 
 // echoesOf returns the latency samples to include in one of the node's heartbeats.
@@ -112,7 +112,7 @@ func (f *fleet) applyEffect(e health.Effect) {
 	case health.ProbeRequest:
 		f.probe(e)
 	case health.Confirm:
-		f.events.plan(f.now+f.cfg.Costs.Vote, func() { f.vote(e) })
+		f.events.schedule(f.now+f.cfg.Costs.Vote, func() { f.vote(e) })
 	case health.SetHealth:
 		r := f.propose(&clusterv1.Command{Automatic: true, Body: &clusterv1.Command_SetHealth{SetHealth: &clusterv1.SetHealth{Nodes: e.Nodes}}})
 		if r.GetCode() > clusterv1.Code_CODE_UNCHANGED {
@@ -132,12 +132,12 @@ func (f *fleet) applyEffect(e health.Effect) {
 // refused immediately. If the machine is down or paused, the probe times out.
 func (f *fleet) probe(e health.ProbeRequest) {
 	n := f.nodes[f.byID[e.Node]]
-	reachable, refused := n.responds(f.now), n.machine && !n.up
+	reachable, refused := n.isResponsive(f.now), n.machine && !n.up
 	takes := f.cfg.Costs.ProbeTimeout
 	if reachable || refused {
 		takes = f.cfg.Costs.PeerRTT
 	}
-	f.events.plan(f.now+takes, func() {
+	f.events.schedule(f.now+takes, func() {
 		if d := f.watch.detector; d != nil {
 			d.RecordProbe(epoch.Add(f.now), health.Probe{By: "leader", Node: e.Node, Incarnation: e.Incarnation, Reachable: reachable, Refused: refused, Requested: true})
 		}
@@ -154,7 +154,7 @@ func (f *fleet) vote(e health.Confirm) {
 	n, now := f.nodes[f.byID[e.Node]], epoch.Add(f.now)
 	outcome := health.Inconclusive
 	switch {
-	case n.responds(f.now) && n.incarnation >= e.Incarnation:
+	case n.isResponsive(f.now) && n.incarnation >= e.Incarnation:
 		outcome = health.Alive
 	case !d.MayEvict(now, e.Node, e.Incarnation):
 	case n.incarnation == e.Incarnation && f.setState(n, clusterv1.NodeState_NODE_STATE_DOWN, true, e.Why):

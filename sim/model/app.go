@@ -53,7 +53,7 @@ func (a *app) run() {
 	if len(a.channels) == 0 || a.cfg.Rate <= 0 {
 		return
 	}
-	a.w.after(time.Duration(a.rng.ExpFloat64()/a.cfg.Rate*float64(time.Second)), a.life, func() {
+	a.w.scheduleAfter(time.Duration(a.rng.ExpFloat64()/a.cfg.Rate*float64(time.Second)), a.life, func() {
 		if a.ended {
 			return
 		}
@@ -98,7 +98,7 @@ func (a *app) sendQueued() {
 // sendToNATS runs the given function on the NATS server if the server is reachable.
 func (a *app) sendToNATS(do func()) {
 	b := a.w.bus
-	if b.up() && a.w.network.reaches(a.host, b.host) {
+	if b.isUp() && a.w.network.canReach(a.host, b.host) {
 		a.up.to = b.life
 		a.up.send(do)
 	}
@@ -111,7 +111,7 @@ func (a *app) store(p *publication) {
 	a.sendToNATS(func() {
 		a.w.bus.handleMessage(a.w.subjectOf("pub", p.Tenant, p.Channel), p.id, p.data, func(s *stream, seq uint64) {
 			of := s.epoch()
-			a.w.after(a.w.network.delay(a.w.network.path(a.w.bus.host, a.host)), a.life, func() {
+			a.w.scheduleAfter(a.w.network.delay(a.w.network.path(a.w.bus.host, a.host)), a.life, func() {
 				if answered || a.ended {
 					return
 				}
@@ -122,7 +122,7 @@ func (a *app) store(p *publication) {
 			})
 		})
 	})
-	a.w.after(patience, a.life, func() {
+	a.w.scheduleAfter(patience, a.life, func() {
 		if !answered && !a.ended {
 			answered = true
 			a.store(p)

@@ -23,7 +23,7 @@ func (f *balancer) scheduleCheck() {
 		return
 	}
 	f.checkPending = true
-	f.w.after(f.w.upTo(f.rng, every), nil, func() {
+	f.w.scheduleAfter(f.w.upTo(f.rng, every), nil, func() {
 		f.checkPending = false
 		f.ready = f.ready[:0]
 		for _, n := range f.w.nodes {
@@ -38,7 +38,7 @@ func (f *balancer) scheduleCheck() {
 // that node. Otherwise, it returns all ready nodes in random order.
 func (f *balancer) choose(url string) []*member {
 	if id, named := strings.CutPrefix(url, "ws://"); named {
-		return []*member{f.w.named(id)}
+		return []*member{f.w.nodeByID(id)}
 	}
 	choice := append([]*member(nil), f.ready...)
 	f.rng.Shuffle(len(choice), func(i, j int) { choice[i], choice[j] = choice[j], choice[i] })

@@ -72,7 +72,7 @@ func (b *bus) stop() {
 	for len(b.links) > 0 {
 		l := b.links[0]
 		b.drop(l)
-		b.w.after(b.w.network.delay(b.w.network.path(b.host, l.node.host)), l.node.life, func() { l.node.linkLost(l) })
+		b.w.scheduleAfter(b.w.network.delay(b.w.network.path(b.host, l.node.host)), l.node.life, func() { l.node.linkLost(l) })
 	}
 }
 
@@ -82,7 +82,7 @@ func (b *bus) start() {
 	}
 }
 
-func (b *bus) up() bool { return b.stops == 0 }
+func (b *bus) isUp() bool { return b.stops == 0 }
 
 // channelOf parses a subject of the form <prefix>.<kind>.<tenant>.<channel>.
 func channelOf(subject string) (kind, tenant, channel string) {
@@ -135,10 +135,10 @@ func (b *bus) store(subject, tenant, channel, id string, data []byte, done func(
 // is disabled for the channel.
 func (b *bus) stream(channel string) *stream {
 	name := b.w.streamOf(channel)
-	return b.named(name)
+	return b.streamByName(name)
 }
 
-func (b *bus) named(name string) *stream {
+func (b *bus) streamByName(name string) *stream {
 	for _, s := range b.streams {
 		if s.name == name {
 			return s

@@ -57,8 +57,8 @@ const (
 	stableAfter    = sdk.DefaultStableAfter
 )
 
-// lost describes a socket that failed without a close frame from the node.
-func (s *socket) lost() machine.End {
+// abnormalEnd describes a socket that failed without a close frame from the node.
+func (s *socket) abnormalEnd() machine.End {
 	e := machine.EndOf(cause.PeerLost)
 	e.Unanswered = !s.link.open
 	return e
@@ -117,16 +117,16 @@ func (c *client) step(ev machine.Event) {
 		var effects []machine.Effect
 		c.machine, effects = c.machine.Step(c.events[0])
 		for _, e := range effects {
-			c.do(e)
+			c.applyEffect(e)
 		}
 		c.events = slices.Delete(c.events, 0, 1)
 	}
 }
 
-func (c *client) do(e machine.Effect) {
+func (c *client) applyEffect(e machine.Effect) {
 	switch e := e.(type) {
 	case machine.Enter:
-		c.enter(e.State)
+		c.enterState(e.State)
 	case machine.Dial:
 		c.attempt = e.Attempt
 		c.dialNodes(c.w.balancer.choose(e.URL), e.Attempt)
@@ -146,11 +146,11 @@ func (c *client) do(e machine.Effect) {
 		if c.crowd.Kind == "no-backoff" {
 			wait = time.Millisecond
 		}
-		c.w.after(wait, c.life, func() { c.step(machine.RetryDue{}) })
+		c.w.scheduleAfter(wait, c.life, func() { c.step(machine.RetryDue{}) })
 	case machine.StartStableTimer:
 		c.watches++
 		n := c.watches
-		c.w.after(stableAfter, c.life, func() {
+		c.w.scheduleAfter(stableAfter, c.life, func() {
 			if n == c.watches {
 				c.step(machine.StableDue{})
 			}
@@ -163,8 +163,8 @@ func (c *client) do(e machine.Effect) {
 	}
 }
 
-// enter records a state transition and emits the corresponding event.
-func (c *client) enter(state machine.State) {
+// enterState records a state transition and emits the corresponding event.
+func (c *client) enterState(state machine.State) {
 	before := c.state
 	c.state = state
 	switch state {
@@ -186,72 +186,72 @@ func (c *client) enter(state machine.State) {
 // the connection. The state machine may cancel the attempt in the meantime.
 func (c *client) dialNodes(nodes []*member, attempt int) {
 	if len(nodes) == 0 || attempt != c.attempt && attempt != c.move.attempt {
-		c.w.after(innerLatency, c.life, func() { c.lost(attempt, machine.EndOf(cause.PeerLost)) })
+		c.w.scheduleAfter(innerLatency, c.life, func() { c.reportLostAttempt(attempt, machine.EndOf(cause.PeerLost)) })
 		return
 	}
 	n := nodes[0]
 	c.emit(event.Event{Kind: event.Dialed, Node: n.id})
-	refuses := !n.up && !n.poweredOff && c.w.network.reaches(c.host, n.host)
+	refuses := !n.up && !n.poweredOff && c.w.network.canReach(c.host, n.host)
 	switch {
 	case refuses:
 		trip := c.w.network.delay(c.w.network.path(c.host, n.host)) + c.w.network.delay(c.w.network.path(n.host, c.host))
-		c.w.after(trip, c.life, func() { c.dialNodes(nodes[1:], attempt) })
+		c.w.scheduleAfter(trip, c.life, func() { c.dialNodes(nodes[1:], attempt) })
 		return
 	case !n.up:
-		c.w.after(connectTimeout, c.life, func() { c.lost(attempt, machine.EndOf(cause.PeerLost)) })
+		c.w.scheduleAfter(connectTimeout, c.life, func() { c.reportLostAttempt(attempt, machine.EndOf(cause.PeerLost)) })
 		return
 	}
-	s := c.w.dial(c, n, c.hello())
+	s := c.w.dial(c, n, c.connectCommand())
 	s.link.attempt = attempt
 	if attempt == c.move.attempt {
 		c.move.next = s
 	} else {
 		c.current = s
 	}
-	c.w.after(connectTimeout, s.near, func() {
+	c.w.scheduleAfter(connectTimeout, s.near, func() {
 		if !s.link.open {
 			s.hangUp(cause.PeerLost)
-			c.ended(s, s.lost())
+			c.handleSocketEnd(s, s.abnormalEnd())
 		}
 	})
 }
 
-func (c *client) hello() *clientv1.ClientMessage {
+func (c *client) connectCommand() *clientv1.ClientMessage {
 	return &clientv1.ClientMessage{Id: 1, Body: &clientv1.ClientMessage_Connect{Connect: &clientv1.Connect{
 		Token: c.name, ResumeToken: c.resume, ClientName: "model"}}}
 }
 
-// refused handles an HTTP 503 response to the handshake.
-func (c *client) refused(s *socket, retryAfter time.Duration) {
+// handleUnavailable handles an HTTP 503 response to the handshake.
+func (c *client) handleUnavailable(s *socket, retryAfter time.Duration) {
 	s.near.ended = true
 	e := machine.EndOf(cause.Overload)
 	e.RetryAfter = retryAfter
-	c.ended(s, e)
+	c.handleSocketEnd(s, e)
 }
 
-// redirected handles a redirect to another node.
-func (c *client) redirected(s *socket, home *member) {
+// handleRedirect handles a redirect to another node.
+func (c *client) handleRedirect(s *socket, home *member) {
 	s.near.ended = true
 	e := machine.EndOf(cause.Moved)
 	e.URL = "ws://" + home.id
-	c.ended(s, e)
+	c.handleSocketEnd(s, e)
 }
 
-// cut handles a connection reset.
-func (c *client) cut(s *socket) {
+// handleReset handles a connection reset.
+func (c *client) handleReset(s *socket) {
 	s.near.ended = true
-	c.ended(s, s.lost())
+	c.handleSocketEnd(s, s.abnormalEnd())
 }
 
-// establish handles the response to the connect command.
-func (c *client) establish(s *socket, m *clientv1.Connected) {
+// handleConnected handles the response to the connect command.
+func (c *client) handleConnected(s *socket, m *clientv1.Connected) {
 	s.link.open = true
 	c.watchIdle(s, time.Duration(m.PingMs+m.PongMs)*time.Millisecond)
 	switch s {
 	case c.move.next:
 		c.establishMove(s, m)
 	case c.current:
-		c.adopt(s, m)
+		c.storeSession(s, m)
 		c.step(machine.Established{Attempt: s.link.attempt})
 		c.emit(event.Event{Kind: event.Connected, Session: c.session, Node: c.node, N: c.generation, OK: m.Resumed})
 		c.subscribeAll(s)
@@ -259,8 +259,8 @@ func (c *client) establish(s *socket, m *clientv1.Connected) {
 	}
 }
 
-// adopt stores the session details from a connect response.
-func (c *client) adopt(s *socket, m *clientv1.Connected) {
+// storeSession stores the session details from a connect response.
+func (c *client) storeSession(s *socket, m *clientv1.Connected) {
 	c.resume, c.session, c.node = m.ResumeToken, m.Session, m.Node
 	if t := c.w.tokenOf(m.ResumeToken); t != nil {
 		c.generation = int64(t.Generation)
@@ -269,36 +269,36 @@ func (c *client) adopt(s *socket, m *clientv1.Connected) {
 
 // watchIdle closes the socket if no data arrives within the given timeout.
 func (c *client) watchIdle(s *socket, most time.Duration) {
-	c.w.at(s.link.lastReceived+most, s.near, func() {
+	c.w.scheduleAt(s.link.lastReceived+most, s.near, func() {
 		if c.w.now-s.link.lastReceived >= most {
 			s.hangUp(cause.PeerLost)
-			c.ended(s, s.lost())
+			c.handleSocketEnd(s, s.abnormalEnd())
 			return
 		}
 		c.watchIdle(s, most)
 	})
 }
 
-// goodbye handles a close frame from the server.
-func (c *client) goodbye(s *socket, code cause.Code) {
+// handleCloseFrame handles a close frame from the server.
+func (c *client) handleCloseFrame(s *socket, code cause.Code) {
 	e := machine.EndOf(code)
 	if m := s.link.goodbye; m != nil {
 		e = machine.Announced(m)
 	}
 	s.hangUp(code)
-	c.ended(s, e)
+	c.handleSocketEnd(s, e)
 }
 
 // hangUp closes s from the client side. It does nothing if s is nil or already closed.
 func (c *client) hangUp(s *socket) {
 	if s != nil && !s.link.over {
 		s.hangUp(cause.ClientClosed)
-		c.ended(s, s.lost())
+		c.handleSocketEnd(s, s.abnormalEnd())
 	}
 }
 
-// ended handles the closure of a socket. Repeated calls have no effect.
-func (c *client) ended(s *socket, e machine.End) {
+// handleSocketEnd handles the closure of a socket. Repeated calls have no effect.
+func (c *client) handleSocketEnd(s *socket, e machine.End) {
 	if s.link.over {
 		return
 	}
@@ -309,15 +309,15 @@ func (c *client) ended(s *socket, e machine.End) {
 			sub.source, sub.broken = nil, true
 		}
 	}
-	c.posts.lost(c, s)
-	c.lost(s.link.attempt, e)
+	c.posts.handleSocketEnd(c, s)
+	c.reportLostAttempt(s.link.attempt, e)
 	c.checkMoveReady()
 }
 
-// lost reports a failed connection attempt to the state machine. Clients of type
-// "twin-session" or "no-backoff" keep reconnecting even if the server instructs them to
-// stop.
-func (c *client) lost(attempt int, e machine.End) {
+// reportLostAttempt reports a failed connection attempt to the state machine. Clients of
+// type "twin-session" or "no-backoff" keep reconnecting even if the server instructs them
+// to stop.
+func (c *client) reportLostAttempt(attempt int, e machine.End) {
 	if attempt == c.move.attempt {
 		c.move = move{}
 	}

@@ -47,7 +47,7 @@ func TestStrayMove(t *testing.T) {
 			move(others[1])
 			pass(5 * time.Second)
 			way.cuts--
-			w.network.release()
+			w.network.releaseStalledPipes()
 			pass(time.Minute)
 			last = c.state
 			return nil

@@ -26,7 +26,7 @@ func (c *client) askedToMove(s *socket, m *clientv1.Move) {
 // session, even though the server did not ask it to move.
 func (c *client) scheduleTwin() {
 	const least, more = 10 * time.Second, 20 * time.Second
-	c.w.after(least+c.w.upTo(c.rng, more), c.life, func() {
+	c.w.scheduleAfter(least+c.w.upTo(c.rng, more), c.life, func() {
 		if c.state == connected && c.move.attempt == 0 {
 			c.askedToMove(c.current, &clientv1.Move{WithinMs: 1000})
 		}
@@ -44,7 +44,7 @@ func (c *client) establishMove(s *socket, m *clientv1.Connected) {
 	c.resume = m.ResumeToken
 	c.step(machine.Established{Attempt: s.link.attempt})
 	c.subscribeAll(s)
-	c.w.after(commandTimeout, s.near, func() {
+	c.w.scheduleAfter(commandTimeout, s.near, func() {
 		if s == c.move.next {
 			c.move.late = true
 			c.checkMoveReady()
@@ -74,23 +74,23 @@ func (c *client) checkMoveReady() {
 func (c *client) takeOver(within time.Duration) {
 	old, m := c.current, c.move
 	c.current, c.attempt, c.move = m.next, m.attempt, move{}
-	c.adopt(c.current, m.answer)
+	c.storeSession(c.current, m.answer)
 	c.emit(event.Event{Kind: event.Moved, Session: c.session, Node: c.node, N: c.generation})
 	if old.link.health.GetOn() != c.current.link.health.GetOn() {
 		c.emitHealth()
 	}
 	c.posts.flush(c)
 	if !old.link.over && c.crowd.Kind != "twin-session" { // a "twin-session" client waits for the node to close the old socket
-		c.retire(old, min(within, commandTimeout))
+		c.retireSocket(old, min(within, commandTimeout))
 	}
 }
 
-// retire closes a replaced socket once its pending commands have completed or the timeout
-// expires.
-func (c *client) retire(s *socket, within time.Duration) {
+// retireSocket closes a replaced socket once its pending commands have completed or the
+// timeout expires.
+func (c *client) retireSocket(s *socket, within time.Duration) {
 	const look = 20 * time.Millisecond
-	if within > 0 && c.posts.pending(s) {
-		c.w.after(look, s.near, func() { c.retire(s, within-look) })
+	if within > 0 && c.posts.hasPending(s) {
+		c.w.scheduleAfter(look, s.near, func() { c.retireSocket(s, within-look) })
 		return
 	}
 	c.hangUp(s)

@@ -82,13 +82,13 @@ func (c *client) readSlowly(s *socket, batch []frame, n int) {
 	next = func() {
 		f := s.link.slow[0]
 		if s.link.slow = s.link.slow[1:]; len(s.link.slow) > 0 {
-			c.w.after(pause, s.near, next)
+			c.w.scheduleAfter(pause, s.near, next)
 		}
 		c.handleFrame(s, &f)
 	}
-	c.w.after(pause*time.Duration(len(s.link.slow)), s.near, func() { s.read(n) })
+	c.w.scheduleAfter(pause*time.Duration(len(s.link.slow)), s.near, func() { s.read(n) })
 	if begin {
-		c.w.after(pause, s.near, next)
+		c.w.scheduleAfter(pause, s.near, next)
 	}
 }
 
@@ -97,10 +97,10 @@ func (c *client) handleFrame(s *socket, f *frame) {
 	case s.link.over:
 	case f.ping:
 		if c.crowd.Kind != "never-pong" {
-			s.pong()
+			s.sendPong()
 		}
 	case f.close != 0:
-		c.goodbye(s, f.close)
+		c.handleCloseFrame(s, f.close)
 	case f.message != nil:
 		c.handleMessage(s, f.message)
 	}
@@ -109,23 +109,23 @@ func (c *client) handleFrame(s *socket, f *frame) {
 func (c *client) handleMessage(s *socket, m *clientv1.ServerMessage) {
 	switch body := m.Body.(type) {
 	case *clientv1.ServerMessage_Publication:
-		c.publication(s, body.Publication)
+		c.deliverPublication(s, body.Publication)
 	case *clientv1.ServerMessage_Connected:
-		c.establish(s, body.Connected)
+		c.handleConnected(s, body.Connected)
 	case *clientv1.ServerMessage_Subscribed:
 		if m.Id == 0 {
-			c.skipped(s, body.Subscribed)
+			c.handleSkipped(s, body.Subscribed)
 			return
 		}
-		c.grant(s, c.subs[m.Id-firstSub], body.Subscribed)
+		c.handleSubscribed(s, c.subs[m.Id-firstSub], body.Subscribed)
 	case *clientv1.ServerMessage_Error:
 		if i := int(m.Id) - firstSub; i >= 0 && i < len(c.subs) {
-			c.refuse(s, i, body.Error)
+			c.handleSubscribeError(s, i, body.Error)
 			return
 		}
-		c.posts.refused(c, m.Id, body.Error)
+		c.posts.handleError(c, m.Id, body.Error)
 	case *clientv1.ServerMessage_Published:
-		c.posts.done(c, m.Id)
+		c.posts.handleResponse(c, m.Id)
 	case *clientv1.ServerMessage_Move:
 		c.askedToMove(s, body.Move)
 	case *clientv1.ServerMessage_Disconnect:
@@ -138,13 +138,13 @@ func (c *client) handleMessage(s *socket, m *clientv1.ServerMessage) {
 	}
 }
 
-// grant handles a subscribe response and makes s the source of the subscription.
-func (c *client) grant(s *socket, sub *subscription, m *clientv1.Subscribed) {
+// handleSubscribed handles a subscribe response and makes s the source of the subscription.
+func (c *client) handleSubscribed(s *socket, sub *subscription, m *clientv1.Subscribed) {
 	if s.link.phases[sub] != requested {
 		return
 	}
 	broken, first := sub.broken, !sub.granted
-	recovered := sub.read != nil && (m.Recovered || sub.has(sub.since, m.Position))
+	recovered := sub.read != nil && (m.Recovered || sub.hasReceived(sub.since, m.Position))
 	s.link.phases[sub], sub.source, sub.broken, sub.granted = live, s, false, true
 	had := sub.read != nil
 	if !recovered {
@@ -154,21 +154,21 @@ func (c *client) grant(s *socket, sub *subscription, m *clientv1.Subscribed) {
 		c.emit(event.Event{Kind: event.Subscribed, Channel: sub.full, OK: first || m.Recovered || recovered || c.w.mutant.forgetful, Epoch: sub.read.GetIncarnation(), Seq: sub.read.GetSeq()})
 	}
 	if !recovered && (had || broken) && !c.w.mutant.forgetful {
-		c.gap(sub)
+		c.reportGap(sub)
 	}
 	c.checkMoveReady()
 }
 
-// has reports whether the client has already received every publication between the two
-// given positions. The SDKs perform the same check, because the old connection continues to
-// deliver publications while a client moves to another node.
-func (s *subscription) has(since, from *clientv1.Position) bool {
+// hasReceived reports whether the client has already received every publication between the
+// two given positions. The SDKs perform the same check, because the old connection
+// continues to deliver publications while a client moves to another node.
+func (s *subscription) hasReceived(since, from *clientv1.Position) bool {
 	return s.read != nil && since != nil && from != nil && since.Incarnation == from.Incarnation && from.Incarnation == s.read.Incarnation &&
 		since.Seq <= from.Seq && from.Seq <= s.read.Seq
 }
 
-// gap reports a gap to the application before any later publication is delivered.
-func (c *client) gap(sub *subscription) {
+// reportGap reports a gap to the application before any later publication is delivered.
+func (c *client) reportGap(sub *subscription) {
 	c.emit(event.Event{Kind: event.Gap, Channel: sub.full, Epoch: sub.read.GetIncarnation(), Seq: sub.read.GetSeq()})
 }
 
@@ -179,9 +179,9 @@ func positionOf(p *clientv1.Position) *clientv1.Position {
 	return &clientv1.Position{Incarnation: p.Incarnation, Seq: p.Seq}
 }
 
-// refuse handles a subscribe error. After a temporary error, it schedules a retry with
-// backoff.
-func (c *client) refuse(s *socket, i int, e *clientv1.Error) {
+// handleSubscribeError handles a subscribe error. After a temporary error, it schedules a
+// retry with backoff.
+func (c *client) handleSubscribeError(s *socket, i int, e *clientv1.Error) {
 	const superseded = 409
 	sub := c.subs[i]
 	if s.link.phases[sub] != requested {
@@ -198,7 +198,7 @@ func (c *client) refuse(s *socket, i int, e *clientv1.Error) {
 	}
 	wait := c.w.upTo(c.rng, machine.Backoff(sub.pauses))
 	sub.pauses++
-	c.w.after(wait, s.near, func() {
+	c.w.scheduleAfter(wait, s.near, func() {
 		if s.link.phases[sub] == rejected && (s == c.current && c.move.next == nil || s == c.move.next) {
 			c.sendSubscribe(s, i)
 		}
@@ -206,7 +206,7 @@ func (c *client) refuse(s *socket, i int, e *clientv1.Error) {
 	c.checkMoveReady()
 }
 
-func (c *client) subscribed(s *socket, channel string) *subscription {
+func (c *client) findSubscription(s *socket, channel string) *subscription {
 	for _, sub := range c.subs {
 		if sub.channel == channel && sub.source == s {
 			return sub
@@ -215,19 +215,19 @@ func (c *client) subscribed(s *socket, channel string) *subscription {
 	return nil
 }
 
-// skipped handles the server's notification that publications were lost.
-func (c *client) skipped(s *socket, m *clientv1.Subscribed) {
-	sub := c.subscribed(s, m.Channel)
-	if sub == nil || sub.has(m.Position, m.Position) {
+// handleSkipped handles the server's notification that publications were lost.
+func (c *client) handleSkipped(s *socket, m *clientv1.Subscribed) {
+	sub := c.findSubscription(s, m.Channel)
+	if sub == nil || sub.hasReceived(m.Position, m.Position) {
 		return
 	}
 	sub.read = positionOf(m.Position)
-	c.gap(sub)
+	c.reportGap(sub)
 }
 
-// publication delivers a publication to the application unless it is a duplicate.
-func (c *client) publication(s *socket, p *clientv1.Publication) {
-	sub := c.subscribed(s, p.Channel)
+// deliverPublication delivers a publication to the application unless it is a duplicate.
+func (c *client) deliverPublication(s *socket, p *clientv1.Publication) {
+	sub := c.findSubscription(s, p.Channel)
 	if sub == nil {
 		return
 	}

@@ -27,7 +27,7 @@ func (n *member) startEvacuation() {
 
 func (n *member) stepEvacuation() {
 	e := &n.evacuation
-	if n.canaryOK() && !n.evicted() {
+	if n.canaryOK() && !n.isEvicted() {
 		*e = evacuation{}
 		return
 	}
@@ -35,7 +35,7 @@ func (n *member) stepEvacuation() {
 		e.surveyed, e.survey = n.w.now, n.surveyPeers()
 	}
 	evacuate.MoveClients(e.rules.Step(n.w.time(), false, e.survey, n.system.Snapshot), n.w.cfg.Cluster.MoveWithin)
-	n.w.after(home.EvacuationStep, n.life, n.stepEvacuation)
+	n.w.scheduleAfter(home.EvacuationStep, n.life, n.stepEvacuation)
 }
 
 // surveyPeers returns the readiness of the other nodes, as /readyz would report it.
@@ -44,7 +44,7 @@ func (n *member) surveyPeers() home.Survey {
 	for _, other := range n.w.nodes {
 		switch {
 		case other == n:
-		case other.poweredOff || other.up && !other.awake() || !n.w.network.reaches(n.host, other.host):
+		case other.poweredOff || other.up && !other.isAwake() || !n.w.network.canReach(n.host, other.host):
 			states[other.id] = home.PeerSilent
 		case !other.up:
 			states[other.id] = home.PeerRefused

@@ -83,11 +83,11 @@ func (w *world) End(ctx context.Context, f *fault.Fault) error {
 	return nil
 }
 
-// each calls the "do" callback for every node that f targets.
-func (w *world) each(f *fault.Fault, do func(n *member) error) error {
+// forEachTarget calls the "do" callback for every node that f targets.
+func (w *world) forEachTarget(f *fault.Fault, do func(n *member) error) error {
 	var all []error
 	for _, id := range f.Nodes {
-		if n := w.named(id); n != nil {
+		if n := w.nodeByID(id); n != nil {
 			all = append(all, do(n))
 		}
 	}
@@ -95,7 +95,7 @@ func (w *world) each(f *fault.Fault, do func(n *member) error) error {
 }
 
 func (w *world) crash(_ context.Context, f *fault.Fault) error {
-	return w.each(f, func(n *member) error {
+	return w.forEachTarget(f, func(n *member) error {
 		if !n.up {
 			return nil
 		}
@@ -110,7 +110,7 @@ func (w *world) crash(_ context.Context, f *fault.Fault) error {
 }
 
 func (w *world) revive(_ context.Context, f *fault.Fault) error {
-	return w.each(f, func(n *member) error {
+	return w.forEachTarget(f, func(n *member) error {
 		if n.up || n.gone {
 			return nil
 		}
@@ -119,7 +119,7 @@ func (w *world) revive(_ context.Context, f *fault.Fault) error {
 }
 
 func (w *world) pauseNodes(_ context.Context, f *fault.Fault) error {
-	return w.each(f, func(n *member) error {
+	return w.forEachTarget(f, func(n *member) error {
 		if n.pauses++; n.up && !n.life.paused {
 			w.emit(event.Event{Kind: event.NodePaused, Node: n.id})
 			w.pause(n.life)
@@ -130,7 +130,7 @@ func (w *world) pauseNodes(_ context.Context, f *fault.Fault) error {
 }
 
 func (w *world) resumeNodes(_ context.Context, f *fault.Fault) error {
-	return w.each(f, func(n *member) error {
+	return w.forEachTarget(f, func(n *member) error {
 		if n.pauses--; n.up && n.life.paused && n.pauses == 0 {
 			w.emit(event.Event{Kind: event.NodeResumed, Node: n.id})
 			w.resume(n.life)
@@ -192,8 +192,8 @@ func (w *world) dropClients(_ context.Context, f *fault.Fault) error {
 				s.up.hole, s.down.hole = true, true
 				continue
 			}
-			w.after(0, s.far, func() { s.closed(cause.PeerLost) })
-			c.cut(s)
+			w.scheduleAfter(0, s.far, func() { s.handleClosed(cause.PeerLost) })
+			c.handleReset(s)
 		}
 	}
 	return nil
@@ -211,14 +211,14 @@ func (w *world) startNATS(context.Context, *fault.Fault) error {
 }
 
 func (w *world) beginNATSLoss(_ context.Context, f *fault.Fault) error {
-	return w.each(f, func(n *member) error {
+	return w.forEachTarget(f, func(n *member) error {
 		n.loss += f.Value("loss")
 		return nil
 	})
 }
 
 func (w *world) endNATSLoss(_ context.Context, f *fault.Fault) error {
-	return w.each(f, func(n *member) error {
+	return w.forEachTarget(f, func(n *member) error {
 		if n.loss -= f.Value("loss"); n.loss < 1e-9 {
 			n.loss = 0
 		}

@@ -33,8 +33,8 @@ func (f *frames) add(one frame, size int) *outbox.Frame {
 	return outbox.NewFrame(b)
 }
 
-// of returns the frame whose index is encoded at the start of b.
-func (f *frames) of(b []byte) frame { return f.all[binary.LittleEndian.Uint64(b)] }
+// lookup returns the frame whose index is encoded at the start of b.
+func (f *frames) lookup(b []byte) frame { return f.all[binary.LittleEndian.Uint64(b)] }
 
 var _ ports.Encoder = (*frames)(nil)
 

@@ -17,7 +17,7 @@ type guide struct {
 func (n *member) guideGuests() {
 	if !n.guide.awake {
 		n.guide.awake = true
-		n.w.after(home.GuideStep, n.life, n.guideStep)
+		n.w.scheduleAfter(home.GuideStep, n.life, n.guideStep)
 	}
 }
 

@@ -38,14 +38,14 @@ type nodeJournal struct {
 	n *member
 }
 
-func (j *journal) of(n *member) nodeJournal { return nodeJournal{j, n} }
+func (j *journal) newNodeJournal(n *member) nodeJournal { return nodeJournal{j, n} }
 
 // forNode returns the journal for the actors of n, or nil if journal.mode is "off".
 func (j *journal) forNode(n *member) ports.Journal {
 	if j.w.cfg.Journal.Mode == config.JournalOff {
 		return nil
 	}
-	return j.of(n)
+	return j.newNodeJournal(n)
 }
 
 var _ ports.Journal = nodeJournal{}
@@ -73,7 +73,7 @@ func (d nodeJournal) Open(o ports.OpenRecord, done func(error)) ports.JournalHan
 	d.n.unwritten = append(d.n.unwritten, a)
 	wire{d.n}.sendToServer(func(*link) { d.write(a) })
 	wire{d.n}.RoundTrip(answer)
-	d.w.after(journalTimeout, d.n.life, answer)
+	d.w.scheduleAfter(journalTimeout, d.n.life, answer)
 	return a
 }
 

@@ -22,19 +22,19 @@ const (
 // connectNATS connects the node to NATS, retrying until it succeeds.
 func (n *member) connectNATS() {
 	w := n.w
-	if !w.bus.up() || !w.network.reaches(n.host, w.bus.host) {
-		w.after(reconnectWait+w.network.upTo(reconnectJitter), n.life, n.connectNATS)
+	if !w.bus.isUp() || !w.network.canReach(n.host, w.bus.host) {
+		w.scheduleAfter(reconnectWait+w.network.upTo(reconnectJitter), n.life, n.connectNATS)
 		return
 	}
 	trip := w.network.delay(w.network.path(n.host, w.bus.host)) + w.network.delay(w.network.path(w.bus.host, n.host))
-	w.after(trip, n.life, func() {
-		if !w.bus.up() {
+	w.scheduleAfter(trip, n.life, func() {
+		if !w.bus.isUp() {
 			n.connectNATS()
 			return
 		}
 		n.link = w.bus.connect(n)
 		n.fabric.Connect()
-		w.journal.of(n).catchUp()
+		w.journal.newNodeJournal(n).catchUp()
 		n.wakeFabric()
 		n.startHealthChecks()
 		n.ping(n.link, 0)
@@ -43,9 +43,9 @@ func (n *member) connectNATS() {
 
 // ping sends periodic pings to detect a dead NATS connection.
 func (n *member) ping(l *link, missed int) {
-	n.w.after(natsPing, l.life, func() {
+	n.w.scheduleAfter(natsPing, l.life, func() {
 		switch {
-		case !l.up.stalled() && !l.down.stalled():
+		case !l.up.isStalled() && !l.down.isStalled():
 			missed = 0
 		case missed == natsPings:
 			n.linkLost(l)
@@ -67,12 +67,13 @@ func (n *member) linkLost(l *link) {
 	n.fabric.Disconnect()
 	n.wakeFabric()
 	n.startHealthChecks()
-	n.w.after(reconnectWait+n.w.network.upTo(reconnectJitter), n.life, n.connectNATS)
+	n.w.scheduleAfter(reconnectWait+n.w.network.upTo(reconnectJitter), n.life, n.connectNATS)
 }
 
-// connected reports whether the node's NATS connection currently works in both directions.
-func (n *member) connected() bool {
-	return n.up && n.link != nil && !n.link.up.stalled() && !n.link.down.stalled()
+// isConnected reports whether the node's NATS connection currently works in both
+// directions.
+func (n *member) isConnected() bool {
+	return n.up && n.link != nil && !n.link.up.isStalled() && !n.link.down.isStalled()
 }
 
 // register adds this incarnation of the node to the ring, retrying until it succeeds.
@@ -92,13 +93,13 @@ func (n *member) register() {
 			n.w.journal.closeOrphans(n.id, start-1)
 			n.startHealthChecks()
 		default:
-			n.w.after(membership.RetryEvery, n.life, n.register)
+			n.w.scheduleAfter(membership.RetryEvery, n.life, n.register)
 		}
 	})
 }
 
-// evicted reports whether the ring marks this incarnation of the node as down.
-func (n *member) evicted() bool { return membership.IsDown(n.view.Node(n.id), n.start) }
+// isEvicted reports whether the ring marks this incarnation of the node as down.
+func (n *member) isEvicted() bool { return membership.IsDown(n.view.Node(n.id), n.start) }
 
 // rejoinAfterEviction registers an evicted node again. It also restores the journal records
 // of the node's connections, which stayed open during the eviction.
@@ -109,10 +110,10 @@ func (n *member) rejoinAfterEviction() {
 	const rejoin = time.Second
 	n.registered = false
 	n.startHealthChecks()
-	n.w.after(rejoin, n.life, func() {
+	n.w.scheduleAfter(rejoin, n.life, func() {
 		n.start++
 		n.register()
-		n.w.after(home.RestoreAfter, n.life, n.system.RestoreJournal)
+		n.w.scheduleAfter(home.RestoreAfter, n.life, n.system.RestoreJournal)
 	})
 }
 
@@ -134,7 +135,7 @@ const degradeEvery = 200 * time.Millisecond
 func (n *member) startHealthChecks() {
 	if n.life != nil && !n.status.checking && n.up {
 		n.status.checking = true
-		n.w.after(0, n.life, n.checkHealth)
+		n.w.scheduleAfter(0, n.life, n.checkHealth)
 	}
 	if !n.up {
 		n.w.balancer.scheduleCheck()
@@ -143,26 +144,26 @@ func (n *member) startHealthChecks() {
 
 func (n *member) checkHealth() {
 	ill, now := &n.status, n.w.now
-	if n.connected() {
+	if n.isConnected() {
 		ill.canary = now
 	} else if now-ill.polled >= pollEvery {
 		ill.polled = now
-		n.poll()
+		n.pollRing()
 	}
 	before := ill.now.Reason
-	ill.now = ill.now.Update(n.w.time(), n.canaryOK(), n.evicted())
-	if !n.canaryOK() || n.evicted() {
+	ill.now = ill.now.Update(n.w.time(), n.canaryOK(), n.isEvicted())
+	if !n.canaryOK() || n.isEvicted() {
 		n.startEvacuation()
 	}
 	if reason := ill.now.Reason; reason != before {
 		n.system.SetDegraded(reason != "", reason)
 	}
 	n.emitReadiness()
-	if ill.ready && n.connected() {
+	if ill.ready && n.isConnected() {
 		ill.checking = false
 		return
 	}
-	n.w.after(degradeEvery, n.life, n.checkHealth)
+	n.w.scheduleAfter(degradeEvery, n.life, n.checkHealth)
 }
 
 // canaryOK reports whether the node's canary has returned in time. The canary is a test
@@ -177,15 +178,15 @@ func (n *member) canaryOK() bool {
 // NATS.
 const pollEvery = time.Second
 
-// poll requests the ring from a voter's peer port while NATS is unavailable.
-func (n *member) poll() {
+// pollRing requests the ring from a voter's peer port while NATS is unavailable.
+func (n *member) pollRing() {
 	net := n.w.network
 	for _, v := range n.w.group.voters {
-		if v == n || !v.awake() || !net.reaches(n.host, v.host) {
+		if v == n || !v.isAwake() || !net.canReach(n.host, v.host) {
 			continue
 		}
 		trip := net.delay(net.path(n.host, v.host)) + net.delay(net.path(v.host, n.host))
-		n.w.after(trip, n.life, func() { n.follow(v.view) })
+		n.w.scheduleAfter(trip, n.life, func() { n.updateView(v.view) })
 		return
 	}
 }
@@ -212,7 +213,7 @@ func (n *member) emitReadiness() {
 // connectivityChanged is called whenever the reachability between hosts changes.
 func (w *world) connectivityChanged() {
 	w.lastChange = w.now
-	w.network.release()
+	w.network.releaseStalledPipes()
 	w.group.checkLeader()
 	for _, n := range w.nodes {
 		n.startHealthChecks()

@@ -18,15 +18,15 @@ type linkFault struct {
 func (w *world) beginLinkFault(f *fault.Fault, apply func(*netPath, int)) {
 	s := &linkFault{fault: f, apply: apply}
 	w.linkFaults = append(w.linkFaults, s)
-	for _, a := range w.hosts(f.Nodes) {
-		for _, b := range w.hosts(f.Others) {
-			s.hit(w.network, a, b)
+	for _, a := range w.resolveHosts(f.Nodes) {
+		for _, b := range w.resolveHosts(f.Others) {
+			s.applyBetween(w.network, a, b)
 		}
 	}
 	w.connectivityChanged()
 }
 
-func (s *linkFault) hit(n *network, from, to *host) {
+func (s *linkFault) applyBetween(n *network, from, to *host) {
 	if from == to {
 		return
 	}
@@ -56,8 +56,8 @@ func (w *world) endLinkFault(_ context.Context, f *fault.Fault) error {
 	return nil
 }
 
-// hosts resolves a fault's target names to hosts.
-func (w *world) hosts(words []string) (all []*host) {
+// resolveHosts resolves a fault's target names to hosts.
+func (w *world) resolveHosts(words []string) (all []*host) {
 	for _, word := range words {
 		if word != everyClient {
 			all = append(all, w.network.host(word))
@@ -78,13 +78,13 @@ const everyClient = "clients"
 func (w *world) applyLinkFaults(c *host) {
 	for _, s := range w.linkFaults {
 		if slices.Contains(s.fault.Nodes, everyClient) {
-			for _, b := range w.hosts(s.fault.Others) {
-				s.hit(w.network, c, b)
+			for _, b := range w.resolveHosts(s.fault.Others) {
+				s.applyBetween(w.network, c, b)
 			}
 		}
 		if slices.Contains(s.fault.Others, everyClient) {
-			for _, a := range w.hosts(s.fault.Nodes) {
-				s.hit(w.network, a, c)
+			for _, a := range w.resolveHosts(s.fault.Nodes) {
+				s.applyBetween(w.network, a, c)
 			}
 		}
 	}

@@ -39,17 +39,17 @@ func (l *life) root() *life {
 	return l
 }
 
-func (l *life) over() bool { return l.ended || l.process != nil && l.process.ended }
+func (l *life) hasEnded() bool { return l.ended || l.process != nil && l.process.ended }
 
-// after schedules a function to run after the delay d. The function does not run if its
-// process or connection has ended by then.
-func (l *loop) after(d time.Duration, of *life, do func()) { l.at(l.now+d, of, do) }
+// scheduleAfter schedules a function to run after the delay d. The function does not run if
+// its process or connection has ended by then.
+func (l *loop) scheduleAfter(d time.Duration, of *life, do func()) { l.scheduleAt(l.now+d, of, do) }
 
-func (l *loop) at(at time.Duration, of *life, do func()) {
+func (l *loop) scheduleAt(at time.Duration, of *life, do func()) {
 	l.turns = append(l.turns, turn{max(at, l.now), l.ties.Uint64(), of, do})
 	for i := len(l.turns) - 1; i > 0; {
 		up := (i - 1) / 2
-		if !l.turns[i].before(&l.turns[up]) {
+		if !l.turns[i].isBefore(&l.turns[up]) {
 			return
 		}
 		l.turns[i], l.turns[up] = l.turns[up], l.turns[i]
@@ -57,7 +57,7 @@ func (l *loop) at(at time.Duration, of *life, do func()) {
 	}
 }
 
-func (t *turn) before(other *turn) bool {
+func (t *turn) isBefore(other *turn) bool {
 	return t.at < other.at || t.at == other.at && t.tie < other.tie
 }
 
@@ -70,10 +70,10 @@ func (l *loop) pop() turn {
 		if next >= last {
 			return first
 		}
-		if next+1 < last && l.turns[next+1].before(&l.turns[next]) {
+		if next+1 < last && l.turns[next+1].isBefore(&l.turns[next]) {
 			next++
 		}
-		if !l.turns[next].before(&l.turns[i]) {
+		if !l.turns[next].isBefore(&l.turns[i]) {
 			return first
 		}
 		l.turns[i], l.turns[next] = l.turns[next], l.turns[i]
@@ -94,11 +94,11 @@ func (l *loop) step(until time.Duration) bool {
 	switch {
 	case t.of == nil:
 		t.do()
-	case t.of.over():
+	case t.of.hasEnded():
 	case t.of.root().paused:
 		root := t.of.root()
 		root.parked = append(root.parked, func() {
-			if !t.of.over() {
+			if !t.of.hasEnded() {
 				t.do()
 			}
 		})
@@ -117,6 +117,6 @@ func (l *loop) resume(p *life) {
 	parked := p.parked
 	p.parked = nil
 	for i, do := range parked {
-		l.after(time.Duration(i), p, do)
+		l.scheduleAfter(time.Duration(i), p, do)
 	}
 }

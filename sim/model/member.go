@@ -69,8 +69,8 @@ func (w *world) newMember() *member {
 	return n
 }
 
-// awake reports whether the process is running and not paused.
-func (n *member) awake() bool { return n.up && !n.life.paused }
+// isAwake reports whether the process is running and not paused.
+func (n *member) isAwake() bool { return n.up && !n.life.paused }
 
 // launch starts the node's process.
 func (n *member) launch() error {
@@ -100,20 +100,20 @@ func (n *member) launch() error {
 	}
 	w.emit(event.Event{Kind: event.NodeStarted, Node: n.id, N: n.lives})
 	w.group.nodeStarted(n)
-	n.every(a.TickInterval(), n.system.Tick)
+	n.runEvery(a.TickInterval(), n.system.Tick)
 	n.connectNATS()
 	n.register()
-	n.watch()
-	n.report()
+	n.startMonitoring()
+	n.startMetrics()
 	w.connectivityChanged()
 	return nil
 }
 
-// every calls the given function at intervals of d until the process ends.
-func (n *member) every(d time.Duration, do func()) {
-	n.w.after(d, n.life, func() {
+// runEvery calls the given function at intervals of d until the process ends.
+func (n *member) runEvery(d time.Duration, do func()) {
+	n.w.scheduleAfter(d, n.life, func() {
 		do()
-		n.every(d, do)
+		n.runEvery(d, do)
 	})
 }
 
@@ -136,7 +136,7 @@ func (n *member) end() {
 func (n *member) dispatch(turn func()) {
 	const most = 50 * time.Microsecond // maximum scheduling delay
 	n.turns = append(n.turns, turn)
-	n.w.after(time.Duration(n.rng.Int64N(int64(most))), n.life, n.runTurn)
+	n.w.scheduleAfter(time.Duration(n.rng.Int64N(int64(most))), n.life, n.runTurn)
 }
 
 func (n *member) runTurn() {
@@ -163,7 +163,7 @@ func (n *member) deliver(tenant, channel string, m *streams.Message, data []byte
 func (n *member) wakeFabric() {
 	if !n.wakePending {
 		n.wakePending = true
-		n.w.after(0, n.life, n.stepFabric)
+		n.w.scheduleAfter(0, n.life, n.stepFabric)
 	}
 }
 
@@ -174,7 +174,7 @@ func (n *member) stepFabric() {
 		return
 	}
 	n.fabricDue = next
-	n.w.at(next, n.life, func() {
+	n.w.scheduleAt(next, n.life, func() {
 		if n.fabricDue == next {
 			n.stepFabric()
 		}
@@ -267,7 +267,7 @@ type fence struct{ *member }
 
 // Takeover implements ports.Fence.
 func (f fence) Takeover(to string, t ports.Takeover) {
-	other := f.w.named(to)
+	other := f.w.nodeByID(to)
 	if f.link == nil || other == nil {
 		return
 	}
@@ -292,8 +292,8 @@ func (f fence) CheckSession(node, tenant, session string, ifSilent bool, done fu
 			done(known)
 		}
 	}
-	f.w.after(knownTimeout, f.life, func() { answer(ifSilent) })
-	other := f.w.named(node)
+	f.w.scheduleAfter(knownTimeout, f.life, func() { answer(ifSilent) })
+	other := f.w.nodeByID(node)
 	if f.link == nil || other == nil {
 		return
 	}
@@ -314,8 +314,8 @@ func (l *link) sendTo(to *member, do func()) {
 	})
 }
 
-// follow replaces the node's copy of the placement ring with v if v is newer.
-func (n *member) follow(v *ring.View) {
+// updateView replaces the node's copy of the placement ring with v if v is newer.
+func (n *member) updateView(v *ring.View) {
 	if before := n.view.State; v.State.GetModifyIndex() <= before.GetModifyIndex() {
 		return
 	}
@@ -330,7 +330,7 @@ func (n *member) follow(v *ring.View) {
 		}
 	}
 	n.mover.wake(n)
-	if n.evicted() {
+	if n.isEvicted() {
 		n.rejoinAfterEviction()
 	}
 }

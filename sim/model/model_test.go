@@ -31,7 +31,7 @@ func parse(t *testing.T, text string) *scenario.Scenario {
 func rehearse(t *testing.T, s *scenario.Scenario, seed uint64, m mutant) *report.Result {
 	t.Helper()
 	run := func(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log) error {
-		return play(ctx, s, seed, cfg, log, m)
+		return runScenario(ctx, s, seed, cfg, log, m)
 	}
 	r := sim.Simulation{Run: run, Scenario: s, Seed: seed, Config: config.Default()}
 	result := r.Do(t.Context()).Result

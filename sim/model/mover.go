@@ -28,9 +28,9 @@ func (m *mover) wake(n *member) {
 		return
 	}
 	if m.awake = true; m.rules == nil {
-		m.rules = home.NewMover(n.id, station{n.system, n})
+		m.rules = home.NewMover(n.id, moverHost{n.system, n})
 	}
-	n.w.after(home.MoveStep, n.life, func() { m.step(n) })
+	n.w.scheduleAfter(home.MoveStep, n.life, func() { m.step(n) })
 }
 
 func (m *mover) step(n *member) {
@@ -47,16 +47,16 @@ func (m *mover) step(n *member) {
 	m.wake(n)
 }
 
-// station adapts a simulated node to the interface that [home.Mover] requires.
-type station struct {
+// moverHost adapts a simulated node to the interface that [home.Mover] requires.
+type moverHost struct {
 	*actors.System
 	*member
 }
 
-var _ home.MoverHost[*actors.Conn] = station{}
+var _ home.MoverHost[*actors.Conn] = moverHost{}
 
-// Relayed implements home.Station.
-func (s station) Relayed() (count int) {
+// Relayed implements home.MoverHost.
+func (s moverHost) Relayed() (count int) {
 	for _, socket := range s.sockets {
 		if socket.entry == s.member && socket.home != nil && socket.home != s.member && !socket.ended {
 			count++
@@ -65,22 +65,22 @@ func (s station) Relayed() (count int) {
 	return count
 }
 
-// Place implements home.Station.
-func (s station) Place(tenant, session string) string {
+// Place implements home.MoverHost.
+func (s moverHost) Place(tenant, session string) string {
 	return s.loads.Destination(s.view, tenant, session)
 }
 
-// Counted implements home.Station.
-func (s station) Counted(node string) int { return s.loads.Counted(node) }
+// Counted implements home.MoverHost.
+func (s moverHost) Counted(node string) int { return s.loads.Counted(node) }
 
-// Sessions implements home.Station.
-func (s station) Sessions() int { return s.System.Stats().Sessions }
+// Sessions implements home.MoverHost.
+func (s moverHost) Sessions() int { return s.System.Stats().Sessions }
 
-// MoveWithin implements home.Station.
-func (s station) MoveWithin() time.Duration { return s.w.cfg.Cluster.MoveWithin }
+// MoveWithin implements home.MoverHost.
+func (s moverHost) MoveWithin() time.Duration { return s.w.cfg.Cluster.MoveWithin }
 
-// RelayedHere implements home.Station.
-func (s station) RelayedHere() (conns []*actors.Conn) {
+// RelayedHere implements home.MoverHost.
+func (s moverHost) RelayedHere() (conns []*actors.Conn) {
 	for _, socket := range s.sockets {
 		if socket.home == s.member && socket.entry != s.member && !socket.ended && socket.conn != nil {
 			conns = append(conns, socket.conn)
@@ -89,15 +89,15 @@ func (s station) RelayedHere() (conns []*actors.Conn) {
 	return conns
 }
 
-// Invite implements home.Station.
-func (s station) Invite(c *actors.Conn, to string) {
+// Invite implements home.MoverHost.
+func (s moverHost) Invite(c *actors.Conn, to string) {
 	c.Invite(&clientv1.Move{Url: "ws://" + to, Node: to, WithinMs: uint32(s.MoveWithin().Milliseconds()), Reason: "rebalance"})
 }
 
-// Send implements home.Station.
-func (s station) Send(c *actors.Conn, to, reason string) {
+// Send implements home.MoverHost.
+func (s moverHost) Send(c *actors.Conn, to, reason string) {
 	c.Move(&clientv1.Move{Url: "ws://" + to, Node: to, WithinMs: uint32(s.w.cfg.Cluster.MoveWithin.Milliseconds()), Reason: reason})
 }
 
-// Release implements home.Station.
-func (s station) Release(c *actors.Conn) { c.Kick(shutdown, actors.DefaultRetryAfter) }
+// Release implements home.MoverHost.
+func (s moverHost) Release(c *actors.Conn) { c.Kick(shutdown, actors.DefaultRetryAfter) }

@@ -60,13 +60,13 @@ func (n *network) path(from, to *host) *netPath {
 	key := uint64(from.number)<<32 | uint64(to.number)
 	w := n.paths[key]
 	if w == nil {
-		w = n.build(from.name, to.name)
+		w = n.newPath(from.name, to.name)
 		n.paths[key] = w
 	}
 	return w
 }
 
-func (n *network) build(from, to string) *netPath {
+func (n *network) newPath(from, to string) *netPath {
 	w := &netPath{latency: innerLatency, jitter: innerLatency / 5}
 	if scenario.MatchesHost("clients", from) || scenario.MatchesHost("clients", to) {
 		w.latency, w.jitter = clientLatency, clientLatency/5
@@ -99,8 +99,8 @@ func (n *network) upTo(d time.Duration) time.Duration {
 	return time.Duration(n.rng.Int64N(int64(d)))
 }
 
-// reaches reports whether traffic can flow in both directions between the two hosts.
-func (n *network) reaches(a, b *host) bool { return n.path(a, b).cuts == 0 && n.path(b, a).cuts == 0 }
+// canReach reports whether traffic can flow in both directions between the two hosts.
+func (n *network) canReach(a, b *host) bool { return n.path(a, b).cuts == 0 && n.path(b, a).cuts == 0 }
 
 // pipe is one direction of a TCP connection. Messages may be delayed, but are never
 // reordered.
@@ -119,7 +119,7 @@ func (n *network) pipe(from, to *host, taker *life) *pipe {
 	return &pipe{network: n, paths: []*netPath{n.path(from, to)}, to: taker}
 }
 
-func (p *pipe) blocked() bool {
+func (p *pipe) isBlocked() bool {
 	for _, w := range p.paths {
 		if w.cuts > 0 {
 			return true
@@ -128,10 +128,10 @@ func (p *pipe) blocked() bool {
 	return p.relay != nil && p.relay.paused
 }
 
-// stalled reports whether a message sent now would have to wait. After a network partition
-// ends, the pipe stays stalled until TCP retransmits the lost data, which can happen much
-// later.
-func (p *pipe) stalled() bool { return len(p.held) > 0 || p.blocked() }
+// isStalled reports whether a message sent now would have to wait. After a network
+// partition ends, the pipe stays stalled until TCP retransmits the lost data, which can
+// happen much later.
+func (p *pipe) isStalled() bool { return len(p.held) > 0 || p.isBlocked() }
 
 // send calls the given function when the message arrives.
 func (p *pipe) send(do func()) { p.sendAfter(0, do) }
@@ -155,7 +155,7 @@ func (p *pipe) sendAfter(d time.Duration, do func()) {
 	if p.hole {
 		return
 	}
-	if p.stalled() {
+	if p.isStalled() {
 		if len(p.held) == 0 {
 			p.since = n.loop.now
 			n.stalled = append(n.stalled, p)
@@ -168,28 +168,30 @@ func (p *pipe) sendAfter(d time.Duration, do func()) {
 		at += n.delay(w)
 	}
 	p.last = max(at, p.last+1)
-	n.loop.at(p.last, p.to, do)
+	n.loop.scheduleAt(p.last, p.to, do)
 }
 
-// release schedules the next retransmission for each stalled pipe whose path has reopened.
-func (n *network) release() {
+// releaseStalledPipes schedules the next retransmission for each stalled pipe whose path
+// has reopened.
+func (n *network) releaseStalledPipes() {
 	left := n.stalled[:0]
 	for _, p := range n.stalled {
 		switch {
-		case p.to.over():
+		case p.to.hasEnded():
 			p.held = nil
-		case p.blocked():
+		case p.isBlocked():
 			left = append(left, p)
 		default:
-			n.loop.at(p.retry(), nil, p.flush)
+			n.loop.scheduleAt(p.nextRetransmission(), nil, p.flush)
 		}
 	}
 	clear(n.stalled[len(left):])
 	n.stalled = left
 }
 
-// retry returns the next retransmission time of the segment that was lost at p.since.
-func (p *pipe) retry() time.Duration {
+// nextRetransmission returns the next retransmission time of the segment that was lost at
+// p.since.
+func (p *pipe) nextRetransmission() time.Duration {
 	at, gap := p.since+firstRetry, firstRetry
 	for at < p.network.loop.now {
 		gap = min(2*gap, 2*time.Minute) // TCP_RTO_MAX
@@ -199,7 +201,7 @@ func (p *pipe) retry() time.Duration {
 }
 
 func (p *pipe) flush() {
-	if p.blocked() {
+	if p.isBlocked() {
 		p.network.stalled = append(p.network.stalled, p)
 		return
 	}

@@ -26,7 +26,7 @@ func (w *world) runAdminCommand(ctx context.Context, f *fault.Fault, what string
 		if result != nil {
 			return true
 		}
-		if l := w.group.leader; l != nil && l.awake() {
+		if l := w.group.leader; l != nil && l.isAwake() {
 			answered := false
 			w.group.propose(l, c, func(r *clusterv1.Result, err error) { result, answered = r, true })
 			_ = w.await(ctx, commitTimeout, func() bool { return answered })
@@ -46,26 +46,26 @@ func (w *world) runAdminCommand(ctx context.Context, f *fault.Fault, what string
 
 // drain drains the targeted nodes and waits until all their connections have closed.
 func (w *world) drain(ctx context.Context, f *fault.Fault) error {
-	return w.each(f, func(n *member) error {
+	return w.forEachTarget(f, func(n *member) error {
 		_, err := w.runAdminCommand(ctx, f, "drain "+n.id, &clusterv1.Command{Body: &clusterv1.Command_StartDrain{
 			StartDrain: &clusterv1.StartDrain{Id: n.id, Reason: "rehearsal", Drain: &clusterv1.Drain{Id: f.ID + "-" + n.id}}}})
 		if err == nil {
 			err = w.await(ctx, operationTimeout, func() bool { return !n.up || n.system.Conns() == 0 })
 		}
-		return ignoring(err, errTimeout)
+		return ignoreError(err, errTimeout)
 	})
 }
 
 func (w *world) undrain(ctx context.Context, f *fault.Fault) error {
-	return w.each(f, func(n *member) error {
+	return w.forEachTarget(f, func(n *member) error {
 		_, err := w.runAdminCommand(ctx, f, "undrain "+n.id, &clusterv1.Command{Body: &clusterv1.Command_CancelDrain{CancelDrain: &clusterv1.CancelDrain{Id: n.id}}})
-		return ignoring(err, errTimeout)
+		return ignoreError(err, errTimeout)
 	})
 }
 
-// ignoring returns nil if err matches the second argument. Otherwise, it returns err.
+// ignoreError returns nil if err matches the second argument. Otherwise, it returns err.
 // Callers use it to ignore timeouts, because the checkers already report slow operations.
-func ignoring(err, one error) error {
+func ignoreError(err, one error) error {
 	if errors.Is(err, one) {
 		return nil
 	}
@@ -77,7 +77,7 @@ func (w *world) terminate(ctx context.Context, n *member) {
 	end := w.now + w.cfg.Node.DrainTimeout
 	n.stopping = true
 	n.emitReadiness()
-	empty := func() bool { return !n.up || n.system.Conns()+(station{n.system, n}).Relayed() == 0 }
+	empty := func() bool { return !n.up || n.system.Conns()+(moverHost{n.system, n}).Relayed() == 0 }
 	var refused error
 	asked := false
 	if nodes := n.view.Ring.Nodes(); len(nodes) > 1 || len(nodes) == 1 && nodes[0] != n.id {
@@ -134,7 +134,7 @@ func (w *world) restart(ctx context.Context, f *fault.Fault) error {
 		if err := n.launch(); err != nil {
 			return err
 		}
-		return ignoring(w.await(ctx, operationTimeout, func() bool { return !n.up || n.status.ready }), errTimeout)
+		return ignoreError(w.await(ctx, operationTimeout, func() bool { return !n.up || n.status.ready }), errTimeout)
 	})
 }
 
@@ -146,28 +146,28 @@ func (w *world) joinNodes(ctx context.Context, f *fault.Fault) error {
 		}
 		w.group.addVoter(n)
 		if err := w.await(ctx, operationTimeout, func() bool { return !n.up || n.status.ready }); err != nil {
-			return ignoring(err, errTimeout)
+			return ignoreError(err, errTimeout)
 		}
 	}
 	return nil
 }
 
 func (w *world) leaveNodes(ctx context.Context, f *fault.Fault) error {
-	return w.each(f, func(n *member) error {
+	return w.forEachTarget(f, func(n *member) error {
 		if n.up {
 			w.terminate(ctx, n)
 		}
 		n.gone = true
 		w.group.replaceVoter(n)
 		_, err := w.runAdminCommand(ctx, f, "remove "+n.id, &clusterv1.Command{Body: &clusterv1.Command_RemoveNode{RemoveNode: &clusterv1.RemoveNode{Id: n.id, Force: true}}})
-		return ignoring(err, errTimeout)
+		return ignoreError(err, errTimeout)
 	})
 }
 
 func (w *world) weigh(ctx context.Context, f *fault.Fault) error {
-	return w.each(f, func(n *member) error {
+	return w.forEachTarget(f, func(n *member) error {
 		_, err := w.runAdminCommand(ctx, f, "weight "+n.id, &clusterv1.Command{Body: &clusterv1.Command_SetWeight{SetWeight: &clusterv1.SetWeight{Id: n.id, Weight: uint32(f.Value("to"))}}})
-		return ignoring(err, errTimeout)
+		return ignoreError(err, errTimeout)
 	})
 }
 
@@ -191,5 +191,5 @@ func (w *world) rebalance(ctx context.Context, f *fault.Fault) error {
 			return w.group.view.State.GetRebalance().GetState() != clusterv1.RebalanceState_REBALANCE_STATE_RUNNING
 		})
 	}
-	return ignoring(err, errTimeout)
+	return ignoreError(err, errTimeout)
 }

@@ -48,9 +48,9 @@ func (r resumer) Open(text string) (ports.ResumeState, error) {
 	return t.ResumeState, nil
 }
 
-// place returns the home node for a new connection. The resume token is empty for a new
-// session.
-func (n *member) place(tenant, resumeToken string) *member {
+// homeNodeFor returns the home node for a new connection. The resume token is empty for a
+// new session.
+func (n *member) homeNodeFor(tenant, resumeToken string) *member {
 	if nodes := n.view.Ring.Nodes(); n.w.cfg.Cluster.Placement == "accept" || len(nodes) == 0 || len(nodes) == 1 && nodes[0] == n.id {
 		return n
 	}
@@ -69,7 +69,7 @@ func (n *member) place(tenant, resumeToken string) *member {
 
 // peer returns the node with the given ID, or n itself if that node is not in the ring.
 func (n *member) peer(id string) *member {
-	if other := n.w.named(id); other != nil && n.view.Node(id) != nil {
+	if other := n.w.nodeByID(id); other != nil && n.view.Node(id) != nil {
 		return other
 	}
 	return n

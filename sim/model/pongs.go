@@ -25,7 +25,7 @@ func (w *world) setPongDelay(f *fault.Fault, delay time.Duration) error {
 	if w.pongDelays == nil {
 		w.pongDelays = make(map[string]time.Duration)
 	}
-	return w.each(f, func(n *member) error {
+	return w.forEachTarget(f, func(n *member) error {
 		w.pongDelays[n.id] = delay
 		return nil
 	})

@@ -33,7 +33,7 @@ func (c *client) publish() {
 	if c.crowd.Publish <= 0 {
 		return
 	}
-	c.w.after(time.Duration(c.rng.ExpFloat64()/c.crowd.Publish*float64(time.Second)), c.life, func() {
+	c.w.scheduleAfter(time.Duration(c.rng.ExpFloat64()/c.crowd.Publish*float64(time.Second)), c.life, func() {
 		if c.state == closed {
 			return
 		}
@@ -42,7 +42,7 @@ func (c *client) publish() {
 		c.emit(event.Event{Kind: event.Published, Channel: p.sub.full, ID: p.id})
 		c.posts.waiting = append(c.posts.waiting, p)
 		c.posts.flush(c)
-		c.w.after(commandTimeout, c.life, func() { c.posts.expire(c, p) })
+		c.w.scheduleAfter(commandTimeout, c.life, func() { c.posts.expire(c, p) })
 		c.publish()
 	})
 }
@@ -61,8 +61,8 @@ func (p *posts) flush(c *client) {
 	p.sent, p.waiting = append(p.sent, p.waiting...), nil
 }
 
-// pending reports whether a publication sent on s is still awaiting a response.
-func (p *posts) pending(s *socket) bool {
+// hasPending reports whether a publication sent on s is still awaiting a response.
+func (p *posts) hasPending(s *socket) bool {
 	for _, one := range p.sent {
 		if one.on == s {
 			return true
@@ -83,17 +83,17 @@ func (p *posts) remove(command uint32) *post {
 	return nil
 }
 
-// done handles a publish response. On a channel with history, the response confirms that
-// the publication was stored but does not include the publication's position.
-func (p *posts) done(c *client, command uint32) {
+// handleResponse handles a publish response. On a channel with history, the response
+// confirms that the publication was stored but does not include the publication's position.
+func (p *posts) handleResponse(c *client, command uint32) {
 	if one := p.remove(command); one != nil && c.crowd.History {
 		c.emit(event.Event{Kind: event.Acked, Channel: one.sub.full, ID: one.id})
 	}
 }
 
-// refused handles a publish error. If the publication was rejected because a newer
+// handleError handles a publish error. If the publication was rejected because a newer
 // connection took over, it is resent on the newer connection.
-func (p *posts) refused(c *client, command uint32, e *clientv1.Error) {
+func (p *posts) handleError(c *client, command uint32, e *clientv1.Error) {
 	one := p.remove(command)
 	switch {
 	case one == nil:
@@ -106,9 +106,9 @@ func (p *posts) refused(c *client, command uint32, e *clientv1.Error) {
 	}
 }
 
-// lost reports an unknown outcome for the publications that were pending on the closed
-// socket s.
-func (p *posts) lost(c *client, s *socket) {
+// handleSocketEnd reports an unknown outcome for the publications that were pending on the
+// closed socket s.
+func (p *posts) handleSocketEnd(c *client, s *socket) {
 	kept := p.sent[:0]
 	for _, one := range p.sent {
 		if one.on != s {

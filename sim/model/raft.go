@@ -72,11 +72,11 @@ func (g *raftGroup) replaceVoter(n *member) {
 func (g *raftGroup) hasQuorum(n *member) bool {
 	heard := 0
 	for _, v := range g.voters {
-		if v == n || v.awake() && g.w.network.reaches(n.host, v.host) {
+		if v == n || v.isAwake() && g.w.network.canReach(n.host, v.host) {
 			heard++
 		}
 	}
-	return n.awake() && slices.Contains(g.voters, n) && 2*heard > len(g.voters)
+	return n.isAwake() && slices.Contains(g.voters, n) && 2*heard > len(g.voters)
 }
 
 // checkLeader starts an election if the leader has lost its quorum. It is called whenever
@@ -87,7 +87,7 @@ func (g *raftGroup) checkLeader() {
 	}
 	g.voting = true
 	wait := electionLeast + time.Duration(g.rng.Int64N(int64(electionMost-electionLeast)))
-	g.w.after(wait, nil, func() {
+	g.w.scheduleAfter(wait, nil, func() {
 		g.voting = false
 		if g.leader == nil || !g.hasQuorum(g.leader) {
 			g.elect()
@@ -107,7 +107,7 @@ func (g *raftGroup) elect() {
 			g.term++
 			g.leader, g.since = v, g.w.now
 			g.w.emit(event.Event{Kind: event.LeaderSeen, Node: v.id, Seq: g.term})
-			v.follow(g.view)
+			v.updateView(g.view)
 			return
 		}
 	}
@@ -137,7 +137,7 @@ func (g *raftGroup) propose(n *member, c *clusterv1.Command, done func(*clusterv
 			done(r, err)
 		}
 	}
-	g.w.after(commitTimeout, n.life, func() { once(nil, errNoLeader) })
+	g.w.scheduleAfter(commitTimeout, n.life, func() { once(nil, errNoLeader) })
 	g.forward(n, c, g.w.now+commitTimeout, once)
 }
 
@@ -147,28 +147,28 @@ func (g *raftGroup) forward(n *member, c *clusterv1.Command, until time.Duration
 	if w.now >= until {
 		return
 	}
-	if g.leader == nil || !w.network.reaches(n.host, g.leader.host) {
-		w.after(again, n.life, func() { g.forward(n, c, until, done) })
+	if g.leader == nil || !w.network.canReach(n.host, g.leader.host) {
+		w.scheduleAfter(again, n.life, func() { g.forward(n, c, until, done) })
 		return
 	}
 	leader := g.leader
-	w.after(w.network.delay(w.network.path(n.host, leader.host))+g.round(), leader.life, func() {
+	w.scheduleAfter(w.network.delay(w.network.path(n.host, leader.host))+g.replicationDelay(), leader.life, func() {
 		if g.leader != leader || !g.hasQuorum(leader) {
 			// An entry from a deposed leader has a 50% chance of reaching the next leader's
 			// log.
 			if g.rng.IntN(2) == 0 {
 				g.apply(c)
 			}
-			w.after(again, n.life, func() { g.forward(n, c, until, done) })
+			w.scheduleAfter(again, n.life, func() { g.forward(n, c, until, done) })
 			return
 		}
 		result := g.apply(c)
-		w.after(w.network.delay(w.network.path(leader.host, n.host)), n.life, func() { done(result, nil) })
+		w.scheduleAfter(w.network.delay(w.network.path(leader.host, n.host)), n.life, func() { done(result, nil) })
 	})
 }
 
-// round returns a random replication delay for one log entry.
-func (g *raftGroup) round() time.Duration {
+// replicationDelay returns a random replication delay for one log entry.
+func (g *raftGroup) replicationDelay() time.Duration {
 	return time.Millisecond + time.Duration(g.rng.Int64N(int64(3*time.Millisecond)))
 }
 
@@ -185,7 +185,7 @@ func (g *raftGroup) apply(c *clusterv1.Command) *clusterv1.Result {
 	view := g.view
 	for _, n := range g.w.nodes {
 		if n.up && (g.leader == nil || g.leaderReaches(n)) {
-			g.w.after(g.round(), n.life, func() { n.follow(view) })
+			g.w.scheduleAfter(g.replicationDelay(), n.life, func() { n.updateView(view) })
 		}
 	}
 	return result
@@ -196,7 +196,7 @@ func (g *raftGroup) apply(c *clusterv1.Command) *clusterv1.Result {
 // update catches up after a later heartbeat.
 func (g *raftGroup) leaderReaches(n *member) bool {
 	if slices.Contains(g.voters, n) {
-		return g.w.network.reaches(g.leader.host, n.host)
+		return g.w.network.canReach(g.leader.host, n.host)
 	}
-	return n.connected() && g.leader.connected()
+	return n.isConnected() && g.leader.isConnected()
 }

@@ -53,8 +53,8 @@ func (r *recorder) HotEvicted(int) {}
 // reportEvery is how often the simulated monitoring collects a node's metrics.
 const reportEvery = 5 * time.Second
 
-// report starts emitting the node's metrics as periodic events.
-func (n *member) report() { n.every(reportEvery, n.emitMetrics) }
+// startMetrics starts emitting the node's metrics as periodic events.
+func (n *member) startMetrics() { n.runEvery(reportEvery, n.emitMetrics) }
 
 func (n *member) emitMetrics() {
 	stats, cfg := n.system.Stats(), &n.w.actorsConfig

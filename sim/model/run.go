@@ -24,10 +24,10 @@ const formTime = time.Minute
 // auth.resume_window, channels, nats.interest_linger, cluster.placement,
 // cluster.move_within and the drain limits.
 func Run(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log) error {
-	return play(ctx, s, seed, cfg, log, mutant{})
+	return runScenario(ctx, s, seed, cfg, log, mutant{})
 }
 
-func play(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log, m mutant) error {
+func runScenario(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log, m mutant) error {
 	w, err := newWorld(s, seed, cfg, log)
 	if err != nil {
 		return err
@@ -39,7 +39,7 @@ func play(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Con
 // run forms the cluster, connects the clients, injects the faults through the drive
 // callback, and shuts down.
 func (w *world) run(ctx context.Context, drive func() error) error {
-	if err := w.form(ctx); err != nil {
+	if err := w.formCluster(ctx); err != nil {
 		return fmt.Errorf("model: the cluster failed to form: %w", err)
 	}
 	if err := w.connectClients(ctx); err != nil {
@@ -50,8 +50,8 @@ func (w *world) run(ctx context.Context, drive func() error) error {
 	return errors.Join(err, context.Cause(ctx))
 }
 
-// form bootstraps the cluster and waits until all nodes are ready.
-func (w *world) form(ctx context.Context) error {
+// formCluster bootstraps the cluster and waits until all nodes are ready.
+func (w *world) formCluster(ctx context.Context) error {
 	w.group.bootstrap()
 	for range max(w.scenario.Nodes, 1) {
 		n := w.newMember()
@@ -71,12 +71,12 @@ func (w *world) connectClients(ctx context.Context) error {
 		crowd := &w.scenario.Clients[k]
 		for range crowd.Count {
 			c := w.newClient(crowd)
-			w.after(apart*time.Duration(len(w.clients)), c.life, c.begin)
+			w.scheduleAfter(apart*time.Duration(len(w.clients)), c.life, c.begin)
 		}
 	}
 	err := w.await(ctx, formTime, func() bool {
 		for _, c := range w.clients {
-			if !c.settled() {
+			if !c.isSettled() {
 				return false
 			}
 		}
@@ -91,8 +91,8 @@ func (w *world) connectClients(ctx context.Context) error {
 	return err
 }
 
-// settled reports whether the client is connected and subscribed to all its channels.
-func (c *client) settled() bool {
+// isSettled reports whether the client is connected and subscribed to all its channels.
+func (c *client) isSettled() bool {
 	for _, sub := range c.subs {
 		if sub.source == nil {
 			return c.crowd.Kind == "slow-reader" && c.state == connected
@@ -107,7 +107,7 @@ func (c *client) scheduleReplacement() {
 	if c.crowd.Session <= 0 {
 		return
 	}
-	c.w.after(time.Duration(c.rng.ExpFloat64()*float64(c.crowd.Session)), c.life, func() {
+	c.w.scheduleAfter(time.Duration(c.rng.ExpFloat64()*float64(c.crowd.Session)), c.life, func() {
 		if c.state == closed {
 			return // the run is shutting down
 		}
@@ -132,7 +132,7 @@ func (w *world) end(ctx context.Context) {
 	w.runUntil(ctx, w.now+calm+w.cfg.Edge.CloseTimeout)
 	// If a client vanished silently, its socket stays open until the pong timeout expires.
 	noticed := w.now + w.cfg.Edge.PingInterval + w.cfg.Edge.PongTimeout + calm
-	for conns, _ := w.left(); conns > 0 && w.now < noticed && ctx.Err() == nil; conns, _ = w.left() {
+	for conns, _ := w.countRemaining(); conns > 0 && w.now < noticed && ctx.Err() == nil; conns, _ = w.countRemaining() {
 		w.runUntil(ctx, min(w.now+calm, noticed))
 	}
 	for _, n := range w.nodes {
@@ -140,13 +140,13 @@ func (w *world) end(ctx context.Context) {
 			n.emitMetrics()
 		}
 	}
-	conns, alive := w.left()
+	conns, alive := w.countRemaining()
 	w.emit(event.Event{Kind: event.Left, Text: "connections", N: int64(conns)})
 	w.emit(event.Event{Kind: event.Left, Text: "connection actors", N: int64(alive)})
 }
 
-// left counts the connections and connection actors on running nodes.
-func (w *world) left() (conns, alive int) {
+// countRemaining counts the connections and connection actors on running nodes.
+func (w *world) countRemaining() (conns, alive int) {
 	for _, n := range w.nodes {
 		if n.up {
 			stats := n.system.Stats()

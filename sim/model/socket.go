@@ -52,35 +52,35 @@ func (w *world) dial(c *client, to *member, connect *clientv1.ClientMessage) *so
 	to.sockets = append(to.sockets, s)
 	// The TCP handshake and the WebSocket upgrade take one round trip each.
 	trips := 2 * (w.network.delay(s.up.paths[0]) + w.network.delay(s.down.paths[0]))
-	s.up.sendAfter(trips, func() { s.arrive(connect) })
+	s.up.sendAfter(trips, func() { s.handleConnect(connect) })
 	return s
 }
 
-// arrive handles a client's connect command on the entry node.
-func (s *socket) arrive(connect *clientv1.ClientMessage) {
+// handleConnect handles a client's connect command on the entry node.
+func (s *socket) handleConnect(connect *clientv1.ClientMessage) {
 	n := s.entry
 	if n.stopping {
 		s.refuse(time.Second) // admission.RefuseDraining
 		return
 	}
-	home := n.place(s.client.tenant, connect.GetConnect().GetResumeToken())
+	home := n.homeNodeFor(s.client.tenant, connect.GetConnect().GetResumeToken())
 	if home == n {
 		s.attach(n, connect)
 		return
 	}
 	if n.w.cfg.Cluster.Placement == "redirect" {
-		s.down.send(func() { s.client.redirected(s, home) })
+		s.down.send(func() { s.client.handleRedirect(s, home) })
 		s.end(n)
 		return
 	}
 	trip := 2 * n.w.network.delay(n.w.network.path(n.host, home.host))
 	switch {
-	case !n.w.network.reaches(n.host, home.host) || home.poweredOff || home.up && home.life.paused:
-		n.w.after(relayTimeout, s.far, func() { s.attach(n, connect) })
+	case !n.w.network.canReach(n.host, home.host) || home.poweredOff || home.up && home.life.paused:
+		n.w.scheduleAfter(relayTimeout, s.far, func() { s.attach(n, connect) })
 	case !home.up || home.stopping:
-		n.w.after(trip, s.far, func() { s.attach(n, connect) })
+		n.w.scheduleAfter(trip, s.far, func() { s.attach(n, connect) })
 	default:
-		n.w.after(trip, s.far, func() { s.relay(home, connect) })
+		n.w.scheduleAfter(trip, s.far, func() { s.relay(home, connect) })
 	}
 }
 
@@ -111,7 +111,7 @@ const commandBytes = 64
 
 // refuse rejects the handshake with HTTP 503.
 func (s *socket) refuse(retryAfter time.Duration) {
-	s.down.send(func() { s.client.refused(s, retryAfter) })
+	s.down.send(func() { s.client.handleUnavailable(s, retryAfter) })
 	s.end(s.entry)
 }
 
@@ -124,8 +124,8 @@ func (s *socket) sendCommands(messages ...*clientv1.ClientMessage) {
 	})
 }
 
-// pong responds to a ping from the server.
-func (s *socket) pong() {
+// sendPong responds to a ping from the server.
+func (s *socket) sendPong() {
 	s.up.send(func() {
 		if !s.ended {
 			s.conn.Touch()
@@ -140,7 +140,7 @@ func (s *socket) hangUp(code cause.Code) {
 		return
 	}
 	s.near.ended = true
-	s.up.send(func() { s.closed(code) })
+	s.up.send(func() { s.handleClosed(code) })
 }
 
 // Flush implements ports.Transport.
@@ -163,7 +163,7 @@ func (s *socket) WriteBatch(frames [][]byte) (n int, err error) {
 	s.unread += n
 	batch := make([]frame, taken)
 	for i := range batch {
-		batch[i] = s.w.frames.of(frames[i])
+		batch[i] = s.w.frames.lookup(frames[i])
 	}
 	s.down.sendBytes(n, func() { s.client.receive(s, batch, n) })
 	return n, nil
@@ -184,11 +184,11 @@ func (s *socket) read(bytes int) {
 func (s *socket) Finish() {
 	s.full = false
 	s.Flush()
-	s.w.after(s.w.cfg.Edge.CloseTimeout, s.far, func() { s.closed(cause.PeerLost) })
+	s.w.scheduleAfter(s.w.cfg.Edge.CloseTimeout, s.far, func() { s.handleClosed(cause.PeerLost) })
 }
 
-// closed handles the closure of the socket on the server side.
-func (s *socket) closed(code cause.Code) {
+// handleClosed handles the closure of the socket on the server side.
+func (s *socket) handleClosed(code cause.Code) {
 	if s.ended {
 		return
 	}
@@ -218,11 +218,11 @@ func (s *socket) processEnded(n *member) {
 		return
 	}
 	if !n.poweredOff {
-		s.w.after(s.w.network.delay(s.down.paths[0]), s.near, func() { s.client.cut(s) })
+		s.w.scheduleAfter(s.w.network.delay(s.down.paths[0]), s.near, func() { s.client.handleReset(s) })
 	}
 	if s.home != nil && s.home != n && !s.ended {
 		home := s.home
-		s.w.after(innerLatency, s.far, func() {
+		s.w.scheduleAfter(innerLatency, s.far, func() {
 			s.ended = true
 			s.conn.SocketClosed(cause.PeerLost)
 			s.end(home)

@@ -109,7 +109,7 @@ func (s *stream) remove(seq uint64) {
 	m := &s.messages[seq-s.first]
 	of := s.subjects[m.Subject]
 	of.seqs, of.gone = of.seqs[1:], max(0, of.gone-1)
-	*m = stored{at: m.at} // retain the timestamp for the binary search in stream.end
+	*m = stored{at: m.at} // retain the timestamp for the binary search in stream.lastSeqAt
 	for len(s.messages) > 0 && s.messages[0].Seq == 0 {
 		s.messages = s.messages[1:]
 		s.first++
@@ -131,8 +131,8 @@ func (s *stream) firstSeq() uint64 {
 	return s.first + uint64(i)
 }
 
-// end returns the stream's last sequence number as of the given time.
-func (s *stream) end(then time.Duration) uint64 {
+// lastSeqAt returns the stream's last sequence number as of the given time.
+func (s *stream) lastSeqAt(then time.Duration) uint64 {
 	i := sort.Search(len(s.messages), func(i int) bool { return s.messages[i].at > then })
 	return s.first + uint64(i) - 1
 }
@@ -140,9 +140,9 @@ func (s *stream) end(then time.Duration) uint64 {
 // read answers a JetStream direct get request using the stream's state at the given time.
 func (s *stream) read(q streams.Query, then time.Duration) (a streams.Response) {
 	if len(q.MultiLast) > 0 {
-		return s.lasts(q.MultiLast, then)
+		return s.lastPerSubject(q.MultiLast, then)
 	}
-	seqs, bytes := s.from(q, then), 0
+	seqs, bytes := s.matchingSeqs(q, then), 0
 	for i, seq := range seqs {
 		m := s.messages[seq-s.first]
 		bytes += len(m.Data)
@@ -155,9 +155,9 @@ func (s *stream) read(q streams.Query, then time.Duration) (a streams.Response) 
 	return a
 }
 
-// from returns the sequence numbers of the messages that match q.
-func (s *stream) from(q streams.Query, then time.Duration) (seqs []uint64) {
-	end := s.end(then)
+// matchingSeqs returns the sequence numbers of the messages that match q.
+func (s *stream) matchingSeqs(q streams.Query, then time.Duration) (seqs []uint64) {
+	end := s.lastSeqAt(then)
 	if q.NextFor == "" {
 		for i := max(q.Seq, s.first); i <= end; i++ {
 			if s.messages[i-s.first].isThere(then) {
@@ -179,12 +179,12 @@ func (s *stream) from(q streams.Query, then time.Duration) (seqs []uint64) {
 
 func (m *stored) isThere(then time.Duration) bool { return m.Seq > 0 && (m.gone == 0 || m.gone > then) }
 
-func (s *stream) lasts(subjects []string, then time.Duration) (a streams.Response) {
+func (s *stream) lastPerSubject(subjects []string, then time.Duration) (a streams.Response) {
 	for _, subject := range subjects {
-		seqs := s.from(streams.Query{NextFor: subject}, then)
+		seqs := s.matchingSeqs(streams.Query{NextFor: subject}, then)
 		if len(seqs) > 0 {
 			a.Messages = append(a.Messages, s.messages[seqs[len(seqs)-1]-s.first].Message)
-			a.UpTo = s.end(then)
+			a.UpTo = s.lastSeqAt(then)
 		}
 	}
 	slices.SortFunc(a.Messages, func(a, b streams.Message) int { return int(a.Seq) - int(b.Seq) })

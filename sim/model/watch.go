@@ -24,47 +24,48 @@ const (
 	calmTick  = 800 * time.Millisecond // must be less than the pause limit in cluster/health
 )
 
-// watch starts the node's heartbeats. On a voter, it also starts the failure detector. This
-// code reimplements cluster/detector but uses the production logic in cluster/health.
-func (n *member) watch() {
-	n.beat()
-	n.w.after(watchTick, n.life, n.tickDetector)
-	n.every(loadsEvery, n.broadcastLoads)
+// startMonitoring starts the node's heartbeats. On a voter, it also starts the failure
+// detector. This code reimplements cluster/detector but uses the production logic in
+// cluster/health.
+func (n *member) startMonitoring() {
+	n.sendHeartbeat()
+	n.w.scheduleAfter(watchTick, n.life, n.tickDetector)
+	n.runEvery(loadsEvery, n.broadcastLoads)
 }
 
-func (n *member) beat() {
+func (n *member) sendHeartbeat() {
 	const spread = 200 * time.Millisecond // ±10% of the heartbeat interval
-	n.w.after(health.DefaultHeartbeat-spread/2+n.w.network.upTo(spread), n.life, n.beat)
+	n.w.scheduleAfter(health.DefaultHeartbeat-spread/2+n.w.network.upTo(spread), n.life, n.sendHeartbeat)
 	if !n.registered || n.link == nil {
 		return
 	}
 	n.beats++
 	b := &clusterv1.Heartbeat{Node: n.id, Incarnation: n.start, Seq: n.beats, Ready: n.status.ready, Sessions: uint32(n.system.Stats().Sessions)}
 	n.addRoundTrips(b)
-	for _, other := range n.successors() {
-		b.Peers = append(b.Peers, &clusterv1.PeerSeen{Node: other.id, Reachable: n.probes(other)})
+	for _, other := range n.successorNodes() {
+		b.Peers = append(b.Peers, &clusterv1.PeerSeen{Node: other.id, Reachable: n.canProbe(other)})
 	}
 	for _, v := range n.w.group.voters {
 		n.link.sendTo(v, func() { v.handleHeartbeat(n, b) })
 	}
 }
 
-// successors returns the active nodes that follow n in ID order.
-func (n *member) successors() (others []*member) {
+// successorNodes returns the active nodes that follow n in ID order.
+func (n *member) successorNodes() (others []*member) {
 	records := n.view.State.GetNodes()
 	at := slices.IndexFunc(records, func(r *clusterv1.Node) bool { return r.GetId() == n.id })
 	for i := 1; i < len(records) && len(others) < successors; i++ {
 		r := records[(at+i)%len(records)]
 		if s := r.GetState(); s != clusterv1.NodeState_NODE_STATE_DOWN && s != clusterv1.NodeState_NODE_STATE_LEFT {
-			others = append(others, n.w.named(r.GetId()))
+			others = append(others, n.w.nodeByID(r.GetId()))
 		}
 	}
 	return others
 }
 
-// probes reports whether n can successfully probe the peer port of the given node.
-func (n *member) probes(other *member) bool {
-	return other == n || other.awake() && n.w.network.reaches(n.host, other.host)
+// canProbe reports whether n can successfully probe the peer port of the given node.
+func (n *member) canProbe(other *member) bool {
+	return other == n || other.isAwake() && n.w.network.canReach(n.host, other.host)
 }
 
 // handleHeartbeat processes a heartbeat on a voter. The leader responds with the current
@@ -75,7 +76,7 @@ func (n *member) handleHeartbeat(from *member, b *clusterv1.Heartbeat) {
 	}
 	if n.w.group.leader == n && n.link != nil {
 		view := n.w.group.view
-		n.link.sendTo(from, func() { from.follow(view) })
+		n.link.sendTo(from, func() { from.updateView(view) })
 	}
 }
 
@@ -85,7 +86,7 @@ func (n *member) tickDetector() {
 	if n.w.now-n.w.lastChange > calmAfter {
 		wait = calmTick
 	}
-	n.w.after(wait, n.life, n.tickDetector)
+	n.w.scheduleAfter(wait, n.life, n.tickDetector)
 	g, now := n.w.group, n.w.time()
 	if !slices.Contains(g.voters, n) {
 		n.detector = nil
@@ -110,7 +111,7 @@ func (n *member) carryOut(e health.Effect) {
 	case health.ProbeRequest:
 		n.probeSuspect(e)
 	case health.Confirm:
-		n.w.after(voteTime, n.life, func() { n.confirm(e) })
+		n.w.scheduleAfter(voteTime, n.life, func() { n.confirmSuspect(e) })
 	case health.SetHealth:
 		c := &clusterv1.Command{Automatic: true, Body: &clusterv1.Command_SetHealth{SetHealth: &clusterv1.SetHealth{Nodes: e.Nodes}}}
 		n.w.group.propose(n, c, func(r *clusterv1.Result, err error) {
@@ -128,29 +129,29 @@ func (n *member) carryOut(e health.Effect) {
 // process is not, the probe is refused immediately.
 func (n *member) probeSuspect(e health.ProbeRequest) {
 	const timeout = 500 * time.Millisecond
-	other := n.w.named(e.Node)
-	reachable := n.probes(other)
-	refused := !other.up && !other.poweredOff && n.w.network.reaches(n.host, other.host)
+	other := n.w.nodeByID(e.Node)
+	reachable := n.canProbe(other)
+	refused := !other.up && !other.poweredOff && n.w.network.canReach(n.host, other.host)
 	takes := timeout
 	if reachable || refused {
 		takes = 2 * innerLatency
 	}
-	n.w.after(takes, n.life, func() {
+	n.w.scheduleAfter(takes, n.life, func() {
 		if n.detector != nil {
 			n.detector.RecordProbe(n.w.time(), health.Probe{By: n.id, Node: e.Node, Incarnation: e.Incarnation, Reachable: reachable, Refused: refused, Requested: true})
 		}
 	})
 }
 
-// confirm collects votes on a node that is suspected of having failed. It evicts the node
-// if a majority of the voters cannot reach it.
-func (n *member) confirm(e health.Confirm) {
-	g, suspect, now := n.w.group, n.w.named(e.Node), n.w.time()
+// confirmSuspect collects votes on a node that is suspected of having failed. It evicts the
+// node if a majority of the voters cannot reach it.
+func (n *member) confirmSuspect(e health.Confirm) {
+	g, suspect, now := n.w.group, n.w.nodeByID(e.Node), n.w.time()
 	down, up := 0, 0
 	for _, v := range g.voters {
 		switch {
-		case !v.awake() || v != n && !(v.connected() && n.connected()): // this voter does not respond
-		case v.probes(suspect) && suspect.start >= e.Incarnation, v.detector != nil && v.detector.HasFreshHeartbeat(now, e.Node, e.Incarnation):
+		case !v.isAwake() || v != n && !(v.isConnected() && n.isConnected()): // this voter does not respond
+		case v.canProbe(suspect) && suspect.start >= e.Incarnation, v.detector != nil && v.detector.HasFreshHeartbeat(now, e.Node, e.Incarnation):
 			up++
 		default:
 			down++

@@ -58,7 +58,7 @@ func (w wire) RoundTrip(back func()) { w.sendToServer(func(l *link) { l.sendToNo
 func (w wire) Read(name string, q streams.Query, answer func(streams.Response)) {
 	b := w.w.bus
 	w.sendToServer(func(l *link) {
-		s := b.named(name)
+		s := b.streamByName(name)
 		s.expire(b.w.now)
 		a := s.read(q, b.w.now-time.Duration(b.rng.Int64N(int64(replicaLag))))
 		l.sendToNode(func() { answer(a) })
@@ -68,7 +68,7 @@ func (w wire) Read(name string, q streams.Query, answer func(streams.Response)) 
 // StreamInfo implements fabric.Wire.
 func (w wire) StreamInfo(name, renew string, answer func(history.StreamInfo, bool)) {
 	w.sendToServer(func(l *link) {
-		s := w.w.bus.named(name)
+		s := w.w.bus.streamByName(name)
 		if renew != "" && renew == s.epoch() {
 			s.epochs++
 		}

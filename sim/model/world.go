@@ -193,7 +193,7 @@ func (w *world) eachConcurrently(ctx context.Context, f *fault.Fault, do func(n 
 	var errs []error
 	var errands []*coroutine
 	for _, id := range f.Nodes {
-		n := w.named(id)
+		n := w.nodeByID(id)
 		if n == nil {
 			continue
 		}
@@ -219,8 +219,8 @@ func (w *world) eachConcurrently(ctx context.Context, f *fault.Fault, do func(n 
 	}
 }
 
-// named returns the node with the given ID, or nil.
-func (w *world) named(id string) *member {
+// nodeByID returns the node with the given ID, or nil.
+func (w *world) nodeByID(id string) *member {
 	if i := slices.IndexFunc(w.nodes, func(n *member) bool { return n.id == id }); i >= 0 {
 		return w.nodes[i]
 	}

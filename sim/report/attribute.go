@@ -27,9 +27,9 @@ const aftermath = time.Minute
 var clientCauses = []cause.Code{cause.ProtocolError, cause.WrongDataType, cause.BadUTF8, cause.TooBig, cause.BadToken, cause.BadRequest, cause.TokenExpired,
 	cause.Forbidden, cause.Replaced, cause.SlowConsumer, cause.RateLimited, cause.SessionLimit, cause.ConnectTimeout}
 
-// attribute returns the party responsible for a disconnect. If the close cause does not
-// identify that party, attribute considers recent faults.
-func (c *Collector) attribute(e *event.Event) string {
+// responsibleParty returns the party responsible for a disconnect. If the close cause does
+// not identify that party, responsibleParty considers recent faults.
+func (c *Collector) responsibleParty(e *event.Event) string {
 	row := cause.Of(cause.Code(e.Code))
 	node := e.Node
 	if node == "" {

@@ -56,8 +56,9 @@ func (t *tally) add(good bool) {
 	}
 }
 
-// share returns the fraction of attempts that succeeded, or 1 if there were no attempts.
-func (t tally) share() float64 {
+// successRatio returns the fraction of attempts that succeeded, or 1 if there were no
+// attempts.
+func (t tally) successRatio() float64 {
 	if t.all == 0 {
 		return 1
 	}
@@ -92,20 +93,20 @@ func (c *Collector) Observe(e *event.Event) {
 	c.tail.observe(e)
 	switch e.Kind {
 	case event.FaultBegan:
-		c.inject(e)
+		c.recordFault(e)
 	case event.Connected:
-		c.connect(e)
+		c.recordConnect(e)
 	case event.Disconnected:
-		c.closes[Close{Cause: causeName(e), Who: c.attribute(e)}]++
+		c.closes[Close{Cause: causeName(e), Who: c.responsibleParty(e)}]++
 	case event.Subscribed:
-		c.subscribe(e)
+		c.recordSubscribe(e)
 	case event.Note:
 		if text, ok := strings.CutPrefix(e.Text, event.Skipped); ok {
 			c.skipped[text]++
 		}
 	}
 	c.state.Observe(e)
-	c.converge(e)
+	c.measureConvergence(e)
 	c.timeline.observe(e, c.state)
 }
 
@@ -136,20 +137,20 @@ func causeName(e *event.Event) string {
 	return row.Name
 }
 
-func (c *Collector) inject(e *event.Event) {
+func (c *Collector) recordFault(e *event.Event) {
 	if strings.Contains(e.ID, ".") {
 		return // part of a composite fault
 	}
-	c.faults[Injected{Code: e.Fault, Verb: verb(e)}]++
+	c.faults[Injected{Code: e.Fault, Verb: faultVerb(e)}]++
 }
 
-// verb returns the verb of a fault event.
-func verb(e *event.Event) string {
+// faultVerb returns the verb of a fault event.
+func faultVerb(e *event.Event) string {
 	first, _, _ := strings.Cut(e.Text, " ")
 	return first
 }
 
-func (c *Collector) connect(e *event.Event) {
+func (c *Collector) recordConnect(e *event.Event) {
 	client := c.state.Client(e.Client)
 	if !client.EverConnected || client.Online || client.Ended {
 		return
@@ -159,9 +160,9 @@ func (c *Collector) connect(e *event.Event) {
 	c.resumed.add(e.OK)
 }
 
-// subscribe records whether a resubscription recovered its missed publications. A first
-// subscription is not counted, because there is nothing to recover.
-func (c *Collector) subscribe(e *event.Event) {
+// recordSubscribe records whether a resubscription recovered its missed publications. A
+// first subscription is not counted, because there is nothing to recover.
+func (c *Collector) recordSubscribe(e *event.Event) {
 	key := e.Client + " " + e.Channel
 	if c.subscribed[key] {
 		c.recovered.add(e.OK)
@@ -169,8 +170,8 @@ func (c *Collector) subscribe(e *event.Event) {
 	c.subscribed[key] = true
 }
 
-// converge measures how long each ring version takes to reach all nodes.
-func (c *Collector) converge(e *event.Event) {
+// measureConvergence measures how long each ring version takes to reach all nodes.
+func (c *Collector) measureConvergence(e *event.Event) {
 	switch e.Kind {
 	case event.RingSeen:
 		if !slices.ContainsFunc(c.rounds, func(r round) bool { return r.version >= e.Seq }) && len(c.state.Behind(e.Seq)) > 0 {
@@ -194,7 +195,7 @@ func (c *Collector) converge(e *event.Event) {
 // and Void fields of the result.
 func (c *Collector) Result(checks []Check, virtual, real time.Duration) *Result {
 	c.advance(virtual - c.state.Now)
-	r := &Result{Schema: Schema, Scenario: c.scenario.Name, File: c.scenario.File, Tier: string(c.tier), Seed: c.seed, Replay: c.replay(),
+	r := &Result{Schema: Schema, Scenario: c.scenario.Name, File: c.scenario.File, Tier: string(c.tier), Seed: c.seed, Replay: c.replayCommand(),
 		Virtual: virtual, Real: real, Events: c.events, Digest: c.digest.String(), Checks: checks}
 	for key, n := range c.closes {
 		key.Count = n
@@ -213,15 +214,15 @@ func (c *Collector) Result(checks []Check, virtual, real time.Duration) *Result 
 	for _, text := range slices.Sorted(maps.Keys(c.skipped)) {
 		r.Skipped = append(r.Skipped, Skipped{text, c.skipped[text]})
 	}
-	r.Figures = c.figures(r)
-	r.Budgets = append(budgets(c.scenario.Budgets, r.Figures), proofs(c.scenario.Proves, checks)...)
+	r.Figures = c.computeFigures(r)
+	r.Budgets = append(evaluateBudgets(c.scenario.Budgets, r.Figures), missedProofs(c.scenario.Proves, checks)...)
 	r.Timeline = c.timeline.result(virtual)
 	r.Last = c.tail.lines()
 	return r
 }
 
-// replay returns the command that repeats the run.
-func (c *Collector) replay() string {
+// replayCommand returns the command that repeats the run.
+func (c *Collector) replayCommand() string {
 	line := "hawser sim run " + cmp.Or(c.scenario.File, c.scenario.Name)
 	if len(c.scenario.Tiers) == 0 || c.scenario.Tiers[0] != c.tier {
 		line += " --tier " + string(c.tier)

@@ -52,11 +52,11 @@ func Diff(a, b []*Result) *Difference {
 	d := &Difference{}
 	a, b, d.VoidA, d.VoidB = dropInconclusive(a, b)
 	d.RunsA, d.RunsB = len(a), len(b)
-	paired := pair(a, b)
+	paired := pairRuns(a, b)
 	for _, f := range Figures {
-		x, y := values(a, f.Name), values(b, f.Name)
+		x, y := figureValues(a, f.Name), figureValues(b, f.Name)
 		if paired != nil {
-			y = values(paired, f.Name)
+			y = figureValues(paired, f.Name)
 		}
 		d.Changes = append(d.Changes, compare(f, x, y, paired != nil))
 	}
@@ -99,9 +99,9 @@ func dropInconclusive(a, b []*Result) (wholeA, wholeB []*Result, voidA, voidB in
 	return slices.DeleteFunc(slices.Clone(a), lost), slices.DeleteFunc(slices.Clone(b), lost), voidA, voidB
 }
 
-// pair reorders the runs in b to match their counterparts in the baseline set. It returns
-// nil unless every run has exactly one counterpart.
-func pair(a, b []*Result) []*Result {
+// pairRuns reorders the runs in b to match their counterparts in the baseline set. It
+// returns nil unless every run has exactly one counterpart.
+func pairRuns(a, b []*Result) []*Result {
 	partners := make(map[key]*Result)
 	for _, r := range b {
 		partners[keyOf(r)] = r
@@ -121,7 +121,7 @@ func pair(a, b []*Result) []*Result {
 	return ordered
 }
 
-func values(runs []*Result, figure string) (all []float64) {
+func figureValues(runs []*Result, figure string) (all []float64) {
 	for _, r := range runs {
 		all = append(all, r.Figures[figure])
 	}
@@ -129,8 +129,8 @@ func values(runs []*Result, figure string) (all []float64) {
 }
 
 func compare(f Figure, x, y []float64, paired bool) Change {
-	meanX, varX := moments(x)
-	meanY, varY := moments(y)
+	meanX, varX := meanAndVariance(x)
+	meanY, varY := meanAndVariance(y)
 	c := Change{Figure: f, A: meanX, B: meanY}
 	var spread, freedom float64
 	if paired {
@@ -139,7 +139,7 @@ func compare(f Figure, x, y []float64, paired bool) Change {
 		for i := range x {
 			each[i] = y[i] - x[i]
 		}
-		_, variance := moments(each)
+		_, variance := meanAndVariance(each)
 		spread, freedom = math.Sqrt(variance/float64(max(len(x), 1))), float64(len(x)-1)
 	} else if len(x) > 1 && len(y) > 1 {
 		// Use Welch's t-test, which does not assume equal variances.
@@ -149,15 +149,15 @@ func compare(f Figure, x, y []float64, paired bool) Change {
 	}
 	margin := 0.0
 	if spread > 0 {
-		margin = student(freedom) * spread
+		margin = studentTQuantile(freedom) * spread
 	}
 	c.Low, c.High = meanY-meanX-margin, meanY-meanX+margin
 	return c
 }
 
-// moments returns the mean and sample variance of x. The variance is 0 if x has fewer than
-// two values.
-func moments(x []float64) (mean, variance float64) {
+// meanAndVariance returns the mean and sample variance of x. The variance is 0 if x has
+// fewer than two values.
+func meanAndVariance(x []float64) (mean, variance float64) {
 	if len(x) == 0 {
 		return 0, 0
 	}
@@ -173,10 +173,10 @@ func moments(x []float64) (mean, variance float64) {
 	return mean, variance
 }
 
-// student returns the 97.5th percentile of Student's t distribution, using the series in
-// Abramowitz and Stegun, 26.7.5. The series is inaccurate for 1 and 2 degrees of freedom,
-// so exact values are used in those cases.
-func student(freedom float64) float64 {
+// studentTQuantile returns the 97.5th percentile of Student's t distribution, using the
+// series in Abramowitz and Stegun, 26.7.5. The series is inaccurate for 1 and 2 degrees of
+// freedom, so exact values are used in those cases.
+func studentTQuantile(freedom float64) float64 {
 	switch {
 	case freedom < 1.5:
 		return 12.706

@@ -78,7 +78,7 @@ func TestDiffVoid(t *testing.T) {
 // TestStudent compares the computed percentiles with published tables.
 func TestStudent(t *testing.T) {
 	for freedom, want := range map[float64]float64{1: 12.706, 2: 4.303, 3: 3.182, 4: 2.776, 9: 2.262, 30: 2.042, 1000: 1.962} {
-		if got := student(freedom); math.Abs(got-want) > 0.03 {
+		if got := studentTQuantile(freedom); math.Abs(got-want) > 0.03 {
 			t.Errorf("%v degrees of freedom: got %.3f, want %.3f", freedom, got, want)
 		}
 	}

@@ -15,7 +15,7 @@ var source string
 // pageTemplate is parsed at startup. The template is embedded, so a parse error is a bug in
 // this package.
 var pageTemplate = template.Must(template.New("report").Funcs(template.FuncMap{
-	"style": Style, "count": Count[uint64], "short": short, "moment": moment, "dash": dash,
+	"style": Style, "count": Count[uint64], "short": formatDuration, "moment": formatElapsed, "dash": countOrDash,
 }).Parse(source))
 
 // WriteHTML writes a self-contained HTML report. It includes everything in the text report,
@@ -30,7 +30,7 @@ func (r *Result) WriteHTML(w io.Writer) error {
 		IsBroken         bool
 		Drawing          drawing
 		Values           []value
-	}{r, r.headline(), r.factor(), first, id, broken, r.draw(), r.values()})
+	}{r, r.headline(), r.formatSpeed(), first, id, broken, r.drawTimeline(), r.figureRows()})
 }
 
 // value is a metric formatted for the HTML report.
@@ -39,7 +39,7 @@ type value struct {
 	Text string
 }
 
-func (r *Result) values() (all []value) {
+func (r *Result) figureRows() (all []value) {
 	for _, f := range Figures {
 		if v, ok := r.Figures[f.Name]; ok {
 			all = append(all, value{f, f.Format(v)})
@@ -88,7 +88,7 @@ type tick struct {
 	Text string
 }
 
-func (r *Result) draw() drawing {
+func (r *Result) drawTimeline() drawing {
 	d := drawing{Width: drawingWidth, Margin: margin, OnlineY: onlineHeight}
 	most := 1e-9
 	for _, n := range r.Timeline.Online {
@@ -101,13 +101,13 @@ func (r *Result) draw() drawing {
 	}
 	d.Online = path.String()
 	y := onlineHeight + rowHeight/2
-	for _, name := range r.rows() {
-		d.Rows = append(d.Rows, row{name, y, r.bars(name)})
+	for _, name := range r.rowNames() {
+		d.Rows = append(d.Rows, row{name, y, r.barsForRow(name)})
 		y += rowHeight
 	}
 	d.Height = y + rowHeight
-	for _, at := range ticks(r.Virtual * 97 / 100) { // leave room for the last label
-		d.Ticks = append(d.Ticks, tick{r.x(at), clock(at)})
+	for _, at := range axisTicks(r.Virtual * 97 / 100) { // leave room for the last label
+		d.Ticks = append(d.Ticks, tick{r.x(at), formatClock(at)})
 	}
 	if _, first, broken := r.First(); broken {
 		d.Break = r.x(first.At)
@@ -120,9 +120,9 @@ func (r *Result) x(at time.Duration) float64 {
 	return margin + (drawingWidth-margin)*min(1, at.Seconds()/max(r.Virtual.Seconds(), 1e-9))
 }
 
-// rows returns the names of the timeline's rows: the nodes, the leader and then the faults.
-// Nodes and faults are in order of appearance.
-func (r *Result) rows() (names []string) {
+// rowNames returns the names of the timeline's rows: the nodes, the leader and then the
+// faults. Nodes and faults are in order of appearance.
+func (r *Result) rowNames() (names []string) {
 	seen := make(map[string]bool)
 	var faults []string
 	for _, s := range r.Timeline.Spans {
@@ -143,16 +143,16 @@ func (r *Result) rows() (names []string) {
 	return append(names, faults...)
 }
 
-func (r *Result) bars(name string) (bars []bar) {
+func (r *Result) barsForRow(name string) (bars []bar) {
 	for _, s := range r.Timeline.Spans {
 		if s.Row != name {
 			continue
 		}
-		b := bar{X: r.x(s.From), Class: s.State, Title: fmt.Sprintf("%s %s, %s to %s", name, s.State, clock(s.From), clock(s.To))}
+		b := bar{X: r.x(s.From), Class: s.State, Title: fmt.Sprintf("%s %s, %s to %s", name, s.State, formatClock(s.From), formatClock(s.To))}
 		b.Width = max(r.x(s.To)-b.X, 1.5)
 		switch {
 		case s.Fault:
-			b.Class, b.Title = "fault", fmt.Sprintf("%s, %s to %s", s.State, clock(s.From), clock(s.To))
+			b.Class, b.Title = "fault", fmt.Sprintf("%s, %s to %s", s.State, formatClock(s.From), formatClock(s.To))
 		case name == "leader":
 			b.Class = "leader"
 			const letter = 5.5 // approximate character width
@@ -165,9 +165,9 @@ func (r *Result) bars(name string) (bars []bar) {
 	return bars
 }
 
-// ticks returns the label times for an axis of the given length. It chooses a round
+// axisTicks returns the label times for an axis of the given length. It chooses a round
 // interval that produces no more than about ten labels.
-func ticks(length time.Duration) (all []time.Duration) {
+func axisTicks(length time.Duration) (all []time.Duration) {
 	step := time.Second
 	for _, factor := range []time.Duration{5, 2, 3, 2, 5, 2, 3, 2, 6, 4} { // 5 s, 10 s, 30 s, 1 m, 5 m, 10 m, 30 m, 1 h, 6 h, 1 d
 		if length/step <= 10 {
@@ -181,8 +181,8 @@ func ticks(length time.Duration) (all []time.Duration) {
 	return all
 }
 
-// clock formats a duration as 1:05 or 2:01:05.
-func clock(d time.Duration) string {
+// formatClock formats a duration as 1:05 or 2:01:05.
+func formatClock(d time.Duration) string {
 	s := int(d.Seconds())
 	if s >= 3600 {
 		return fmt.Sprintf("%d:%02d:%02d", s/3600, s/60%60, s%60)

@@ -13,16 +13,16 @@ import (
 // window is the period over which disconnect rates are expressed.
 const window = 5 * time.Minute
 
-// figures computes the value of every metric in [Figures].
-func (c *Collector) figures(r *Result) map[string]float64 {
+// computeFigures computes the value of every metric in [Figures].
+func (c *Collector) computeFigures(r *Result) map[string]float64 {
 	f := map[string]float64{
 		"reconnect.p50": c.reconnect.Quantile(.5).Seconds(), "reconnect.p99": c.reconnect.Quantile(.99).Seconds(),
 		"reconnect.p999": c.reconnect.Quantile(.999).Seconds(), "reconnect.max": c.reconnect.Max().Seconds(),
 		"offline.p50": c.offline.Quantile(.5).Seconds(), "offline.p99": c.offline.Quantile(.99).Seconds(), "offline.max": c.offline.Max().Seconds(),
-		"recovered": c.recovered.share(), "resumed": c.resumed.share(),
+		"recovered": c.recovered.successRatio(), "resumed": c.resumed.successRatio(),
 		"published": c.count(event.Published), "acked": c.count(event.Acked), "delivered": c.count(event.Delivered),
 		"disconnects": 0, "gaps": c.count(event.Gap), "moves": c.count(event.Moved), "evictions": c.count(event.NodeEvicted),
-		"lost": r.breaches("I1"), "duplicates": r.breaches("I4"),
+		"lost": r.violationCount("I1"), "duplicates": r.violationCount("I4"),
 		"ring.converged": c.converged.Seconds(), "ready.red": c.red.Seconds(),
 		"online.mean": c.online / max(r.Virtual.Seconds(), 1e-9),
 	}
@@ -43,7 +43,7 @@ func (c *Collector) figures(r *Result) map[string]float64 {
 
 func (c *Collector) count(k event.Kind) float64 { return float64(c.counts[k]) }
 
-func (r *Result) breaches(id string) float64 {
+func (r *Result) violationCount(id string) float64 {
 	for _, c := range r.Checks {
 		if c.ID == id {
 			return float64(c.Count)
@@ -52,9 +52,9 @@ func (r *Result) breaches(id string) float64 {
 	return 0
 }
 
-// proofs returns a missed budget for each invariant that is listed in the scenario's
+// missedProofs returns a missed budget for each invariant that is listed in the scenario's
 // "proves" statement but was never evaluated.
-func proofs(ids []string, checks []Check) (missed []Budget) {
+func missedProofs(ids []string, checks []Check) (missed []Budget) {
 	for _, id := range ids {
 		if !slices.ContainsFunc(checks, func(c Check) bool { return c.ID == id && c.Judged+c.Count > 0 }) {
 			missed = append(missed, Budget{Text: "proves " + id + ": must be checked at least once"})
@@ -63,9 +63,9 @@ func proofs(ids []string, checks []Check) (missed []Budget) {
 	return missed
 }
 
-// budgets compares each limit with its measured value. A budget for an unknown metric is
-// reported as missed.
-func budgets(limits []scenario.Budget, figures map[string]float64) (all []Budget) {
+// evaluateBudgets compares each limit with its measured value. A budget for an unknown
+// metric is reported as missed.
+func evaluateBudgets(limits []scenario.Budget, figures map[string]float64) (all []Budget) {
 	for _, b := range limits {
 		value, ok := figures[b.Figure]
 		kept := value <= b.Limit

@@ -11,15 +11,15 @@ import (
 // WriteText writes a summary of at most 40 lines for display in a terminal.
 func (r *Result) WriteText(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(t, "%s: %s, tier %s, seed %d%s\n", r.headline(), r.Scenario, r.Tier, r.Seed, prefixed(", ", r.Version))
+	fmt.Fprintf(t, "%s: %s, tier %s, seed %d%s\n", r.headline(), r.Scenario, r.Tier, r.Seed, withPrefix(", ", r.Version))
 	fmt.Fprintf(t, "replay: %s\n", r.Replay)
 	r.writeProblems(t)
 	r.writeChecks(t)
 	r.writeCloses(t)
 	r.writeFigures(t)
-	fmt.Fprintf(t, "\nfaults: %s\n", r.injected())
+	fmt.Fprintf(t, "\nfaults: %s\n", r.faultSummary())
 	r.writeSkipped(t)
-	fmt.Fprintf(t, "%s in %s (%s), %s events, digest %s\n", short(r.Virtual), short(r.Real), r.factor(), Count(r.Events), r.Digest)
+	fmt.Fprintf(t, "%s in %s (%s), %s events, digest %s\n", formatDuration(r.Virtual), formatDuration(r.Real), r.formatSpeed(), Count(r.Events), r.Digest)
 	return t.Flush()
 }
 
@@ -53,7 +53,7 @@ func (r *Result) writeProblems(w io.Writer) {
 		if c.Count > 0 && len(c.Broken) > 0 && left > 0 {
 			left--
 			b := c.Broken[0]
-			fmt.Fprintf(w, "  %s at %s, step %d: %s\n", c.ID, moment(b.At), b.Step, b.Text)
+			fmt.Fprintf(w, "  %s at %s, step %d: %s\n", c.ID, formatElapsed(b.At), b.Step, b.Text)
 		}
 	}
 	left = maxLines
@@ -73,7 +73,7 @@ func (r *Result) writeChecks(w io.Writer) {
 		for _, k := range []int{i, i + half} {
 			if k < len(r.Checks) {
 				c := r.Checks[k]
-				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t", c.ID, c.Title, dash(c.Judged), dash(c.Count))
+				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t", c.ID, c.Title, countOrDash(c.Judged), countOrDash(c.Count))
 			}
 		}
 		fmt.Fprintln(w)
@@ -114,8 +114,8 @@ func (r *Result) writeFigures(w io.Writer) {
 	}
 }
 
-// injected summarizes the injected faults on one line.
-func (r *Result) injected() string {
+// faultSummary summarizes the injected faults on one line.
+func (r *Result) faultSummary() string {
 	var all []string
 	for _, f := range r.Faults {
 		all = append(all, strings.TrimSpace(fmt.Sprintf("%s %s", f.Code, f.Verb))+fmt.Sprintf(" ×%d", f.Count))
@@ -137,8 +137,8 @@ func (r *Result) writeSkipped(w io.Writer) {
 	}
 }
 
-// factor formats the speed of the run relative to real time.
-func (r *Result) factor() string {
+// formatSpeed formats the speed of the run relative to real time.
+func (r *Result) formatSpeed() string {
 	return fmt.Sprintf("%.3g× real time", r.Virtual.Seconds()/max(r.Real.Seconds(), 1e-9))
 }
 
@@ -146,7 +146,7 @@ func (r *Result) factor() string {
 func (f Figure) Format(value float64) string {
 	switch f.Unit {
 	case "s":
-		return short(time.Duration(value * float64(time.Second)))
+		return formatDuration(time.Duration(value * float64(time.Second)))
 	case "%":
 		return fmt.Sprintf("%.3g%%", value)
 	}
@@ -156,7 +156,7 @@ func (f Figure) Format(value float64) string {
 	return fmt.Sprintf("%.4g", value)
 }
 
-func prefixed(prefix, s string) string {
+func withPrefix(prefix, s string) string {
 	if s == "" {
 		return ""
 	}
@@ -172,19 +172,19 @@ func Count[N int | int64 | uint64](n N) string {
 	return s
 }
 
-// dash is like Count, but formats 0 as "-".
-func dash(n uint64) string {
+// countOrDash is like Count, but formats 0 as "-".
+func countOrDash(n uint64) string {
 	if n == 0 {
 		return "-"
 	}
 	return Count(n)
 }
 
-// moment formats a time since the start of the run.
-func moment(d time.Duration) string { return fmt.Sprintf("%.3fs", d.Seconds()) }
+// formatElapsed formats a time since the start of the run.
+func formatElapsed(d time.Duration) string { return fmt.Sprintf("%.3fs", d.Seconds()) }
 
-// short formats a duration with about three significant digits.
-func short(d time.Duration) string {
+// formatDuration formats a duration with about three significant digits.
+func formatDuration(d time.Duration) string {
 	switch {
 	case d < time.Second:
 		return fmt.Sprintf("%.3g ms", d.Seconds()*1000)

@@ -46,7 +46,7 @@ func (t *timeline) advance(at, d time.Duration, online int) {
 	for d > 0 {
 		i := int(at / t.part)
 		if i >= maxParts {
-			t.halve()
+			t.mergeIntervals()
 			continue
 		}
 		for len(t.parts) <= i {
@@ -58,8 +58,8 @@ func (t *timeline) advance(at, d time.Duration, online int) {
 	}
 }
 
-// halve merges adjacent pairs of intervals.
-func (t *timeline) halve() {
+// mergeIntervals merges adjacent pairs of intervals.
+func (t *timeline) mergeIntervals() {
 	half := t.parts[:0]
 	for i := 0; i < len(t.parts); i += 2 {
 		sum := t.parts[i]
@@ -74,16 +74,16 @@ func (t *timeline) halve() {
 func (t *timeline) observe(e *event.Event, s *event.State) {
 	switch e.Kind {
 	case event.NodeStarted, event.NodeCrashed, event.NodeStopped, event.NodePaused, event.NodeResumed, event.Ready:
-		t.enter(e.Node, e.Node, state(s.Node(e.Node)), e.At)
+		t.enterState(e.Node, e.Node, nodeState(s.Node(e.Node)), e.At)
 	case event.LeaderSeen:
-		t.enter("leader", "leader", s.Leader, e.At)
+		t.enterState("leader", "leader", s.Leader, e.At)
 	case event.FaultBegan:
 		if strings.Contains(e.ID, ".") {
 			return // part of a composite fault
 		}
-		t.enter("fault "+e.ID, strings.TrimSpace(e.Fault+" "+verb(e)), e.Text, e.At)
+		t.enterState("fault "+e.ID, strings.TrimSpace(e.Fault+" "+faultVerb(e)), e.Text, e.At)
 	case event.FaultEnded:
-		t.enter("fault "+e.ID, "", "", e.At)
+		t.enterState("fault "+e.ID, "", "", e.At)
 	case event.HealedAll:
 		for i := range t.spans {
 			if span := &t.spans[i]; span.To < 0 && span.Fault {
@@ -93,7 +93,7 @@ func (t *timeline) observe(e *event.Event, s *event.State) {
 	}
 }
 
-func state(n *event.Node) string {
+func nodeState(n *event.Node) string {
 	switch {
 	case !n.Up:
 		return ""
@@ -105,9 +105,9 @@ func state(n *event.Node) string {
 	return "up"
 }
 
-// enter ends the current span for the given key. It then starts a new span unless the state
-// argument is empty.
-func (t *timeline) enter(key, row, state string, at time.Duration) {
+// enterState ends the current span for the given key. It then starts a new span unless the
+// state argument is empty.
+func (t *timeline) enterState(key, row, state string, at time.Duration) {
 	if t.open == nil {
 		t.open = make(map[string]int)
 	}

@@ -23,12 +23,12 @@ func (e *Error) Error() string {
 	if e.source == "" {
 		return fmt.Sprintf("%s:%d: %s", e.File, e.Line, e.Text)
 	}
-	return fmt.Sprintf("%s:%d:%d: %s\n%s\n%s", e.File, e.Line, e.Column, e.Text, e.source, e.mark())
+	return fmt.Sprintf("%s:%d:%d: %s\n%s\n%s", e.File, e.Line, e.Column, e.Text, e.source, e.underline())
 }
 
-// mark returns the line that underlines the offending word with "^~~". It preserves tabs so
-// that the alignment does not depend on the tab width.
-func (e *Error) mark() string {
+// underline returns the line that underlines the offending word with "^~~". It preserves
+// tabs so that the alignment does not depend on the tab width.
+func (e *Error) underline() string {
 	var b strings.Builder
 	for _, r := range []rune(e.source)[:e.Column-1] {
 		if r != '\t' {
@@ -51,8 +51,8 @@ func (e Errors) Error() string {
 	return strings.Join(texts, "\n")
 }
 
-// sorted returns the errors sorted by position, or nil if there are none.
-func (e Errors) sorted() error {
+// sortByPosition returns the errors sorted by position, or nil if there are none.
+func (e Errors) sortByPosition() error {
 	if len(e) == 0 {
 		return nil
 	}

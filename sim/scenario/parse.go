@@ -48,7 +48,7 @@ func (r Rules) Parse(name string, text []byte) (*Scenario, error) {
 	}
 	for i, source := range strings.Split(string(text), "\n") {
 		if p.read(&line{i + 1, strings.TrimSuffix(source, "\r")}); len(p.errors) >= maxErrors {
-			return nil, p.errors.sorted()
+			return nil, p.errors.sortByPosition()
 		}
 	}
 	if p.first["scenario"] == 0 && !p.maybeMisspelled("scenario") {
@@ -57,7 +57,7 @@ func (r Rules) Parse(name string, text []byte) (*Scenario, error) {
 	for _, check := range p.atEnd {
 		check()
 	}
-	if err := p.errors.sorted(); err != nil {
+	if err := p.errors.sortByPosition(); err != nil {
 		return nil, err
 	}
 	return p.s, nil
@@ -103,37 +103,40 @@ var statements []statement
 
 func init() {
 	statements = []statement{
-		{"scenario", false, func(p *parser) { p.s.Name = p.name("the scenario name") },
+		{"scenario", false, func(p *parser) { p.s.Name = p.parseName("the scenario name") },
 			"scenario NAME", "Sets the name of the scenario. This statement is required.", nil},
-		{"promise", false, func(p *parser) { p.s.Promise = p.rest("a description of the guarantee") },
+		{"promise", false, func(p *parser) { p.s.Promise = p.restOfLine("a description of the guarantee") },
 			"promise TEXT", "Describes the guarantee that the scenario tests.", nil},
-		{"proves", false, (*parser).proves,
+		{"proves", false, (*parser).parseProves,
 			"proves I1 L2", "Lists the invariants that the run must evaluate at least once. All other invariants are also checked.", nil},
-		{"tier", false, (*parser).tiers,
+		{"tier", false, (*parser).parseTiers,
 			"tier S1 S3", "Lists the tiers that can run the scenario. The first tier is used unless you pass `--tier`. The default is S1.", nil},
-		{"nodes", false, (*parser).nodes,
+		{"nodes", false, (*parser).parseNodes,
 			"nodes 3", "Sets the initial number of nodes, which are named n1, n2 and so on. The default is 3.", nodesArgs},
-		{"clients", true, (*parser).clients,
+		{"clients", true, (*parser).parseClients,
 			"clients 100", "Adds a group of clients, which are named c0, c1 and so on.", clientsArgs},
-		{"app", true, (*parser).app,
+		{"app", true, (*parser).parseApp,
 			"app", "Adds a backend application that publishes directly to NATS.", appArgs},
-		{"link", true, (*parser).link,
+		{"link", true, (*parser).parseLink,
 			"link client* <-> nats", "Configures the network between two groups of hosts. A group is `*`, `client*`, `node*`, `nats` or a node name. If several lines match, the last one applies.", linkArgs},
-		{"set", true, (*parser).set,
+		{"set", true, (*parser).parseSet,
 			"set KEY VALUE", "Sets a `hawser.yml` key on all nodes.", nil},
-		{"at", true, (*parser).step,
+		{"at", true, (*parser).parseStep,
 			"at 2m~10s VERB …", "Runs a step 2 minutes (±10 s) after all clients have connected.", stepArgs},
-		{"every", true, (*parser).step,
+		{"every", true, (*parser).parseStep,
 			"every 90s VERB …", "Repeats a step. Write `at 2m every 90s` to set the time of the first occurrence.", nil},
-		{"random", false, (*parser).random,
+		{"random", false, (*parser).parseRandom,
 			"random", "Injects random faults in addition to the scheduled steps.", swarmArgs},
-		{"heal", false, func(p *parser) { p.skip("at"); p.s.Heal = p.time("the time at which all faults end", time.Second) },
+		{"heal", false, func(p *parser) {
+			p.skip("at")
+			p.s.Heal = p.parseDuration("the time at which all faults end", time.Second)
+		},
 			"heal 4m", "Ends all faults at the given time. New faults are not started after that time. The default is the value of `length`.", nil},
-		{"length", false, func(p *parser) { p.s.Length = p.time("the length of the run", time.Second) },
+		{"length", false, func(p *parser) { p.s.Length = p.parseDuration("the length of the run", time.Second) },
 			"length 5m", "Sets the length of the run. The default is 5m.", nil},
-		{"settle", false, func(p *parser) { p.s.Settle = p.time("the recovery time", 0) },
+		{"settle", false, func(p *parser) { p.s.Settle = p.parseDuration("the recovery time", 0) },
 			"settle 1m", "Sets the minimum time that the cluster is given to recover after `heal`. The default is 1m.", nil},
-		{"budget", true, (*parser).budget,
+		{"budget", true, (*parser).parseBudget,
 			"budget reconnect.p99 <= 2s", "Sets an upper (`<=`) or lower (`>=`) limit on a metric in the report.", nil},
 	}
 }
@@ -246,7 +249,7 @@ func (p *parser) skip(text string) bool {
 // plainName matches a valid scenario name.
 var plainName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,62}$`)
 
-func (p *parser) name(what string) string {
+func (p *parser) parseName(what string) string {
 	w, ok := p.next(what)
 	if ok && !plainName.MatchString(w.text) {
 		p.fail(w, "invalid name %q: use lowercase letters, digits and hyphens", w.text)
@@ -254,8 +257,8 @@ func (p *parser) name(what string) string {
 	return w.text
 }
 
-// rest consumes the remaining words of the line and joins them with spaces.
-func (p *parser) rest(what string) string {
+// restOfLine consumes the remaining words of the line and joins them with spaces.
+func (p *parser) restOfLine(what string) string {
 	first, ok := p.next(what)
 	if !ok {
 		return ""
@@ -268,9 +271,9 @@ func (p *parser) rest(what string) string {
 	return text
 }
 
-// time consumes a duration and checks that it is in range. It returns 0 if the duration is
-// missing or invalid.
-func (p *parser) time(what string, least time.Duration) time.Duration {
+// parseDuration consumes a duration and checks that it is in range. It returns 0 if the
+// duration is missing or invalid.
+func (p *parser) parseDuration(what string, least time.Duration) time.Duration {
 	w, ok := p.next(what)
 	if !ok {
 		return 0

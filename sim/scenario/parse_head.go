@@ -43,17 +43,17 @@ var (
 // fields maps the argument names on a line to their canonical values.
 type fields map[string]string
 
-// args parses the rest of the line as a list of the arguments defined in specs.
-func (p *parser) args(specs []Arg) fields {
+// parseArgs parses the rest of the line as a list of the arguments defined in specs.
+func (p *parser) parseArgs(specs []Arg) fields {
 	found := fields{}
 	for len(p.words) > 0 {
-		p.arg(specs, found)
+		p.parseArg(specs, found)
 	}
 	return found
 }
 
-// arg parses the next word as one of the arguments in specs.
-func (p *parser) arg(specs []Arg, found fields) {
+// parseArg parses the next word as one of the arguments in specs.
+func (p *parser) parseArg(specs []Arg, found fields) {
 	w := p.words[0]
 	p.words = p.words[1:]
 	name, text, valued := strings.Cut(w.text, "=")
@@ -100,14 +100,14 @@ func (f fields) number(specs []Arg, name string) float64 {
 }
 
 func (f fields) duration(specs []Arg, name string) time.Duration {
-	return seconds(f.number(specs, name))
+	return fromSeconds(f.number(specs, name))
 }
 
 // invariant matches the syntax of an invariant ID. Package check defines the IDs.
 var invariant = regexp.MustCompile(`^[ILR][1-9][0-9]?$`)
 
-func (p *parser) proves() {
-	for w, ok := p.next("invariant IDs, such as I1 L2"); ok; w, ok = p.more() {
+func (p *parser) parseProves() {
+	for w, ok := p.next("invariant IDs, such as I1 L2"); ok; w, ok = p.nextIfAny() {
 		switch {
 		case !invariant.MatchString(w.text):
 			p.fail(w, "invalid invariant ID %q: expected an ID such as I1, L2 or R1", w.text)
@@ -120,17 +120,17 @@ func (p *parser) proves() {
 	}
 }
 
-// more consumes the next word, if there is one.
-func (p *parser) more() (w word, ok bool) {
+// nextIfAny consumes the next word, if there is one.
+func (p *parser) nextIfAny() (w word, ok bool) {
 	if len(p.words) == 0 {
 		return w, false
 	}
 	return p.next("")
 }
 
-func (p *parser) tiers() {
+func (p *parser) parseTiers() {
 	p.s.Tiers = nil
-	for w, ok := p.next("S0, S1 or S3"); ok; w, ok = p.more() {
+	for w, ok := p.next("S0, S1 or S3"); ok; w, ok = p.nextIfAny() {
 		tier := Tier(w.text)
 		switch {
 		case !slices.Contains(allTiers, tier):
@@ -152,9 +152,9 @@ func (p *parser) knownTiers() []Tier {
 	return p.s.Tiers
 }
 
-// count consumes an integer and checks that it is in range. It returns 0 if the integer is
-// missing or invalid.
-func (p *parser) count(what string, least, most int) int {
+// parseCount consumes an integer and checks that it is in range. It returns 0 if the
+// integer is missing or invalid.
+func (p *parser) parseCount(what string, least, most int) int {
 	w, ok := p.next(what)
 	n, err := strconv.Atoi(w.text)
 	if ok && (err != nil || n < least || n > most) {
@@ -164,9 +164,9 @@ func (p *parser) count(what string, least, most int) int {
 	return n
 }
 
-func (p *parser) nodes() {
-	p.s.Nodes = p.count("the number of nodes", 1, 100)
-	found := p.args(nodesArgs)
+func (p *parser) parseNodes() {
+	p.s.Nodes = p.parseCount("the number of nodes", 1, 100)
+	found := p.parseArgs(nodesArgs)
 	if found["zones"] != "" {
 		p.s.Zones = strings.Split(found["zones"], ",")
 	}
@@ -186,10 +186,10 @@ func (p *parser) nodes() {
 	}
 }
 
-func (p *parser) clients() {
+func (p *parser) parseClients() {
 	begin, before := p.line, len(p.errors)
-	crowd := ClientGroup{Count: p.count("the number of clients", 1, 100000)}
-	found := p.args(clientsArgs)
+	crowd := ClientGroup{Count: p.parseCount("the number of clients", 1, 100000)}
+	found := p.parseArgs(clientsArgs)
 	crowd.Kind = found.get(clientsArgs, "kind")
 	crowd.Channels = int(found.number(clientsArgs, "channels"))
 	crowd.Each = int(found.number(clientsArgs, "each"))
@@ -215,8 +215,8 @@ func (p *parser) clients() {
 	})
 }
 
-func (p *parser) app() {
-	found := p.args(appArgs)
+func (p *parser) parseApp() {
+	found := p.parseArgs(appArgs)
 	app := App{Rate: found.number(appArgs, "rate"), Size: int(found.number(appArgs, "size")), Channels: found.get(appArgs, "channels")}
 	if app.Channels == "all" {
 		app.Channels = ""
@@ -227,12 +227,12 @@ func (p *parser) app() {
 // linkEnd matches a link endpoint: all hosts, all hosts of one type, or one node.
 var linkEnd = regexp.MustCompile(`^(\*|client\*|node\*|nats|n[1-9][0-9]?)$`)
 
-func (p *parser) link() {
+func (p *parser) parseLink() {
 	link := Link{From: p.linkEnd(), To: "*"}
 	if p.skip("<->") {
 		link.To = p.linkEnd()
 	}
-	found := p.args(linkArgs)
+	found := p.parseArgs(linkArgs)
 	link.Latency, link.Jitter = found.duration(linkArgs, "latency"), found.duration(linkArgs, "jitter")
 	link.Loss, link.Bandwidth = found.number(linkArgs, "loss"), int(found.number(linkArgs, "bandwidth"))
 	p.s.Links = append(p.s.Links, link)
@@ -246,12 +246,12 @@ func (p *parser) linkEnd() string {
 	return w.text
 }
 
-func (p *parser) set() {
+func (p *parser) parseSet() {
 	key, ok := p.next("a hawser.yml key")
 	if !ok {
 		return
 	}
-	value := p.rest("a value")
+	value := p.restOfLine("a value")
 	if value == "" {
 		return
 	}
@@ -276,13 +276,13 @@ func (p *parser) set() {
 // limit matches a budget expression after spaces have been removed.
 var limit = regexp.MustCompile(`^([a-z][a-z0-9_.]*)([<>]=)([0-9].*)$`)
 
-func (p *parser) budget() {
+func (p *parser) parseBudget() {
 	if len(p.words) == 0 {
 		p.fail(p.end(), "expected a metric and a limit, such as reconnect.p99 <= 2s")
 		return
 	}
 	at := p.words[0]
-	parts := limit.FindStringSubmatch(strings.ReplaceAll(p.rest(""), " ", ""))
+	parts := limit.FindStringSubmatch(strings.ReplaceAll(p.restOfLine(""), " ", ""))
 	if parts == nil {
 		p.fail(at, "expected a metric and a limit, such as reconnect.p99 <= 2s")
 		return

@@ -11,18 +11,18 @@ import (
 	"hawser/proto/textfile"
 )
 
-// step parses an "at" or "every" statement. For an "at" statement, the caller has already
-// consumed the keyword. For an "every" statement, the keyword is still unread.
-func (p *parser) step() {
+// parseStep parses an "at" or "every" statement. For an "at" statement, the caller has
+// already consumed the keyword. For an "every" statement, the keyword is still unread.
+func (p *parser) parseStep() {
 	step := Step{Line: p.line.number, Chance: 1}
 	begin := p.line
 	if len(p.words) == 0 || p.words[0].text != "every" {
-		step.At, step.Jitter = p.moment("the time of the step")
+		step.At, step.Jitter = p.parseTimeWithJitter("the time of the step")
 	}
 	if p.skip("every") {
 		before := step.Jitter
 		failed := len(p.errors)
-		step.Every, step.Jitter = p.moment("the interval")
+		step.Every, step.Jitter = p.parseTimeWithJitter("the interval")
 		if step.Every < 100*time.Millisecond && len(p.errors) == failed {
 			p.fail(word{line: begin}, "the interval must be at least 100ms")
 			step.Every = 0
@@ -46,14 +46,14 @@ func (p *parser) step() {
 		return
 	}
 	step.Verb = verb.Name
-	p.effect(verb, &step)
+	p.parseEffect(verb, &step)
 	p.s.Steps = append(p.s.Steps, step)
 	p.atEnd = append(p.atEnd, func() { p.checkStep(w, verb, step) })
 }
 
-// moment parses a time with optional jitter, such as "2m" or "2m~10s". It returns zero
-// values if the time is missing or invalid.
-func (p *parser) moment(what string) (at, jitter time.Duration) {
+// parseTimeWithJitter parses a time with optional jitter, such as "2m" or "2m~10s". It
+// returns zero values if the time is missing or invalid.
+func (p *parser) parseTimeWithJitter(what string) (at, jitter time.Duration) {
 	w, ok := p.next(what)
 	if !ok {
 		return 0, 0
@@ -73,8 +73,8 @@ func (p *parser) moment(what string) (at, jitter time.Duration) {
 // stepArgs lists the arguments that every verb accepts.
 var stepArgs = []Arg{{Name: "p", Kind: Share, Max: 1, Default: "100%", Doc: "probability that the step runs each time it is due"}}
 
-// effect parses the targets, duration and arguments that follow a verb.
-func (p *parser) effect(verb *Verb, step *Step) {
+// parseEffect parses the targets, duration and arguments that follow a verb.
+func (p *parser) parseEffect(verb *Verb, step *Step) {
 	specs := append(slices.Clone(verb.Args), stepArgs...)
 	found := fields{}
 	side := &step.Target
@@ -84,7 +84,7 @@ func (p *parser) effect(verb *Verb, step *Step) {
 		switch {
 		case w.text == "for":
 			p.words = p.words[1:]
-			if step.For = p.time("the duration", time.Millisecond); !verb.Lasts {
+			if step.For = p.parseDuration("the duration", time.Millisecond); !verb.Lasts {
 				p.fail(w, "%q does not accept a duration; remove \"for\"", verb.Name)
 			}
 		case w.text == "<->" || w.text == "->":
@@ -97,13 +97,13 @@ func (p *parser) effect(verb *Verb, step *Step) {
 				p.fail(p.end(), "expected the hosts on the other side of the link")
 			}
 		case valued || argNamed(specs, name) != nil:
-			p.arg(specs, found)
+			p.parseArg(specs, found)
 		default:
 			p.words = p.words[1:]
 			if side == &step.Other {
-				p.target(w, verb, otherSide)
+				p.parseTarget(w, verb, otherSide)
 			} else {
-				p.target(w, verb, scopes[verb.Scope])
+				p.parseTarget(w, verb, scopes[verb.Scope])
 			}
 			*side = append(*side, w.text)
 		}
@@ -137,7 +137,7 @@ var (
 	scopes = map[Scope]targets{Nodes: nodeTarget, Neighbour: endTarget, Clients: clientTarget}
 )
 
-func (p *parser) target(w word, verb *Verb, t targets) {
+func (p *parser) parseTarget(w word, verb *Verb, t targets) {
 	switch {
 	case t.match == nil:
 		p.fail(w, "%q does not take a target; unexpected word %q", verb.Name, w.text)
@@ -160,7 +160,7 @@ func (s *Scenario) mostNodes() int {
 	n := s.Nodes
 	for _, step := range s.Steps {
 		if step.Verb == "join" {
-			n += step.times(s.HealAt())
+			n += step.occurrenceCount(s.HealAt())
 		}
 	}
 	return n
@@ -181,9 +181,9 @@ func (p *parser) healAt() (at time.Duration, known bool) {
 	return p.s.HealAt(), !mistaken && !p.maybeMisspelled("heal", "length")
 }
 
-// times returns the number of times that the step occurs up to and including the given end
-// time.
-func (s *Step) times(end time.Duration) int {
+// occurrenceCount returns the number of times that the step occurs up to and including the
+// given end time.
+func (s *Step) occurrenceCount(end time.Duration) int {
 	switch {
 	case s.At > end:
 		return 0
@@ -202,7 +202,7 @@ func (p *parser) checkStep(w word, verb *Verb, step Step) {
 		}
 	}
 	heal, known := p.healAt()
-	switch times := step.times(heal); {
+	switch times := step.occurrenceCount(heal); {
 	case !known:
 	case step.At >= heal:
 		p.fail(w, "the step is scheduled at %s, but it must occur before all faults end at %s", textfile.Duration(step.At), textfile.Duration(heal))
@@ -216,9 +216,9 @@ var swarmArgs = []Arg{
 	{Name: "rate", Kind: Rate, Min: 1.0 / 36000, Max: 10, Default: "1/m", Doc: "combined rate of all faults"},
 }
 
-func (p *parser) random() {
+func (p *parser) parseRandom() {
 	begin := p.line
-	found := p.args(swarmArgs)
+	found := p.parseArgs(swarmArgs)
 	swarm := &Swarm{Line: begin.number, Rate: found.number(swarmArgs, "rate")}
 	p.s.Random = swarm
 	if found["faults"] == "" {
@@ -262,7 +262,7 @@ func swarmNames() []string {
 func ParseStep(text string) (Step, error) {
 	p := &parser{first: map[string]int{}, s: &Scenario{File: "step"}}
 	p.read(&line{1, text})
-	if err := p.errors.sorted(); err != nil {
+	if err := p.errors.sortByPosition(); err != nil {
 		return Step{}, err
 	}
 	if len(p.s.Steps) != 1 {

@@ -30,20 +30,20 @@ func (s *Scenario) String() string {
 	if len(s.Proves) > 0 {
 		put("proves", s.Proves...)
 	}
-	put("tier", texts(s.Tiers)...)
+	put("tier", toStrings(s.Tiers)...)
 	nodes := []string{fmt.Sprint(s.Nodes), formatArg("zones", strings.Join(s.Zones, ",")), formatArg("voters", nonZero(s.Voters))}
 	if s.Embedded {
 		nodes = append(nodes, "embedded")
 	}
 	put("nodes", nodes...)
 	for _, c := range s.Clients {
-		put("clients", c.words()...)
+		put("clients", c.statementWords()...)
 	}
 	for _, a := range s.Apps {
 		put("app", "rate="+formatRate(a.Rate), "size="+formatBytes(a.Size), formatArg("channels", a.Channels))
 	}
 	for _, l := range s.Links {
-		put("link", l.words()...)
+		put("link", l.statementWords()...)
 	}
 	for _, key := range slices.Sorted(maps.Keys(s.Set)) {
 		put("set", key, s.Set[key])
@@ -65,7 +65,7 @@ func (s *Scenario) String() string {
 	return b.String()
 }
 
-func texts[T ~string](all []T) []string {
+func toStrings[T ~string](all []T) []string {
 	words := make([]string, len(all))
 	for i, one := range all {
 		words[i] = string(one)
@@ -88,14 +88,14 @@ func nonZero(n int) string {
 	return fmt.Sprint(n)
 }
 
-func lasting(d time.Duration) string {
+func durationOrEmpty(d time.Duration) string {
 	if d == 0 {
 		return ""
 	}
 	return textfile.Duration(d)
 }
 
-func (c ClientGroup) words() []string {
+func (c ClientGroup) statementWords() []string {
 	words := []string{fmt.Sprint(c.Count), "kind=" + c.Kind, fmt.Sprint("channels=", c.Channels), fmt.Sprint("each=", c.Each)}
 	if c.History {
 		words = append(words, "history")
@@ -106,15 +106,15 @@ func (c ClientGroup) words() []string {
 	if c.Publish > 0 {
 		words = append(words, "publish="+formatRate(c.Publish))
 	}
-	return append(words, formatArg("session", lasting(c.Session)))
+	return append(words, formatArg("session", durationOrEmpty(c.Session)))
 }
 
-func (l Link) words() []string {
+func (l Link) statementWords() []string {
 	words := []string{l.From}
 	if l.To != "*" {
 		words = append(words, "<->", l.To)
 	}
-	words = append(words, formatArg("latency", lasting(l.Latency)), formatArg("jitter", lasting(l.Jitter)))
+	words = append(words, formatArg("latency", durationOrEmpty(l.Latency)), formatArg("jitter", durationOrEmpty(l.Jitter)))
 	if l.Loss > 0 {
 		words = append(words, "loss="+formatShare(l.Loss))
 	}

@@ -12,21 +12,21 @@ func Reference() string {
 	var b strings.Builder
 	b.WriteString("| Statement | Description |\n|---|---|\n")
 	for _, s := range statements {
-		fmt.Fprintf(&b, "| `%s` | %s |\n", s.form, sentence(s.doc, s.args))
+		fmt.Fprintf(&b, "| `%s` | %s |\n", s.form, appendArgDocs(s.doc, s.args))
 	}
 	b.WriteString("\n| Verb | Target | Tiers | Fault ID | Description |\n|---|---|---|---|---|\n")
 	for _, v := range Verbs {
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s |\n", v.Name, v.describeTarget(), strings.Join(texts(v.Tiers), " "), v.codes(), sentence(v.Doc, v.Args))
+		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s |\n", v.Name, v.describeTarget(), strings.Join(toStrings(v.Tiers), " "), v.formatFaultIDs(), appendArgDocs(v.Doc, v.Args))
 	}
 	b.WriteString("\n| Client kind | Tiers | Fault ID | Behavior |\n|---|---|---|---|\n")
 	for _, k := range Kinds {
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", k.Name, strings.Join(texts(k.Tiers), " "), k.Code, k.Doc)
+		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", k.Name, strings.Join(toStrings(k.Tiers), " "), k.Code, k.Doc)
 	}
 	return b.String()
 }
 
-// sentence appends a description of each argument to doc.
-func sentence(doc string, args []Arg) string {
+// appendArgDocs appends a description of each argument to doc.
+func appendArgDocs(doc string, args []Arg) string {
 	for _, a := range args {
 		form := a.Name
 		if a.Kind != Flag {
@@ -51,9 +51,9 @@ func (v *Verb) describeTarget() string {
 	return scope
 }
 
-// codes lists the verb's fault IDs. Each alternative ID is followed by the syntax that
-// selects it, in parentheses.
-func (v *Verb) codes() string {
+// formatFaultIDs lists the verb's fault IDs. Each alternative ID is followed by the syntax
+// that selects it, in parentheses.
+func (v *Verb) formatFaultIDs() string {
 	codes := []string{v.Code}
 	for syntax, code := range v.Codes {
 		codes = append(codes, fmt.Sprintf("%s (`%s`)", code, syntax))

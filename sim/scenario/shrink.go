@@ -65,7 +65,7 @@ func (s *shrinker) removeSteps() {
 	for size := len(s.best.Steps); size >= 1 && s.canContinue(); size /= 2 {
 		for from := 0; from < len(s.best.Steps); {
 			to := min(from+size, len(s.best.Steps))
-			if !s.try(func(c *Scenario) { c.Steps = without(c.Steps, from, to) }) {
+			if !s.try(func(c *Scenario) { c.Steps = withoutRange(c.Steps, from, to) }) {
 				from = to
 			}
 			if !s.canContinue() {
@@ -75,16 +75,18 @@ func (s *shrinker) removeSteps() {
 	}
 }
 
-func without[T any](all []T, from, to int) []T { return slices.Delete(slices.Clone(all), from, to) }
+func withoutRange[T any](all []T, from, to int) []T {
+	return slices.Delete(slices.Clone(all), from, to)
+}
 
 // removeClients tries to remove applications and client groups, and to halve the remaining
 // groups.
 func (s *shrinker) removeClients() {
 	for i := len(s.best.Apps) - 1; i >= 0; i-- {
-		s.try(func(c *Scenario) { c.Apps = without(c.Apps, i, i+1) })
+		s.try(func(c *Scenario) { c.Apps = withoutRange(c.Apps, i, i+1) })
 	}
 	for i := len(s.best.Clients) - 1; i >= 0; i-- {
-		if len(s.best.Clients) > 1 && s.try(func(c *Scenario) { c.Clients = without(c.Clients, i, i+1) }) {
+		if len(s.best.Clients) > 1 && s.try(func(c *Scenario) { c.Clients = withoutRange(c.Clients, i, i+1) }) {
 			continue
 		}
 		for s.best.Clients[i].Count > 1 && s.try(func(c *Scenario) {

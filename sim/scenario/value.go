@@ -103,7 +103,7 @@ func (a *Arg) describeValues() string {
 	case List:
 		return "a comma-separated list"
 	case Duration:
-		return "a duration from " + textfile.Duration(seconds(a.Min)) + " to " + textfile.Duration(seconds(a.Max))
+		return "a duration from " + textfile.Duration(fromSeconds(a.Min)) + " to " + textfile.Duration(fromSeconds(a.Max))
 	case Share:
 		return "a percentage from " + formatShare(a.Min) + " to " + formatShare(a.Max)
 	case Bytes:
@@ -114,7 +114,7 @@ func (a *Arg) describeValues() string {
 	return fmt.Sprintf("a number from %.0f to %.0f", a.Min, a.Max)
 }
 
-func seconds(s float64) time.Duration { return time.Duration(math.Round(s * float64(time.Second))) }
+func fromSeconds(s float64) time.Duration { return time.Duration(math.Round(s * float64(time.Second))) }
 
 func parseDuration(text string) (time.Duration, bool) {
 	d, err := time.ParseDuration(text)

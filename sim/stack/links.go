@@ -20,8 +20,8 @@ type impairment struct {
 	cut   bool
 }
 
-// hits reports whether the fault affects traffic from one host to another.
-func (s *impairment) hits(from, to string) bool {
+// affectsPath reports whether the fault affects traffic from one host to another.
+func (s *impairment) affectsPath(from, to string) bool {
 	return slices.Contains(s.from, from) && slices.Contains(s.to, to) || s.both && slices.Contains(s.from, to) && slices.Contains(s.to, from)
 }
 
@@ -39,7 +39,7 @@ func (w *world) verbs() map[string]driver.Verb {
 
 // impair degrades or cuts the links between the two sides of a fault.
 func (w *world) impair(_ context.Context, f *fault.Fault) error {
-	s := &impairment{fault: f, from: w.hosts(f.Nodes), to: w.hosts(f.Others), both: !f.OneWay, cut: f.Verb == "cut"}
+	s := &impairment{fault: f, from: w.resolveHosts(f.Nodes), to: w.resolveHosts(f.Others), both: !f.OneWay, cut: f.Verb == "cut"}
 	switch f.Verb {
 	case "slow-link":
 		s.worse.Latency, s.worse.Jitter = f.Duration("latency"), f.Duration("jitter")
@@ -52,7 +52,7 @@ func (w *world) impair(_ context.Context, f *fault.Fault) error {
 		s.worse.Slice = int(f.Value("size"))
 	}
 	w.impaired = append(w.impaired, s)
-	w.relink(s)
+	w.updateLinks(s)
 	return nil
 }
 
@@ -63,12 +63,12 @@ func (w *world) repair(_ context.Context, f *fault.Fault) error {
 	}
 	s := w.impaired[i]
 	w.impaired = slices.Delete(w.impaired, i, i+1)
-	w.relink(s)
+	w.updateLinks(s)
 	return nil
 }
 
-// hosts expands one side of a fault to host names.
-func (w *world) hosts(names []string) (all []string) {
+// resolveHosts expands one side of a fault to host names.
+func (w *world) resolveHosts(names []string) (all []string) {
 	for _, name := range names {
 		if name != "clients" {
 			all = append(all, name)
@@ -79,8 +79,8 @@ func (w *world) hosts(names []string) (all []string) {
 	return all
 }
 
-// relink updates all links between the two sides of a fault after it begins or ends.
-func (w *world) relink(s *impairment) {
+// updateLinks updates all links between the two sides of a fault after it begins or ends.
+func (w *world) updateLinks(s *impairment) {
 	for _, a := range s.from {
 		for _, b := range s.to {
 			w.setLink(a, b)
@@ -93,7 +93,7 @@ func (w *world) relink(s *impairment) {
 func (w *world) setLink(from, to string) {
 	l, cut := w.link(from, to), false
 	for _, s := range w.impaired {
-		if !s.hits(from, to) {
+		if !s.affectsPath(from, to) {
 			continue
 		}
 		cut = cut || s.cut

@@ -25,8 +25,8 @@ type messageLoss struct {
 
 type dialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
 
-// over wraps the given dial function so that its NATS connections can lose messages.
-func (k *messageLoss) over(dial dialFunc) dialFunc {
+// wrapDial wraps the given dial function so that its NATS connections can lose messages.
+func (k *messageLoss) wrapDial(dial dialFunc) dialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
 		if err != nil || !k.on || address != k.broker {
@@ -36,8 +36,8 @@ func (k *messageLoss) over(dial dialFunc) dialFunc {
 	}
 }
 
-// drops randomly decides whether to drop the next message.
-func (k *messageLoss) drops() bool {
+// shouldDrop randomly decides whether to drop the next message.
+func (k *messageLoss) shouldDrop() bool {
 	share := k.share.Load()
 	if share == 0 {
 		return false
@@ -99,9 +99,9 @@ func (l *lossyConn) filter(p []byte) {
 		}
 		l.line = append(l.line, p[:end]...)
 		p = p[end:]
-		l.rest, l.drop = payload(l.line), false
+		l.rest, l.drop = payloadLen(l.line), false
 		if l.rest > 0 && isLive(l.line) {
-			l.drop = l.loss.drops()
+			l.drop = l.loss.shouldDrop()
 		}
 		if !l.drop {
 			l.out = append(l.out, l.line...)
@@ -110,8 +110,8 @@ func (l *lossyConn) filter(p []byte) {
 	}
 }
 
-// payload returns the number of bytes that follow a protocol line.
-func payload(line []byte) int {
+// payloadLen returns the number of bytes that follow a protocol line.
+func payloadLen(line []byte) int {
 	if !bytes.HasPrefix(line, []byte("MSG ")) && !bytes.HasPrefix(line, []byte("HMSG ")) {
 		return 0
 	}

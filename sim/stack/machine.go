@@ -79,7 +79,7 @@ func (m *machine) Start() (driver.Process, error) {
 		return nil, err
 	}
 	sockets := m.host.Process() // tie the sockets to this process so that a crash invalidates them
-	n, err := node.NewOn(node.Host{Listen: listenOn(sockets), Dial: m.loss.over(sockets.DialContext)}, cfg, m.w.logOf(cfg.Node.ID))
+	n, err := node.NewOn(node.Host{Listen: listenOn(sockets), Dial: m.loss.wrapDial(sockets.DialContext)}, cfg, m.w.logOf(cfg.Node.ID))
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +106,7 @@ func (m *machine) Crash(power bool, disk string) error {
 	}
 	before := m.dir()
 	m.lives++
-	if err := m.inherit(before, disk); err != nil {
+	if err := m.prepareDisk(before, disk); err != nil {
 		return fmt.Errorf("stack: disk of %s: %w", m.config.Node.ID, err)
 	}
 	m.process.crash()
@@ -136,10 +136,10 @@ func (w *world) Twin(n *driver.Node) (driver.Process, error) {
 	return twin.Start()
 }
 
-// inherit prepares the disk for the next process. The disk parameter selects one of four
-// states: unchanged, empty, missing the unsynced ring cache, or restored from a backup. The
-// backup is taken when the previous process starts.
-func (m *machine) inherit(before, disk string) error {
+// prepareDisk prepares the disk for the next process. The disk parameter selects one of
+// four states: unchanged, empty, missing the unsynced ring cache, or restored from a
+// backup. The backup is taken when the previous process starts.
+func (m *machine) prepareDisk(before, disk string) error {
 	switch disk {
 	case "empty":
 		return os.MkdirAll(m.dir(), 0o700)

@@ -122,7 +122,7 @@ func (s *epollServer) run() error {
 				s.accept()
 			default:
 				if c := s.conns[fd]; c != nil { // nil if an earlier event closed the connection
-					s.readable(c)
+					s.handleReadable(c)
 				}
 			}
 		}
@@ -145,14 +145,14 @@ func (s *epollServer) accept() {
 	}
 }
 
-// readable performs one read. Epoll reports the socket again if more data remains.
-func (s *epollServer) readable(c *epollConn) {
+// handleReadable performs one read. Epoll reports the socket again if more data remains.
+func (s *epollServer) handleReadable(c *epollConn) {
 	n, err := unix.Read(c.fd, s.buf)
 	switch {
 	case errors.Is(err, unix.EAGAIN), errors.Is(err, unix.EINTR):
 		return
 	case err != nil, n == 0:
-		s.end(c)
+		s.closeConn(c)
 		return
 	}
 	whole := s.buf[:n]
@@ -163,7 +163,7 @@ func (s *epollServer) readable(c *epollConn) {
 	rest, ok := s.consume(c, whole)
 	switch {
 	case !ok:
-		s.end(c)
+		s.closeConn(c)
 	case len(rest) == 0:
 		c.in = nil
 	default:
@@ -190,7 +190,7 @@ func (s *epollServer) consume(c *epollConn, b []byte) (rest []byte, ok bool) {
 			return b, size <= maxFrame
 		}
 		frame.Mask(b[h.Offset:size], h.Key)
-		if h.Op == frame.Close || h.Op.Data() && !s.message(c, b[h.Offset:size]) {
+		if h.Op == frame.Close || h.Op.Data() && !s.handleMessage(c, b[h.Offset:size]) {
 			return nil, false
 		}
 		b = b[size:]
@@ -212,27 +212,27 @@ func (s *epollServer) upgrade(c *epollConn, head []byte) bool {
 		"Sec-WebSocket-Accept: %s\r\nSec-WebSocket-Protocol: %s\r\n\r\n", Accept, c.codec.Subprotocol()))
 }
 
-func (s *epollServer) message(c *epollConn, payload []byte) bool {
+func (s *epollServer) handleMessage(c *epollConn, payload []byte) bool {
 	commands, err := codec.DecodeClient(c.codec, payload)
 	if err != nil {
 		return false
 	}
 	for _, m := range commands {
-		if !s.command(c, m) {
+		if !s.handleCommand(c, m) {
 			return false
 		}
 	}
 	return true
 }
 
-func (s *epollServer) command(c *epollConn, m *clientv1.ClientMessage) bool {
+func (s *epollServer) handleCommand(c *epollConn, m *clientv1.ClientMessage) bool {
 	switch body := m.Body.(type) {
 	case *clientv1.ClientMessage_Connect:
-		return s.write(c, encode(c.codec, connected(m.Id)))
+		return s.write(c, encode(c.codec, connectedMessage(m.Id)))
 	case *clientv1.ClientMessage_Subscribe:
 		c.channel = body.Subscribe.Channel
 		s.channels[c.channel] = append(s.channels[c.channel], c)
-		return s.write(c, encode(c.codec, subscribed(m.Id, c.channel)))
+		return s.write(c, encode(c.codec, subscribedMessage(m.Id, c.channel)))
 	case *clientv1.ClientMessage_Publish:
 		return s.publish(c, body.Publish)
 	}
@@ -242,7 +242,7 @@ func (s *epollServer) command(c *epollConn, m *clientv1.ClientMessage) bool {
 // publish sends a message to all subscribers of a channel. It assumes that they use the
 // publisher's wire format. It returns false if the publisher's connection must be closed.
 func (s *epollServer) publish(from *epollConn, m *clientv1.Publish) bool {
-	push := encode(from.codec, publication(m))
+	push := encode(from.codec, publicationMessage(m))
 	var full []*epollConn
 	for _, c := range s.channels[m.Channel] {
 		if !s.write(c, push) {
@@ -253,7 +253,7 @@ func (s *epollServer) publish(from *epollConn, m *clientv1.Publish) bool {
 		// Reset the connection, because a FIN would be queued behind the unread data.
 		_ = unix.SetsockoptLinger(c.fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1})
 		if c != from { // the caller closes the publisher's connection
-			s.end(c)
+			s.closeConn(c)
 		}
 	}
 	return !slices.Contains(full, from)
@@ -265,7 +265,7 @@ func (s *epollServer) write(c *epollConn, b []byte) bool {
 	return err == nil && n == len(b)
 }
 
-func (s *epollServer) end(c *epollConn) {
+func (s *epollServer) closeConn(c *epollConn) {
 	delete(s.conns, c.fd)
 	if c.channel != "" {
 		s.channels[c.channel] = slices.DeleteFunc(s.channels[c.channel], func(o *epollConn) bool { return o == c })

@@ -125,21 +125,21 @@ func (s *gwsServer) OnMessage(conn *gws.Conn, message *gws.Message) {
 		return
 	}
 	for _, m := range commands {
-		s.command(conn, p, m)
+		s.handleCommand(conn, p, m)
 	}
 }
 
-func (s *gwsServer) command(conn *gws.Conn, p codec.Protocol, m *clientv1.ClientMessage) {
+func (s *gwsServer) handleCommand(conn *gws.Conn, p codec.Protocol, m *clientv1.ClientMessage) {
 	switch body := m.Body.(type) {
 	case *clientv1.ClientMessage_Connect:
-		write(conn, p, connected(m.Id))
+		write(conn, p, connectedMessage(m.Id))
 	case *clientv1.ClientMessage_Subscribe:
 		name := body.Subscribe.Channel
 		conn.Session().Store("channel", name)
 		s.mu.Lock()
 		s.channels[name] = append(s.channels[name], conn)
 		s.mu.Unlock()
-		write(conn, p, subscribed(m.Id, name))
+		write(conn, p, subscribedMessage(m.Id, name))
 	case *clientv1.ClientMessage_Publish:
 		s.publish(p, body.Publish)
 	}
@@ -148,7 +148,7 @@ func (s *gwsServer) command(conn *gws.Conn, p codec.Protocol, m *clientv1.Client
 // publish sends a message to all subscribers of a channel, assuming that they use wire
 // format p.
 func (s *gwsServer) publish(p codec.Protocol, m *clientv1.Publish) {
-	push := publication(m)
+	push := publicationMessage(m)
 	s.mu.Lock()
 	conns := slices.Clone(s.channels[m.Channel])
 	s.mu.Unlock()
@@ -163,18 +163,19 @@ func (s *gwsServer) publish(p codec.Protocol, m *clientv1.Publish) {
 	}
 }
 
-// connected, subscribed and publication build the only messages that the servers send.
-func connected(id uint32) *clientv1.ServerMessage {
+// connectedMessage, subscribedMessage and publicationMessage build the only messages that
+// the servers send.
+func connectedMessage(id uint32) *clientv1.ServerMessage {
 	return &clientv1.ServerMessage{Id: id, Body: &clientv1.ServerMessage_Connected{
 		Connected: &clientv1.Connected{Session: "bare"}}}
 }
 
-func subscribed(id uint32, channel string) *clientv1.ServerMessage {
+func subscribedMessage(id uint32, channel string) *clientv1.ServerMessage {
 	return &clientv1.ServerMessage{Id: id, Body: &clientv1.ServerMessage_Subscribed{
 		Subscribed: &clientv1.Subscribed{Channel: channel}}}
 }
 
-func publication(m *clientv1.Publish) *clientv1.ServerMessage {
+func publicationMessage(m *clientv1.Publish) *clientv1.ServerMessage {
 	return &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Publication{
 		Publication: &clientv1.Publication{Channel: m.Channel, Data: m.Data}}}
 }

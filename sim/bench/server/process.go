@@ -107,7 +107,7 @@ func start(ctx context.Context, name string, launch Launcher, cleanup func(), ar
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, StartTimeout, fmt.Errorf("not ready within %v", StartTimeout))
 	defer cancel()
-	if err := p.ready(ctx); err != nil {
+	if err := p.waitUntilReady(ctx); err != nil {
 		p.Stop()
 		return nil, fmt.Errorf("bench: start %s: %w\n%s", name, err, p.Output())
 	}
@@ -153,12 +153,12 @@ func (p *Process) read(r io.Reader, onLine func(string)) {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, 1<<20)
 	for lines.Scan() {
-		p.line(lines.Text(), onLine)
+		p.handleLine(lines.Text(), onLine)
 	}
 	_, _ = io.Copy(io.Discard, r) // keep draining so that an overlong line cannot block the process
 }
 
-func (p *Process) line(text string, onLine func(string)) {
+func (p *Process) handleLine(text string, onLine func(string)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.tail = append(p.tail, text); len(p.tail) > keptLines {
@@ -176,8 +176,8 @@ func (p *Process) findAddrs(text string) {
 	}
 }
 
-// ready waits until the process has printed its addresses and /readyz succeeds.
-func (p *Process) ready(ctx context.Context) error {
+// waitUntilReady waits until the process has printed its addresses and /readyz succeeds.
+func (p *Process) waitUntilReady(ctx context.Context) error {
 	select {
 	case <-p.found:
 	case <-p.Exited:

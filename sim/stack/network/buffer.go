@@ -66,8 +66,8 @@ func (q *segmentBuffer) readArrived(p []byte) int {
 	return n
 }
 
-// next returns the time when data becomes readable.
-func (q *segmentBuffer) next() int64 {
+// nextReadableTime returns the time when data becomes readable.
+func (q *segmentBuffer) nextReadableTime() int64 {
 	switch {
 	case q.ready > 0:
 		return 0
@@ -88,16 +88,17 @@ func (q *segmentBuffer) postpone(now, at int64) bool {
 	return len(late) > 0
 }
 
-// lose discards the segments still in flight and reports whether readable data remains.
-func (q *segmentBuffer) lose(now int64) bool {
+// discardInFlight discards the segments still in flight and reports whether readable data
+// remains.
+func (q *segmentBuffer) discardInFlight(now int64) bool {
 	left := q.advance(now)
 	q.bytes, q.marks = q.bytes[:q.read+q.ready], q.marks[:q.passed]
 	return left
 }
 
-// halve discards the second half of the last segment in flight. It returns false if no
-// segment is in flight.
-func (q *segmentBuffer) halve(now int64) bool {
+// truncateLastSegment discards the second half of the last segment in flight. It returns
+// false if no segment is in flight.
+func (q *segmentBuffer) truncateLastSegment(now int64) bool {
 	q.advance(now)
 	if q.passed == len(q.marks) {
 		return false

@@ -67,37 +67,37 @@ func (c *Conn) Read(p []byte) (int, error) {
 				return n, err
 			}
 		}
-		c.reader.sleep(mu, now, c.readable())
+		c.reader.sleep(mu, now, c.readWakeTime())
 	}
 }
 
 func (c *Conn) tryRead(p []byte, now int64) (n int, done bool, err error) {
 	switch {
 	case c.closed:
-		return 0, true, c.fail("read", net.ErrClosed)
+		return 0, true, c.opError("read", net.ErrClosed)
 	case len(p) == 0:
 		return 0, true, nil
-	case c.reader.expired(now):
-		return 0, true, c.fail("read", os.ErrDeadlineExceeded)
+	case c.reader.hasExpired(now):
+		return 0, true, c.opError("read", os.ErrDeadlineExceeded)
 	}
 	if n := c.in.readArrived(p, now); n > 0 {
 		c.peer.wakeWriter(now)
 		return n, true, nil
 	}
-	broken := c.broken(now)
+	broken := c.terminalErrno(now)
 	switch {
 	case broken != 0 && !c.errorReported:
 		c.errorReported = true
-		return 0, true, c.fail("read", broken)
+		return 0, true, c.opError("read", broken)
 	case broken != 0, c.readClosed, c.in.fin > 0 && c.in.fin <= now:
 		return 0, true, io.EOF
 	}
 	return 0, false, nil
 }
 
-// broken returns the error that terminated this end of the connection, or 0 if there is no
-// error. A reset that follows the peer's FIN is reported only as EPIPE, as on Linux.
-func (c *Conn) broken(now int64) syscall.Errno {
+// terminalErrno returns the error that terminated this end of the connection, or 0 if there
+// is no error. A reset that follows the peer's FIN is reported only as EPIPE, as on Linux.
+func (c *Conn) terminalErrno(now int64) syscall.Errno {
 	switch {
 	case c.in.rst > 0 && c.in.rst <= now:
 		if c.in.fin > 0 && c.in.fin < c.in.rst {
@@ -110,8 +110,8 @@ func (c *Conn) broken(now int64) syscall.Errno {
 	return 0
 }
 
-// readable returns the wakeup time for a blocked Read.
-func (c *Conn) readable() int64 {
+// readWakeTime returns the wakeup time for a blocked Read.
+func (c *Conn) readWakeTime() int64 {
 	switch {
 	case c.closed:
 		return 0
@@ -120,12 +120,12 @@ func (c *Conn) readable() int64 {
 	case c.readClosed:
 		return 0
 	}
-	return soonest(c.in.next(), c.reader.deadline, c.expiry)
+	return earliestOf(c.in.nextEventTime(), c.reader.deadline, c.expiry)
 }
 
-// soonest returns the earliest of the given times. It ignores zero values except in the
+// earliestOf returns the earliest of the given times. It ignores zero values except in the
 // first argument.
-func soonest(at int64, others ...int64) int64 {
+func earliestOf(at int64, others ...int64) int64 {
 	for _, other := range others {
 		if other > 0 {
 			at = min(at, other)
@@ -143,13 +143,13 @@ func (c *Conn) Write(p []byte) (int, error) {
 	defer c.writer.leave()
 	for done := 0; ; {
 		now := c.circuit.network.now()
-		if err := c.unwritable(now); err != nil {
+		if err := c.writeError(now); err != nil {
 			return done, err
 		}
-		unread := c.peer.in.unread()
+		unread := c.peer.in.unreadLen()
 		if !c.blocking {
 			if unread > 0 && unread+len(p) > maxUnreadBytes {
-				return 0, c.fail("write", os.ErrDeadlineExceeded)
+				return 0, c.opError("write", os.ErrDeadlineExceeded)
 			}
 			c.send(p, now)
 			return len(p), nil
@@ -161,45 +161,45 @@ func (c *Conn) Write(p []byte) (int, error) {
 		if done == len(p) {
 			return done, nil
 		}
-		c.writer.sleep(mu, now, c.writable())
+		c.writer.sleep(mu, now, c.writeWakeTime())
 	}
 }
 
-func (c *Conn) unwritable(now int64) error {
+func (c *Conn) writeError(now int64) error {
 	if c.closed {
-		return c.fail("write", net.ErrClosed)
+		return c.opError("write", net.ErrClosed)
 	}
-	if c.writer.expired(now) {
-		return c.fail("write", os.ErrDeadlineExceeded)
+	if c.writer.hasExpired(now) {
+		return c.opError("write", os.ErrDeadlineExceeded)
 	}
-	broken := c.broken(now)
+	broken := c.terminalErrno(now)
 	switch {
 	case broken != 0 && !c.errorReported:
 		c.errorReported = true
-		return c.fail("write", broken)
+		return c.opError("write", broken)
 	case broken != 0, c.finished:
-		return c.fail("write", syscall.EPIPE)
+		return c.opError("write", syscall.EPIPE)
 	}
 	return nil
 }
 
-// writable returns the wakeup time for a blocked Write.
-func (c *Conn) writable() int64 {
-	if c.closed || c.peer.in.unread() <= maxBlockingBytes/2 { // wait until the buffer is half empty, to limit wakeups
+// writeWakeTime returns the wakeup time for a blocked Write.
+func (c *Conn) writeWakeTime() int64 {
+	if c.closed || c.peer.in.unreadLen() <= maxBlockingBytes/2 { // wait until the buffer is half empty, to limit wakeups
 		return 0
 	}
-	return soonest(never, c.in.rst, c.writer.deadline, c.expiry)
+	return earliestOf(never, c.in.rst, c.writer.deadline, c.expiry)
 }
 
 func (c *Conn) wakeReader(now int64) {
 	if c.reader.asleep {
-		c.reader.set(now, c.readable())
+		c.reader.set(now, c.readWakeTime())
 	}
 }
 
 func (c *Conn) wakeWriter(now int64) {
 	if c.writer.asleep {
-		c.writer.set(now, c.writable())
+		c.writer.set(now, c.writeWakeTime())
 	}
 }
 
@@ -209,13 +209,13 @@ func (c *Conn) Close() error {
 	c.circuit.mu.Lock()
 	if c.closed {
 		c.circuit.mu.Unlock()
-		return c.fail("close", net.ErrClosed)
+		return c.opError("close", net.ErrClosed)
 	}
 	now := c.circuit.network.now()
-	if c.abrupt || c.in.arrived(now) {
+	if c.abrupt || c.in.hasData(now) {
 		c.abort(now)
 	} else {
-		c.end(now)
+		c.closeNormally(now)
 	}
 	over := c.peer.closed
 	c.circuit.mu.Unlock()
@@ -230,9 +230,9 @@ func (c *Conn) CloseWrite() error {
 	c.circuit.mu.Lock()
 	defer c.circuit.mu.Unlock()
 	if c.closed {
-		return c.fail("close", net.ErrClosed)
+		return c.opError("close", net.ErrClosed)
 	}
-	c.finish(c.circuit.network.now())
+	c.sendFIN(c.circuit.network.now())
 	return nil
 }
 
@@ -241,7 +241,7 @@ func (c *Conn) CloseRead() error {
 	c.circuit.mu.Lock()
 	defer c.circuit.mu.Unlock()
 	if c.closed {
-		return c.fail("close", net.ErrClosed)
+		return c.opError("close", net.ErrClosed)
 	}
 	c.readClosed = true
 	c.wakeReader(c.circuit.network.now())
@@ -264,11 +264,11 @@ func (c *Conn) SetReadDeadline(t time.Time) error { return c.setDeadline(t, true
 func (c *Conn) SetWriteDeadline(t time.Time) error { return c.setDeadline(t, false, true) }
 
 func (c *Conn) setDeadline(t time.Time, read, write bool) error {
-	at := c.circuit.network.moment(t)
+	at := c.circuit.network.toTimestamp(t)
 	c.circuit.mu.Lock()
 	defer c.circuit.mu.Unlock()
 	if c.closed {
-		return c.fail("set", net.ErrClosed)
+		return c.opError("set", net.ErrClosed)
 	}
 	if read {
 		c.reader.deadline = at
@@ -285,8 +285,8 @@ func (c *Conn) setDeadline(t time.Time, read, write bool) error {
 	return nil
 }
 
-// fail wraps err in the same way as package net.
-func (c *Conn) fail(op string, err error) error {
+// opError wraps err in the same way as package net.
+func (c *Conn) opError(op string, err error) error {
 	if errno, ok := err.(syscall.Errno); ok {
 		err = os.NewSyscallError(op, errno)
 	}

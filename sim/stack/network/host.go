@@ -84,22 +84,22 @@ func (h *Host) DialContext(ctx context.Context, network, address string) (net.Co
 
 // Crash kills the process. Its network calls fail from then on, its peers receive resets,
 // and its listeners close. A real kernel would close most connections with a FIN instead.
-func (h *Host) Crash() { h.die(false) }
+func (h *Host) Crash() { h.terminate(false) }
 
 // PowerOff turns the machine off without notifying its peers. If a peer sends data after
 // Restart, it receives a reset.
-func (h *Host) PowerOff() { h.die(true) }
+func (h *Host) PowerOff() { h.terminate(true) }
 
-func (h *Host) die(off bool) {
+func (h *Host) terminate(off bool) {
 	n := h.network
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if h.process.dead() {
+	if h.process.isDead() {
 		return
 	}
 	close(h.process.over)
 	now := n.now()
-	for _, l := range h.opened() {
+	for _, l := range h.sortedListeners() {
 		l.stop(now)
 	}
 	clear(h.listeners)
@@ -107,15 +107,15 @@ func (h *Host) die(off bool) {
 	h.off.Store(off)
 	for k, next := n.first, (*circuit)(nil); k != nil; k = next {
 		next = k.next
-		if k.die(h, off || frozen, now) {
+		if k.closeEndsOn(h, off || frozen, now) {
 			n.drop(k)
 		}
 	}
 }
 
-// die closes the ends of the connection that are on host h. It reports whether both ends
-// are now closed.
-func (k *circuit) die(h *Host, silent bool, now int64) bool {
+// closeEndsOn closes the ends of the connection that are on host h. It reports whether both
+// ends are now closed.
+func (k *circuit) closeEndsOn(h *Host, silent bool, now int64) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for i := range k.ends {
@@ -123,10 +123,10 @@ func (k *circuit) die(h *Host, silent bool, now int64) bool {
 		switch {
 		case c.process.host != h || c.closed:
 		case h.off.Load():
-			c.vanish(now)
+			c.closeSilently(now)
 		default:
 			if silent {
-				c.peer.in.lose(now) // discard data written while the process was paused
+				c.peer.in.discardInFlight(now) // discard data written while the process was paused
 			}
 			c.abort(now)
 		}
@@ -141,12 +141,12 @@ func (h *Host) Restart() {
 	n := h.network
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if !h.process.dead() {
+	if !h.process.isDead() {
 		return
 	}
 	h.process = newProcess(h)
 	if h.off.Swap(false) {
-		h.thaw(true)
+		h.releaseTraffic(true)
 	}
 }
 
@@ -161,13 +161,13 @@ func (h *Host) Resume() {
 	h.network.mu.Lock()
 	defer h.network.mu.Unlock()
 	if h.paused.Swap(false) {
-		h.thaw(false)
+		h.releaseTraffic(false)
 	}
 }
 
-// thaw releases the traffic that was held back in either direction and wakes the blocked
-// calls on h. The caller must hold Network.mu.
-func (h *Host) thaw(retransmit bool) {
+// releaseTraffic releases the traffic that was held back in either direction and wakes the
+// blocked calls on h. The caller must hold Network.mu.
+func (h *Host) releaseTraffic(retransmit bool) {
 	now := h.network.now()
 	for k := h.network.first; k != nil; k = k.next {
 		if k.ends[0].process.host != h && k.ends[1].process.host != h {
@@ -181,7 +181,7 @@ func (h *Host) thaw(retransmit bool) {
 		}
 		k.mu.Unlock()
 	}
-	for _, l := range h.opened() {
+	for _, l := range h.sortedListeners() {
 		l.mu.Lock()
 		l.wake(now)
 		l.mu.Unlock()

@@ -25,16 +25,16 @@ func (c *Conn) send(p []byte, now int64) {
 		c.unacked, c.expiry = true, now+int64(retransmitTimeout)
 	}
 	switch {
-	case c.peer.closed, out.fate == refused, c.peer.broken(now) != 0:
-		if at := out.arrival(now, len(p)); at == never {
+	case c.peer.closed, out.fate == refused, c.peer.terminalErrno(now) != 0:
+		if at := out.arrivalTime(now, len(p)); at == never {
 			out.unbuffered += len(p)
-		} else if !c.in.path.silent() {
+		} else if !c.in.path.isSilent() {
 			c.reset(at, now)
 		}
 	case out.rst > 0: // the data would arrive after the reset
 	case out.fate == halved:
 		out.put(p[:len(p)/2], now)
-		c.circuit.sever(now)
+		c.circuit.sendFINs(now)
 	case out.put(p, now):
 		c.peer.wakeReader(now)
 	}
@@ -43,7 +43,7 @@ func (c *Conn) send(p []byte, now int64) {
 // resetAt schedules a reset from the peer at the given time. A lost reset is not
 // retransmitted.
 func (c *Conn) resetAt(at, now int64) {
-	if !c.in.silent() {
+	if !c.in.isSilent() {
 		c.reset(at, now)
 	}
 }
@@ -52,31 +52,31 @@ func (c *Conn) reset(at, now int64) {
 	if c.in.rst > 0 {
 		return
 	}
-	c.in.newest = max(c.in.newest, at+c.in.trip(c.in.path.link.Load()))
+	c.in.newest = max(c.in.newest, at+c.in.losslessDelay(c.in.path.link.Load()))
 	c.in.rst = c.in.newest
 	c.wakeReader(now)
 	c.wakeWriter(now)
 }
 
-// finish sends a FIN unless one was already sent.
-func (c *Conn) finish(now int64) {
+// sendFIN sends a FIN unless one was already sent.
+func (c *Conn) sendFIN(now int64) {
 	out := &c.peer.in
 	if c.finished {
 		return
 	}
 	c.finished = true
 	if !c.peer.closed && out.fin == 0 && out.fate != refused {
-		out.fin = out.arrival(now, 0)
+		out.fin = out.arrivalTime(now, 0)
 		c.peer.wakeReader(now)
 	}
 }
 
-// end closes this end of the connection normally. Any inbound data that is still in flight
-// triggers a reset.
-func (c *Conn) end(now int64) {
-	c.finish(now)
+// closeNormally closes this end of the connection normally. Any inbound data that is still
+// in flight triggers a reset.
+func (c *Conn) closeNormally(now int64) {
+	c.sendFIN(now)
 	if c.in.buffer != nil {
-		if at := c.in.buffer.next(); at != never {
+		if at := c.in.buffer.nextReadableTime(); at != never {
 			c.peer.resetAt(at, now)
 		}
 	}
@@ -86,18 +86,18 @@ func (c *Conn) end(now int64) {
 // abort closes this end of the connection with a reset and discards its stalled output.
 func (c *Conn) abort(now int64) {
 	if out := &c.peer.in; out.stalled > 0 {
-		out.lose(now)
+		out.discardInFlight(now)
 	}
 	c.peer.resetAt(now, now)
 	c.close(now)
 }
 
-// vanish closes this end of the connection without notifying the peer. The peer keeps
-// retransmitting any data that has not arrived.
-func (c *Conn) vanish(now int64) {
+// closeSilently closes this end of the connection without notifying the peer. The peer
+// keeps retransmitting any data that has not arrived.
+func (c *Conn) closeSilently(now int64) {
 	c.in.hold(now)
-	c.in.unbuffered = c.in.unread()
-	c.peer.in.lose(now)
+	c.in.unbuffered = c.in.unreadLen()
+	c.peer.in.discardInFlight(now)
 	c.close(now)
 }
 
@@ -111,15 +111,15 @@ func (c *Conn) close(now int64) {
 // resume restarts inbound traffic that was held back by a blocked path or a paused sender.
 func (c *Conn) resume(now int64, retransmit bool) {
 	sender := c.peer
-	if c.in.stalled > 0 && !c.in.silent() &&
-		(sender.broken(now) != 0 || sender.closed && now-c.in.stalled > int64(orphanTimeout)) {
-		c.in.lose(now)
+	if c.in.stalled > 0 && !c.in.isSilent() &&
+		(sender.terminalErrno(now) != 0 || sender.closed && now-c.in.stalled > int64(orphanTimeout)) {
+		c.in.discardInFlight(now)
 		return
 	}
 	at := c.in.release(now, retransmit)
 	switch {
 	case at == 0:
-	case c.closed, c.broken(now) != 0:
+	case c.closed, c.terminalErrno(now) != 0:
 		sender.resetAt(at, now)
 	default:
 		c.wakeReader(now)
@@ -131,7 +131,7 @@ func (c *Conn) resume(now int64, retransmit bool) {
 func (k *circuit) updateTimeouts(now int64) {
 	deaf := false
 	for i := range k.ends {
-		deaf = deaf || k.ends[i].in.fate == lost || k.ends[i].in.path.dead()
+		deaf = deaf || k.ends[i].in.fate == lost || k.ends[i].in.path.isDead()
 	}
 	for i := range k.ends {
 		c := &k.ends[i]
@@ -152,13 +152,13 @@ func (k *circuit) updateTimeouts(now int64) {
 	}
 }
 
-// sever sends a FIN in both directions, queued behind any data in flight. Later writes
+// sendFINs sends a FIN in both directions, queued behind any data in flight. Later writes
 // trigger a reset.
-func (k *circuit) sever(now int64) {
+func (k *circuit) sendFINs(now int64) {
 	for i := range k.ends {
 		c := &k.ends[i]
 		if c.in.fin == 0 {
-			c.in.fin = c.in.arrival(now, 0)
+			c.in.fin = c.in.arrivalTime(now, 0)
 		}
 		c.in.fate = refused
 		c.wakeReader(now)

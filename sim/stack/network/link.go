@@ -49,12 +49,12 @@ type path struct {
 	busy int64 // guarded by mu; when the queued data finishes transmitting
 }
 
-// silent reports whether the path blocks all traffic.
-func (p *path) silent() bool { return p.dead() || p.from.paused.Load() }
+// isSilent reports whether the path blocks all traffic.
+func (p *path) isSilent() bool { return p.isDead() || p.from.paused.Load() }
 
-// dead is like path.silent, but it ignores a paused sender, because the kernel of a paused
-// sender still responds.
-func (p *path) dead() bool { return p.cut.Load() || p.from.off.Load() || p.to.off.Load() }
+// isDead is like path.isSilent, but it ignores a paused sender, because the kernel of a
+// paused sender still responds.
+func (p *path) isDead() bool { return p.cut.Load() || p.from.off.Load() || p.to.off.Load() }
 
 // Segment size limits. Larger writes are split. On a link with limited bandwidth, a segment
 // contains 10 ms of data, but at least one Ethernet frame.
@@ -75,10 +75,10 @@ func (p *path) segmentBytes() int {
 func (p *path) transmit(now int64, size, bandwidth int) int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.busy = max(p.busy, now) + transmission(size, bandwidth)
+	p.busy = max(p.busy, now) + transmissionTime(size, bandwidth)
 	return p.busy
 }
 
-func transmission(size, bandwidth int) int64 {
+func transmissionTime(size, bandwidth int) int64 {
 	return int64(time.Duration(size) * time.Second / time.Duration(bandwidth))
 }

@@ -41,10 +41,10 @@ func (l *Listener) Accept() (net.Conn, error) {
 	defer l.accepter.leave()
 	for {
 		now := l.network.now()
-		at := l.acceptable()
+		at := l.acceptWakeTime()
 		switch {
 		case l.closed:
-			return nil, l.fail("accept", net.ErrClosed)
+			return nil, l.opError("accept", net.ErrClosed)
 		case at <= now:
 			c := l.queue[0].conn
 			l.queue = l.queue[1:]
@@ -54,8 +54,8 @@ func (l *Listener) Accept() (net.Conn, error) {
 	}
 }
 
-// acceptable returns the wakeup time for a blocked Accept.
-func (l *Listener) acceptable() int64 {
+// acceptWakeTime returns the wakeup time for a blocked Accept.
+func (l *Listener) acceptWakeTime() int64 {
 	switch {
 	case l.closed:
 		return 0
@@ -80,7 +80,7 @@ func (l *Listener) offer(c *Conn, now, at int64) bool {
 
 func (l *Listener) wake(now int64) {
 	if l.accepter.asleep {
-		l.accepter.set(now, l.acceptable())
+		l.accepter.set(now, l.acceptWakeTime())
 	}
 }
 
@@ -94,7 +94,7 @@ func (l *Listener) Close() error {
 	left, open := l.stop(n.now())
 	n.mu.Unlock()
 	if !open {
-		return l.fail("close", net.ErrClosed)
+		return l.opError("close", net.ErrClosed)
 	}
 	for _, k := range left {
 		k.conn.SetLinger(0)
@@ -137,6 +137,6 @@ func (l *Listener) SetBacklog(conns int) {
 // SetDeadline does nothing.
 func (l *Listener) SetDeadline(time.Time) error { return nil }
 
-func (l *Listener) fail(op string, err error) error {
+func (l *Listener) opError(op string, err error) error {
 	return &net.OpError{Op: op, Net: "tcp", Addr: l.addr, Err: err}
 }

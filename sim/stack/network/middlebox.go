@@ -21,11 +21,11 @@ func (n *Network) Truncate(match func(from, to string) bool) int {
 		cut := false
 		for i := range k.ends {
 			if q := k.ends[i].in.buffer; q != nil {
-				cut = q.halve(now) || cut
+				cut = q.truncateLastSegment(now) || cut
 			}
 		}
 		if cut {
-			k.sever(now)
+			k.sendFINs(now)
 			return
 		}
 		k.ends[0].in.fate, k.ends[1].in.fate = halved, halved

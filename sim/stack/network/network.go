@@ -52,8 +52,8 @@ func New(seed uint64) *Network {
 // now returns the current timestamp, which is always positive.
 func (n *Network) now() int64 { return int64(time.Since(n.epoch)) }
 
-// moment converts t to a timestamp. The zero Time becomes 0, which means unset.
-func (n *Network) moment(t time.Time) int64 {
+// toTimestamp converts t to a timestamp. The zero Time becomes 0, which means unset.
+func (n *Network) toTimestamp(t time.Time) int64 {
 	if t.IsZero() {
 		return 0
 	}
@@ -63,7 +63,7 @@ func (n *Network) moment(t time.Time) int64 {
 // SetLink sets the conditions from one host to another. The change also applies to open
 // connections. It does not affect the reverse direction.
 func (n *Network) SetLink(from, to string, l Link) {
-	p := n.between(from, to)
+	p := n.pathBetween(from, to)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	p.explicit = true
@@ -93,7 +93,7 @@ func (p *path) apply(rule func(from, to string) Link) {
 	p.link.Store(&l)
 }
 
-func (n *Network) between(from, to string) *path {
+func (n *Network) pathBetween(from, to string) *path {
 	a, b := n.Host(from), n.Host(to)
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -114,9 +114,9 @@ func (n *Network) path(from, to *Host) *path {
 	return p
 }
 
-// stream creates a stream with its own random source. The seed is derived from the two
+// newStream creates a stream with its own random source. The seed is derived from the two
 // hosts, the dial number and the side of the connection. The caller must hold mu.
-func (n *Network) stream(from, to *Host, dial, side uint64) stream {
+func (n *Network) newStream(from, to *Host, dial, side uint64) stream {
 	h := fnv.New64a()
 	h.Write([]byte(from.name + "\x00" + to.name))
 	return stream{path: n.path(from, to), draws: *rand.NewPCG(n.seed^h.Sum64(), dial<<1|side)}
@@ -126,21 +126,21 @@ func (n *Network) stream(from, to *Host, dial, side uint64) stream {
 // stay open until a program closes them or they time out. The timeout is 150 s for an idle
 // connection and 924 s if there is unacknowledged data.
 func (n *Network) Cut(from, to string) {
-	if p := n.between(from, to); !p.cut.Swap(true) {
-		n.along(p, func(c *Conn, now int64) { c.in.hold(now) })
+	if p := n.pathBetween(from, to); !p.cut.Swap(true) {
+		n.forEachReceiver(p, func(c *Conn, now int64) { c.in.hold(now) })
 	}
 }
 
 // Join undoes Cut. Lost data arrives after the next TCP retransmission, so recovery takes
 // longer after a long outage.
 func (n *Network) Join(from, to string) {
-	if p := n.between(from, to); p.cut.Swap(false) {
-		n.along(p, func(c *Conn, now int64) { c.resume(now, true) })
+	if p := n.pathBetween(from, to); p.cut.Swap(false) {
+		n.forEachReceiver(p, func(c *Conn, now int64) { c.resume(now, true) })
 	}
 }
 
-// along calls f for each connection end that receives over path p.
-func (n *Network) along(p *path, f func(c *Conn, now int64)) {
+// forEachReceiver calls f for each connection end that receives over path p.
+func (n *Network) forEachReceiver(p *path, f func(c *Conn, now int64)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	now := n.now()

@@ -20,7 +20,7 @@ type Process struct {
 
 func newProcess(h *Host) *Process { return &Process{host: h, over: make(chan struct{})} }
 
-func (p *Process) dead() bool {
+func (p *Process) isDead() bool {
 	select {
 	case <-p.over:
 		return true
@@ -51,10 +51,10 @@ func (p *Process) Listen(network, address string) (net.Listener, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if port == 0 {
-		addr.Port = h.pick()
+		addr.Port = h.nextFreePort()
 	}
 	switch {
-	case p.dead():
+	case p.isDead():
 		return fail(addr, syscall.ENETDOWN)
 	case h.listeners[addr.Port] != nil:
 		return fail(addr, syscall.EADDRINUSE)
@@ -64,8 +64,8 @@ func (p *Process) Listen(network, address string) (net.Listener, error) {
 	return l, nil
 }
 
-// pick returns the next free ephemeral port. The caller must hold Network.mu.
-func (h *Host) pick() int {
+// nextFreePort returns the next free ephemeral port. The caller must hold Network.mu.
+func (h *Host) nextFreePort() int {
 	for {
 		if h.port++; h.port > 65535 {
 			h.port = firstPort
@@ -76,8 +76,9 @@ func (h *Host) pick() int {
 	}
 }
 
-// opened returns the host's listeners in port order. The caller must hold Network.mu.
-func (h *Host) opened() []*Listener {
+// sortedListeners returns the host's listeners in port order. The caller must hold
+// Network.mu.
+func (h *Host) sortedListeners() []*Listener {
 	all := make([]*Listener, 0, len(h.listeners))
 	for _, port := range slices.Sorted(maps.Keys(h.listeners)) {
 		all = append(all, h.listeners[port])
@@ -100,7 +101,7 @@ func (p *Process) DialContext(ctx context.Context, network, address string) (net
 	if err != nil {
 		return nil, &net.OpError{Op: "dial", Net: network, Err: err}
 	}
-	k := p.host.network.circuit(p, to, port)
+	k := p.host.network.newCircuit(p, to, port)
 	if to.prompt.Load() {
 		return k.connect(to, port)
 	}
@@ -110,41 +111,41 @@ func (p *Process) DialContext(ctx context.Context, network, address string) (net
 			trip = wait
 		}
 		if err := p.sleep(ctx, trip); err != nil {
-			return nil, k.fail(err)
+			return nil, k.dialError(err)
 		}
 		if !answered {
 			continue
 		}
 		done, err := p.host.network.establish(k, to, port)
 		if err != nil {
-			return nil, k.fail(err)
+			return nil, k.dialError(err)
 		}
 		if done {
 			return &k.ends[0], nil
 		}
 		if err := p.sleep(ctx, wait); err != nil {
-			return nil, k.fail(err)
+			return nil, k.dialError(err)
 		}
 	}
-	return nil, k.fail(syscall.ETIMEDOUT)
+	return nil, k.dialError(syscall.ETIMEDOUT)
 }
 
 // connect dials a host that has SetPrompt enabled.
 func (k *circuit) connect(to *Host, port int) (net.Conn, error) {
-	if k.ends[0].in.silent() || k.ends[1].in.silent() {
-		return nil, k.fail(os.ErrDeadlineExceeded)
+	if k.ends[0].in.isSilent() || k.ends[1].in.isSilent() {
+		return nil, k.dialError(os.ErrDeadlineExceeded)
 	}
 	done, err := k.network.establish(k, to, port)
 	if err == nil && !done {
 		err = os.ErrDeadlineExceeded
 	}
 	if err != nil {
-		return nil, k.fail(err)
+		return nil, k.dialError(err)
 	}
 	return &k.ends[0], nil
 }
 
-func (k *circuit) fail(err error) error {
+func (k *circuit) dialError(err error) error {
 	if errno, ok := err.(syscall.Errno); ok {
 		err = os.NewSyscallError("connect", errno)
 	}
@@ -164,8 +165,8 @@ func (p *Process) sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// circuit creates a circuit that is not yet established.
-func (n *Network) circuit(p *Process, to *Host, port int) *circuit {
+// newCircuit creates a circuit that is not yet established.
+func (n *Network) newCircuit(p *Process, to *Host, port int) *circuit {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	from := p.host
@@ -174,11 +175,11 @@ func (n *Network) circuit(p *Process, to *Host, port int) *circuit {
 	k := &circuit{network: n}
 	dialer, accepter := &k.ends[0], &k.ends[1]
 	dialer.circuit, dialer.peer, dialer.process = k, accepter, p
-	dialer.local, dialer.remote = &net.TCPAddr{IP: from.ip, Port: from.pick()}, &net.TCPAddr{IP: to.ip, Port: port}
-	dialer.in = n.stream(to, from, out.dials, 1)
+	dialer.local, dialer.remote = &net.TCPAddr{IP: from.ip, Port: from.nextFreePort()}, &net.TCPAddr{IP: to.ip, Port: port}
+	dialer.in = n.newStream(to, from, out.dials, 1)
 	accepter.circuit, accepter.peer = k, dialer
 	accepter.local, accepter.remote = dialer.remote, dialer.local
-	accepter.in = n.stream(from, to, out.dials, 0)
+	accepter.in = n.newStream(from, to, out.dials, 0)
 	return k
 }
 
@@ -188,10 +189,10 @@ func (k *circuit) sendSYN() (trip time.Duration, answered bool) {
 	for i := range k.ends {
 		s := &k.ends[i].in
 		l := s.path.link.Load()
-		if s.silent() || s.chance(l.Loss) || s.chance(l.DialLoss) {
+		if s.isSilent() || s.randomBool(l.Loss) || s.randomBool(l.DialLoss) {
 			return 0, false
 		}
-		trip += time.Duration(s.trip(l))
+		trip += time.Duration(s.losslessDelay(l))
 	}
 	return trip, true
 }
@@ -203,7 +204,7 @@ func (n *Network) establish(k *circuit, to *Host, port int) (done bool, err erro
 	defer n.mu.Unlock()
 	l := to.listeners[port]
 	switch {
-	case k.ends[0].process.dead():
+	case k.ends[0].process.isDead():
 		return false, syscall.ENETDOWN
 	case to.off.Load():
 		return false, nil
@@ -217,7 +218,7 @@ func (n *Network) establish(k *circuit, to *Host, port int) (done bool, err erro
 	if to.prompt.Load() {
 		there.instant, back.instant = now, now
 	} else {
-		at += there.trip(there.path.link.Load())
+		at += there.losslessDelay(there.path.link.Load())
 	}
 	if done = l.offer(&k.ends[1], now, at); done {
 		n.addCircuit(k)

@@ -41,27 +41,27 @@ const retryAfter = 200 * time.Millisecond
 // maxRetryAfter is the maximum retransmission timeout, TCP_RTO_MAX on Linux.
 const maxRetryAfter = 120 * time.Second
 
-func (s *stream) silent() bool { return s.fate == lost || s.path.silent() }
+func (s *stream) isSilent() bool { return s.fate == lost || s.path.isSilent() }
 
-// chance returns true with the given probability.
-func (s *stream) chance(likely float64) bool { return likely > 0 && s.draw() < likely }
+// randomBool returns true with the given probability.
+func (s *stream) randomBool(likely float64) bool { return likely > 0 && s.randomFloat() < likely }
 
-// draw returns a random number in [0, 1).
-func (s *stream) draw() float64 { return float64(s.draws.Uint64()>>11) / (1 << 53) }
+// randomFloat returns a random number in [0, 1).
+func (s *stream) randomFloat() float64 { return float64(s.draws.Uint64()>>11) / (1 << 53) }
 
-// trip returns a random transit time for a segment that is not lost.
-func (s *stream) trip(l *Link) int64 {
+// losslessDelay returns a random transit time for a segment that is not lost.
+func (s *stream) losslessDelay(l *Link) int64 {
 	d := max(l.Latency, minLatency)
 	if l.Jitter > 0 {
-		d += time.Duration(s.draw() * float64(l.Jitter))
+		d += time.Duration(s.randomFloat() * float64(l.Jitter))
 	}
 	return int64(d)
 }
 
-// arrival returns the arrival time for the given number of bytes, if they are sent
+// arrivalTime returns the arrival time for the given number of bytes, if they are sent
 // immediately.
-func (s *stream) arrival(now int64, size int) int64 {
-	if s.silent() {
+func (s *stream) arrivalTime(now int64, size int) int64 {
+	if s.isSilent() {
 		if s.stalled == 0 {
 			s.stalled = now
 		}
@@ -81,8 +81,8 @@ func (s *stream) arrival(now int64, size int) int64 {
 
 // delay returns a random transit time for a segment, including retransmissions.
 func (s *stream) delay(l *Link) int64 {
-	d := s.trip(l)
-	for retry := retryAfter; retry < maxRetryAfter && s.chance(l.Loss); retry *= 2 {
+	d := s.losslessDelay(l)
+	for retry := retryAfter; retry < maxRetryAfter && s.randomBool(l.Loss); retry *= 2 {
 		d += int64(retry)
 	}
 	return d
@@ -98,8 +98,8 @@ func (s *stream) put(p []byte, now int64) bool {
 	for len(p) > 0 {
 		segment := p[:min(len(p), s.path.segmentBytes())]
 		p = p[len(segment):]
-		q.append(segment, s.arrival(now, len(segment)))
-		if s.chance(s.path.link.Load().Corrupt) {
+		q.append(segment, s.arrivalTime(now, len(segment)))
+		if s.randomBool(s.path.link.Load().Corrupt) {
 			bit := s.draws.Uint64() % uint64(8*len(segment))
 			q.bytes[len(q.bytes)-len(segment)+int(bit/8)] ^= 1 << (bit % 8)
 		}
@@ -133,22 +133,22 @@ func (s *stream) drop() {
 	}
 }
 
-// unread returns the number of bytes that are in flight or waiting to be read.
-func (s *stream) unread() int {
+// unreadLen returns the number of bytes that are in flight or waiting to be read.
+func (s *stream) unreadLen() int {
 	if s.buffer == nil {
 		return s.unbuffered
 	}
 	return len(s.buffer.bytes) - s.buffer.read
 }
 
-// arrived reports whether data is available to read.
-func (s *stream) arrived(now int64) bool { return s.buffer != nil && s.buffer.advance(now) }
+// hasData reports whether data is available to read.
+func (s *stream) hasData(now int64) bool { return s.buffer != nil && s.buffer.advance(now) }
 
-// next returns the time of the reader's next event.
-func (s *stream) next() int64 {
+// nextEventTime returns the time of the reader's next event.
+func (s *stream) nextEventTime() int64 {
 	at := int64(never)
 	if s.buffer != nil {
-		at = s.buffer.next()
+		at = s.buffer.nextReadableTime()
 	}
 	if s.fin > 0 {
 		at = min(at, s.fin)
@@ -177,7 +177,7 @@ func (s *stream) hold(now int64) {
 // release resends held data at the next retransmission, or immediately if the sender was
 // only paused. It returns the arrival time, or 0 if nothing was released.
 func (s *stream) release(now int64, retransmit bool) int64 {
-	if s.stalled == 0 || s.silent() {
+	if s.stalled == 0 || s.isSilent() {
 		return 0
 	}
 	at := now
@@ -187,7 +187,7 @@ func (s *stream) release(now int64, retransmit bool) int64 {
 	s.stalled, s.unbuffered = 0, 0
 	l := s.path.link.Load()
 	if l.Bandwidth > 0 { // bypass the link's queue so that other streams do not wait
-		at += transmission(s.unread(), l.Bandwidth)
+		at += transmissionTime(s.unreadLen(), l.Bandwidth)
 	}
 	s.newest = max(s.newest, at+s.delay(l))
 	at = s.newest
@@ -200,10 +200,10 @@ func (s *stream) release(now int64, retransmit bool) int64 {
 	return at
 }
 
-// lose discards everything in flight, because the sender no longer exists.
-func (s *stream) lose(now int64) {
+// discardInFlight discards everything in flight, because the sender no longer exists.
+func (s *stream) discardInFlight(now int64) {
 	if s.buffer != nil {
-		if !s.buffer.lose(now) {
+		if !s.buffer.discardInFlight(now) {
 			s.drop()
 		}
 	}

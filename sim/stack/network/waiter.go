@@ -74,5 +74,5 @@ func (w *waiter) set(now, at int64) {
 	}
 }
 
-// expired reports whether the deadline has passed.
-func (w *waiter) expired(now int64) bool { return w.deadline > 0 && w.deadline <= now }
+// hasExpired reports whether the deadline has passed.
+func (w *waiter) hasExpired(now int64) bool { return w.deadline > 0 && w.deadline <= now }

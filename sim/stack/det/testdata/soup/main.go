@@ -29,7 +29,7 @@ func main() {
 	all := func(_, _ string) (bool, error) { return true, nil }
 	testing.Main(all, []testing.InternalTest{{Name: "Soup", F: func(t *testing.T) {
 		digest := fnv.New64a()
-		synctest.Test(t, func(*testing.T) { cook(func(a ...any) { fmt.Fprintln(digest, a...) }) })
+		synctest.Test(t, func(*testing.T) { runWorkload(func(a ...any) { fmt.Fprintln(digest, a...) }) })
 		turns, hash := det.Schedule()
 		fmt.Printf("exact %v, %d turns %016x, outcome %x\n", exact, turns, hash, digest.Sum(nil))
 	}}}, nil, nil)
@@ -37,7 +37,7 @@ func main() {
 
 type thing struct{ owner, number int }
 
-func cook(note func(...any)) {
+func runWorkload(note func(...any)) {
 	var mu sync.Mutex // guards all below, and note
 	byName, byAddress := map[string]int{}, map[*thing]bool{}
 	bowls := []chan int{make(chan int), make(chan int, 1), make(chan int, 2)}
