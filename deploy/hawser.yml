@@ -112,8 +112,9 @@ edge:
   # data. Accepts 100ms to 1m.
   close_timeout: 5s
   # The maximum size of a client message, including all of its fragments. Default 64KiB.
-  # If a client sends a larger message, its connection is closed with code 1009. Accepts
-  # 128B to 64MiB.
+  # If a client sends a larger message, its connection is closed with code 1009.
+  # Publications are also limited by the max_payload setting of NATS, which is fixed at
+  # 1MiB in the embedded server. Accepts 128B to 64MiB.
   max_message_bytes: 64KiB
   # The maximum size of a single WebSocket frame from a client. It cannot exceed
   # max_message_bytes. If the value is 0, max_message_bytes is used. Accepts 0B to

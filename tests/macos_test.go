@@ -15,7 +15,6 @@ import (
 	"testing"
 
 	"hawser/tests/harness"
-	"hawser/tests/testkit"
 )
 
 // goPackage is the output of go list for one package. A package's test variant is listed
@@ -35,7 +34,7 @@ func TestMacOS(t *testing.T) {
 	if err := harness.TouchSources(); err != nil {
 		t.Fatal(err)
 	}
-	command := exec.CommandContext(testkit.Context(t), "go", "list", "-deps", "-test", "-json=ImportPath,Dir,GoFiles,ImportMap,DepOnly,Standard", "./...")
+	command := exec.CommandContext(t.Context(), "go", "list", "-deps", "-test", "-json=ImportPath,Dir,GoFiles,ImportMap,DepOnly,Standard", "./...")
 	command.Dir = harness.FromRoot(".")
 	command.Env = append(os.Environ(), "GOOS=darwin", "GOARCH=arm64", "CGO_ENABLED=0")
 	command.Stderr = os.Stderr

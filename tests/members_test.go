@@ -1,6 +1,7 @@
 package tests
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -70,7 +71,15 @@ func (c *insiders) join() *harness.Node {
 func (c *insiders) remove(n *harness.Node, how api.RemoveNode) {
 	c.T.Helper()
 	var err error
-	if !testkit.PollFor(healTime, func() bool { _, err = c.Admin().ForgetNode(c.T.Context(), n.ID, how); return err == nil }) {
+	retried := false
+	if !testkit.PollFor(healTime, func() bool {
+		_, err = c.Admin().ForgetNode(c.T.Context(), n.ID, how)
+		// An attempt that timed out may still have removed the node.
+		refusal, _ := errors.AsType[*api.Error](err)
+		removed := retried && refusal != nil && refusal.Reason == api.ReasonNotFound
+		retried = true
+		return err == nil || removed
+	}) {
 		c.T.Fatalf("remove %s: %v", n.ID, err)
 	}
 }

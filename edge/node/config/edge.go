@@ -61,7 +61,8 @@ type Edge struct {
 	CloseTimeout time.Duration `yaml:"close_timeout" range:"100ms..1m"`
 	// MaxMessageBytes is the maximum size of a client message, including all of its
 	// fragments. Default 64KiB. If a client sends a larger message, its connection is
-	// closed with code 1009.
+	// closed with code 1009. Publications are also limited by the max_payload setting of
+	// NATS, which is fixed at 1MiB in the embedded server.
 	MaxMessageBytes Size `yaml:"max_message_bytes" range:"128B..64MiB"`
 	// MaxFrameBytes is the maximum size of a single WebSocket frame from a client. It
 	// cannot exceed max_message_bytes. If the value is 0, max_message_bytes is used.

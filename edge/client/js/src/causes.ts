@@ -32,7 +32,7 @@ export const causes: Readonly<Record<number, Cause>> = {
   4307: { name: "moved", advice: "retry", sentence: "The session has moved to another node. Reconnect to the URL in the disconnect message, or to the configured URL." },
   4400: { name: "bad_request", advice: "stop", sentence: "A message could not be decoded, or the first command was not \"connect\". Fix the client." },
   4401: { name: "token_expired", advice: "token", sentence: "The token expired while the client was connected. Refresh tokens before they expire, or reconnect with a new token." },
-  4403: { name: "forbidden", advice: "stop", sentence: "The client is not allowed to connect. If the reason is \"origin\", edge.origins does not allow the page, and the client keeps retrying instead of stopping." },
+  4403: { name: "forbidden", advice: "stop", sentence: "The client is not allowed to connect, for example because its user is blocked. If the reason is \"origin\", edge.origins does not allow the page, and the client keeps retrying instead of stopping." },
   4408: { name: "pong_timeout", advice: "retry", sentence: "The client did not respond to a ping within edge.pong_timeout. It may have crashed, been suspended or lost its network." },
   4409: { name: "replaced", advice: "stop", sentence: "A newer connection resumed the session and replaced this connection." },
   4410: { name: "kicked", advice: "stop", sentence: "An operator or the backend ended the session." },

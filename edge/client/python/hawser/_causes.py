@@ -31,7 +31,7 @@ CAUSES: Final[dict[int, Cause]] = {
     4307: Cause("moved", "retry", "The session has moved to another node. Reconnect to the URL in the disconnect message, or to the configured URL."),
     4400: Cause("bad_request", "stop", "A message could not be decoded, or the first command was not \"connect\". Fix the client."),
     4401: Cause("token_expired", "token", "The token expired while the client was connected. Refresh tokens before they expire, or reconnect with a new token."),
-    4403: Cause("forbidden", "stop", "The client is not allowed to connect. If the reason is \"origin\", edge.origins does not allow the page, and the client keeps retrying instead of stopping."),
+    4403: Cause("forbidden", "stop", "The client is not allowed to connect, for example because its user is blocked. If the reason is \"origin\", edge.origins does not allow the page, and the client keeps retrying instead of stopping."),
     4408: Cause("pong_timeout", "retry", "The client did not respond to a ping within edge.pong_timeout. It may have crashed, been suspended or lost its network."),
     4409: Cause("replaced", "stop", "A newer connection resumed the session and replaced this connection."),
     4410: Cause("kicked", "stop", "An operator or the backend ended the session."),
