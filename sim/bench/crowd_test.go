@@ -67,7 +67,7 @@ func TestCrowdInterrupted(t *testing.T) {
 	command := newCommand(l.launch)
 	command.SilenceUsage, command.SilenceErrors = true, true
 	command.SetOut(io.Discard)
-	command.SetErr(when{"connections are up", func() { cancel(interrupted) }})
+	command.SetErr(when{"crowd: opened", func() { cancel(interrupted) }})
 	command.SetArgs([]string{"crowd", "--servers", "2", "--conns", "10", "--duration", "10m"})
 	if err := command.ExecuteContext(ctx); !errors.Is(err, interrupted) {
 		t.Errorf("got %v, want %v", err, interrupted)
