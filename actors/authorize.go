@@ -47,5 +47,5 @@ var (
 	errNoPresence        = status.Permanent(status.Unavailable, "presence is not available on this node")
 	errChangeTimeout     = status.Permanent(status.Timeout, "timed out while applying the change to the session; try again")
 	// errTooManyViews rejects a subscription that would exceed maxViews.
-	errTooManyViews = status.Temporary(status.Unavailable, "too many distinct filters for this channel on this node; reduce the number of filters by sharing them among clients")
+	errTooManyViews = status.Temporary(status.Unavailable, "too many distinct filters for this channel on this node; use the same filter for more clients, so that fewer filters are needed")
 )

@@ -52,7 +52,7 @@ func (s *System) enforceBacklogLimit() {
 	if shrunk == 0 {
 		return // the clients have caught up in the meantime
 	}
-	s.log.Warn("total outbox limit exceeded; dropping messages or disconnecting the slowest clients", "node", s.config.Node, "limit_bytes", limit, "connections", shrunk)
+	s.log.Warn("the clients' send queues exceed the total outbox limit; dropping messages or disconnecting the slowest clients", "node", s.config.Node, "limit_bytes", limit, "connections", shrunk)
 }
 
 // slowConn pairs a connection with the number of bytes that are queued because its socket

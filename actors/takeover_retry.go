@@ -17,7 +17,7 @@ const (
 	// limit is exceeded, the oldest takeover is discarded. The old connection of that
 	// takeover's session then stays open until something else closes it.
 	maxUnconfirmed = 1 << 16
-	// takeoverRetryTimeout is how long a takeover is retried.
+	// takeoverRetryTimeout is the time after which the node stops retrying a takeover.
 	takeoverRetryTimeout = time.Hour
 )
 

@@ -31,7 +31,8 @@ type Config struct {
 	// PongTimeout is how long a client has to respond to a ping before its connection is
 	// closed with cause.PongTimeout. It must be less than PingInterval. The default is 10s.
 	PongTimeout time.Duration
-	// ResumeWindow is how long a disconnected session can be resumed. The default is 120s.
+	// ResumeWindow is the time within which a disconnected client can resume its session.
+	// The default is 120s.
 	ResumeWindow time.Duration
 	// RetryAfter is the average reconnect delay that the node recommends when it
 	// disconnects a client. Each client receives a random value between 0.5 and 1.5 times

@@ -115,7 +115,7 @@ func (b *bucket) isFull(now time.Time) bool { return b.fullAt <= now.UnixNano() 
 // 60,000 commands.
 type allowance uint32
 
-// allowanceTime is how long an empty allowance takes to refill.
+// allowanceTime is the time that an empty rate limit allowance takes to refill.
 const allowanceTime = time.Minute
 
 // takeToken removes one token from an allowance of the given size and reports whether a token

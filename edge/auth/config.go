@@ -48,10 +48,10 @@ type Config struct {
 	// JWKSURL is the URL of the issuer's key set (RFC 7517). It must use https, or http
 	// with a loopback address. If it is empty, no key set is fetched.
 	JWKSURL string
-	// JWKSRefresh is how often the key set is fetched. The default is 15m and the minimum
-	// is 1s. With a shorter interval, revoked keys stop working sooner. The interval does
-	// not delay the use of new keys, because a token with an unknown key ID triggers a
-	// fetch.
+	// JWKSRefresh sets how often the node fetches the key set. The default is 15m and the
+	// minimum is 1s. With a shorter interval, revoked keys stop working sooner. The
+	// interval does not delay the use of new keys, because a token with an unknown key ID
+	// triggers a fetch.
 	JWKSRefresh time.Duration
 	// JWKSMinInterval is the minimum time between fetches that are triggered by unknown key
 	// IDs. The default is 30s and the maximum is 1h. Tokens with forged key IDs count

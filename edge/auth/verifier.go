@@ -348,7 +348,7 @@ func (r *rules) checkTimes(c claims, now time.Time) error {
 		return permanentError(ReasonExpired, "token expired %s ago", formatDuration(past))
 	}
 	if ahead := c.notBefore.Sub(now); !c.notBefore.IsZero() && ahead > r.Leeway {
-		return permanentError(ReasonNotYet, "token is not valid for another %s", formatDuration(ahead))
+		return permanentError(ReasonNotYet, "token is not valid yet; it becomes valid in %s", formatDuration(ahead))
 	}
 	if ahead := c.issuedAt.Sub(now); !c.issuedAt.IsZero() && ahead > r.Leeway {
 		return permanentError(ReasonNotYet, "token was issued %s in the future; check the clocks of the issuer and the server", formatDuration(ahead))

@@ -97,7 +97,7 @@ func TestVerifyRefuses(t *testing.T) {
 		"expired":           {claims: fields{"exp": at(-3 * time.Minute)}, want: ReasonExpired, message: "token expired 3m ago"},
 		"expired at leeway": {claims: fields{"exp": at(-30 * time.Second)}, want: ReasonExpired, message: "30s ago"},
 		"expired long ago":  {claims: fields{"exp": 1}, want: ReasonExpired, message: "d ago"},
-		"not yet":           {claims: fields{"nbf": at(31 * time.Second)}, want: ReasonNotYet, message: "not valid for another 31s"},
+		"not yet":           {claims: fields{"nbf": at(31 * time.Second)}, want: ReasonNotYet, message: "not valid yet; it becomes valid in 31s"},
 		"issued later":      {claims: fields{"iat": at(2 * time.Hour)}, want: ReasonNotYet, message: "2h in the future"},
 		"no expiry":         {claims: fields{"exp": nil}, want: ReasonBadClaims, message: `no "exp"`},
 		"null expiry":       {claims: fields{"exp": (*int)(nil)}, want: ReasonBadClaims, message: `no "exp"`},

@@ -13,7 +13,8 @@ const (
 	// maxCallers is the maximum number of tracked addresses. New addresses are ignored
 	// until an entry expires.
 	maxCallers = 64
-	// callerRetention is how long an address is retained after its last connection closes.
+	// callerRetention is the time for which the server keeps a caller's address after the
+	// last connection from that address closes.
 	callerRetention = 10 * time.Minute
 )
 

@@ -13,8 +13,9 @@ import (
 	"hawser/proto/support/proxyheader"
 )
 
-// agentCheckDelay is how long a new connection may stay silent before it is treated as an
-// HAProxy agent check. HAProxy does not send anything unless "agent-send" is set.
+// agentCheckDelay is the time that the server waits for data on a new connection before
+// treating the connection as an HAProxy agent check. HAProxy does not send anything unless
+// "agent-send" is set.
 const agentCheckDelay = 500 * time.Millisecond
 
 // conn detects a connection's protocol from the first byte after any PROXY header. All HTTP

@@ -17,7 +17,8 @@ import (
 const (
 	// probeInterval is both the time between probes and the timeout of each probe.
 	probeInterval = 2 * time.Second
-	// probeFailures is how many consecutive probes must fail before Err reports the failure.
+	// probeFailures is the failure threshold. Err reports an error only after this many
+	// consecutive probes have failed.
 	probeFailures = 3
 
 	probeRequest = "GET /ws/health HTTP/1.1\r\nHost: hawser\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n" +

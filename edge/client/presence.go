@@ -78,7 +78,7 @@ func (c *Client) handleMemberList(s *socket, sub *Subscription, p *clientv1.Pres
 	sub.presenceDisabled = sub.presenceDisabled || report
 	c.mu.Unlock()
 	if report {
-		c.warningLogger().Warn("client presence request was rejected; join and leave events will not be reported", "channel", sub.channel, "err", refused)
+		c.warningLogger().Warn("server rejected the client's presence request; join and leave events will not be reported", "channel", sub.channel, "err", refused)
 	}
 }
 

@@ -25,9 +25,9 @@ const (
 	loopBufferBytes = 64 << 10
 	// loopEvents is the maximum number of events that one epoll_wait call returns.
 	loopEvents = 256
-	// maxReads is how many times the loop reads from a socket before moving on to the next
-	// socket. It is small because a single buffer can hold 10,000 empty frames, which take
-	// about a millisecond to process.
+	// maxReads limits how many times the loop reads from a socket before moving on to the
+	// next socket. It is small because a single buffer can hold 10,000 empty frames, which
+	// take about a millisecond to process.
 	maxReads = 1
 	// loopTick is how often a loop checks its pending deadlines. It determines the
 	// resolution of all timeouts in the poll engine.

@@ -31,7 +31,7 @@ const (
 )
 
 // comparisons lists the operators for error messages.
-const comparisons = "in, not, prefix, lt, lte, gt or gte"
+const comparisons = `"in", "not", "prefix", "lt", "lte", "gt" or "gte"`
 
 // Filter is a validated list of conditions. A nil Filter matches everything.
 type Filter struct {
@@ -117,7 +117,7 @@ func (c *condition) addNumbers(numbers []string) error {
 	for _, text := range c.numbers {
 		number, ok := parseDecimal(text)
 		if _, listed := slices.BinarySearch(c.values, text); !ok || !listed {
-			return fmt.Errorf("%s: %s is listed as a number, so it must be numeric and must also appear in the list of values", c.tag, names.Clip(text))
+			return fmt.Errorf("%s: the entry %s in \"numbers\" must be a number and must also appear in \"values\"", c.tag, names.Clip(text))
 		}
 		c.equals = append(c.equals, number)
 	}

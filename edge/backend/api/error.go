@@ -26,7 +26,7 @@ func newError(code uint32, message string) error {
 
 var (
 	errBusy       = newError(503, "too many calls are in progress on this node (see applications.max_calls); retry, or send the call to another node")
-	errOverShare  = newError(503, "this API key or tenant has too many calls in progress on this node (its share of applications.max_calls); retry, or send the call to another node")
+	errOverShare  = newError(503, "this API key or tenant has too many calls in progress on this node (each is limited to a share of applications.max_calls); retry, or send the call to another node")
 	errTimeout    = newError(504, "the call timed out after the operation had started, so the operation may still take effect")
 	errNotStarted = newError(504, "the call timed out before this operation started, so the operation was not performed")
 )

@@ -54,7 +54,7 @@ func (c *Client) selectForwarded(r *request) (forwarded []*appv1.ConnectHook_Hea
 			forwarded, room = append(forwarded, header), room-size
 			continue
 		}
-		c.cfg.Log.Warn("client header cannot be forwarded to the connect hook as a header; it is included in the request body, but session middleware will not see it", "header", header.Name, "bytes", size, "reason", reason)
+		c.cfg.Log.Warn("client header cannot be forwarded to the connect hook as a header; the hook receives it only in the request body, so the backend's session middleware will not see it", "header", header.Name, "bytes", size, "reason", reason)
 	}
 	return forwarded
 }

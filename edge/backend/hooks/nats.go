@@ -27,7 +27,7 @@ type natsCaller struct {
 // call implements caller.
 func (n *natsCaller) call(ctx context.Context, r *request) result {
 	if r.hook == probeHook { // even a healthy service may ignore an unknown subject
-		return result{failure: newFailure(Busy, "a NATS service cannot be probed")}
+		return result{failure: newFailure(Busy, "health probes are not supported for hooks that use NATS")}
 	}
 	type reply struct {
 		body []byte

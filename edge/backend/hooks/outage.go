@@ -19,11 +19,13 @@ const (
 	// Slow responses are treated as a sign of overload if at least overloadRequests
 	// requests are in flight.
 	overloadRequests = 16
-	// confirmedTime is how long an outage is considered confirmed after a probe has failed.
+	// confirmedTime is the period after a failed probe during which the node treats an
+	// outage as confirmed.
 	confirmedTime = time.Minute
-	// slowTime is how long a requester is considered slow after one of its requests times
-	// out while the backend is responding to other requests. If a slow requester's request
-	// times out as an outage begins, it is treated as a possible cause of the outage.
+	// slowTime is the period for which the node treats a requester as slow after one of its
+	// requests times out while the backend is responding to other requests. If a slow
+	// requester's request times out as an outage begins, it is treated as a possible cause
+	// of the outage.
 	slowTime = 10 * time.Minute
 	// maxRecords is the maximum number of requesters that are tracked.
 	maxRecords = 1 << 17

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// deadAfter is how long a connection may fail to respond to health checks before it is
-// closed.
+// deadAfter is the health check deadline. The transport closes a connection that has not
+// responded to health checks for this long.
 const deadAfter = 10 * time.Second
 
 // checkKey is the context key that pins a health check's requests to one destination.

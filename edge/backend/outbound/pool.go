@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// pingAfter is how long an HTTP/2 connection may be silent before it is pinged. By
+	// pingAfter is the idle time after which the transport pings an HTTP/2 connection. By
 	// default, a gRPC server allows one ping every 5 minutes while a call is open. It does
 	// not allow pings at other times (gRPC proposal A8).
 	pingAfter   = 5*time.Minute + 5*time.Second

@@ -56,7 +56,7 @@ func (t *term) findBacklog(o origin, at position) (found *backlog, nested bool) 
 // are left in the journal. The caller must hold mu.
 func (t *term) startBacklog(o origin, s scope, from position) {
 	if t.backlogs[o.idOf(s)] == nil {
-		t.log.Warn("a session, user or tenant whose events are failing has used up its share of the webhook queue; its remaining events will wait in the journal",
+		t.log.Warn("webhook deliveries are failing for a session, user or tenant, which has used up its share of the queue; further events from that source will wait in the session journal",
 			"webhook", t.receiver.Name, "tenant", o.tenant, "user", strings.TrimPrefix(o.user, channelsUser))
 	}
 	t.backlogs[o.idOf(s)], t.changed = &backlog{from: from, scope: s, origin: &o}, true

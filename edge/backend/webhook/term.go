@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// readInterval is how often the journal is polled for new batches.
+	// readInterval is the interval at which the leader polls the journal for new batches.
 	readInterval = 200 * time.Millisecond
 	// A checkpoint is saved every saveInterval, or sooner after saveAfter events have been
 	// delivered. If the node crashes, the events that were delivered since the last save

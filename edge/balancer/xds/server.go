@@ -26,7 +26,7 @@ const (
 	// maxPeerStreams limits the streams per connection, so that one connection cannot lock
 	// out other clients.
 	maxPeerStreams = 16
-	// firstRequestTimeout is how long a new stream may stay silent.
+	// firstRequestTimeout limits the wait for the first request on a new xDS stream.
 	firstRequestTimeout = 5 * time.Second
 	// maxRequestBytes leaves room for the list of extensions that Envoy includes in its
 	// requests.

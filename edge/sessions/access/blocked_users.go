@@ -159,7 +159,7 @@ func (l *blockedUsers) checkLimits(tenant string) string {
 	case all >= l.limits.total:
 		return fmt.Sprintf("the cluster has reached the limit of %d blocked users across all tenants", l.limits.total)
 	case all >= l.limits.shared && own >= l.limits.reserved:
-		return fmt.Sprintf("the cluster has at least %d blocked users, so each tenant is limited to %d; unblock some users, or block users for a shorter time", l.limits.shared, l.limits.reserved)
+		return fmt.Sprintf("the cluster has at least %d blocked users, so each tenant is limited to %d blocked users; unblock some users, or block users for a shorter time", l.limits.shared, l.limits.reserved)
 	}
 	return ""
 }

@@ -93,7 +93,7 @@ func (f *Fence) sendTakeover(to string, takeover *clusterv1.Takeover) {
 		err = f.Fabric.Tell("node."+to+takeoverSubject, m)
 	}
 	if err != nil {
-		f.Log.Debug("cannot send takeover notification yet", "peer", to, "err", err)
+		f.Log.Debug("cannot yet notify another node that a session was taken over", "peer", to, "err", err)
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// resolveInterval is how often the nodes' host names are resolved again.
+// resolveInterval is the interval between DNS lookups of the nodes' host names.
 const resolveInterval = 30 * time.Second
 
 // Listeners holds a node's host:port addresses for traffic from load balancers. An empty

@@ -52,7 +52,7 @@ func listAccountProblems(a api.Account) (all []string) {
 		all = append(all, fmt.Sprintf("%s has failed, but the journal still lists %s as open; the leader will record the loss within a few seconds", name, formatCount(int(a.Open), "connection")))
 	}
 	if a.Alive && a.State != "open" {
-		all = append(all, fmt.Sprintf("%s is running, but its journal segment is marked as %s; the node will start a new segment", name, a.State))
+		all = append(all, fmt.Sprintf("%s is running, but its segment of the session journal is marked as %s; the node will start a new segment", name, a.State))
 	}
 	if a.Forgotten > 0 {
 		all = append(all, fmt.Sprintf("%s: the journal had already discarded the records of %s when the node failed; increase journal.age or journal.bytes", name, formatCount(int(a.Forgotten), "connection")))

@@ -67,7 +67,7 @@ func entryOf(h journal.SessionRecord) api.AutopsyEntry {
 		}
 		e.Text = closedText(e, row, end, h.Break)
 		if h.Corrected {
-			e.Text += " The cluster first recorded the connection as lost; the node corrected the record after it rejoined."
+			e.Text += " The connection was initially recorded as lost, but the node corrected the record after rejoining the cluster."
 		}
 		return e
 	}
@@ -142,7 +142,7 @@ func describeLastClose(found []journal.SessionRecord) string {
 		if r := found[i].Record; r.GetKind() == clusterv1.JournalKind_JOURNAL_KIND_CLOSE {
 			at, code := time.UnixMilli(r.GetTimeMs()).UTC().Format(time.RFC3339), cause.Code(r.GetCause())
 			if code == cause.NodeLost {
-				return fmt.Sprintf("it is not known how the session ended, because the cluster had lost contact with %s by %s (%s)", found[i].Node, at, code)
+				return fmt.Sprintf("it is not known how the session ended, because the cluster lost contact with %s at or before %s (%s)", found[i].Node, at, code)
 			}
 			return fmt.Sprintf("the session ended at %s: %s", at, code)
 		}

@@ -46,7 +46,7 @@ func TestAutopsyInWords(t *testing.T) {
 	if got, want := summarizeSession(story), "2 connections, 1 lost in a node failure; the session is connected to n2."; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if got := summarizeSession([]journal.SessionRecord{story[0], story[2]}); !strings.Contains(got, "it is not known how the session ended, because the cluster had lost contact with n1") {
+	if got := summarizeSession([]journal.SessionRecord{story[0], story[2]}); !strings.Contains(got, "it is not known how the session ended, because the cluster lost contact with n1") {
 		t.Errorf("got %q, want no claim about the end", got)
 	}
 	corrected := journal.SessionRecord{Segment: first, Writer: "n1", Corrected: true, Record: &clusterv1.JournalRecord{Kind: closed, Conn: 1, Cause: uint32(cause.Moved)}}

@@ -20,8 +20,9 @@ const (
 	// maxRelayLinks limits the number of node-to-node relay links in one response. A
 	// cluster of 100 nodes can have about 10,000 such links.
 	maxRelayLinks = 100
-	// balancerSilence is how long a load balancer can go without sending a health check
-	// before it is shown with a warning. Checks normally arrive every few seconds.
+	// balancerSilence is a warning threshold. The topology shows a warning for a load
+	// balancer that has not sent a health check for this long. Checks normally arrive every
+	// few seconds.
 	balancerSilence = time.Minute
 )
 

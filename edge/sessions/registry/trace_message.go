@@ -68,7 +68,7 @@ func messageNotes(m *api.MessageTrace) (notes []string) {
 		missed = missed || n.Missed > 0
 	}
 	if missed {
-		notes = append(notes, "the connections that missed the publication were already closing or were closed for reading too slowly; clients that reconnected received the publication after reconnecting")
+		notes = append(notes, "some connections missed the publication because they were already closing or were closed for reading too slowly; if those clients reconnected, they received the publication then")
 	}
 	if seen["forgotten"] {
 		notes = append(notes, "the state \"forgotten\" indicates that the node read the publication but has discarded its delivery counts; counts are retained only for the newest publications that fit in edge.hot_bytes")

@@ -19,7 +19,7 @@ const (
 	maxTraces         = 16
 	maxBufferedEvents = 500
 
-	mergeWindow = 64 // how many recent events are searched for a matching publication
+	mergeWindow = 64 // maximum number of recent events to search for a matching publication
 )
 
 // TracePublisher sends live events about a user, session or channel on this node to the

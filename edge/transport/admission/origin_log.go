@@ -53,7 +53,7 @@ func (l *originLog) logRejection(p *originPolicy, header, host string, now time.
 		l.log.Warn(`rejected origin "null", which indicates a local file or a sandboxed frame; serve the page over HTTP (for example, with python3 -m http.server) and add its origin to edge.origins`, "host", sanitizeText(host), "allowed", p.String())
 		return
 	}
-	l.log.Warn("origin not allowed; add it to edge.origins to let the page connect", "origin", page, "host", sanitizeText(host), "allowed", p.String())
+	l.log.Warn("origin not allowed; to accept connections from this web page, add its origin to edge.origins", "origin", page, "host", sanitizeText(host), "allowed", p.String())
 }
 
 // String describes the allowed origins for log messages.
@@ -62,7 +62,7 @@ func (p *originPolicy) String() string {
 	case len(p.rules) > 0:
 		return strings.Join(p.texts, ", ")
 	case p.open:
-		return "pages on the same host, using a local host name"
+		return "pages on the same host, but only if the host name is local (such as localhost)"
 	}
 	return "pages on the same host"
 }

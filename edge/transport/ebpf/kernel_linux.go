@@ -95,7 +95,7 @@ func explainError(err error) error {
 
 func (k *kernel) limitations() string {
 	if k.reasons == nil {
-		return "the reasons for resets that this host sends (requires Linux 6.12)"
+		return "the reason why this host sent a TCP reset (requires Linux 6.12)"
 	}
 	return ""
 }

@@ -30,7 +30,7 @@ func checkQuery(query url.Values) *admission.Refusal {
 			continue
 		}
 		if slices.Contains(unsupportedOptions, name) {
-			return reject("the parameter %q is not supported in a GET request for an event stream; use recover=latest, lastEventId or an SDK", name)
+			return reject("the parameter %q is not supported in a GET request for an event stream; use the \"recover=latest\" or \"lastEventId\" parameter instead, or use an SDK", name)
 		}
 		folded := foldName(name)
 		for _, known := range parameters {

@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxProbesInFlight is how many probes may be unanswered on a healthy connection, because a
-// response may still be in transit.
+// maxProbesInFlight is the maximum number of unanswered probes on a healthy connection. It
+// is not 0, because a response may still be in transit.
 const maxProbesInFlight = 1
 
 // readKernelState reads TCP_INFO. It returns the zero value if fd is not a TCP socket. The

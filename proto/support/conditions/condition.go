@@ -17,11 +17,11 @@ type Kind struct {
 	Brief string
 	// Level is the log level of the Began message. The default is slog.LevelWarn.
 	Level slog.Level
-	// Grace is how long the condition may last before a warning is logged. If it is 0, the
+	// Grace sets how long the condition may last before it logs a warning. If it is 0, the
 	// warning is logged immediately, even during Log.Hold.
 	Grace time.Duration
-	// Quiet is how long the condition must go unreported before it is considered resolved.
-	// It is intended for callers that never report a nil error. If Quiet is 0, the
+	// Quiet resolves the condition automatically if the caller has not reported it for this
+	// long. It is intended for callers that never report a nil error. If Quiet is 0, the
 	// condition is resolved only when the caller reports a nil error.
 	Quiet time.Duration
 }

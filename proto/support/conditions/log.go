@@ -107,7 +107,7 @@ func (l *Log) Error(message string, attrs ...any) {
 	l.Event(slog.LevelError, message, message, attrs...)
 }
 
-// eventQuiet is how long an event must stop recurring before it is considered resolved.
+// eventQuiet is the time without a repeat after which the Log treats an event as resolved.
 const eventQuiet = time.Minute
 
 // Event logs an event and treats events with the same key as repeats. It is intended for
