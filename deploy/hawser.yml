@@ -16,9 +16,9 @@
 node:
   # The node's name in NATS subjects, logs and metrics. It must be unique in the cluster
   # and may contain letters, digits, underscores and hyphens. If this setting is empty,
-  # the node reuses the name stored in data_dir, so do not copy that directory to
-  # another machine. If no name is stored yet, the node uses the host name and replaces
-  # unsupported characters with hyphens.
+  # the node reuses the name stored in data_dir. Do not copy that directory to another
+  # machine, because both nodes would then have the same name. If no name is stored yet,
+  # the node uses the host name and replaces unsupported characters with hyphens.
   id: ""
   # The directory for the node's cluster state and the embedded NATS server's streams.
   # Default ./hawser-data. A relative path is resolved from the working directory. Only
@@ -27,8 +27,8 @@ node:
   # A label for the software release that this node runs. If this setting is empty, the
   # hawser version is used. The cluster compares client response times across releases.
   # If one release is slower than the others, the cluster reports the problem and sends
-  # fewer clients to the nodes that run that release. Set a label such as
-  # v0.2.0-kernel-6.18 if your releases also change software other than hawser.
+  # fewer clients to the nodes that run that release. To compare versions of other
+  # software too, such as the kernel, use a label like v0.2.0-kernel-6.18.
   release: ""
   # The minimum level of log messages. Default info. At the info level, the node logs
   # only events that require action or help to reconstruct an incident. At the debug
@@ -45,11 +45,10 @@ node:
   # process. Accepts 0s to 1h. (live)
   drain_timeout: 30s
   # The number of connections per second that a node moves or closes during shutdown. A
-  # value of 0 selects the rate automatically. The node then moves 2% of its sessions
-  # per second, but at least 50 sessions per second. If the sessions cannot move to
-  # another node, the automatic rate is 200 closed connections per second. The node
-  # raises the rate if necessary to finish within drain_timeout. Accepts 0 to 1000000.
-  # (live)
+  # value of 0 selects the rate automatically. The automatic rate is 2% of the node's
+  # sessions per second, with a minimum of 50. If the sessions cannot move to another
+  # node, the node closes 200 connections per second instead. The node raises the rate
+  # if necessary to finish within drain_timeout. Accepts 0 to 1000000. (live)
   drain_rate: 0
   # Declares that a supervisor restarts the process whenever it exits. Default false.
   # The "hawser cluster restart" command works only on supervised nodes. Enable this
@@ -79,11 +78,11 @@ edge:
   origins: []
   # Selects whether commands for an event stream (SSE) must include the stream's secret.
   # Default optional. The SDKs fall back to event streams when WebSocket is unavailable.
-  # With "optional", the node also accepts the SDKs of release 1f2dc874, which identify
-  # a stream only by its URL. Anyone who can read a proxy's access log can impersonate
-  # the users of those SDKs. Switch to "required" once the metric
-  # hawser_edge_stream_commands_total{kind="name"} stops increasing. Accepts optional or
-  # required.
+  # With "optional", the node also accepts commands without the secret. Older SDKs
+  # (release 1f2dc874) need this, because they identify a stream only by its URL. Anyone
+  # who can read a proxy's access log can impersonate the users of those SDKs. Switch to
+  # "required" once the metric hawser_edge_stream_commands_total{kind="name"} stops
+  # increasing. Accepts optional or required.
   stream_secret: optional
   # The time limit for a client to send its HTTP request. Default 5s. If a client takes
   # longer, the node responds with status 408. The limit protects against slowloris
@@ -98,9 +97,9 @@ edge:
   # 4440. Accepts 1s to 5m.
   connect_timeout: 10s
   # How long a connection can be idle before the server sends a ping. Default 25s. A
-  # shorter interval uses more battery power on mobile devices. With a longer interval,
-  # load balancers and NAT gateways may close idle connections, because their idle
-  # timeout is often 60s. Accepts 100ms to 10m.
+  # shorter interval uses more battery power on mobile devices. A longer interval may
+  # exceed the idle timeout of a load balancer or NAT gateway, which is often 60s.
+  # Accepts 100ms to 10m.
   ping_interval: 25s
   # How long the server waits for a response to a ping. Default 10s. If no response
   # arrives in time, the server closes the connection with code 4408. A shorter timeout
@@ -132,8 +131,8 @@ edge:
   # clients are rejected with status 503. Each connection uses one file descriptor, so
   # the open file limit (ulimit -n) also caps the number of connections. If the value is
   # 0, only the open file limit applies. The node reserves a quarter of its file
-  # descriptors, up to a maximum of 1000, for NATS, the admin API and files. Accepts 0
-  # to 10000000. (live)
+  # descriptors (at most 1000) for uses other than clients: NATS, the admin API and
+  # files. Accepts 0 to 10000000. (live)
   max_connections: 100000
   # The maximum number of connections from one IP address. Additional connections are
   # rejected with status 429. A value of 0 means no limit. Offices and mobile carriers
@@ -167,8 +166,8 @@ edge:
   balancer_timeout: 0s
   # The address, such as :8091, where load balancers query the node's health and weight.
   # An empty address disables this listener. The listener supports HAProxy agent checks,
-  # HTTP and gRPC health checks, and xDS for Envoy and gRPC clients. It does not require
-  # a token or expose any secrets. Allow your load balancers to reach this port through
+  # HTTP and gRPC health checks, and xDS for Envoy and gRPC clients. It requires no
+  # token and exposes no secrets. Allow your load balancers to reach this port through
   # the firewall. You can generate their configuration with "hawser front".
   balancer_listen: ""
   # The maximum number of commands per second on one connection. Default 100. A value of
@@ -176,35 +175,33 @@ edge:
   # the limit, its connection is closed with code 4429. Accepts 0 to 1000000.
   rate_messages: 100
   # The number of commands allowed in a burst before rate_messages applies. Default 200.
-  # Leave room for reconnecting clients, which subscribe to all of their channels in one
-  # burst. Accepts 1 to 1000000.
+  # Set it high enough for a reconnecting client to resubscribe to all of its channels
+  # at once. Accepts 1 to 1000000.
   rate_burst: 200
   # The maximum number of bytes per second that one connection may send. Default 1MiB. A
   # value of 0 means no limit. A single burst may contain up to 2 × rate_bytes. As with
   # rate_messages, excess commands fail with error 429. Accepts 0B to 1GiB.
   rate_bytes: 1MiB
   # The maximum size of the send queue of one connection. Default 256KiB. When the queue
-  # is full, the node applies the policy in the channel rule's "slow" key. The default
-  # policy closes the connection with code 4413. A larger queue tolerates slower clients
-  # and uses memory only while a client is lagging. The value must be at least
-  # max_message_bytes. Accepts 4KiB to 1GiB.
+  # is full, the node applies the slow-client policy, which is set by the "slow" key of
+  # the channel rule. The default policy closes the connection with code 4413. A larger
+  # queue tolerates slower clients and uses memory only while a client is lagging. The
+  # value must be at least max_message_bytes. Accepts 4KiB to 1GiB.
   outbox_bytes: 256KiB
   # The maximum total size of all send queues on this node. Default 256MiB. When the
   # limit is reached, the node applies the slow-client policy to the clients with the
   # longest queues. The policy either drops publications or closes the connection with
-  # code 4413. A message that is in several queues counts toward the limit several times
-  # but is stored only once, so actual memory use is lower. Accepts 4KiB to 1TiB.
+  # code 4413. Actual memory use is lower, because a message that is queued for several
+  # clients is counted once per client but stored only once. Accepts 4KiB to 1TiB.
   outbox_total_bytes: 256MiB
   # The extra send queue space for a client that is recovering missed publications.
   # Default 1MiB. This space is added to outbox_bytes. If the missed publications do not
-  # fit, the "recovered" field in the reply to the subscribe command is false. Accepts
-  # 0B to 1GiB.
+  # fit, the subscribe reply contains "recovered": false. Accepts 0B to 1GiB.
   recovery_bytes: 1MiB
   # The maximum number of missed publications that the node reads from JetStream to
   # recover one subscription. Default 1000. If recovery would require reading more
-  # publications, the "recovered" field in the reply to the subscribe command is false.
-  # The limit does not apply to recovery from the node's in-memory history cache.
-  # Accepts 1 to 1000000.
+  # publications, the subscribe reply contains "recovered": false. The limit does not
+  # apply to recovery from the node's in-memory history cache. Accepts 1 to 1000000.
   recovery_messages: 1000
   # The size of the in-memory history cache of one channel. Default 1MiB. The cache
   # holds up to one minute of recent publications for reconnecting clients. Publications
@@ -220,16 +217,16 @@ edge:
   # The maximum combined number of pending RPCs and history requests on one connection.
   # Default 16. Additional requests fail with error 429. Accepts 1 to 10000.
   max_rpc_in_flight: 16
-  # The number of groups that connections are divided into for parallel fan-out. A value
-  # of 0 means one group per CPU (GOMAXPROCS). Accepts 0 to 1024.
+  # The number of shards, which are groups of connections that receive publications in
+  # parallel. A value of 0 means one shard per CPU (GOMAXPROCS). Accepts 0 to 1024.
   shards: 0
   # How long a client remains in presence lists after its connection is lost. Default
   # 5s. If the client reconnects during this grace period, no leave event is sent.
   # Accepts 0s to 1h.
   presence_grace: 5s
   # Enables the demo page at /. Default false. The "hawser dev" command enables this
-  # setting. Whether or not the demo page is enabled, the node serves the JavaScript SDK
-  # at /hawser.js and its npm package at /hawser.tgz.
+  # setting. Even if the demo page is disabled, the node serves the JavaScript SDK at
+  # /hawser.js and as an npm package at /hawser.tgz.
   demo: false
   # The PEM certificate chain for serving wss:// directly. If this setting is empty, the
   # node serves plain ws://, which is suitable behind a load balancer that terminates
@@ -246,23 +243,23 @@ edge:
   # requires tls_cert_file. The node then also listens on UDP, on the same port number
   # as edge.listen. Accepts off or on.
   http3: "off"
-  # Selects where a client can resume a TLS session to avoid a full handshake. Default
-  # node. With "node", a session ticket is valid only on the node that issued it. With
-  # "cluster", the ticket is valid on every node, and the leader rotates the ticket
-  # keys. To use "cluster", set it on all nodes and give them the same
-  # auth.resume_secret. Shared tickets take effect once every node runs a release that
-  # supports them. After that, nodes cannot be downgraded to an older release. Accepts
-  # node or cluster.
+  # Selects the nodes on which a client can resume a TLS session to avoid a full
+  # handshake. Default node. With "node", a session ticket is valid only on the node
+  # that issued it. With "cluster", the ticket is valid on every node, and the leader
+  # rotates the ticket keys. To use "cluster", set it on all nodes and give them the
+  # same auth.resume_secret. Shared tickets take effect once every node runs a release
+  # that supports them. After that, nodes cannot be downgraded to an older release.
+  # Accepts node or cluster.
   tls_tickets: node
   # Selects whether the node uses eBPF to determine why client TCP connections failed.
-  # Default auto. The results appear in the output of "hawser session autopsy". They
-  # include failures that occur after the node has closed the socket. With "auto", eBPF
-  # is used on Linux 5.14 or later if the process has CAP_BPF and CAP_PERFMON. Accepts
-  # auto or off.
+  # Default auto. The results appear in the output of "hawser session autopsy". The
+  # results include failures that occur after the node has closed the socket. With
+  # "auto", eBPF is used on Linux 5.14 or later if the process has CAP_BPF and
+  # CAP_PERFMON. Accepts auto or off.
   ebpf: auto
 
-# Configures how client tokens are verified. This is the only required section, because
-# a node refuses to start if its configuration does not allow any client to connect.
+# Configures how client tokens are verified. This is the only required section. A node
+# refuses to start unless clients have some way to connect.
 auth:
   # The shared secret for verifying HS256 tokens. It must be at least 32 bytes long (RFC
   # 7518 §3.2). HS384 tokens require a secret of at least 48 bytes, and HS512 tokens
@@ -279,8 +276,9 @@ auth:
   hmac_previous_file: ""
   # PEM files that contain the public keys for verifying tokens. Use RSA keys for the RS
   # and PS algorithms (RS256 to PS512), EC keys for ES256 to ES512, and Ed25519 keys for
-  # EdDSA. Each entry has the form FILE, or KID=FILE if the tokens include a key ID. If
-  # jwks_url is also set, every entry must specify a key ID. (live)
+  # EdDSA. Each entry is a file path. If the tokens include a key ID, write the entry as
+  # KID=FILE, where KID is the key ID. If jwks_url is also set, every entry must specify
+  # a key ID. (live)
   public_keys: []
   # The URL of an identity provider's signing keys (RFC 7517). The URL must use HTTPS
   # unless its host is a loopback address. You can find the URL in the jwks_uri field of
@@ -313,9 +311,9 @@ auth:
   # themselves. If this setting is empty, the node uses the "tenant" claim or the "aud"
   # claim. (live)
   tenant_claim: ""
-  # The claim that grants access to channels. Default hw. The name uses the same syntax
-  # as tenant_claim. The claim's value looks like {"sub": ["room.*"], "pub":
-  # ["room.*"]}. (live)
+  # The claim that grants access to channels. Default hw. Write the claim's name in the
+  # same way as for tenant_claim. The claim's value looks like {"sub": ["room.*"],
+  # "pub": ["room.*"]}. (live)
   permissions_claim: hw
   # The accepted signature algorithms, such as ES256. If the list is empty, the node
   # accepts every algorithm that the configured keys support. Unsigned tokens are always
@@ -334,10 +332,11 @@ auth:
   # also attached to the user's publications. Their total size is limited to 1KiB per
   # token. Claims that do not fit are omitted, and a metric records the omission. (live)
   public_claims: []
-  # The token claims that are passed to the backend but never to other clients. For
-  # example, a claim named "role" is sent in the NATS header Hw-Claim-role, in gRPC
-  # metadata, and in the app_claims field of hooks, webhooks and events. As with
-  # public_claims, the total size of these claims is limited to 1KiB per token. (live)
+  # The token claims that are passed to the backend but never to other clients. Hooks,
+  # webhooks and events carry these claims in the app_claims field, and gRPC calls carry
+  # them in metadata. NATS messages carry each claim in a header, such as Hw-Claim-role
+  # for the "role" claim. As with public_claims, the total size of these claims is
+  # limited to 1KiB per token. (live)
   app_claims: []
   # Allows clients to connect without a token. Default false. The "hawser dev" command
   # enables this setting. If a client does send a token, the token must be valid. (live)
@@ -358,11 +357,10 @@ auth:
   # is closed with code 4430. Use the same value on all nodes. Accepts 0 to 1000000.
   max_sessions_per_user: 0
 
-# Defines the channel rules, which control the channels that clients may subscribe to
-# and publish to. The first rule with a matching pattern applies. If no rule matches,
-# the channel does not exist (error 404). In HAWSER_CHANNELS or --channels, write the
-# list on one line: [{pattern: "chat.*", subscribe: allow, publish: allow, publish_to:
-# channel}].
+# Defines the channel rules, which control where clients may subscribe and publish. The
+# first rule with a matching pattern applies. If no rule matches, the channel does not
+# exist (error 404). In HAWSER_CHANNELS or --channels, write the list on one line:
+# [{pattern: "chat.*", subscribe: allow, publish: allow, publish_to: channel}].
 channels:
   # pattern: Selects the channels that the rule applies to. Like a NATS subject, a
   # pattern consists of dot-separated segments. The wildcard "*" matches exactly one
@@ -374,8 +372,8 @@ channels:
   # client may subscribe. Required. Accepts allow, token, app or refuse. (live)
   # publish: Controls which clients may publish. Default refuse. The values are the same
   # as for the "subscribe" key. With "app", the publish hook must approve each
-  # publication, but publish_to still determines where the publication is sent. Backends
-  # can always publish. Accepts allow, token, app or refuse. (live)
+  # publication. An approved publication goes to the destination set by publish_to.
+  # Backends can always publish. Accepts allow, token, app or refuse. (live)
   # publish_to: The destination of client publications. Default app. With "channel", a
   # publication is delivered to all subscribers, as in a chat room. With "app", it is
   # sent to the NATS subject hw.in.TENANT.CHANNEL, and publishing fails if that subject
@@ -384,25 +382,25 @@ channels:
   # slow: The policy for a slow client whose send queue reaches edge.outbox_bytes.
   # Default disconnect. With "disconnect", the connection is closed with code 4413. With
   # "drop_oldest", the oldest queued publications are dropped. With "conflate", only the
-  # newest publication of each channel is kept. The last two policies discard
-  # publications, so use them only for data that is quickly superseded by newer
-  # publications. Accepts disconnect, drop_oldest or conflate. (live)
+  # newest publication of each channel is kept. Both "drop_oldest" and "conflate"
+  # discard publications, so use them only for data that quickly becomes outdated.
+  # Accepts disconnect, drop_oldest or conflate. (live)
   # when_degraded: Selects how the node handles commands while it cannot deliver
   # publications, for example because NATS is unavailable. Default serve. With "serve",
-  # the node attempts each command and responds from memory if it can. With "refuse", it
-  # immediately rejects subscribe, publish and history commands with error 503. Existing
-  # subscriptions are kept in both cases. Accepts serve or refuse. (live)
+  # the node still tries to run each command, using data in memory where possible. With
+  # "refuse", it immediately rejects subscribe, publish and history commands with error
+  # 503. Existing subscriptions are kept in both cases. Accepts serve or refuse. (live)
   # class: Selects whether publications are retained. Default fire. With "fire",
-  # publications are delivered at most once and are not retained. With "history", they
-  # are stored in a JetStream stream, so a reconnecting client either receives the
-  # publications that it missed or is notified of the gap. Backends publish to
-  # hw.fire.TENANT.CHANNEL if the class is "fire", and to hw.pub.TENANT.CHANNEL if it is
-  # "history". The patterns of two history rules may overlap only if the later pattern
-  # is the more general one, as when "room.*" is followed by ">". The two rules then
-  # share one stream, and only the later rule may set the retention keys
-  # (history_messages and the five keys after it). Changing the pattern of a history
-  # rule requires a restart. After the restart, the rule's history is empty. Accepts
-  # fire or history.
+  # publications are delivered at most once and are not retained. With "history",
+  # publications are stored in a JetStream stream. A reconnecting client then receives
+  # the publications that it missed, or is notified that they are no longer available.
+  # For a "fire" channel, backends publish to the NATS subject hw.fire.TENANT.CHANNEL.
+  # For a "history" channel, they publish to hw.pub.TENANT.CHANNEL. If two history rules
+  # overlap, the later rule's pattern must match every channel of the earlier rule. For
+  # example, "room.*" may be followed by ">". The two rules then share one stream, and
+  # only the later rule may set the retention keys (the keys that start with
+  # "history_"). Changing the pattern of a history rule requires a restart. After the
+  # restart, the rule's history is empty. Accepts fire or history.
   # presence: Enables tracking of each channel's members. Default false. Clients that
   # are allowed to subscribe can list the members and receive join and leave events.
   # Backends can list the members with a NATS request to hw.presence.TENANT.CHANNEL.
@@ -415,14 +413,16 @@ channels:
   # Subscribers can filter publications by tag. Backends can always set tags, either in
   # the Hw-Tags header or in an API request. (live)
   # data: Selects how payloads are encoded for clients that use the JSON protocol, such
-  # as the JavaScript SDK. Default auto. With "auto", JSON is sent as JSON, text as
-  # text, and anything else as bytes. Choose "bytes" for binary payloads that could be
-  # mistaken for text or a number. Accepts auto or bytes. (live)
+  # as the JavaScript SDK. Default auto. With "auto", the node detects whether each
+  # payload is JSON, text or binary data and encodes it accordingly. Choose "bytes" for
+  # binary payloads that could be mistaken for text or a number. Accepts auto or bytes.
+  # (live)
   # history_messages: The number of publications retained for each channel. Default 256.
-  # This key and the five keys after it apply only to rules with "class: history". A
-  # later history rule may have a more general pattern, such as ">", that matches all of
-  # this rule's channels. The two rules then share one stream, so either set these six
-  # keys on the later rule or remove the later rule. Accepts 1 to 100000.
+  # All keys that start with "history_" apply only to rules with "class: history". Two
+  # history rules share one stream if the later rule has a broader pattern, such as ">",
+  # that includes the earlier rule's pattern. In that case, only the later rule may set
+  # these keys. To set them on the earlier rule, remove the later rule. Accepts 1 to
+  # 100000.
   # history_age: The retention period of a publication. Default 24h. Set it to at least
   # auth.resume_window. Otherwise, missed publications may expire before a client
   # reconnects. Accepts 2m to 720h.
@@ -436,8 +436,8 @@ channels:
   # exceed it. Each channel uses about 0.7 KB of memory on every NATS server that stores
   # the stream. Accepts 1 to 100000000.
   # replicas: The number of NATS servers that store the history stream. A value of 0
-  # selects 3 replicas in a NATS cluster, or fewer while the cluster has fewer than
-  # three servers. Accepts 0 to 5.
+  # selects 3 replicas, or fewer until the NATS cluster has three servers. Accepts 0 to
+  # 5.
   # storage: Selects where the history stream is stored. Default file. File storage
   # survives a NATS restart. Memory storage is faster, but its contents are lost on
   # restart. Accepts file or memory.
@@ -447,8 +447,8 @@ channels:
 
 # Defines additional URL paths below /ws/TENANT, each with its own restrictions for
 # clients. The first matching entry applies. If a path does not match any entry, the
-# request is rejected with status 404. The path that a client connected to is passed to
-# the backend. In HAWSER_PATHS or --paths, write the list on one line.
+# request is rejected with status 404. The node passes each client's URL path to the
+# backend. In HAWSER_PATHS or --paths, write the list on one line.
 paths:
   # path: A pattern for the part of the URL after the tenant, such as kiosk/*. The
   # pattern consists of slash-separated segments. The wildcard "*" matches exactly one
@@ -475,10 +475,10 @@ nats:
   # nats.cluster_name, nats.cluster_listen and nats.routes.
   url: ""
   # The embedded server's address for NATS connections from backends. Default
-  # 127.0.0.1:4222. Any connected program can publish to every tenant. A non-loopback
-  # address therefore requires credentials: either nats.user and nats.password, or
-  # nats.token. The credentials are sent unencrypted, so keep the port on a private
-  # network behind a firewall.
+  # 127.0.0.1:4222. Any program that connects to this address can publish to every
+  # tenant. A non-loopback address therefore requires credentials: either nats.user and
+  # nats.password, or nats.token. The credentials are sent unencrypted, so keep the port
+  # on a private network behind a firewall.
   listen: 127.0.0.1:4222
   # The .creds file (JWT and seed) for the external NATS cluster.
   credentials_file: ""
@@ -506,8 +506,9 @@ nats:
   # different domain from the servers in nats.url, which is common with leaf nodes. The
   # NATS user then needs permission for $JS.DOMAIN.API.>.
   jetstream_domain: ""
-  # The first token of every NATS subject that hawser uses. Default hw. If two hawser
-  # clusters share a NATS cluster, they must use different prefixes.
+  # The prefix of every NATS subject that hawser uses (the part before the first dot).
+  # Default hw. If two hawser clusters share a NATS cluster, they must use different
+  # prefixes.
   prefix: hw
   # How long a client's RPC waits for a response from a NATS service. Default 5s. If no
   # response arrives in time, the call fails with error 504. Accepts 100ms to 5m.
@@ -563,9 +564,9 @@ nats:
   # The embedded server's address for connections from other NATS servers, such as
   # 10.0.0.1:6222.
   cluster_listen: ""
-  # The cluster_listen addresses of other nodes, such as nats://10.0.0.2:6222. A node
-  # that has joined the cluster also connects to all current members, so the machines
-  # listed here can be replaced later.
+  # The cluster_listen addresses of other nodes, such as nats://10.0.0.2:6222. After a
+  # node joins the cluster, it connects to all current members. You can therefore
+  # replace the listed machines later.
   routes: []
   # Allows a node to start with an empty JetStream store after you switch between
   # standalone and clustered NATS. Default false. The old store is kept on disk. Without
@@ -588,9 +589,9 @@ cluster:
   advertise: ""
   # The URL that clients use to reach this node directly, such as
   # wss://node-1.example.org. If this setting is empty, the URL is derived from
-  # edge.listen, which must then specify a host. The derived URL is not used for clients
-  # that connected through a proxy. Without a usable URL, a client that is asked to move
-  # reconnects to its original URL.
+  # edge.listen, which must then specify a host. The node does not give the derived URL
+  # to clients that connected through a proxy. If the node has no usable URL, clients
+  # that are asked to move to it reconnect to their original URL instead.
   public_url: ""
   # The URL that other nodes and the "hawser" command use to reach admin.listen, such as
   # https://10.0.0.1:8090. If this setting is empty, the URL is derived from
@@ -602,22 +603,23 @@ cluster:
   # is treated as 0 if cluster.join is set. This key is ignored once the node belongs to
   # a cluster. Accepts 0 to 5.
   bootstrap_expect: 1
-  # The number of voting nodes in the Raft group, which replicates the placement ring.
-  # Default 3. A cluster with three voters tolerates one failure. A cluster with five
-  # voters tolerates two failures but commits changes more slowly. If the cluster has
-  # fewer nodes than this value, it uses the largest possible odd number of voters. Use
-  # the same value on all nodes. Accepts 1 to 5.
+  # The number of voting nodes in the Raft group. The group replicates the placement
+  # ring, which assigns sessions to nodes. Default 3. A cluster with three voters
+  # tolerates one failure. A cluster with five voters tolerates two failures but commits
+  # changes more slowly. If the cluster has fewer nodes than this value, it uses the
+  # largest possible odd number of voters. Use the same value on all nodes. Accepts 1 to
+  # 5.
   voters: 3
   # How long voters wait without contact from the leader before they start an election.
-  # Default 500ms. The default is suitable for nodes in a single region, where a failed
-  # leader is then replaced within 1.8s. Use 1s or more if the cluster spans regions.
-  # Use the same value on all nodes. Accepts 100ms to 10s.
+  # Default 500ms. The default is suitable for nodes in a single region. With the
+  # default, the cluster replaces a failed leader within 1.8s. Use 1s or more if the
+  # cluster spans regions. Use the same value on all nodes. Accepts 100ms to 10s.
   leader_timeout: 500ms
   # A list of admin URLs of cluster members, such as http://10.0.0.1:8090. If the list
   # is empty, the node bootstraps a single-node cluster.
   join: []
   # The token that authorizes this node to join the cluster. Generate it with "hawser
-  # token join". Nodes that bootstrap a cluster through bootstrap_expect do not need a
+  # token join". The initial nodes of a new cluster (see bootstrap_expect) do not need a
   # token.
   join_token: ""
   # The path of a file that contains join_token. Leading and trailing white space is
@@ -630,9 +632,10 @@ cluster:
   # Voters are spread across zones. If NATS is embedded, stream replicas are also spread
   # across zones.
   zone: ""
-  # The node's initial relative share of sessions. Default 100. A weight of 100
-  # represents a normal share. The value applies only when the node first joins the
-  # cluster. To change the weight later, use "hawser node weight". Accepts 0 to 10000.
+  # The node's initial weight, which determines its share of the cluster's sessions.
+  # Default 100. A weight of 100 represents a normal share. The value applies only when
+  # the node first joins the cluster. To change the weight later, use "hawser node
+  # weight". Accepts 0 to 10000.
   weight: 100
   # Selects how the node handles new clients while it is draining, has weight 0, or has
   # more than its share of sessions. Default relay. With "relay", the node forwards the
@@ -655,7 +658,7 @@ cluster:
   tls_key_file: ""
 
 # Configures the session journal, which records when each connection opened and how it
-# ended. The journal also covers connections on nodes that crash.
+# ended. The journal records how a connection ended even if its node crashes.
 journal:
   # Selects how the node handles a new connection that cannot be recorded in the
   # journal. Default prefer. With "require", the connection is rejected with status 503.
@@ -670,9 +673,9 @@ journal:
   # to 30s.
   wait: 1s
   # The retention period of journal records. Default 168h. Set it to at least the
-  # lifetime of your longest connections. After a node crashes, the cluster can record
-  # the end of a connection only if the record of the connection's start is still in the
-  # journal. Accepts 2m to 8760h.
+  # lifetime of your longest connections. Otherwise, a connection's opening record may
+  # expire while the connection is open. If its node then crashes, the cluster cannot
+  # record that the connection ended. Accepts 2m to 8760h.
   age: 168h
   # The maximum size of the journal. Default 256MiB. The default size is enough for the
   # records of about two million connections. When the journal is full, the oldest
@@ -688,8 +691,9 @@ journal:
   # 65536. If journal.mode is "prefer", additional connections are accepted without
   # being recorded. Otherwise, they are rejected with status 503. Accepts 1 to 16777216.
   queue: 65536
-  # Enables session events for backends. Default true. The events are published on the
-  # NATS subjects hw.event.TENANT.session.opened, .moved and .closed.
+  # Enables session events for backends. Default true. The node publishes the events on
+  # the NATS subject hw.event.TENANT.session.EVENT, where EVENT is "opened", "moved" or
+  # "closed".
   events: true
   # The maximum number of session events that this node publishes per second. Default
   # 5000. Excess events are dropped and counted in a metric, but are still recorded in
@@ -707,8 +711,8 @@ admin:
   # NAME:ROLE:HASH. ROLE is "viewer", "operator" or "admin". HASH is the hex-encoded
   # SHA-256 hash of the token. Generate a token with "hawser token admin". If
   # admin.listen is a loopback address and no tokens or certificates are configured,
-  # every local program has the admin role. If admin.listen is any other address, adding
-  # the first token requires a restart. (live)
+  # every local program has the admin role. If admin.listen is not a loopback address,
+  # adding the first token requires a restart. (live)
   tokens: []
   # Maps client certificates to roles, so that operators do not need a token. Each entry
   # has the form KIND:VALUE:ROLE, such as CN:ann:operator. KIND is CN, OU, DNS, EMAIL or
@@ -752,10 +756,10 @@ applications:
   # SIGHUP. (live)
   keys_file: ""
   # The maximum number of concurrent API calls on this node. Default 512. Additional
-  # calls are rejected with status 503. A single API key can use up to three quarters of
-  # this capacity for any one tenant. The node allows 4 × max_calls authenticated
-  # connections and the same number of unauthenticated connections. Each request can use
-  # up to 2MiB of memory. Accepts 1 to 65536.
+  # calls are rejected with status 503. Each combination of API key and tenant can use
+  # up to three quarters of this limit. Authenticated and unauthenticated connections
+  # are each limited to four times this value. Each request can use up to 2MiB of
+  # memory. Accepts 1 to 65536.
   max_calls: 512
   # The PEM certificate chain for the API. If this setting is empty, the API accepts
   # HTTP and gRPC requests without TLS.
@@ -772,19 +776,20 @@ webhooks:
   # this name, so renaming the webhook resets its progress. Required. (live)
   # url: The address that events are posted to. Use https unless the network is private.
   # Redirects are not followed. Required. (live)
-  # secrets: The secrets for signing each request according to the Standard Webhooks
-  # specification. Each secret consists of the prefix whsec_ and the base64 encoding of
-  # 24 to 64 bytes. Generate a secret with "hawser token webhook". A request includes
-  # one signature per secret, so you can rotate secrets without downtime. (live)
+  # secrets: The secrets that the node uses to sign requests. Signatures follow the
+  # Standard Webhooks specification. Each secret consists of the prefix whsec_ and the
+  # base64 encoding of 24 to 64 bytes. Generate a secret with "hawser token webhook". A
+  # request includes one signature per secret, so you can rotate secrets without
+  # downtime. (live)
   # secrets_file: A file that contains additional secrets, one per line. The node
   # rereads the file on SIGHUP. (live)
   # events: The event types to send, such as session.closed. An empty list selects all
   # types. (live)
   # tenants: The tenants whose events are sent. An empty list selects all tenants.
   # (live)
-  # channels: Patterns that select channels for the channel.occupied and channel.vacated
-  # events. If the list is empty, these events are not sent. A new pattern applies only
-  # to subscriptions that start after you add it. (live)
+  # channels: Patterns for the channels that generate channel.occupied and
+  # channel.vacated events. If the list is empty, these events are not sent. A new
+  # pattern applies only to subscriptions that start after you add it. (live)
   # batch: The maximum number of events in one request. Default 1. If the value is 1,
   # the request body is the event itself. If the value is higher, the body is always a
   # JSON array. Accepts 1 to 100. (live)
@@ -792,9 +797,10 @@ webhooks:
   # each tenant is limited to a share of this capacity. The events of one session are
   # always sent in order. Accepts 1 to 64. (live)
   # timeout: The time limit for one request. Default 15s. Accepts 1s to 1m. (live)
-  # give_up: The maximum age for retrying an event. Default 72h. Once an undelivered
-  # event reaches this age, the node marks it as a dead letter. You can resend dead
-  # letters with "hawser webhook replay" for as long as they remain in the journal (see
+  # give_up: How long the node keeps retrying an event, measured from the time of the
+  # event. Default 72h. If the event is still undelivered after this time, the node
+  # stops retrying and saves the event as a dead letter. You can resend dead letters
+  # with "hawser webhook replay" for as long as they remain in the journal (see
   # journal.age). Accepts 1m to 8760h. (live)
   []
 
@@ -803,10 +809,10 @@ webhooks:
 # sets "subscribe: app" or "publish: app". See deploy/manual/apps/hooks.md.
 hooks:
   # The backend's hook endpoint, such as https://app.example.org/hawser. An empty URL
-  # disables hooks. The node posts JSON to URL/connect, URL/subscribe and so on. If the
-  # path contains {hook}, the hook's name replaces that placeholder instead of being
-  # appended. Use grpc:// or grpcs:// for gRPC. With a URL such as nats://shop.hooks,
-  # the node sends NATS requests to shop.hooks.connect and so on.
+  # disables hooks. The node posts JSON to URL/connect, URL/subscribe and so on. To put
+  # the hook's name somewhere other than the end of the path, use the placeholder
+  # {hook}. Use grpc:// or grpcs:// for gRPC. With a URL such as nats://shop.hooks, the
+  # node sends NATS requests to shop.hooks.connect and so on.
   url: ""
   # A bearer token that the node sends in the Authorization header, so that the backend
   # can authenticate the node.
@@ -820,8 +826,8 @@ hooks:
   # The names of the handshake headers, such as Cookie, that are forwarded to the
   # connect hook.
   headers: []
-  # A list of patterns, such as shop.*, that select the RPC methods to send to the "rpc"
-  # hook. Calls to all other methods are sent to services on NATS.
+  # A list of the RPC methods that the "rpc" hook handles, given as patterns such as
+  # shop.*. Calls to all other methods are sent to services on NATS.
   rpc: []
   # The time limit for the backend's response. Default 3s. It must be less than
   # edge.connect_timeout. Accepts 10ms to 1m.
@@ -845,13 +851,14 @@ routes:
   # Required. (live)
   # grpc: The URL of the service, such as grpc://127.0.0.1:9000/shop.v1.Shop. Use
   # grpcs:// for TLS. The last segment of the client's method name selects the gRPC
-  # method. Clients may write that segment as GetOrder, getOrder or get_order. If the
-  # URL ends in a method name such as /GetOrder, all calls are sent to that method. The
-  # host name may resolve to several addresses. (live)
-  # nats: A NATS subject, such as billing.quote, that receives the calls instead of a
-  # gRPC service. A final "*" is replaced by the last segment of the client's method
-  # name. The node needs permission to publish to the subject. The "descriptor_file",
-  # "token" and "timeout" keys do not apply to a route to NATS. (live)
+  # method. For example, GetOrder, getOrder and get_order all select the same gRPC
+  # method. If the URL ends in a method name such as /GetOrder, all calls are sent to
+  # that method. The host name may resolve to several addresses. (live)
+  # nats: A NATS subject, such as billing.quote. If this key is set, the route sends
+  # calls to that subject rather than to a gRPC service. A final "*" is replaced by the
+  # last segment of the client's method name. The node needs permission to publish to
+  # the subject. The "descriptor_file", "token" and "timeout" keys do not apply to a
+  # route to NATS. (live)
   # descriptor_file: A file that contains the service's schema. Generate it with "protoc
   # --include_imports --descriptor_set_out". The node rereads the file on SIGHUP. If
   # this key is empty, the node loads the schema through gRPC reflection. (live)
@@ -864,10 +871,10 @@ routes:
   # can use up to 50% of this capacity, and a single tenant can use up to 90%. For a
   # route to NATS, this key has no default; if you do not set it, only nats.max_requests
   # applies. Accepts 1 to 1000000. (live)
-  # authenticates: Makes this route the login call for clients that do not have a user
-  # ID. Default false. These clients must call the route within edge.connect_timeout and
-  # before any other command. If the call fails, the connection is closed with code
-  # 4001, or with code 1013 if the failure is worth retrying. A gRPC service can set the
-  # user ID in the hw-user metadata of its response. To let clients connect without a
-  # token, also enable auth.allow_anonymous. (live)
+  # authenticates: Requires clients that do not have a user ID to log in by calling this
+  # route. Default false. These clients must call the route within edge.connect_timeout
+  # and before any other command. If the call fails, the connection is closed with code
+  # 4001, or with code 1013 if the failure is temporary. A gRPC service can set the user
+  # ID in the hw-user metadata of its response. To let clients connect without a token,
+  # also enable auth.allow_anonymous. (live)
   []

@@ -53,7 +53,7 @@ func (n *Node) balancerPart(name string) (known bool, err error) {
 	}
 	waiting, most := n.system.ShardBacklog(number)
 	if most > 0 && waiting == most {
-		err = fmt.Errorf("node: shard %d has a backlog of %d publications", number, waiting)
+		err = fmt.Errorf("node: delivery shard %d has a backlog of %d publications", number, waiting)
 	}
 	return most > 0, err
 }

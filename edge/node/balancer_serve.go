@@ -35,7 +35,7 @@ type balancing struct {
 func (n *Node) prepareBalancing(cfg config.Config, l listeners, previous *clusterv1.Node, registry prometheus.Registerer) {
 	b := &n.balancing
 	b.dropped = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "hawser_edge_balancer_dropped_total",
-		Help: "Connections closed and xDS streams rejected because the load balancer listener (edge.balancer_listen) reached one of its limits, by reason."}, []string{"reason"})
+		Help: "Number of connections and xDS streams that the load balancer listener (edge.balancer_listen) dropped because it reached a limit, by reason."}, []string{"reason"})
 	registry.MustRegister(b.dropped)
 	b.drops = make(map[balancer.Limit]*host.Failures)
 	for limit, message := range map[balancer.Limit]string{
@@ -87,7 +87,7 @@ func (n *Node) endUndrain(ctx context.Context, dataDir string) {
 		return
 	}
 	if err := balancer.RecordUndrained(dataDir, n.version); err != nil {
-		n.log.Warn("cannot write to the data directory; the next restart will clear any drain state set for this node in HAProxy", "node", n.member.Self, "err", err)
+		n.log.Warn("cannot write to the data directory; if this node is set to drain in HAProxy, restarting the node will clear that state", "node", n.member.Self, "err", err)
 	}
 }
 

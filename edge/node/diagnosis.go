@@ -35,8 +35,8 @@ func (n *Node) openDiagnosis(l *listeners, registry prometheus.Registerer, m *me
 	counter := func(name, help string, value func() uint64) {
 		registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(value()) }))
 	}
-	counter("hawser_edge_accept_overflows_total", "Connection attempts that the kernel dropped because the accept queue of the client listener was full. Linux only.", n.edge.AcceptOverflows())
-	counter("hawser_fabric_history_channels_refused_total", "Client publications to new channels that were rejected because the history_channels limit was reached.", func() uint64 { return n.fabric.Stats().HistoryChannelsRefused })
+	counter("hawser_edge_accept_overflows_total", "Number of client connection attempts that the kernel dropped because the accept queue was full. Linux only.", n.edge.AcceptOverflows())
+	counter("hawser_fabric_history_channels_refused_total", "Number of client publications rejected because they would have created a channel beyond the history_channels limit.", func() uint64 { return n.fabric.Stats().HistoryChannelsRefused })
 	if !n.host.isReal() {
 		return
 	}

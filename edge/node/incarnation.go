@@ -21,9 +21,9 @@ func (n *Node) skipTakenSegments(ctx context.Context, incarnation uint64) bool {
 		// now would cancel the drain or displace the process that owns the node's record.
 		if n.drainErr() == nil && n.member.Ready() == nil {
 			if last, err := j.LastIncarnation(ctx); err == nil {
-				n.log.Info("the journal contains records from an earlier node with the same ID; continuing with a higher incarnation number", "node", n.member.Self, "incarnation", last)
+				n.log.Info("the journal contains records from an earlier node with the same ID; continuing with a higher incarnation number (restart count)", "node", n.member.Self, "incarnation", last)
 				if err := n.member.ReregisterAfter(ctx, last); err != nil {
-					n.log.Warn("cannot register the new incarnation yet; retrying", "node", n.member.Self, "err", err)
+					n.log.Warn("cannot register this node with the cluster again yet; retrying", "node", n.member.Self, "err", err)
 				}
 				break
 			}

@@ -187,9 +187,9 @@ func (n *Node) reregister(ctx context.Context, incarnation uint64) {
 		n.member.View().Node(n.member.Self).GetIncarnation() > incarnation {
 		return
 	}
-	n.onEvicted("another node sealed this node's journal segment")
+	n.onEvicted("another node treated this node as failed and closed its part of the session journal")
 	if err := n.member.Reregister(ctx); err != nil {
-		n.log.Error("cannot register the new incarnation yet; retrying", "node", n.member.Self, "err", err)
+		n.log.Error("cannot register this node with the cluster again yet; retrying", "node", n.member.Self, "err", err)
 	}
 }
 

@@ -28,7 +28,7 @@ func (n *Node) watchRejections(r *host.Rejections, m *metrics.Metrics) {
 		return func() uint64 { return field(n.fabric.Stats()) }
 	}
 
-	limit("attempts to open a test file failed because no file descriptor was available; raise the open file limit", countFileShortages())
+	limit("periodic checks found that no file descriptor was available; raise the open file limit", countFileShortages())
 	limit("handshakes were rejected because edge.max_connections or the open file limit was reached", refused(admission.RefuseFull))
 	limit("handshakes were rejected because edge.accept_rate was exceeded", refused(admission.RefuseRate))
 	limit("connection attempts were dropped because the accept queue was full", n.edge.AcceptOverflows())

@@ -26,7 +26,7 @@ func (a *watchdog) check(now time.Time) error {
 		return nil
 	}
 	if still := now.Sub(*last); still > maxTickStall { // uses monotonic time; pausing the whole machine can also fail one check
-		return fmt.Errorf("node: the actor system has not ticked for %v", still.Round(time.Millisecond))
+		return fmt.Errorf("node: the actor system has made no progress for %v", still.Round(time.Millisecond))
 	}
 	return nil
 }

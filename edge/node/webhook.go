@@ -149,7 +149,7 @@ func (a webhookAdmin) Replay(ctx context.Context, name string) (*api.Replayed, e
 	events, err := a.Service.Replay(ctx, name)
 	switch {
 	case errors.Is(err, webhook.ErrUnknown):
-		return nil, api.Errorf(api.ReasonNotFound, "webhook %q is not configured on this node; run hawser webhook ls to list the webhooks", name)
+		return nil, api.Errorf(api.ReasonNotFound, "webhook %q is not configured on this node; run \"hawser webhook ls\" to list the webhooks", name)
 	case err != nil:
 		return nil, api.Errorf(api.ReasonUnavailable, "%v", err)
 	}

@@ -22,10 +22,9 @@ type Applications struct {
 	// the file on SIGHUP.
 	KeysFile string `yaml:"keys_file" reload:"live"`
 	// MaxCalls is the maximum number of concurrent API calls on this node. Default 512.
-	// Additional calls are rejected with status 503. A single API key can use up to three
-	// quarters of this capacity for any one tenant. The node allows 4 × max_calls
-	// authenticated connections and the same number of unauthenticated connections. Each
-	// request can use up to 2MiB of memory.
+	// Additional calls are rejected with status 503. Each combination of API key and tenant can
+	// use up to three quarters of this limit. Authenticated and unauthenticated connections are
+	// each limited to four times this value. Each request can use up to 2MiB of memory.
 	MaxCalls int `yaml:"max_calls" range:"1..65536"`
 	// TLSCertFile is the PEM certificate chain for the API. If this setting is empty, the
 	// API accepts HTTP and gRPC requests without TLS.

@@ -20,8 +20,9 @@ type Auth struct {
 	HMACPrevious Secret `yaml:"hmac_previous" reload:"live"`
 	// PublicKeys are PEM files that contain the public keys for verifying tokens. Use RSA
 	// keys for the RS and PS algorithms (RS256 to PS512), EC keys for ES256 to ES512, and
-	// Ed25519 keys for EdDSA. Each entry has the form FILE, or KID=FILE if the tokens
-	// include a key ID. If jwks_url is also set, every entry must specify a key ID.
+	// Ed25519 keys for EdDSA. Each entry is a file path. If the tokens include a key ID, write the
+	// entry as KID=FILE, where KID is the key ID. If jwks_url is also set, every entry must
+	// specify a key ID.
 	PublicKeys []string `yaml:"public_keys" reload:"live"`
 	// JWKSURL is the URL of an identity provider's signing keys (RFC 7517). The URL must
 	// use HTTPS unless its host is a loopback address. You can find the URL in the jwks_uri
@@ -54,9 +55,9 @@ type Auth struct {
 	// themselves. If this setting is empty, the node uses the "tenant" claim or the "aud"
 	// claim.
 	TenantClaim string `yaml:"tenant_claim" reload:"live"`
-	// PermissionsClaim is the claim that grants access to channels. Default hw. The name
-	// uses the same syntax as tenant_claim. The claim's value looks like {"sub":
-	// ["room.*"], "pub": ["room.*"]}.
+	// PermissionsClaim is the claim that grants access to channels. Default hw. Write the claim's
+	// name in the same way as for tenant_claim. The claim's value looks like {"sub": ["room.*"],
+	// "pub": ["room.*"]}.
 	PermissionsClaim string `yaml:"permissions_claim" reload:"live"`
 	// Algorithms are the accepted signature algorithms, such as ES256. If the list is
 	// empty, the node accepts every algorithm that the configured keys support. Unsigned
@@ -77,9 +78,10 @@ type Auth struct {
 	// omission.
 	PublicClaims []string `yaml:"public_claims" reload:"live"`
 	// AppClaims are the token claims that are passed to the backend but never to other
-	// clients. For example, a claim named "role" is sent in the NATS header Hw-Claim-role,
-	// in gRPC metadata, and in the app_claims field of hooks, webhooks and events. As with
-	// public_claims, the total size of these claims is limited to 1KiB per token.
+	// clients. Hooks, webhooks and events carry these claims in the app_claims field, and gRPC
+	// calls carry them in metadata. NATS messages carry each claim in a header, such as
+	// Hw-Claim-role for the "role" claim. As with public_claims, the total size of these claims is
+	// limited to 1KiB per token.
 	AppClaims []string `yaml:"app_claims" reload:"live"`
 	// AllowAnonymous allows clients to connect without a token. Default false. The "hawser
 	// dev" command enables this setting. If a client does send a token, the token must be

@@ -14,9 +14,8 @@ type ChannelRule struct {
 	// subscribe. Required.
 	Subscribe Access `yaml:"subscribe" enum:"allow,token,app,refuse"`
 	// Publish controls which clients may publish. Default refuse. The values are the same
-	// as for the "subscribe" key. With "app", the publish hook must approve each
-	// publication, but publish_to still determines where the publication is sent. Backends
-	// can always publish.
+	// as for the "subscribe" key. With "app", the publish hook must approve each publication. An
+	// approved publication goes to the destination set by publish_to. Backends can always publish.
 	Publish Access `yaml:"publish,omitempty" enum:"allow,token,app,refuse"`
 	// PublishTo is the destination of client publications. Default app. With "channel", a
 	// publication is delivered to all subscribers, as in a chat room. With "app", it is
@@ -27,26 +26,25 @@ type ChannelRule struct {
 	// Slow is the policy for a slow client whose send queue reaches edge.outbox_bytes.
 	// Default disconnect. With "disconnect", the connection is closed with code 4413. With
 	// "drop_oldest", the oldest queued publications are dropped. With "conflate", only the
-	// newest publication of each channel is kept. The last two policies discard
-	// publications, so use them only for data that is quickly superseded by newer
-	// publications.
+	// newest publication of each channel is kept. Both "drop_oldest" and "conflate" discard
+	// publications, so use them only for data that quickly becomes outdated.
 	Slow SlowPolicy `yaml:"slow,omitempty" enum:"disconnect,drop_oldest,conflate"`
 	// WhenDegraded selects how the node handles commands while it cannot deliver
-	// publications, for example because NATS is unavailable. Default serve. With "serve",
-	// the node attempts each command and responds from memory if it can. With "refuse", it
+	// publications, for example because NATS is unavailable. Default serve. With "serve", the node
+	// still tries to run each command, using data in memory where possible. With "refuse", it
 	// immediately rejects subscribe, publish and history commands with error 503. Existing
 	// subscriptions are kept in both cases.
 	WhenDegraded WhenDegraded `yaml:"when_degraded,omitempty" enum:"serve,refuse"`
 	// Class selects whether publications are retained. Default fire. With "fire",
-	// publications are delivered at most once and are not retained. With "history", they
-	// are stored in a JetStream stream, so a reconnecting client either receives the
-	// publications that it missed or is notified of the gap. Backends publish to
-	// hw.fire.TENANT.CHANNEL if the class is "fire", and to hw.pub.TENANT.CHANNEL if it is
-	// "history". The patterns of two history rules may overlap only if the later pattern is
-	// the more general one, as when "room.*" is followed by ">". The two rules then share
-	// one stream, and only the later rule may set the retention keys (history_messages and
-	// the five keys after it). Changing the pattern of a history rule requires a restart.
-	// After the restart, the rule's history is empty.
+	// publications are delivered at most once and are not retained. With "history", publications
+	// are stored in a JetStream stream. A reconnecting client then receives the publications that
+	// it missed, or is notified that they are no longer available. For a "fire" channel, backends
+	// publish to the NATS subject hw.fire.TENANT.CHANNEL. For a "history" channel, they publish to
+	// hw.pub.TENANT.CHANNEL. If two history rules overlap, the later rule's pattern must match
+	// every channel of the earlier rule. For example, "room.*" may be followed by ">". The two
+	// rules then share one stream, and only the later rule may set the retention keys
+	// (the keys that start with "history_"). Changing the pattern of a history rule requires a
+	// restart. After the restart, the rule's history is empty.
 	Class Class `yaml:"class,omitempty" enum:"fire,history" reload:"restart"`
 	// Presence enables tracking of each channel's members. Default false. Clients that are
 	// allowed to subscribe can list the members and receive join and leave events. Backends
@@ -62,15 +60,15 @@ type ChannelRule struct {
 	// header or in an API request.
 	Tags bool `yaml:"tags,omitempty"`
 	// Data selects how payloads are encoded for clients that use the JSON protocol, such as
-	// the JavaScript SDK. Default auto. With "auto", JSON is sent as JSON, text as text,
-	// and anything else as bytes. Choose "bytes" for binary payloads that could be mistaken
-	// for text or a number.
+	// the JavaScript SDK. Default auto. With "auto", the node detects whether each payload is
+	// JSON, text or binary data and encodes it accordingly. Choose "bytes" for binary payloads
+	// that could be mistaken for text or a number.
 	Data DataForm `yaml:"data,omitempty" enum:"auto,bytes"`
 	// HistoryMessages is the number of publications retained for each channel. Default 256.
-	// This key and the five keys after it apply only to rules with "class: history". A
-	// later history rule may have a more general pattern, such as ">", that matches all of
-	// this rule's channels. The two rules then share one stream, so either set these six
-	// keys on the later rule or remove the later rule.
+	// All keys that start with "history_" apply only to rules with "class: history". Two history
+	// rules share one stream if the later rule has a broader pattern, such as ">", that includes
+	// the earlier rule's pattern. In that case, only the later rule may set these keys. To set
+	// them on the earlier rule, remove the later rule.
 	HistoryMessages int `yaml:"history_messages,omitempty" range:"1..100000" reload:"restart"`
 	// HistoryAge is the retention period of a publication. Default 24h. Set it to at least
 	// auth.resume_window. Otherwise, missed publications may expire before a client
@@ -87,9 +85,8 @@ type ChannelRule struct {
 	// exceed it. Each channel uses about 0.7 KB of memory on every NATS server that stores
 	// the stream.
 	HistoryChannels int `yaml:"history_channels,omitempty" range:"1..100000000" reload:"restart"`
-	// Replicas is the number of NATS servers that store the history stream. A value of 0
-	// selects 3 replicas in a NATS cluster, or fewer while the cluster has fewer than three
-	// servers.
+	// Replicas is the number of NATS servers that store the history stream. A value of 0 selects 3
+	// replicas, or fewer until the NATS cluster has three servers.
 	Replicas int `yaml:"replicas,omitempty" range:"0..5" reload:"restart"`
 	// Storage selects where the history stream is stored. Default file. File storage
 	// survives a NATS restart. Memory storage is faster, but its contents are lost on

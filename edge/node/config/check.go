@@ -66,10 +66,10 @@ func (k *checker) checkEdge(e Edge) {
 		k.fail("edge.hot_total_bytes", e.HotTotalBytes, "must be at least edge.hot_bytes (%s), so that there is room for the history cache of at least one channel", e.HotBytes)
 	}
 	if e.Engine == "poll" && e.TLSCertFile != "" {
-		k.fail("edge.engine", e.Engine, "must be auto or goroutine when edge.tls_cert_file is set, because the poll engine does not support TLS")
+		k.fail("edge.engine", e.Engine, "must be \"auto\" or \"goroutine\" when edge.tls_cert_file is set, because the poll engine does not support TLS")
 	}
 	if e.Engine == "poll" && runtime.GOOS != "linux" {
-		k.fail("edge.engine", e.Engine, "must be auto or goroutine on %s, because the poll engine requires Linux", runtime.GOOS)
+		k.fail("edge.engine", e.Engine, "must be \"auto\" or \"goroutine\" on %s, because the poll engine requires Linux", runtime.GOOS)
 	}
 	k.checkSetTogether("edge.tls_cert_file", e.TLSCertFile, "edge.tls_key_file", e.TLSKeyFile)
 	if e.HTTP2 == "on" && e.TLSCertFile == "" {
@@ -228,7 +228,7 @@ func (k *checker) checkStreams(c Config) {
 		return // streams are spread over several servers, so conflictWarnings only warns
 	}
 	for _, r := range c.excessReservations() {
-		k.fail(r.key, r.limit, "must be at least %s, the total reserved by %s; NATS cannot create streams beyond this limit", r.sum, strings.Join(r.of, ", "))
+		k.fail(r.key, r.limit, "must be at least %s, which is the total space reserved by %s; NATS cannot create streams beyond this limit", r.sum, strings.Join(r.of, ", "))
 	}
 }
 
@@ -345,7 +345,7 @@ func (k *checker) checkSetTogether(aKey, a, bKey, b string) {
 // the component closest to a failure reports it.
 func (k *checker) timeoutOrder(c Config) {
 	if silence := c.Edge.PingInterval + c.Edge.PongTimeout; c.NATS.RPCTimeout >= silence {
-		k.fail("nats.rpc_timeout", c.NATS.RPCTimeout, "must be less than edge.ping_interval plus edge.pong_timeout (%s), so that an RPC times out before its connection does", textfile.Duration(silence))
+		k.fail("nats.rpc_timeout", c.NATS.RPCTimeout, "must be less than edge.ping_interval plus edge.pong_timeout (%s), so that an RPC times out before the client's connection times out", textfile.Duration(silence))
 	}
 }
 

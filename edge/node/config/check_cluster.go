@@ -39,10 +39,10 @@ func (k *checker) checkCluster(c Cluster) {
 		k.fail("cluster.join", "", "must list the admin URL of a cluster member, unless cluster.bootstrap_expect is 1")
 	}
 	if c.BootstrapExpect != 0 && c.BootstrapExpect%2 == 0 {
-		k.fail("cluster.bootstrap_expect", c.BootstrapExpect, "must be an odd number, because half of the voters is not a quorum")
+		k.fail("cluster.bootstrap_expect", c.BootstrapExpect, "must be an odd number, because a quorum requires more than half of the voters")
 	}
 	if c.Voters%2 == 0 {
-		k.fail("cluster.voters", c.Voters, "must be 1, 3 or 5, because half of the voters is not a quorum")
+		k.fail("cluster.voters", c.Voters, "must be 1, 3 or 5, because a quorum requires more than half of the voters")
 	}
 	if c.BootstrapExpect > c.Voters {
 		k.fail("cluster.bootstrap_expect", c.BootstrapExpect, "must not exceed cluster.voters (%d), because every bootstrap node becomes a voter", c.Voters)
@@ -75,7 +75,7 @@ func (k *checker) checkAdmin(a Admin) {
 	for _, entry := range a.Tokens {
 		token, err := access.ParseToken(entry)
 		if err != nil {
-			k.fail("admin.tokens", clipToken(entry), "must have the form NAME:viewer|operator|admin:HASH, where HASH is a hex-encoded SHA-256 hash; generate a token with hawser token admin")
+			k.fail("admin.tokens", clipToken(entry), "must have the form NAME:ROLE:HASH, where ROLE is \"viewer\", \"operator\" or \"admin\" and HASH is a hex-encoded SHA-256 hash; generate a token with hawser token admin")
 		}
 		if names[token.Name] {
 			k.fail("admin.tokens", token.Name, "token names must be unique")
@@ -84,7 +84,7 @@ func (k *checker) checkAdmin(a Admin) {
 	}
 	for _, entry := range a.Certificates {
 		if _, err := access.ParseCertificate(entry); err != nil {
-			k.fail("admin.certificates", entry, "must have the form CN|OU|DNS|EMAIL|URI:VALUE:viewer|operator|admin")
+			k.fail("admin.certificates", entry, "must have the form KIND:VALUE:ROLE, such as CN:ann:operator; KIND is CN, OU, DNS, EMAIL or URI, and ROLE is \"viewer\", \"operator\" or \"admin\"")
 		}
 	}
 	k.checkSetTogether("admin.tls_cert_file", a.TLSCertFile, "admin.tls_key_file", a.TLSKeyFile)

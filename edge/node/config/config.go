@@ -28,20 +28,19 @@ type Config struct {
 	Node Node `yaml:"node"`
 	// Edge configures the client listener and the limits that apply to clients.
 	Edge Edge `yaml:"edge"`
-	// Auth configures how client tokens are verified. This is the only required section,
-	// because a node refuses to start if its configuration does not allow any client to
-	// connect.
+	// Auth configures how client tokens are verified. This is the only required section. A node
+	// refuses to start unless clients have some way to connect.
 	Auth Auth `yaml:"auth"`
-	// Channels defines the channel rules, which control the channels that clients may
-	// subscribe to and publish to. The first rule with a matching pattern applies. If no
-	// rule matches, the channel does not exist (error 404). In HAWSER_CHANNELS or
+	// Channels defines the channel rules, which control where clients may subscribe and publish.
+	// The first rule with a matching pattern applies. If no rule matches, the channel does not
+	// exist (error 404). In HAWSER_CHANNELS or
 	// --channels, write the list on one line: [{pattern: "chat.*", subscribe: allow,
 	// publish: allow, publish_to: channel}].
 	Channels []ChannelRule `yaml:"channels" reload:"live"`
 	// Paths defines additional URL paths below /ws/TENANT, each with its own restrictions
 	// for clients. The first matching entry applies. If a path does not match any entry,
-	// the request is rejected with status 404. The path that a client connected to is
-	// passed to the backend. In HAWSER_PATHS or --paths, write the list on one line.
+	// the request is rejected with status 404. The node passes each client's URL path to the
+	// backend. In HAWSER_PATHS or --paths, write the list on one line.
 	Paths []PathRule `yaml:"paths"`
 	// NATS configures the message broker, which is either embedded in the node or an
 	// external NATS cluster.
@@ -50,7 +49,7 @@ type Config struct {
 	// defaults, the node forms a single-node cluster that other nodes can join.
 	Cluster Cluster `yaml:"cluster"`
 	// Journal configures the session journal, which records when each connection opened and
-	// how it ended. The journal also covers connections on nodes that crash.
+	// how it ended. The journal records how a connection ended even if its node crashes.
 	Journal Journal `yaml:"journal"`
 	// Admin configures the HTTP endpoint for health checks, metrics, profiles and cluster
 	// management.
@@ -81,10 +80,10 @@ type Config struct {
 // Node holds the keys of the node section.
 type Node struct {
 	// ID is the node's name in NATS subjects, logs and metrics. It must be unique in the
-	// cluster and may contain letters, digits, underscores and hyphens. If this setting is
-	// empty, the node reuses the name stored in data_dir, so do not copy that directory to
-	// another machine. If no name is stored yet, the node uses the host name and replaces
-	// unsupported characters with hyphens.
+	// cluster and may contain letters, digits, underscores and hyphens. If this setting is empty,
+	// the node reuses the name stored in data_dir. Do not copy that directory to another machine,
+	// because both nodes would then have the same name. If no name is stored yet, the node uses
+	// the host name and replaces unsupported characters with hyphens.
 	ID string `yaml:"id"`
 	// DataDir is the directory for the node's cluster state and the embedded NATS server's
 	// streams. Default ./hawser-data. A relative path is resolved from the working
@@ -93,8 +92,8 @@ type Node struct {
 	// Release is a label for the software release that this node runs. If this setting is
 	// empty, the hawser version is used. The cluster compares client response times across
 	// releases. If one release is slower than the others, the cluster reports the problem
-	// and sends fewer clients to the nodes that run that release. Set a label such as
-	// v0.2.0-kernel-6.18 if your releases also change software other than hawser.
+	// and sends fewer clients to the nodes that run that release. To compare versions of other
+	// software too, such as the kernel, use a label like v0.2.0-kernel-6.18.
 	Release string `yaml:"release"`
 	// LogLevel is the minimum level of log messages. Default info. At the info level, the
 	// node logs only events that require action or help to reconstruct an incident. At the
@@ -110,10 +109,10 @@ type Node struct {
 	// the process.
 	DrainTimeout time.Duration `yaml:"drain_timeout" range:"0s..1h" reload:"live"`
 	// DrainRate is the number of connections per second that a node moves or closes during
-	// shutdown. A value of 0 selects the rate automatically. The node then moves 2% of its
-	// sessions per second, but at least 50 sessions per second. If the sessions cannot move
-	// to another node, the automatic rate is 200 closed connections per second. The node
-	// raises the rate if necessary to finish within drain_timeout.
+	// shutdown. A value of 0 selects the rate automatically. The automatic rate is 2% of the
+	// node's sessions per second, with a minimum of 50. If the sessions cannot move to another
+	// node, the node closes 200 connections per second instead. The node raises the rate if
+	// necessary to finish within drain_timeout.
 	DrainRate int `yaml:"drain_rate" range:"0..1000000" reload:"live"`
 	// Supervised declares that a supervisor restarts the process whenever it exits. Default
 	// false. The "hawser cluster restart" command works only on supervised nodes. Enable
@@ -136,9 +135,9 @@ type Cluster struct {
 	Advertise string `yaml:"advertise"`
 	// PublicURL is the URL that clients use to reach this node directly, such as
 	// wss://node-1.example.org. If this setting is empty, the URL is derived from
-	// edge.listen, which must then specify a host. The derived URL is not used for clients
-	// that connected through a proxy. Without a usable URL, a client that is asked to move
-	// reconnects to its original URL.
+	// edge.listen, which must then specify a host. The node does not give the derived URL to
+	// clients that connected through a proxy. If the node has no usable URL, clients that are
+	// asked to move to it reconnect to their original URL instead.
 	PublicURL string `yaml:"public_url"`
 	// AdminURL is the URL that other nodes and the "hawser" command use to reach
 	// admin.listen, such as https://10.0.0.1:8090. If this setting is empty, the URL is
@@ -150,23 +149,23 @@ type Cluster struct {
 	// an existing one. A value of 1 is treated as 0 if cluster.join is set. This key is
 	// ignored once the node belongs to a cluster.
 	BootstrapExpect int `yaml:"bootstrap_expect" range:"0..5"`
-	// Voters is the number of voting nodes in the Raft group, which replicates the
-	// placement ring. Default 3. A cluster with three voters tolerates one failure. A
-	// cluster with five voters tolerates two failures but commits changes more slowly. If
-	// the cluster has fewer nodes than this value, it uses the largest possible odd number
-	// of voters. Use the same value on all nodes.
+	// Voters is the number of voting nodes in the Raft group. The group replicates the placement
+	// ring, which assigns sessions to nodes. Default 3. A cluster with three voters tolerates one
+	// failure. A cluster with five voters tolerates two failures but commits changes more slowly.
+	// If the cluster has fewer nodes than this value, it uses the largest possible odd number of
+	// voters. Use the same value on all nodes.
 	Voters int `yaml:"voters" range:"1..5"`
 	// LeaderTimeout is how long voters wait without contact from the leader before they
-	// start an election. Default 500ms. The default is suitable for nodes in a single
-	// region, where a failed leader is then replaced within 1.8s. Use 1s or more if the
-	// cluster spans regions. Use the same value on all nodes.
+	// start an election. Default 500ms. The default is suitable for nodes in a single region. With
+	// the default, the cluster replaces a failed leader within 1.8s. Use 1s or more if the cluster
+	// spans regions. Use the same value on all nodes.
 	LeaderTimeout time.Duration `yaml:"leader_timeout" range:"100ms..10s"`
 	// Join is a list of admin URLs of cluster members, such as http://10.0.0.1:8090. If the
 	// list is empty, the node bootstraps a single-node cluster.
 	Join []string `yaml:"join"`
 	// JoinToken is the token that authorizes this node to join the cluster. Generate it
-	// with "hawser token join". Nodes that bootstrap a cluster through bootstrap_expect do
-	// not need a token.
+	// with "hawser token join". The initial nodes of a new cluster (see bootstrap_expect) do not
+	// need a token.
 	JoinToken Secret `yaml:"join_token"`
 	// Voter allows this node to become a voter. Default true. Disable it on short-lived
 	// machines.
@@ -175,9 +174,9 @@ type Cluster struct {
 	// accepted. Voters are spread across zones. If NATS is embedded, stream replicas are
 	// also spread across zones.
 	Zone string `yaml:"zone"`
-	// Weight is the node's initial relative share of sessions. Default 100. A weight of 100
-	// represents a normal share. The value applies only when the node first joins the
-	// cluster. To change the weight later, use "hawser node weight".
+	// Weight is the node's initial weight, which determines its share of the cluster's sessions.
+	// Default 100. A weight of 100 represents a normal share. The value applies only when the node
+	// first joins the cluster. To change the weight later, use "hawser node weight".
 	Weight int `yaml:"weight" range:"0..10000"`
 	// Placement selects how the node handles new clients while it is draining, has weight
 	// 0, or has more than its share of sessions. Default relay. With "relay", the node
@@ -214,9 +213,9 @@ type Journal struct {
 	// the number of records that are lost if the node crashes while NATS is slow.
 	Wait time.Duration `yaml:"wait" range:"10ms..30s"`
 	// Age is the retention period of journal records. Default 168h. Set it to at least the
-	// lifetime of your longest connections. After a node crashes, the cluster can record
-	// the end of a connection only if the record of the connection's start is still in the
-	// journal.
+	// lifetime of your longest connections. Otherwise, a connection's opening record may expire
+	// while the connection is open. If its node then crashes, the cluster cannot record that the
+	// connection ended.
 	Age time.Duration `yaml:"age" range:"2m..8760h"`
 	// Bytes is the maximum size of the journal. Default 256MiB. The default size is enough
 	// for the records of about two million connections. When the journal is full, the
@@ -231,8 +230,9 @@ type Journal struct {
 	// Default 65536. If journal.mode is "prefer", additional connections are accepted
 	// without being recorded. Otherwise, they are rejected with status 503.
 	Queue int `yaml:"queue" range:"1..16777216"`
-	// Events enables session events for backends. Default true. The events are published on
-	// the NATS subjects hw.event.TENANT.session.opened, .moved and .closed.
+	// Events enables session events for backends. Default true. The node publishes the events on
+	// the NATS subject hw.event.TENANT.session.EVENT, where EVENT is "opened", "moved" or
+	// "closed".
 	Events bool `yaml:"events"`
 	// EventRate is the maximum number of session events that this node publishes per
 	// second. Default 5000. Excess events are dropped and counted in a metric, but are
@@ -257,7 +257,7 @@ type Admin struct {
 	// form NAME:ROLE:HASH. ROLE is "viewer", "operator" or "admin". HASH is the hex-encoded
 	// SHA-256 hash of the token. Generate a token with "hawser token admin". If
 	// admin.listen is a loopback address and no tokens or certificates are configured,
-	// every local program has the admin role. If admin.listen is any other address, adding
+	// every local program has the admin role. If admin.listen is not a loopback address, adding
 	// the first token requires a restart.
 	Tokens []string `yaml:"tokens" reload:"live"`
 	// Certificates maps client certificates to roles, so that operators do not need a

@@ -28,10 +28,10 @@ type Edge struct {
 	Origins []string `yaml:"origins" reload:"live"`
 	// StreamSecret selects whether commands for an event stream (SSE) must include the
 	// stream's secret. Default optional. The SDKs fall back to event streams when WebSocket
-	// is unavailable. With "optional", the node also accepts the SDKs of release 1f2dc874,
-	// which identify a stream only by its URL. Anyone who can read a proxy's access log can
-	// impersonate the users of those SDKs. Switch to "required" once the metric
-	// hawser_edge_stream_commands_total{kind="name"} stops increasing.
+	// is unavailable. With "optional", the node also accepts commands without the secret. Older
+	// SDKs (release 1f2dc874) need this, because they identify a stream only by its URL. Anyone
+	// who can read a proxy's access log can impersonate the users of those SDKs. Switch to
+	// "required" once the metric hawser_edge_stream_commands_total{kind="name"} stops increasing.
 	StreamSecret string `yaml:"stream_secret" enum:"optional,required"`
 	// HeaderTimeout is the time limit for a client to send its HTTP request. Default 5s. If
 	// a client takes longer, the node responds with status 408. The limit protects against
@@ -46,9 +46,8 @@ type Edge struct {
 	// closed with code 4440.
 	ConnectTimeout time.Duration `yaml:"connect_timeout" range:"1s..5m"`
 	// PingInterval is how long a connection can be idle before the server sends a ping.
-	// Default 25s. A shorter interval uses more battery power on mobile devices. With a
-	// longer interval, load balancers and NAT gateways may close idle connections, because
-	// their idle timeout is often 60s.
+	// Default 25s. A shorter interval uses more battery power on mobile devices. A longer interval
+	// may exceed the idle timeout of a load balancer or NAT gateway, which is often 60s.
 	PingInterval time.Duration `yaml:"ping_interval" range:"100ms..10m"`
 	// PongTimeout is how long the server waits for a response to a ping. Default 10s. If no
 	// response arrives in time, the server closes the connection with code 4408. A shorter
@@ -78,8 +77,8 @@ type Edge struct {
 	// 100000. Additional clients are rejected with status 503. Each connection uses one
 	// file descriptor, so the open file limit (ulimit -n) also caps the number of
 	// connections. If the value is 0, only the open file limit applies. The node reserves a
-	// quarter of its file descriptors, up to a maximum of 1000, for NATS, the admin API and
-	// files.
+	// quarter of its file descriptors (at most 1000) for uses other than clients: NATS, the admin
+	// API and files.
 	MaxConnections int `yaml:"max_connections" range:"0..10000000" reload:"live"`
 	// MaxConnectionsPerIP is the maximum number of connections from one IP address.
 	// Additional connections are rejected with status 429. A value of 0 means no limit.
@@ -114,44 +113,41 @@ type Edge struct {
 	// BalancerListen is the address, such as :8091, where load balancers query the node's
 	// health and weight. An empty address disables this listener. The listener supports
 	// HAProxy agent checks, HTTP and gRPC health checks, and xDS for Envoy and gRPC
-	// clients. It does not require a token or expose any secrets. Allow your load balancers
-	// to reach this port through the firewall. You can generate their configuration with
-	// "hawser front".
+	// clients. It requires no token and exposes no secrets. Allow your load balancers to reach
+	// this port through the firewall. You can generate their configuration with "hawser front".
 	BalancerListen string `yaml:"balancer_listen"`
 	// RateMessages is the maximum number of commands per second on one connection. Default
 	// 100. A value of 0 means no limit. Excess commands fail with error 429. If a client
 	// keeps exceeding the limit, its connection is closed with code 4429.
 	RateMessages int `yaml:"rate_messages" range:"0..1000000"`
 	// RateBurst is the number of commands allowed in a burst before rate_messages applies.
-	// Default 200. Leave room for reconnecting clients, which subscribe to all of their
-	// channels in one burst.
+	// Default 200. Set it high enough for a reconnecting client to resubscribe to all of its
+	// channels at once.
 	RateBurst int `yaml:"rate_burst" range:"1..1000000"`
 	// RateBytes is the maximum number of bytes per second that one connection may send.
 	// Default 1MiB. A value of 0 means no limit. A single burst may contain up to 2 ×
 	// rate_bytes. As with rate_messages, excess commands fail with error 429.
 	RateBytes Size `yaml:"rate_bytes" range:"0B..1GiB"`
 	// OutboxBytes is the maximum size of the send queue of one connection. Default 256KiB.
-	// When the queue is full, the node applies the policy in the channel rule's "slow" key.
-	// The default policy closes the connection with code 4413. A larger queue tolerates
-	// slower clients and uses memory only while a client is lagging. The value must be at
-	// least max_message_bytes.
+	// When the queue is full, the node applies the slow-client policy, which is set by the "slow"
+	// key of the channel rule. The default policy closes the connection with code 4413. A larger
+	// queue tolerates slower clients and uses memory only while a client is lagging. The value
+	// must be at least max_message_bytes.
 	OutboxBytes Size `yaml:"outbox_bytes" range:"4KiB..1GiB"`
 	// OutboxTotalBytes is the maximum total size of all send queues on this node. Default
 	// 256MiB. When the limit is reached, the node applies the slow-client policy to the
 	// clients with the longest queues. The policy either drops publications or closes the
-	// connection with code 4413. A message that is in several queues counts toward the
-	// limit several times but is stored only once, so actual memory use is lower.
+	// connection with code 4413. Actual memory use is lower, because a message that is queued for
+	// several clients is counted once per client but stored only once.
 	OutboxTotalBytes Size `yaml:"outbox_total_bytes" range:"4KiB..1TiB"`
 	// RecoveryBytes is the extra send queue space for a client that is recovering missed
 	// publications. Default 1MiB. This space is added to outbox_bytes. If the missed
-	// publications do not fit, the "recovered" field in the reply to the subscribe command
-	// is false.
+	// publications do not fit, the subscribe reply contains "recovered": false.
 	RecoveryBytes Size `yaml:"recovery_bytes" range:"0B..1GiB"`
 	// RecoveryMessages is the maximum number of missed publications that the node reads
 	// from JetStream to recover one subscription. Default 1000. If recovery would require
-	// reading more publications, the "recovered" field in the reply to the subscribe
-	// command is false. The limit does not apply to recovery from the node's in-memory
-	// history cache.
+	// reading more publications, the subscribe reply contains "recovered": false. The limit does
+	// not apply to recovery from the node's in-memory history cache.
 	RecoveryMessages int `yaml:"recovery_messages" range:"1..1000000"`
 	// HotBytes is the size of the in-memory history cache of one channel. Default 1MiB. The
 	// cache holds up to one minute of recent publications for reconnecting clients.
@@ -167,16 +163,16 @@ type Edge struct {
 	// MaxRPCInFlight is the maximum combined number of pending RPCs and history requests on
 	// one connection. Default 16. Additional requests fail with error 429.
 	MaxRPCInFlight int `yaml:"max_rpc_in_flight" range:"1..10000"`
-	// Shards is the number of groups that connections are divided into for parallel
-	// fan-out. A value of 0 means one group per CPU (GOMAXPROCS).
+	// Shards is the number of shards, which are groups of connections that receive publications in
+	// parallel. A value of 0 means one shard per CPU (GOMAXPROCS).
 	Shards int `yaml:"shards" range:"0..1024"`
 	// PresenceGrace is how long a client remains in presence lists after its connection is
 	// lost. Default 5s. If the client reconnects during this grace period, no leave event
 	// is sent.
 	PresenceGrace time.Duration `yaml:"presence_grace" range:"0s..1h"`
 	// Demo enables the demo page at /. Default false. The "hawser dev" command enables this
-	// setting. Whether or not the demo page is enabled, the node serves the JavaScript SDK
-	// at /hawser.js and its npm package at /hawser.tgz.
+	// setting. Even if the demo page is disabled, the node serves the JavaScript SDK at /hawser.js
+	// and as an npm package at /hawser.tgz.
 	Demo bool `yaml:"demo"`
 	// TLSCertFile is the PEM certificate chain for serving wss:// directly. If this setting
 	// is empty, the node serves plain ws://, which is suitable behind a load balancer that
@@ -192,16 +188,16 @@ type Edge struct {
 	// It requires tls_cert_file. The node then also listens on UDP, on the same port number
 	// as edge.listen.
 	HTTP3 string `yaml:"http3" enum:"off,on"`
-	// TLSTickets selects where a client can resume a TLS session to avoid a full handshake.
-	// Default node. With "node", a session ticket is valid only on the node that issued it.
-	// With "cluster", the ticket is valid on every node, and the leader rotates the ticket
-	// keys. To use "cluster", set it on all nodes and give them the same
-	// auth.resume_secret. Shared tickets take effect once every node runs a release that
-	// supports them. After that, nodes cannot be downgraded to an older release.
+	// TLSTickets selects the nodes on which a client can resume a TLS session to avoid a full
+	// handshake. Default node. With "node", a session ticket is valid only on the node that issued
+	// it. With "cluster", the ticket is valid on every node, and the leader rotates the ticket
+	// keys. To use "cluster", set it on all nodes and give them the same auth.resume_secret.
+	// Shared tickets take effect once every node runs a release that supports them. After that,
+	// nodes cannot be downgraded to an older release.
 	TLSTickets TLSTickets `yaml:"tls_tickets" enum:"node,cluster"`
 	// EBPF selects whether the node uses eBPF to determine why client TCP connections
 	// failed. Default auto. The results appear in the output of "hawser session autopsy".
-	// They include failures that occur after the node has closed the socket. With "auto",
+	// The results include failures that occur after the node has closed the socket. With "auto",
 	// eBPF is used on Linux 5.14 or later if the process has CAP_BPF and CAP_PERFMON.
 	EBPF string `yaml:"ebpf" enum:"auto,off"`
 }

@@ -107,7 +107,7 @@ func EnvironWarnings(environ []string) []string {
 	if len(ignored) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("environment: ignoring %s: no such setting; run hawser config doc to list all settings", strings.Join(ignored, ", "))}
+	return []string{fmt.Sprintf("environment: ignoring %s: no such setting; run \"hawser config doc\" to list all settings", strings.Join(ignored, ", "))}
 }
 
 // EnvFile returns the path of node.env, the environment file in the same directory as the

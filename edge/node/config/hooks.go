@@ -16,10 +16,10 @@ import (
 // Hooks holds the keys of the hooks section.
 type Hooks struct {
 	// URL is the backend's hook endpoint, such as https://app.example.org/hawser. An empty
-	// URL disables hooks. The node posts JSON to URL/connect, URL/subscribe and so on. If
-	// the path contains {hook}, the hook's name replaces that placeholder instead of being
-	// appended. Use grpc:// or grpcs:// for gRPC. With a URL such as nats://shop.hooks, the
-	// node sends NATS requests to shop.hooks.connect and so on.
+	// URL disables hooks. The node posts JSON to URL/connect, URL/subscribe and so on. To put the
+	// hook's name somewhere other than the end of the path, use the placeholder {hook}. Use
+	// grpc:// or grpcs:// for gRPC. With a URL such as nats://shop.hooks, the node sends NATS
+	// requests to shop.hooks.connect and so on.
 	URL string `yaml:"url"`
 	// Token is a bearer token that the node sends in the Authorization header, so that the
 	// backend can authenticate the node.
@@ -31,8 +31,8 @@ type Hooks struct {
 	// Headers are the names of the handshake headers, such as Cookie, that are forwarded to
 	// the connect hook.
 	Headers []string `yaml:"headers"`
-	// RPC is a list of patterns, such as shop.*, that select the RPC methods to send to the
-	// "rpc" hook. Calls to all other methods are sent to services on NATS.
+	// RPC is a list of the RPC methods that the "rpc" hook handles, given as patterns such as
+	// shop.*. Calls to all other methods are sent to services on NATS.
 	RPC []string `yaml:"rpc"`
 	// Timeout is the time limit for the backend's response. Default 3s. It must be less
 	// than edge.connect_timeout.

@@ -10,10 +10,10 @@ type NATS struct {
 	// nats.cluster_name, nats.cluster_listen and nats.routes.
 	URL string `yaml:"url"`
 	// Listen is the embedded server's address for NATS connections from backends. Default
-	// 127.0.0.1:4222. Any connected program can publish to every tenant. A non-loopback
-	// address therefore requires credentials: either nats.user and nats.password, or
-	// nats.token. The credentials are sent unencrypted, so keep the port on a private
-	// network behind a firewall.
+	// 127.0.0.1:4222. Any program that connects to this address can publish to every tenant. A
+	// non-loopback address therefore requires credentials: either nats.user and nats.password, or
+	// nats.token. The credentials are sent unencrypted, so keep the port on a private network
+	// behind a firewall.
 	Listen string `yaml:"listen"`
 	// CredentialsFile is the .creds file (JWT and seed) for the external NATS cluster.
 	CredentialsFile string `yaml:"credentials_file"`
@@ -38,8 +38,8 @@ type NATS struct {
 	// JetStream runs in a different domain from the servers in nats.url, which is common
 	// with leaf nodes. The NATS user then needs permission for $JS.DOMAIN.API.>.
 	JetStreamDomain string `yaml:"jetstream_domain"`
-	// Prefix is the first token of every NATS subject that hawser uses. Default hw. If two
-	// hawser clusters share a NATS cluster, they must use different prefixes.
+	// Prefix is the prefix of every NATS subject that hawser uses (the part before the first dot).
+	// Default hw. If two hawser clusters share a NATS cluster, they must use different prefixes.
 	Prefix string `yaml:"prefix"`
 	// RPCTimeout is how long a client's RPC waits for a response from a NATS service.
 	// Default 5s. If no response arrives in time, the call fails with error 504.
@@ -94,8 +94,8 @@ type NATS struct {
 	// servers, such as 10.0.0.1:6222.
 	ClusterListen string `yaml:"cluster_listen"`
 	// Routes are the cluster_listen addresses of other nodes, such as nats://10.0.0.2:6222.
-	// A node that has joined the cluster also connects to all current members, so the
-	// machines listed here can be replaced later.
+	// After a node joins the cluster, it connects to all current members. You can therefore
+	// replace the listed machines later.
 	Routes []string `yaml:"routes"`
 	// AcceptFreshStore allows a node to start with an empty JetStream store after you
 	// switch between standalone and clustered NATS. Default false. The old store is kept on

@@ -188,8 +188,8 @@ func writeContents(b *bytes.Buffer) {
 func writeTelemetry(b *bytes.Buffer) {
 	b.WriteString("\n## OpenTelemetry\n\nA node can export its metrics and traces over OTLP. The standard environment variables configure the export, and " +
 		"`hawser config check` warns about values that it cannot use. Values such as `gzip` and `true` are case-insensitive. Variables that begin with `OTEL_EXPORTER_OTLP_` " +
-		"can also be set for one signal, such as `OTEL_EXPORTER_OTLP_TRACES_ENDPOINT`. If the collector requests a pause with `Retry-After` or gRPC's `RetryInfo`, " +
-		"the node stops exporting that signal for the requested time, up to an hour.\n\n" +
+		"can also be set separately for metrics or traces, as in `OTEL_EXPORTER_OTLP_TRACES_ENDPOINT`. If the collector requests a pause with `Retry-After` or gRPC's `RetryInfo`, " +
+		"the node pauses the affected export (metrics or traces) for that long, up to an hour.\n\n" +
 		"| variable | default | description |\n|---|---|---|\n")
 	for _, v := range otlp.Variables {
 		value := v.Default

@@ -22,14 +22,14 @@ type Route struct {
 	RPC string `yaml:"rpc"`
 	// GRPC is the URL of the service, such as grpc://127.0.0.1:9000/shop.v1.Shop. Use
 	// grpcs:// for TLS. The last segment of the client's method name selects the gRPC
-	// method. Clients may write that segment as GetOrder, getOrder or get_order. If the URL
-	// ends in a method name such as /GetOrder, all calls are sent to that method. The host
+	// method. For example, GetOrder, getOrder and get_order all select the same gRPC method. If
+	// the URL ends in a method name such as /GetOrder, all calls are sent to that method. The host
 	// name may resolve to several addresses.
 	GRPC string `yaml:"grpc,omitempty"`
-	// NATS is a NATS subject, such as billing.quote, that receives the calls instead of a
-	// gRPC service. A final "*" is replaced by the last segment of the client's method
-	// name. The node needs permission to publish to the subject. The "descriptor_file",
-	// "token" and "timeout" keys do not apply to a route to NATS.
+	// NATS is a NATS subject, such as billing.quote. If this key is set, the route sends calls to
+	// that subject rather than to a gRPC service. A final "*" is replaced by the last segment of
+	// the client's method name. The node needs permission to publish to the subject. The
+	// "descriptor_file", "token" and "timeout" keys do not apply to a route to NATS.
 	NATS string `yaml:"nats,omitempty"`
 	// DescriptorFile is a file that contains the service's schema. Generate it with "protoc
 	// --include_imports --descriptor_set_out". The node rereads the file on SIGHUP. If this
@@ -46,12 +46,11 @@ type Route struct {
 	// use up to 50% of this capacity, and a single tenant can use up to 90%. For a route to
 	// NATS, this key has no default; if you do not set it, only nats.max_requests applies.
 	MaxInFlight int `yaml:"max_in_flight,omitempty" range:"1..1000000"`
-	// Authenticates makes this route the login call for clients that do not have a user ID.
-	// Default false. These clients must call the route within edge.connect_timeout and
-	// before any other command. If the call fails, the connection is closed with code 4001,
-	// or with code 1013 if the failure is worth retrying. A gRPC service can set the user
-	// ID in the hw-user metadata of its response. To let clients connect without a token,
-	// also enable auth.allow_anonymous.
+	// Authenticates requires clients that do not have a user ID to log in by calling this route.
+	// Default false. These clients must call the route within edge.connect_timeout and before any
+	// other command. If the call fails, the connection is closed with code 4001, or with code 1013
+	// if the failure is temporary. A gRPC service can set the user ID in the hw-user metadata of
+	// its response. To let clients connect without a token, also enable auth.allow_anonymous.
 	Authenticates bool `yaml:"authenticates,omitempty"`
 }
 
@@ -117,7 +116,7 @@ func (c Config) routeWarnings() (all []string) {
 	}
 	for _, r := range c.Routes {
 		if r.Authenticates && !c.Auth.AllowAnonymous && !c.Hooks.Connect {
-			all = append(all, fmt.Sprintf("route %s authenticates clients without a token, but such clients cannot connect; set auth.allow_anonymous (clients with a token do not have to call the route)", r.RPC))
+			all = append(all, fmt.Sprintf("route %s is a login route for clients that have no token, but such clients cannot connect; set auth.allow_anonymous (clients with a token do not have to call the route)", r.RPC))
 		}
 		if u, err := url.Parse(r.GRPC); err == nil && u.Scheme == "grpc" && !isLoopback(u.Hostname()) {
 			all = append(all, fmt.Sprintf("route %s does not use TLS: client requests are sent unencrypted; use grpcs://", r.RPC))

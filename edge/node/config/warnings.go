@@ -115,7 +115,7 @@ func (c Config) balancerWarnings() (all []string) {
 			continue
 		}
 		if own, other := net.ParseIP(host), net.ParseIP(advertised); isLoopback(host) || own != nil && other != nil && !own.Equal(other) {
-			all = append(all, fmt.Sprintf("%s %s: load balancers configured by xDS or hawser front will connect to %s, which is derived from this node's cluster address; listen on that address or on :%s",
+			all = append(all, fmt.Sprintf("%s %s: load balancers configured by xDS or \"hawser front\" will connect to %s, which is derived from this node's cluster address; listen on that address or on :%s",
 				l.key, l.address, net.JoinHostPort(advertised, port), port))
 		}
 	}
@@ -156,7 +156,7 @@ func (c Config) conflictWarnings() []string {
 	}
 	if c.NATS.ClusterName != "" { // on a standalone server this is an error; see checker.checkStreams
 		for _, r := range c.excessReservations() {
-			add("%s %s: %s reserve %s in total, so some streams cannot be created unless the cluster has more nodes than each stream has replicas", r.key, r.limit, strings.Join(r.of, ", "), r.sum)
+			add("%s %s: %s reserve %s in total, so some streams cannot be created if every node has to store a replica of every stream", r.key, r.limit, strings.Join(r.of, ", "), r.sum)
 		}
 	}
 	return all

@@ -68,9 +68,9 @@ func TestBalancerWarnings(t *testing.T) {
 		{":8070", "n1.example.org:8070", "10.0.0.1:8080", "", ""},
 		{":8070", "[fd00::1]:8070", "[fd00:0::1]:8080", "", ""},
 		{"127.0.0.1:8070", "", "127.0.0.2:8080", "", ""},
-		{"10.0.0.1:8070", "", "10.1.0.1:8080", "", "edge.listen 10.1.0.1:8080: load balancers configured by xDS or hawser front will connect to 10.0.0.1:8080,"},
-		{":8070", "n1.example.org:8070", "localhost:8080", "", "edge.listen localhost:8080: load balancers configured by xDS or hawser front will connect to n1.example.org:8080,"},
-		{":8070", "[fd00::1]:8070", ":8080", "10.1.0.1:8060", "applications.listen 10.1.0.1:8060: load balancers configured by xDS or hawser front will connect to [fd00::1]:8060,"},
+		{"10.0.0.1:8070", "", "10.1.0.1:8080", "", "edge.listen 10.1.0.1:8080: load balancers configured by xDS or \"hawser front\" will connect to 10.0.0.1:8080,"},
+		{":8070", "n1.example.org:8070", "localhost:8080", "", "edge.listen localhost:8080: load balancers configured by xDS or \"hawser front\" will connect to n1.example.org:8080,"},
+		{":8070", "[fd00::1]:8070", ":8080", "10.1.0.1:8060", "applications.listen 10.1.0.1:8060: load balancers configured by xDS or \"hawser front\" will connect to [fd00::1]:8060,"},
 	} {
 		c := good()
 		c.Cluster.Listen, c.Cluster.Advertise, c.Edge.Listen, c.Applications.Listen = tt.peer, tt.advertise, tt.edge, tt.applications
@@ -95,8 +95,8 @@ func TestReservations(t *testing.T) {
 	c.Channels = rules
 	err := c.Validate()
 	for _, want := range []string{
-		"nats.max_memory 256MiB: must be at least 512MiB, the total reserved by channels[0].history_bytes, channels[1].history_bytes;",
-		"nats.max_store 10GiB: must be at least 10496MiB, the total reserved by journal.bytes, channels[2].history_bytes;",
+		"nats.max_memory 256MiB: must be at least 512MiB, which is the total space reserved by channels[0].history_bytes, channels[1].history_bytes;",
+		"nats.max_store 10GiB: must be at least 10496MiB, which is the total space reserved by journal.bytes, channels[2].history_bytes;",
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got  %v\nwant %s", err, want)

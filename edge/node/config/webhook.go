@@ -26,8 +26,8 @@ type Webhook struct {
 	// URL is the address that events are posted to. Use https unless the network is
 	// private. Redirects are not followed. Required.
 	URL string `yaml:"url"`
-	// Secrets are the secrets for signing each request according to the Standard Webhooks
-	// specification. Each secret consists of the prefix whsec_ and the base64 encoding of
+	// Secrets are the secrets that the node uses to sign requests. Signatures follow the Standard
+	// Webhooks specification. Each secret consists of the prefix whsec_ and the base64 encoding of
 	// 24 to 64 bytes. Generate a secret with "hawser token webhook". A request includes one
 	// signature per secret, so you can rotate secrets without downtime.
 	Secrets []Secret `yaml:"secrets,omitempty"`
@@ -39,9 +39,9 @@ type Webhook struct {
 	Events []string `yaml:"events,omitempty"`
 	// Tenants are the tenants whose events are sent. An empty list selects all tenants.
 	Tenants []string `yaml:"tenants,omitempty"`
-	// Channels are patterns that select channels for the channel.occupied and
-	// channel.vacated events. If the list is empty, these events are not sent. A new
-	// pattern applies only to subscriptions that start after you add it.
+	// Channels are patterns for the channels that generate channel.occupied and channel.vacated
+	// events. If the list is empty, these events are not sent. A new pattern applies only to
+	// subscriptions that start after you add it.
 	Channels []string `yaml:"channels,omitempty"`
 	// Batch is the maximum number of events in one request. Default 1. If the value is 1,
 	// the request body is the event itself. If the value is higher, the body is always a
@@ -53,10 +53,10 @@ type Webhook struct {
 	Concurrency int `yaml:"concurrency,omitempty" range:"1..64"`
 	// Timeout is the time limit for one request. Default 15s.
 	Timeout time.Duration `yaml:"timeout,omitempty" range:"1s..1m"`
-	// GiveUp is the maximum age for retrying an event. Default 72h. Once an undelivered
-	// event reaches this age, the node marks it as a dead letter. You can resend dead
-	// letters with "hawser webhook replay" for as long as they remain in the journal (see
-	// journal.age).
+	// GiveUp is how long the node keeps retrying an event, measured from the time of the event.
+	// Default 72h. If the event is still undelivered after this time, the node stops retrying and
+	// saves the event as a dead letter. You can resend dead letters with "hawser webhook replay"
+	// for as long as they remain in the journal (see journal.age).
 	GiveUp time.Duration `yaml:"give_up,omitempty" range:"1m..8760h"`
 }
 
@@ -94,7 +94,7 @@ func (k *checker) checkWebhooks(c Config) {
 		k.fail("webhooks", len(c.Webhooks), "must list at most %d webhooks", maxWebhooks)
 	}
 	if len(c.Webhooks) > 0 && (c.Journal.Mode == JournalOff || c.NATS.URL == "" && !c.NATS.JetStream) {
-		k.fail("webhooks", len(c.Webhooks), "requires the session journal; set journal.mode to prefer or require, and enable nats.jetstream")
+		k.fail("webhooks", len(c.Webhooks), "requires the session journal; set journal.mode to \"prefer\" or \"require\", and enable nats.jetstream")
 	}
 	for i, w := range c.Webhooks {
 		path := func(name string) string { return fmt.Sprintf("webhooks[%d].%s", i, name) }

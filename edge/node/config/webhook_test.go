@@ -50,7 +50,7 @@ func TestWebhook(t *testing.T) {
 		t.Errorf("warnings: %s", text)
 	}
 	c.Journal.Mode = JournalOff
-	if err := c.Validate(); err == nil || !strings.Contains(err.Error(), "journal.mode to prefer or require") {
+	if err := c.Validate(); err == nil || !strings.Contains(err.Error(), "journal.mode to \"prefer\" or \"require\"") {
 		t.Errorf("without a journal: %v", err)
 	}
 }

@@ -168,7 +168,7 @@ func (c *Certificates) Troubles(now time.Time) (all []*clusterv1.Trouble) {
 }
 
 var certificateExpiry = prometheus.NewDesc("hawser_node_certificate_expiry_timestamp_seconds",
-	"Expiry time of each certificate file on this node as a Unix timestamp, by configuration key.", []string{"setting"}, nil)
+	"Expiry time of each of this node's certificates, as a Unix timestamp. The label is the setting that names the certificate file.", []string{"setting"}, nil)
 
 var _ prometheus.Collector = (*Certificates)(nil)
 

@@ -24,7 +24,7 @@ type Clock struct {
 
 // NewClock returns a Clock whose offset is not known yet.
 func NewClock(node string, log *conditions.Log) *Clock {
-	return &Clock{outOfSync: log.New(conditions.Kind{Began: "this machine's clock is out of sync with the other nodes; check time synchronization, for example with chronyc tracking", Over: "this machine's clock is in sync again",
+	return &Clock{outOfSync: log.New(conditions.Kind{Began: "this machine's clock is out of sync with the other nodes; check time synchronization, for example with \"chronyc tracking\"", Over: "this machine's clock is in sync again",
 		Grace: conditions.DefaultGrace}, "node", node)}
 }
 

@@ -119,8 +119,8 @@ func (d Disks) Troubles() (all []*clusterv1.Trouble) {
 }
 
 var (
-	diskFree = prometheus.NewDesc("hawser_node_disk_free_bytes", "Free space on each disk that the node writes to, in bytes, by configuration key. The disk for admin.audit_file is reported only if the file is not on the same disk as the data directory.", []string{"setting"}, nil)
-	diskSize = prometheus.NewDesc("hawser_node_disk_size_bytes", "Total size of each disk that the node writes to, in bytes, by configuration key.", []string{"setting"}, nil)
+	diskFree = prometheus.NewDesc("hawser_node_disk_free_bytes", "Free space on each disk that the node writes to, in bytes. The label is the setting that points to the disk. The disk for admin.audit_file is reported only if the file is not on the same disk as the data directory.", []string{"setting"}, nil)
+	diskSize = prometheus.NewDesc("hawser_node_disk_size_bytes", "Total size of each disk that the node writes to, in bytes. The label is the setting that points to the disk.", []string{"setting"}, nil)
 )
 
 // Describe implements prometheus.Collector.

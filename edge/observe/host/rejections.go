@@ -121,7 +121,7 @@ func (r *Rejections) massLoss() []*clusterv1.Trouble {
 		return nil
 	}
 	return []*clusterv1.Trouble{{Runbook: "clients-are-lost",
-		What: fmt.Sprintf("in the last %ds, %d client connections broke or timed out; run hawser why to find the cause", lossSamples*sampleInterval/time.Second, lost)}}
+		What: fmt.Sprintf("in the last %ds, %d client connections broke or timed out; run \"hawser why\" to find the cause", lossSamples*sampleInterval/time.Second, lost)}}
 }
 
 // sampleAgo returns the sample that was taken n intervals ago, or the oldest sample if the

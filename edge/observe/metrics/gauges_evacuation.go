@@ -19,6 +19,6 @@ func (w *gaugeCollector) addEvacuation() {
 	}
 	counter("evacuation_invitations_total", "Number of times that this node asked a client to move to another node because this node could not deliver messages.", func(s Evacuation) uint64 { return s.Invitations })
 	counter("evacuation_closes_total", "Number of connections closed because this node could not deliver messages and the client did not move to another node.", func(s Evacuation) uint64 { return s.Closed })
-	counter("evacuation_rejected_resumes_total", "Number of attempts to resume a session that were rejected because this node could not deliver messages.", func(s Evacuation) uint64 { return s.Rejected })
-	counter("evacuation_nats_closes_total", "Number of backend connections to the embedded NATS server that this node closed so that the backends would fail over to another node.", func(s Evacuation) uint64 { return s.Applications })
+	counter("evacuation_rejected_resumes_total", "Number of session resume attempts that this node rejected because it could not deliver messages.", func(s Evacuation) uint64 { return s.Rejected })
+	counter("evacuation_nats_closes_total", "Number of times that this node disconnected a backend from the embedded NATS server to make the backend fail over to another node.", func(s Evacuation) uint64 { return s.Applications })
 }

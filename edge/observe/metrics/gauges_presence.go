@@ -15,7 +15,7 @@ func (w *gaugeCollector) addPresence() {
 	counter := func(name, help string, value func(presence.Stats) uint64) {
 		w.add(prometheus.CounterValue, "presence", name, help, func(s *scrape) float64 { return float64(value(s.presence)) })
 	}
-	gauge("claims", "Number of presence entries for this node's sessions. There is one entry for each subscription to a channel with presence, and one for each session whose user has a session limit.", func(s presence.Stats) int { return s.Claims })
+	gauge("claims", "Number of presence entries for this node's sessions. Each subscription to a presence-enabled channel adds one entry. If a per-user session limit applies, each session also adds one.", func(s presence.Stats) int { return s.Claims })
 	gauge("watched_channels", "Number of channels whose join and leave events are delivered to clients on this node.", func(s presence.Stats) int { return s.Watched })
 	gauge("rolls", "Number of channel member lists and user session lists that this node maintains for the cluster.", func(s presence.Stats) int { return s.Rolls })
 	gauge("members", "Number of entries in the presence lists that this node maintains for the cluster.", func(s presence.Stats) int { return s.Members })

@@ -19,6 +19,6 @@ func (w *gaugeCollector) addWebhooks() {
 	w.addGauge("webhook", "waiting", "Number of undelivered webhook events held in memory.", func(s *scrape) float64 { return float64(s.webhooks.Waiting) })
 	w.addGauge("webhook", "oldest_seconds", "Age of the oldest undelivered webhook event, in seconds.", func(s *scrape) float64 { return s.webhooks.Oldest.Seconds() })
 	w.addGauge("webhook", "receivers_down", "Number of webhook receivers that are not accepting any events.", func(s *scrape) float64 { return float64(s.webhooks.Down) })
-	w.addGauge("webhook", "failing_users", "Number of users with a failed webhook event that is waiting to be retried.", func(s *scrape) float64 { return float64(s.webhooks.Failing) })
-	w.addGauge("webhook", "backlogs", "Number of sessions, users and tenants whose webhook deliveries are failing. Subsequent events for them remain in the session journal until delivery succeeds.", func(s *scrape) float64 { return float64(s.webhooks.Backlogs) })
+	w.addGauge("webhook", "failing_users", "Number of users for whom a failed webhook delivery is waiting to be retried.", func(s *scrape) float64 { return float64(s.webhooks.Failing) })
+	w.addGauge("webhook", "backlogs", "Number of sessions, users and tenants whose webhook deliveries are failing. Their later events remain in the session journal until delivery succeeds.", func(s *scrape) float64 { return float64(s.webhooks.Backlogs) })
 }

@@ -36,6 +36,6 @@ func (w *gaugeCollector) addZones() {
 		func(s *scrape) float64 { return s.nats.zoneLossSurvived })
 	w.add(prometheus.CounterValue, "cluster", "replica_moves_total", "Number of JetStream stream replicas that this node moved to another zone while it was the leader.",
 		func(s *scrape) float64 { return float64(s.cluster.Moves.Moved) })
-	w.add(prometheus.CounterValue, "cluster", "replica_move_failures_total", "Number of attempts to move a JetStream stream replica that were canceled or rejected by NATS.",
+	w.add(prometheus.CounterValue, "cluster", "replica_move_failures_total", "Number of JetStream replica moves that were either rejected by NATS or canceled.",
 		func(s *scrape) float64 { return float64(s.cluster.Moves.Failed) })
 }

@@ -102,8 +102,8 @@ func New(r prometheus.Registerer) *Metrics {
 		lifetime:          f.histogram("actors", "lifetime_seconds", "Lifetime of closed client connections, in seconds.", prometheus.ExponentialBuckets(0.1, 4, 12)),
 		commands:          f.counterVec("actors", "commands_total", "Number of commands received from clients. The \"kind\" label is the command type.", "kind"),
 		commandErrors:     f.counterVec("actors", "command_errors_total", "Number of client commands that failed, by error code. Error codes defined by the backend are grouped under the label code=\"app\".", "code"),
-		publications:      f.counter("actors", "publications_total", "Number of publications fanned out to subscribers. A publication is counted once for each shard that has subscribers to its channel."),
-		fanout:            f.histogram("actors", "fanout_connections", "Number of connections that received a publication. Each shard records its own observation.", prometheus.ExponentialBuckets(1, 4, 10)),
+		publications:      f.counter("actors", "publications_total", "Number of publications fanned out to subscribers. A publication is counted once for each shard (group of connections) that contains a subscriber."),
+		fanout:            f.histogram("actors", "fanout_connections", "Number of recipients per publication. Each shard (group of connections) reports its recipients separately.", prometheus.ExponentialBuckets(1, 4, 10)),
 		deliveries:        f.counter("actors", "deliveries_total", "Number of publications queued for delivery, counted once per receiving connection."),
 		deliveryBytes:     f.counter("actors", "delivery_bytes_total", "Total size of the publications queued for delivery to connections, in bytes, including frame headers."),
 		dropped:           f.counterVec("actors", "dropped_total", "Number of outgoing frames dropped before delivery to a client, by reason.", "reason"),
@@ -128,23 +128,23 @@ func New(r prometheus.Registerer) *Metrics {
 		hookOutageAllowed: f.counter("hooks", "outage_allowed_total", "Number of failed hook requests that were treated as approved because hooks.outage is set to \"allow\"."),
 		hookCacheHits:     f.counterVec("hooks", "kept_total", "Number of hook requests served from the cache. The \"kind\" label is the hook's name.", "kind"),
 		hookTime:          f.histogram("hooks", "ask_seconds", "Duration of hook requests, in seconds, excluding time spent queued in the node.", prometheus.ExponentialBuckets(0.0001, 4, 10)),
-		requests:          f.counterVec("telemetry", "requests_total", "Number of export requests sent to the OpenTelemetry collector. The \"kind\" label is the signal: \"metrics\" or \"traces\".", "kind"),
-		requestsFailed:    f.counterVec("telemetry", "failed_total", "Number of failed export requests to the OpenTelemetry collector. The \"kind\" label is the signal: \"metrics\" or \"traces\".", "kind"),
+		requests:          f.counterVec("telemetry", "requests_total", "Number of export requests sent to the OpenTelemetry collector. The \"kind\" label is either \"metrics\" or \"traces\".", "kind"),
+		requestsFailed:    f.counterVec("telemetry", "failed_total", "Number of failed export requests to the OpenTelemetry collector. The \"kind\" label is either \"metrics\" or \"traces\".", "kind"),
 		spansSent:         f.counter("telemetry", "spans_sent_total", "Number of spans accepted by the OpenTelemetry collector."),
-		spansLost:         f.counterVec("telemetry", "spans_dropped_total", "Number of spans that were dropped or that the OpenTelemetry collector rejected, by reason.", "reason"),
-		routed:            f.counterVec("route", "calls_total", "Number of completed client RPCs that were routed to gRPC services, by the error code returned to the client. Code 0 indicates success.", "code"),
-		routeRejected:     f.counterVec("route", "rejected_total", "Number of client RPCs rejected with error 503 because a route's max_in_flight limit or nats.max_requests was reached. The \"reason\" label indicates whether the overall limit was reached, or the quota for a user, a tenant or anonymous clients.", "reason"),
+		spansLost:         f.counterVec("telemetry", "spans_dropped_total", "Number of spans dropped by the node or rejected by the OpenTelemetry collector, by reason.", "reason"),
+		routed:            f.counterVec("route", "calls_total", "Number of completed client RPCs to gRPC services, by the error code returned to the client. Code 0 indicates success.", "code"),
+		routeRejected:     f.counterVec("route", "rejected_total", "Number of client RPCs rejected with error 503 because a route's max_in_flight limit or nats.max_requests was reached. The \"reason\" label identifies the limit. There is an overall limit, and there are quotas for each user, each tenant and anonymous clients.", "reason"),
 		routeTime:         f.histogram("route", "call_seconds", "Duration of client RPCs routed to gRPC services, in seconds. A streaming RPC is measured until its stream ends.", prometheus.ExponentialBuckets(0.0001, 4, 10)),
 		verifications:     f.counterVec("auth", "verifications_total", "Number of token verifications. The \"reason\" label is the result.", "reason"),
 		claimsOmitted:     f.counter("auth", "claims_omitted_total", "Number of public claims (auth.public_claims) that were omitted because a valid token's public claims exceeded 1 KiB in total."),
-		canary:            f.histogram("fabric", "canary_seconds", "Round-trip time of the test message (canary) that this node sends to itself through NATS, in seconds.", prometheus.ExponentialBuckets(0.00005, 4, 10)),
+		canary:            f.histogram("fabric", "canary_seconds", "Round-trip time of the test message that this node sends to itself through NATS, in seconds.", prometheus.ExponentialBuckets(0.00005, 4, 10)),
 	}
 	m.closed = make(map[cause.Code]prometheus.Counter, len(cause.All()))
 	closed := f.counterVec("actors", "closed_total", "Number of client connections closed, by cause. The sum of this metric and hawser_actors_connections equals hawser_actors_opened_total.", "cause")
 	for _, row := range cause.All() {
 		m.closed[row.Code] = closed.WithLabelValues(row.Name)
 	}
-	ended := f.counterVec("actors", "ended_total", "Number of client connections closed, by how the connection ended and which side ended it.", "ended_by")
+	ended := f.counterVec("actors", "ended_total", "Number of client connections closed, by how they ended and which side ended them.", "ended_by")
 	for i, row := range cause.Ends {
 		m.ended[i] = ended.WithLabelValues(row.Name)
 	}
@@ -168,7 +168,7 @@ func New(r prometheus.Registerer) *Metrics {
 	m.tlsHandshakes = map[bool]prometheus.Counter{false: secured.WithLabelValues("full"), true: secured.WithLabelValues("resumed")}
 	early := f.counterVec("edge", "early_data_total", "Number of handshakes that a load balancer received as TLS early data. Accepted handshakes are labeled kind=\"taken\". Handshakes that include commands are rejected with status 425 and labeled kind=\"refused\".", "kind")
 	m.early = map[bool]prometheus.Counter{false: early.WithLabelValues("refused"), true: early.WithLabelValues("taken")}
-	proofs := f.counterVec("edge", "stream_commands_total", "Number of HTTP requests that carried commands for an event stream (SSE). Requests accepted with the stream's secret are labeled kind=\"secret\". Requests accepted with only the stream's name are labeled kind=\"name\". Requests with a wrong or missing secret are labeled kind=\"rejected\".", "kind")
+	proofs := f.counterVec("edge", "stream_commands_total", "Number of HTTP requests that carried commands for an event stream (SSE). Requests accepted with the stream's secret are labeled kind=\"secret\". Requests that were accepted without a secret are labeled kind=\"name\". Requests with a wrong or missing secret are labeled kind=\"rejected\".", "kind")
 	m.proofs = make(map[sse.Proof]prometheus.Counter, len(sse.Proofs))
 	for _, proof := range sse.Proofs {
 		m.proofs[proof] = proofs.WithLabelValues(string(proof))
@@ -179,7 +179,7 @@ func New(r prometheus.Registerer) *Metrics {
 		m.placements[how] = placements.WithLabelValues(string(how))
 	}
 	m.relaysOpened, m.relaysClosed = make(map[transport.RelaySide]prometheus.Counter), make(map[transport.RelaySide]prometheus.Counter)
-	relaysOpened := f.counterVec("edge", "relays_opened_total", "Number of relayed client connections opened. The \"kind\" label indicates whether this node is the entry node, which accepted the socket, or the session's home node.", "kind")
+	relaysOpened := f.counterVec("edge", "relays_opened_total", "Number of relayed client connections opened. The \"kind\" label is this node's role. The entry node accepts the client's socket, and the home node hosts the session.", "kind")
 	relaysClosed := f.counterVec("edge", "relays_closed_total", "Number of relayed client connections closed. The \"kind\" label is this node's role. Subtract this metric from hawser_edge_relays_opened_total to get the number of open relays.", "kind")
 	for _, side := range transport.RelaySides {
 		m.relaysOpened[side], m.relaysClosed[side] = relaysOpened.WithLabelValues(string(side)), relaysClosed.WithLabelValues(string(side))

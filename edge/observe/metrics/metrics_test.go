@@ -61,7 +61,7 @@ func (d described) Register(c prometheus.Collector) error {
 	}()
 	for one := range all {
 		if m := desc.FindStringSubmatch(one.String()); m != nil {
-			d[m[1]] = metric{name: m[1], kind: kind, help: m[2], labels: m[3]}
+			d[m[1]] = metric{name: m[1], kind: kind, help: strings.ReplaceAll(m[2], `\"`, `"`), labels: m[3]}
 		}
 	}
 	return nil

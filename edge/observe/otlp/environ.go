@@ -187,7 +187,7 @@ func (r *envReader) readExporter(signal string) (x Exporter) {
 	case endpoint == "" || slices.Contains(chosen, "none"):
 		return none
 	case chosen[0] != "" && !slices.Contains(chosen, "otlp"):
-		r.warnf("%s: %q is not supported (must be otlp or none); %s will not be exported", chosenName, strings.Join(chosen, ","), strings.ToLower(signal))
+		r.warnf("%s: %q is not supported (must be \"otlp\" or \"none\"); %s will not be exported", chosenName, strings.Join(chosen, ","), strings.ToLower(signal))
 		return none
 	}
 	var err error
