@@ -62,10 +62,10 @@ func newClusterCommand(shared *options, launch server.Launcher) *cobra.Command {
 	f.IntVar(&o.conns, "conns", clusterConns, "total number of clients")
 	f.IntVar(&o.channels, "channels", 1000, "number of channels; each client subscribes to one")
 	f.IntSliceVar(&o.weights, "weights", []int{100, 100, 100}, "placement weight of each of the three nodes")
-	f.StringVar(&o.placement, "placement", "relay", "cluster.placement setting of the nodes: relay, redirect or accept")
+	f.StringVar(&o.placement, "placement", "relay", "cluster.placement setting of the nodes: \"relay\", \"redirect\" or \"accept\"")
 	f.StringVar(&o.other, "compare", "", "repeat the benchmark for comparison: \"accept\" (hawser with cluster.placement set to accept) or \"centrifugo\"")
 	f.StringVar(&o.centrifugo, "centrifugo", "", "path of the Centrifugo binary for --compare centrifugo")
-	f.StringSliceVar(&o.phases, "phases", clusterPhaseNames(), "phases to run; phases always run in the default order, and the connect phase cannot be skipped")
+	f.StringSliceVar(&o.phases, "phases", clusterPhaseNames(), "phases to run; the order of the list is ignored, and the connect phase always runs")
 	f.DurationVar(&o.rest, "rest", 30*time.Second, "how long to leave the cluster idle before measuring memory and counting relayed sessions again")
 	return cmd
 }
@@ -97,7 +97,7 @@ func (o clusterOptions) validate() error {
 		}
 	}
 	if !slices.Contains([]string{"relay", "redirect", "accept"}, o.placement) {
-		return fmt.Errorf("--placement %q: must be relay, redirect or accept", o.placement)
+		return fmt.Errorf("--placement %q: must be \"relay\", \"redirect\" or \"accept\"", o.placement)
 	}
 	switch o.other {
 	case "", "accept":
@@ -109,7 +109,7 @@ func (o clusterOptions) validate() error {
 			return fmt.Errorf("--protocol %s: must be proto with --compare centrifugo", o.protocol)
 		}
 	default:
-		return fmt.Errorf("--compare %q: must be accept or centrifugo", o.other)
+		return fmt.Errorf("--compare %q: must be \"accept\" or \"centrifugo\"", o.other)
 	}
 	if o.rest <= 0 || o.rest > maxDuration {
 		return fmt.Errorf("--rest %v: must be greater than 0 and at most %v", o.rest, maxDuration)

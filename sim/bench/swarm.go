@@ -96,7 +96,7 @@ func newEngine(name string, s *swarm) (engine, error) {
 	case name == "poll" || name == "auto":
 		return newPollEngine(s)
 	}
-	return nil, fmt.Errorf("bench: engine %q: must be auto, poll or goroutine", name)
+	return nil, fmt.Errorf("bench: engine %q: must be \"auto\", \"poll\" or \"goroutine\"", name)
 }
 
 // now returns the current time on the clock that is used for payload timestamps.

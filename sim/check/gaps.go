@@ -17,7 +17,7 @@ func newSilent(s *runState, v *verdict) Checker { return &silent{s, v} }
 func (c *silent) Observe(e *event.Event) {
 	l := c.ledger
 	if l.leapt != nil && !c.hostile[l.leapt.client] {
-		c.recordViolation("%s on %s skipped from seq %d to %d without a gap notification and missed %s at seq %d", l.leapt.client, l.channelOf(e), l.leapt.from, l.leapTo, e.ID, e.Seq)
+		c.recordViolation("client %s on channel %s skipped from seq %d to %d without a gap notification and missed %s at seq %d", l.leapt.client, l.channelOf(e), l.leapt.from, l.leapTo, e.ID, e.Seq)
 	}
 	h := &l.delivery
 	if e.Kind != event.Delivered || !h.known || e.Seq == 0 || c.hostile[e.Client] {
@@ -26,9 +26,9 @@ func (c *silent) Observe(e *event.Event) {
 	c.countChecks(1)
 	switch {
 	case h.jumped:
-		c.recordViolation("%s on %s received %s from epoch %q after %s without being notified of the epoch change", e.Client, e.Channel, e.ID, e.Epoch, h.before)
+		c.recordViolation("client %s on channel %s received publication %s from epoch %q after %s without being notified of the epoch change", e.Client, e.Channel, e.ID, e.Epoch, h.before)
 	case h.missed != nil:
-		c.recordViolation("%s on %s received %s at seq %d after %s without a gap notification and missed %s at seq %d", e.Client, e.Channel, e.ID, e.Seq, h.before, h.missed.id, h.missed.seq)
+		c.recordViolation("client %s on channel %s received publication %s at seq %d after position %s without a gap notification and missed %s at seq %d", e.Client, e.Channel, e.ID, e.Seq, h.before, h.missed.id, h.missed.seq)
 	}
 }
 
@@ -57,7 +57,7 @@ func (c *needless) Observe(e *event.Event) {
 	}
 	c.countChecks(1)
 	if stood := c.ledger.stood; e.Kind == event.Gap && stood.epoch == e.Epoch && !c.ledger.hasLater(e.Channel, stood) {
-		c.recordViolation("%s on %s was notified of a gap up to seq %d, although it had already received every publication (the latest is at %s)", e.Client, e.Channel, e.Seq, stood)
+		c.recordViolation("client %s on channel %s was notified of a gap up to seq %d, although it had already received every publication (the latest is at %s)", e.Client, e.Channel, e.Seq, stood)
 	}
 }
 

@@ -30,12 +30,12 @@ func (c *lost) Observe(e *event.Event) {
 		if h := &l.delivery; h.known && e.Seq > 0 && !c.hostile[e.Client] {
 			c.countChecks(1)
 			if h.missed != nil && h.missed.acked > 0 {
-				c.recordViolation("%s on %s received %s after %s but never received %s, which was acknowledged at seq %d", e.Client, e.Channel, e.ID, h.before, h.missed.id, h.missed.seq)
+				c.recordViolation("client %s on channel %s received publication %s after position %s but never received %s, which was acknowledged at seq %d", e.Client, e.Channel, e.ID, h.before, h.missed.id, h.missed.seq)
 			}
 		}
 	case event.Acked:
 		if l.leapt != nil && !c.hostile[l.leapt.client] {
-			c.recordViolation("%s on %s skipped from seq %d to %d and missed %s, which was acknowledged at seq %d", l.leapt.client, l.channelOf(e), l.leapt.from, l.leapTo, e.ID, e.Seq)
+			c.recordViolation("client %s on channel %s skipped from seq %d to %d and missed %s, which was acknowledged at seq %d", l.leapt.client, l.channelOf(e), l.leapt.from, l.leapTo, e.ID, e.Seq)
 		}
 	case event.ClientEnded:
 		// A client detects a dead network path only after the ping interval and pong
@@ -85,7 +85,7 @@ func (c *lost) checkCaughtUp(r *reader) {
 	}
 	c.countChecks(1)
 	if due.seq > r.at.seq || due.epoch != r.at.epoch {
-		c.recordViolation("%s on %s is still at %s without a gap notification, although %s was acknowledged %s ago at %s", r.client, r.channel, r.at, due.id,
+		c.recordViolation("client %s on channel %s is still at position %s without a gap notification, although %s was acknowledged %s ago at %s", r.client, r.channel, r.at, due.id,
 			(c.Now - due.acked).Round(time.Millisecond), due.position)
 	}
 }

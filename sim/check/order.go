@@ -21,7 +21,7 @@ func (c *order) Observe(e *event.Event) {
 	if p := c.ledger.posts[e.ID]; p != nil && e.Seq > 0 && p.after.seq > 0 && p.after.epoch == e.Epoch {
 		c.countChecks(1)
 		if e.Seq <= p.after.seq {
-			c.recordViolation("%s on %s was sent after the publication at %s was acknowledged, but was stored before that publication, at seq %d", e.ID, p.channel, p.after, e.Seq)
+			c.recordViolation("publication %s on channel %s was sent after the publication at %s was acknowledged, but was stored before that publication, at seq %d", e.ID, p.channel, p.after, e.Seq)
 		}
 	}
 	h := &c.ledger.delivery
@@ -31,11 +31,11 @@ func (c *order) Observe(e *event.Event) {
 	c.countChecks(1)
 	switch {
 	case h.other != "":
-		c.recordViolation("%s on %s received %s at %s:%d, but other clients received %s at that position", e.Client, e.Channel, e.ID, e.Epoch, e.Seq, h.other)
+		c.recordViolation("client %s on channel %s received publication %s at %s:%d, but other clients received %s at that position", e.Client, e.Channel, e.ID, e.Epoch, e.Seq, h.other)
 	case h.late && e.Seq > 0:
-		c.recordViolation("%s on %s received %s at seq %d out of order, after %s", e.Client, e.Channel, e.ID, e.Seq, h.before)
+		c.recordViolation("client %s on channel %s received publication %s at seq %d out of order, after position %s", e.Client, e.Channel, e.ID, e.Seq, h.before)
 	case h.late && !c.mayReceiveStale(e.Client):
-		c.recordViolation("%s on %s received %s after a later publication from %s", e.Client, e.Channel, e.ID, h.post.by)
+		c.recordViolation("client %s on channel %s received publication %s after a later publication from %s", e.Client, e.Channel, e.ID, h.post.by)
 	}
 }
 
@@ -57,7 +57,7 @@ func (c *duplicates) Observe(e *event.Event) {
 	}
 	c.countChecks(1)
 	if h.again && (e.Seq > 0 || !c.mayReceiveStale(e.Client)) {
-		c.recordViolation("%s on %s received %s (seq %d) twice", e.Client, e.Channel, e.ID, e.Seq)
+		c.recordViolation("client %s on channel %s received publication %s (seq %d) twice", e.Client, e.Channel, e.ID, e.Seq)
 	}
 }
 

@@ -59,7 +59,7 @@ func (c *owner) checkDelivery(e *event.Event) {
 	}
 	c.countChecks(1)
 	if post.sent > t.at+fenceWithin && !c.wasDisturbed(who.Node, e.At-t.at) {
-		c.recordViolation("%s on %s received %s from %s for session %s, which %s had taken over %s earlier", e.Client, e.Channel, e.ID, who.Node, who.Session, t.by,
+		c.recordViolation("client %s on channel %s received publication %s from %s for session %s, which %s had taken over %s earlier", e.Client, e.Channel, e.ID, who.Node, who.Session, t.by,
 			(e.At - t.at).Round(time.Millisecond))
 	}
 }

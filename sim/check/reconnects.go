@@ -40,7 +40,7 @@ func (c *reconnects) checkAllClients() {
 		if due, ok := c.ledger.lastDue(r, c.Healed.At); ok {
 			c.countChecks(1)
 			if due.epoch == r.at.epoch && due.seq > r.at.seq {
-				c.recordViolation("%s on %s is still at %s, but %s was stored at %s before the last fault ended at %.3fs", r.client, r.channel, r.at, due.id, due.position, c.Healed.At.Seconds())
+				c.recordViolation("client %s on channel %s is still at position %s, but %s was stored at %s before the last fault ended at %.3fs", r.client, r.channel, r.at, due.id, due.position, c.Healed.At.Seconds())
 			}
 		}
 	}

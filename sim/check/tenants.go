@@ -30,7 +30,7 @@ func (c *tenants) Observe(e *event.Event) {
 		if home := c.homes[e.Client]; home != "" && home != tenant {
 			c.recordViolation("%s in tenant %s received %s from %s", e.Client, home, e.ID, e.Channel)
 		} else if p := c.ledger.delivery.post; p != nil && p.channel != e.Channel {
-			c.recordViolation("%s on %s received %s, which was published to %s", e.Client, e.Channel, e.ID, p.channel)
+			c.recordViolation("client %s on channel %s received publication %s, which was published to %s", e.Client, e.Channel, e.ID, p.channel)
 		}
 	}
 }

@@ -21,12 +21,12 @@ const (
 // Figures lists all metrics in report order. The names must never change, because scenario
 // budgets and saved results refer to them.
 var Figures = []Figure{
-	{"disconnect.rate", "%", Lower, "Unwanted disconnects per connected client per five minutes."},
-	{"disconnect.fabric", "%", Lower, "The part of disconnect.rate caused by hawser, its machines or NATS."},
-	{"disconnect.operator", "%", Lower, "The part of disconnect.rate caused by planned work."},
-	{"disconnect.network", "%", Lower, "The part of disconnect.rate caused by network faults."},
-	{"disconnect.client", "%", Lower, "The part of disconnect.rate caused by clients."},
-	{"disconnect.unknown", "%", Lower, "The part of disconnect.rate with no known cause."},
+	{"disconnect.rate", "%", Lower, "Number of unwanted disconnects in five minutes, as a percentage of the connected clients."},
+	{"disconnect.fabric", "%", Lower, "The portion of the disconnect rate that is caused by hawser, its machines or NATS."},
+	{"disconnect.operator", "%", Lower, "The portion of the disconnect rate that is caused by planned work."},
+	{"disconnect.network", "%", Lower, "The portion of the disconnect rate that is caused by network faults."},
+	{"disconnect.client", "%", Lower, "The portion of the disconnect rate that is caused by clients."},
+	{"disconnect.unknown", "%", Lower, "The portion of the disconnect rate that has no known cause."},
 	{"disconnects", "", Lower, "Number of unwanted disconnects."},
 	{"reconnect.p50", "s", Lower, "Median reconnect time, measured from when the application is notified of the disconnect."},
 	{"reconnect.p99", "s", Lower, "99th percentile of the reconnect time."},

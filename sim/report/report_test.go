@@ -27,7 +27,7 @@ func TestText(t *testing.T) {
 			"ok: made-up, tier S1, seed 7, v1.2.3", "replay: hawser sim run scenarios/made-up.sim --seed 7\n",
 			"disconnects: 14 peer_lost (fabric)", "faults: F20 crash ×1, F51 nats-cut ×1, F80 restart ×1", "10m1s in 700 ms (859× real time)"}},
 		{"broken", func(*report.Result) {}, true, report.ExitBroken, []string{
-			"BROKEN I1: made-up", "I1 at 307.000s, step 6585: c17 on acme/news received a0-153 after x:303 but never received a0-152"}},
+			"BROKEN I1: made-up", "I1 at 307.000s, step 6585: client c17 on channel acme/news received publication a0-153 after position x:303 but never received a0-152"}},
 		{"missed", func(r *report.Result) { r.Budgets[1].Kept, r.Budgets[1].Value = false, 3 }, false, report.ExitMissed, []string{
 			"BUDGET MISSED: made-up", "missed: gaps <= 0, got 3"}},
 		{"skipped", func(r *report.Result) {

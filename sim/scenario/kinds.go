@@ -20,8 +20,8 @@ var Kinds = []Kind{
 	{Name: "never-pong", Code: "F63", Tiers: allTiers, Hostile: true, Doc: "Never responds to pings."},
 	{Name: "ping-flood", Code: "F64", Tiers: socketTiers, Hostile: true, Doc: "Sends pings as fast as possible."},
 	{Name: "forged-token", Code: "F65", Tiers: socketTiers, Hostile: true, Doc: "Tries to resume sessions with tokens that are stale, forged or taken from another client."},
-	{Name: "twin-session", Code: "F66", Tiers: allTiers, Hostile: true, Doc: "Resumes the same session on two sockets."},
-	{Name: "half-handshake", Code: "F68", Tiers: socketTiers, Hostile: true, Doc: "Sends its upgrade request one byte at a time and never finishes it."},
+	{Name: "twin-session", Code: "F66", Tiers: allTiers, Hostile: true, Doc: "Resumes the same session on two different connections."},
+	{Name: "half-handshake", Code: "F68", Tiers: socketTiers, Hostile: true, Doc: "Sends its WebSocket upgrade request one byte at a time and never finishes it."},
 	{Name: "fragment-flood", Code: "F69", Tiers: socketTiers, Hostile: true, Doc: "Sends an endless stream of tiny message fragments."},
 	{Name: "bad-frames", Code: "F17", Tiers: socketTiers, Hostile: true, Doc: "Sends invalid WebSocket frames."},
 }

@@ -14,29 +14,29 @@ import (
 // Arguments that the statements accept. Their defaults are applied by fields.get.
 var (
 	nodesArgs = []Arg{
-		{Name: "zones", Kind: List, Doc: "zones to assign to the nodes in round-robin order, such as a,b,c"},
-		{Name: "voters", Kind: Count, Min: 1, Max: 9, Doc: "number of voters (default 3, or all nodes in a smaller cluster)"},
-		{Name: "embedded", Doc: "run a NATS server inside each node (S3 only; NATS faults are not allowed)"},
+		{Name: "zones", Kind: List, Doc: "takes a list of zones, such as `a,b,c`. The zones are assigned to the nodes in round-robin order"},
+		{Name: "voters", Kind: Count, Min: 1, Max: 9, Doc: "sets the number of Raft voters. By default, there are three voters. In a cluster of fewer than three nodes, every node is a voter by default"},
+		{Name: "embedded", Doc: "runs a NATS server inside each node. This flag requires tier S3 and cannot be combined with NATS faults"},
 	}
 	clientsArgs = []Arg{
-		{Name: "kind", Kind: Word, Words: kindNames(), Default: "sdk", Doc: "client kind"},
-		{Name: "channels", Kind: Count, Min: 1, Max: 100000, Default: "10", Doc: "number of channels that the group uses"},
-		{Name: "each", Kind: Count, Min: 0, Max: 1000, Default: "1", Doc: "subscriptions per client"},
-		{Name: "history", Doc: "enable history on the channels"},
-		{Name: "keep", Kind: Count, Min: 1, Max: 100000, Doc: "publications retained per channel (default `history_messages`)"},
-		{Name: "publish", Kind: Rate, Min: 0, Max: 1000, Default: "0/s", Doc: "publication rate per client"},
-		{Name: "session", Kind: Duration, Max: maxTime.Seconds(), Default: "0s", Doc: "mean time until a client is replaced by a new one (0s means never)"},
+		{Name: "kind", Kind: Word, Words: kindNames(), Default: "sdk", Doc: "selects one of the client kinds listed below"},
+		{Name: "channels", Kind: Count, Min: 1, Max: 100000, Default: "10", Doc: "sets the number of channels that these clients use"},
+		{Name: "each", Kind: Count, Min: 0, Max: 1000, Default: "1", Doc: "sets how many channels each client subscribes to"},
+		{Name: "history", Doc: "enables history on the channels"},
+		{Name: "keep", Kind: Count, Min: 1, Max: 100000, Doc: "sets how many publications each channel keeps in its history. If you omit `keep`, the `history_messages` setting applies"},
+		{Name: "publish", Kind: Rate, Min: 0, Max: 1000, Default: "0/s", Doc: "sets how often each client publishes"},
+		{Name: "session", Kind: Duration, Max: maxTime.Seconds(), Default: "0s", Doc: "sets the mean time until a new client replaces an existing one. With `session=0s`, clients are never replaced"},
 	}
 	appArgs = []Arg{
-		{Name: "rate", Kind: Rate, Min: 0, Max: 100000, Default: "10/s", Doc: "total publication rate across all channels"},
-		{Name: "size", Kind: Bytes, Min: 16, Max: 1 << 20, Default: "100", Doc: "bytes per publication"},
-		{Name: "channels", Kind: Word, Words: []string{"all", "history", "fire"}, Default: "all", Doc: "which channels to publish to"},
+		{Name: "rate", Kind: Rate, Min: 0, Max: 100000, Default: "10/s", Doc: "sets the total publication rate across all channels"},
+		{Name: "size", Kind: Bytes, Min: 16, Max: 1 << 20, Default: "100", Doc: "sets the size of each publication in bytes"},
+		{Name: "channels", Kind: Word, Words: []string{"all", "history", "fire"}, Default: "all", Doc: "selects whether the backend publishes to all channels, to channels with history, or to channels without history"},
 	}
 	linkArgs = []Arg{
-		{Name: "latency", Kind: Duration, Max: 60, Default: "0s", Doc: "one-way delay"},
-		{Name: "jitter", Kind: Duration, Max: 60, Default: "0s", Doc: "maximum random delay added to each segment"},
-		{Name: "loss", Kind: Share, Max: 1, Default: "0%", Doc: "fraction of segments that are lost and retransmitted"},
-		{Name: "bandwidth", Kind: Bytes, Max: 1 << 30, Default: "0", Doc: "bytes per second (0 means unlimited)"},
+		{Name: "latency", Kind: Duration, Max: 60, Default: "0s", Doc: "sets the one-way delay"},
+		{Name: "jitter", Kind: Duration, Max: 60, Default: "0s", Doc: "sets the maximum random delay that is added to each TCP segment"},
+		{Name: "loss", Kind: Share, Max: 1, Default: "0%", Doc: "sets the percentage of TCP segments that are lost and retransmitted"},
+		{Name: "bandwidth", Kind: Bytes, Max: 1 << 30, Default: "0", Doc: "sets the bandwidth in bytes per second. A bandwidth of 0 means that there is no limit"},
 	}
 )
 
@@ -241,7 +241,7 @@ func (p *parser) parseLink() {
 func (p *parser) linkEnd() string {
 	w, ok := p.next("a link endpoint")
 	if ok && !linkEnd.MatchString(w.text) {
-		p.fail(w, "invalid link endpoint %q: expected *, client*, node*, nats or a node such as n1", w.text)
+		p.fail(w, "invalid link endpoint %q: expected \"*\", \"client*\", \"node*\", \"nats\" or a node such as n1", w.text)
 	}
 	return w.text
 }

@@ -71,7 +71,7 @@ func (p *parser) parseTimeWithJitter(what string) (at, jitter time.Duration) {
 }
 
 // stepArgs lists the arguments that every verb accepts.
-var stepArgs = []Arg{{Name: "p", Kind: Share, Max: 1, Default: "100%", Doc: "probability that the step runs each time it is due"}}
+var stepArgs = []Arg{{Name: "p", Kind: Share, Max: 1, Default: "100%", Doc: "sets the probability that the step runs each time it is due"}}
 
 // parseEffect parses the targets, duration and arguments that follow a verb.
 func (p *parser) parseEffect(verb *Verb, step *Step) {
@@ -126,13 +126,13 @@ type targets struct {
 
 var (
 	nodeTarget = targets{regexp.MustCompile(`^(n[1-9][0-9]{0,2}|leader|random|all|[1-9][0-9]?|(100|[1-9][0-9]?)%)$`),
-		"a node such as n2, leader, random, all, a count, or a percentage such as 30%"}
+		`a node (n2), a count (2), a percentage (30%), or one of the keywords "leader", "random" and "all"`}
 	endTarget = targets{regexp.MustCompile(`^(n[1-9][0-9]{0,2}|leader|random|all|nats|clients|[1-9][0-9]?|(100|[1-9][0-9]?)%)$`),
-		"a node such as n2, leader, random, all, nats, clients, a count, or a percentage such as 30%"}
+		`a node (n2), a count (2), a percentage (30%), or one of the keywords "leader", "random", "all", "nats" and "clients"`}
 	otherSide = targets{regexp.MustCompile(`^(n[1-9][0-9]{0,2}|leader|random|others|nats|clients|[1-9][0-9]?|(100|[1-9][0-9]?)%)$`),
-		"a node such as n2, leader, random, others, nats, clients, a count, or a percentage such as 30%"}
+		`a node (n2), a count (2), a percentage (30%), or one of the keywords "leader", "random", "others", "nats" and "clients"`}
 	clientTarget = targets{regexp.MustCompile(`^(c[0-9]{1,6}(-c[0-9]{1,6})?|random|all|[1-9][0-9]{0,5}|(100|[1-9][0-9]?)%)$`),
-		"a client such as c5, a range such as c10-c19, random, all, a count, or a percentage such as 30%"}
+		`a client (c5), a range (c10-c19), a count (20), a percentage (30%), or the keyword "random" or "all"`}
 
 	scopes = map[Scope]targets{Nodes: nodeTarget, Neighbour: endTarget, Clients: clientTarget}
 )
@@ -212,8 +212,8 @@ func (p *parser) checkStep(w word, verb *Verb, step Step) {
 }
 
 var swarmArgs = []Arg{
-	{Name: "faults", Kind: List, Doc: "verbs to choose from, such as crash,cut (default: all verbs that the tier supports as random faults)"},
-	{Name: "rate", Kind: Rate, Min: 1.0 / 36000, Max: 10, Default: "1/m", Doc: "combined rate of all faults"},
+	{Name: "faults", Kind: List, Doc: "lists the verbs to choose from, such as `crash,cut`. By default, the simulator chooses from all the random faults that the tier supports"},
+	{Name: "rate", Kind: Rate, Min: 1.0 / 36000, Max: 10, Default: "1/m", Doc: "sets the combined rate of all random faults"},
 }
 
 func (p *parser) parseRandom() {

@@ -25,21 +25,29 @@ func Reference() string {
 	return b.String()
 }
 
-// appendArgDocs appends a description of each argument to doc.
+// appendArgDocs appends a sentence about each argument to doc. The sentence includes the
+// argument's default value, if it has one.
 func appendArgDocs(doc string, args []Arg) string {
 	for _, a := range args {
-		form := a.Name
-		if a.Kind != Flag {
-			form += "=" + a.Default
+		switch {
+		case a.Kind == Flag:
+			doc += fmt.Sprintf(" The `%s` flag %s.", a.Name, a.Doc)
+		case a.Default == "":
+			doc += fmt.Sprintf(" The `%s` argument %s.", a.Name, a.Doc)
+		default:
+			doc += fmt.Sprintf(" The `%s` argument (`%s` by default) %s.", a.Name, a.Default, a.Doc)
 		}
-		doc += fmt.Sprintf(" `%s`: %s", form, a.Doc)
-		if a.Kind == Word && len(a.Words) <= len(allTiers)+1 {
-			doc += " (" + strings.Join(a.Words, ", ") + ")"
+		if a.Kind == Word && len(a.Words) <= maxListedWords {
+			last := len(a.Words) - 1
+			doc += fmt.Sprintf(" The value of `%s` must be `%s` or `%s`.", a.Name, strings.Join(a.Words[:last], "`, `"), a.Words[last])
 		}
-		doc += "."
 	}
 	return doc
 }
+
+// maxListedWords is the largest number of allowed values that appendArgDocs lists. The
+// client kinds exceed this limit and have their own table.
+const maxListedWords = 4
 
 // describeTarget returns the verb's target type, followed by "`for`" if the verb accepts a
 // duration.

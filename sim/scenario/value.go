@@ -35,7 +35,7 @@ type Arg struct {
 	Words    []string // allowed values if Kind is Word; the first value is the default
 	Min, Max float64  // numeric range in seconds, fractions, bytes or events per second
 	Default  string   // default value; empty if omitting the argument has a special meaning
-	Doc      string
+	Doc      string   // completes a sentence that starts with "The NAME argument" or "The NAME flag"
 }
 
 var plainList = regexp.MustCompile(`^[a-z0-9-]+(,[a-z0-9-]+)*$`)
