@@ -64,7 +64,7 @@ var channelOperations = []operation{
 		summary: "Stream a channel's new publications as server-sent events. Each event contains a Message. At most 50 publications per second are sent.",
 		media:   "text/event-stream", serve: (*Server).watchMessages},
 	{id: "traceMessage", method: http.MethodGet, path: "/v1/channels/{tenant}/{channel}/trace", role: access.Viewer, place: here, tag: "channels",
-		summary: "Trace a publication in a channel's history. Returns the time when the publication was stored. Also returns how many connections on each node had the publication queued for delivery.",
+		summary: "Trace a publication in a channel's history. The response shows when the publication was stored. For each node, it also shows the number of connections that the publication was queued for.",
 		query: []parameter{
 			{name: "seq", kind: "integer", text: "The sequence number of the publication in its channel."},
 			{name: "message_id", kind: "string", text: "The publication's Nats-Msg-Id or idempotency key. This parameter is an alternative to \"seq\". The lookup scans the channel's entire history."}},

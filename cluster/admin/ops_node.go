@@ -35,7 +35,7 @@ var nodeOperations = []operation{
 		summary: "Drain and stop a node so that its supervisor restarts it. Fails if the node has no supervisor.",
 		input:   api.RestartNode{}, output: api.Outcome{}, serve: (*Server).restartNode},
 	{id: "removeNode", method: http.MethodPost, path: "/v1/nodes/{id}/remove", role: access.Admin, place: onLeader, tag: "nodes",
-		summary: "Remove a node and its pins from the ring, the Raft group and JetStream. To remove an active node, set \"force\" to true. The node needs a new join token to rejoin.",
+		summary: "Remove a node from the ring, the Raft group and JetStream. Sessions that were pinned (manually assigned) to the node are unpinned. To remove an active node, set \"force\" to true. The node needs a new join token to rejoin.",
 		input:   api.RemoveNode{}, output: api.Outcome{}, command: true, serve: (*Server).removeNode},
 }
 

@@ -20,7 +20,7 @@ var rebalanceOperations = []operation{
 	{id: "getRebalance", method: http.MethodGet, path: "/v1/rebalance", role: access.Viewer, place: reading, tag: "rebalance",
 		summary: "Get the current or most recent rebalance.", output: api.RebalanceStatus{}, serve: (*Server).getRebalance},
 	{id: "planRebalance", method: http.MethodPost, path: "/v1/rebalance/plan", role: access.Viewer, place: reading, tag: "rebalance",
-		summary: "Plan a rebalance that brings every node within 5% of its weighted share while moving as few sessions as possible. This operation does not move any sessions.",
+		summary: "Plan a rebalance. The plan moves as few sessions as possible to bring every node within 5% of its target share, which depends on its weight. This operation does not move any sessions.",
 		input:   api.StartRebalance{}, output: api.RebalancePlan{}, serve: (*Server).planRebalance},
 	{id: "startRebalance", method: http.MethodPost, path: "/v1/rebalance", role: access.Operator, place: onLeader, tag: "rebalance",
 		summary: "Start a rebalance, using the given plan or a newly computed plan. Clients that use an SDK move without interruption.",

@@ -58,7 +58,7 @@ func checkSimulation(s *clusterv1.State, changes []api.Change) error {
 	}
 	points := maxPointsAfter(s, changes)
 	if total := points * len(changes); total > maxSimulatedPoints {
-		return api.Errorf(api.ReasonInvalid, "the simulation is too large: %d changes to a ring of up to %d points require %d points in total, but the limit is %d; simulate fewer changes at a time, or use smaller weights", len(changes), points, total, maxSimulatedPoints)
+		return api.Errorf(api.ReasonInvalid, "the simulation is too large: %d changes to a ring of up to %d points require computing %d points in total, but the limit is %d; simulate fewer changes at a time, or use smaller weights", len(changes), points, total, maxSimulatedPoints)
 	}
 	return nil
 }

@@ -24,12 +24,12 @@ const (
 
 var tokenOperations = []operation{
 	{id: "join", method: http.MethodPost, path: "/v1/raft/join", role: access.None, place: onLeader, tag: "join",
-		summary: "Add a node to the cluster. Requires a join token, the node's own certificate or the operator role. Repeating the request with the same incarnation is safe.",
+		summary: "Add a node to the cluster. Requires a join token, the node's own certificate or the operator role. It is safe to repeat the request with the same incarnation number, which identifies one run of the node.",
 		input:   api.Join{}, output: api.Joined{}, command: true, serve: (*Server).join},
 	{id: "listTokens", method: http.MethodGet, path: "/v1/tokens", role: access.Admin, place: onLeader, tag: "join",
 		summary: "List the join tokens. Secrets are not included.", output: api.Tokens{}, serve: (*Server).listTokens},
 	{id: "createToken", method: http.MethodPost, path: "/v1/tokens", role: access.Admin, place: onLeader, tag: "join",
-		summary: "Create a join token. Its secret is returned only once.", input: api.CreateToken{}, output: api.CreatedToken{}, command: true, serve: (*Server).createToken},
+		summary: "Create a join token. The token's secret appears in this response and cannot be retrieved later.", input: api.CreateToken{}, output: api.CreatedToken{}, command: true, serve: (*Server).createToken},
 	{id: "deleteToken", method: http.MethodDelete, path: "/v1/tokens/{id}", role: access.Admin, place: onLeader, tag: "join",
 		summary: "Delete a join token.", output: api.Outcome{}, command: true, serve: (*Server).deleteToken},
 }

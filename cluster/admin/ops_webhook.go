@@ -22,7 +22,7 @@ var webhookOperations = []operation{
 	{id: "listWebhooks", method: http.MethodGet, path: "/v1/webhooks", role: access.Viewer, place: here, tag: "webhooks",
 		summary: "List the webhooks with their backlog and delivery status.", output: api.Webhooks{}, serve: (*Server).listWebhooks},
 	{id: "replayWebhook", method: http.MethodPost, path: "/v1/webhooks/{id}/replay", role: access.Operator, place: here, tag: "webhooks", audited: true,
-		summary: "Resend the webhook events whose delivery was abandoned, if they are still in the session journal.",
+		summary: "Resend the events that a webhook gave up delivering. Only events that are still in the session journal can be resent.",
 		input:   api.Note{}, output: api.Replayed{}, serve: (*Server).replayWebhook},
 }
 

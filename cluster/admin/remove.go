@@ -39,7 +39,7 @@ func (s *Server) removeNode(c *call) (any, error) {
 	id := c.r.PathValue("id")
 	n := c.view.Node(id)
 	if n != nil && len(c.view.State.GetNodes()) == 1 {
-		return nil, api.Errorf(api.ReasonConflict, "%s is the only node in the cluster, so removing it would lose the ring and the streams; "+
+		return nil, api.Errorf(api.ReasonConflict, "%s is the only node in the cluster, so removing it would destroy the ring and the streams; "+
 			"to migrate to another machine, add that machine first; to shut down the cluster, stop the process", id)
 	}
 	if n == nil && s.hasNATSServer(id) {

@@ -41,7 +41,7 @@ func (s *Server) restoreSnapshot(c *call) (any, error) {
 	}
 	done := raftDone(false, false)
 	if len(absent) > 0 {
-		done.Message = "skipped the weights and pins of these nodes because they are not cluster members: " + strings.Join(absent, ", ")
+		done.Message = "skipped the weights and pinned sessions of these nodes because they are not cluster members: " + strings.Join(absent, ", ")
 	}
 	return done, nil
 }

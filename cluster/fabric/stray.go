@@ -84,7 +84,7 @@ func (f *Fabric) strayLoop(ctx context.Context) {
 		case <-f.strays.kick:
 		}
 		if err := f.updateForwarding(time.Now()); err != nil {
-			f.limitedLog.Warn("cannot subscribe to misdirected publications; publications sent to the wrong NATS subject for their channel will be lost", "err", err)
+			f.limitedLog.Warn("cannot subscribe to misdirected publications; any that are sent to the wrong NATS subject for their channel will be lost", "err", err)
 		}
 	}
 }

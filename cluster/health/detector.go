@@ -96,7 +96,7 @@ func (d *Detector) reportDuplicate(now time.Time, m *member, b *clusterv1.Heartb
 	m.duplicate = now
 	why := "two processes use the same node ID and incarnation, so one machine is probably a copy of the other; give the copy a new node ID and an empty data directory"
 	if b.GetIncarnation() < m.record.GetIncarnation() {
-		why = "an earlier incarnation of this node is still running; stop the old process"
+		why = "an earlier instance of this node is still running; stop the old process"
 	}
 	d.addNotice(Duplicate, m, why)
 }

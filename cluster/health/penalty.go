@@ -60,10 +60,10 @@ func (m *member) updateScore(now time.Time, p Policy) {
 func (d *Detector) targetHealth(m *member) (health uint32, cause string) {
 	health, cause = m.steps.Level(), cmp.Or(m.cause, "an earlier penalty")
 	if limit := m.jitter.Cap(); d.policy.Jitter && limit < health {
-		health, cause = limit, "jitter in its round trips through NATS"
+		health, cause = limit, "jitter in its round-trip times through NATS"
 	}
 	if limit := d.releases.Cap(m.record.GetId()); d.policy.Jitter && limit < health {
-		health, cause = limit, "jitter in client round trips, caused by its release"
+		health, cause = limit, "jitter in client round trips, caused by the hawser release that it runs"
 	}
 	if health == Full {
 		cause = "recovery"

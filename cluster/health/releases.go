@@ -212,7 +212,7 @@ func (r *Releases) Step(now time.Time) (news []Notice) {
 			continue
 		}
 		if r.penalties[name].penalty.cap < Full {
-			news = append(news, Notice{Steady, "", fmt.Sprintf("release %s now runs either on all nodes or on none, so it is no longer compared with other releases", name)})
+			news = append(news, Notice{Steady, "", fmt.Sprintf("release %s now runs either on all nodes or on none of them, so it is no longer compared with other releases", name)})
 		}
 		delete(r.penalties, name)
 	}

@@ -43,7 +43,7 @@ const (
 
 // ErrNATSUnverified is the error that a restarted node reports until the NATS check has
 // run.
-var ErrNATSUnverified = errors.New("node: the check that other nodes can reach this node over NATS has not run yet")
+var ErrNATSUnverified = errors.New("node: this node has not yet checked that other nodes can reach it over NATS")
 
 // listenHere responds to NATS checks that are addressed to this node, until the returned
 // stop function is called.

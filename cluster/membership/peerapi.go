@@ -80,11 +80,11 @@ func (m *Member) servePropose(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if !mayPropose(command, node) {
-		http.Error(w, "a node may only submit commands about itself", http.StatusForbidden)
+		http.Error(w, "a node may only submit commands that apply to itself", http.StatusForbidden)
 		return
 	}
 	if command.GetRegisterNode() == nil && isStaleIncarnation(m.View().Node(node), r.Header.Get(headerIncarnation)) {
-		http.Error(w, "the request is from an earlier incarnation of the node", http.StatusConflict)
+		http.Error(w, "the request is from an earlier run of the node", http.StatusConflict)
 		return
 	}
 	command.Actor = "node:" + node

@@ -182,7 +182,7 @@ func (p *planner) transferIfLeaderLeft() decision {
 		return decision{}
 	}
 	if successors := p.filter(isVoter, isHealthy, isStaying); len(successors) > 0 {
-		return decision{changeTransfer, successors[0].ID, "the leader has left"}
+		return decision{changeTransfer, successors[0].ID, "the leader has left the cluster"}
 	}
 	return decision{}
 }
@@ -231,7 +231,7 @@ func (p *planner) removeDead() decision {
 	dead := func(m member) bool { return !m.Healthy && m.For >= p.c.DeadAfter }
 	for _, m := range p.filter(isStandby, dead) {
 		if !m.Eligible || p.count(isVoter)+p.count(isStandby) > p.c.Voters {
-			return decision{changeRemove, m.ID, "the standby has stopped replicating the log"}
+			return decision{changeRemove, m.ID, "the standby node has stopped replicating the log"}
 		}
 	}
 	replaced := p.count(isVoter, isHealthy, isEligible) >= p.c.Voters && p.count(isVoter) > max(minVoters, p.c.Voters)
@@ -298,7 +298,7 @@ func (p *planner) addStandby() decision {
 	}
 	membersIn := func(zone string) int { return p.count(func(m member) bool { return m.Member && m.Zone == zone }) }
 	best := slices.MinFunc(outside, func(a, b member) int { return cmp.Compare(membersIn(a.Zone), membersIn(b.Zone)) })
-	return decision{changeAdd, best.ID, "there are too few standbys"}
+	return decision{changeAdd, best.ID, "there are too few standby nodes"}
 }
 
 // canVote reports whether a node may vote. The node's record must allow voting, and the

@@ -133,7 +133,7 @@ func (ch *change) setPin(p *clusterv1.Pin) outcome {
 		ch.state.Pins[i] = proto.CloneOf(p)
 		return done
 	case len(pins) >= MaxPins:
-		return invalidOutcome("the limit of %d pins has been reached; use node weights to distribute load, and reserve pins for exceptions", len(pins))
+		return invalidOutcome("the limit of %d pins has been reached; use node weights to distribute load, and pin sessions only in exceptional cases", len(pins))
 	}
 	ch.state.Pins = slices.Insert(slices.Clone(pins), i, proto.CloneOf(p))
 	return done

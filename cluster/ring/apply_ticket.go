@@ -17,7 +17,7 @@ func (ch *change) setTicketKeys(k *clusterv1.TicketKeys) outcome {
 		return unsupportedOutcome("TLS session ticket keys require command set %d, but the cluster uses %d; upgrade every node, then raise the command set", TicketSet, have)
 	}
 	if have := ch.state.GetTicketKeys().GetGeneration(); k.GetGeneration() != have+1 {
-		return conflictOutcome("the TLS session ticket keys have changed: generation %d cannot be followed by generation %d; read the current keys and retry", have, k.GetGeneration())
+		return conflictOutcome("the TLS session ticket keys have changed: the current generation is %d, so the next one cannot be %d; read the current keys and retry", have, k.GetGeneration())
 	}
 	if n := len(k.GetKeys()); n == 0 || n > MaxTicketKeys {
 		return invalidOutcome("got %d TLS session ticket keys, but the number must be between 1 and %d", n, MaxTicketKeys)

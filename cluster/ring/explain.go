@@ -100,7 +100,7 @@ func (p Placement) describe() string {
 	case ReasonPin:
 		return fmt.Sprintf("The key is pinned to %s, which overrides the ring.", p.Node)
 	case ReasonOwner:
-		return fmt.Sprintf("%s has the first point at or after the key's hash and is not full.", p.Node)
+		return fmt.Sprintf("%s owns the first point on the ring at or after the key's hash, and it is not full.", p.Node)
 	case ReasonBoundedLoad:
 		return fmt.Sprintf("The owner %s is full, so the session goes to %s, the next node on the ring with spare capacity.", p.Owner, p.Node)
 	case ReasonAllFull:
@@ -159,9 +159,9 @@ func (v *View) describeCandidate(c Candidate, e *Explanation, b *loadChecker) st
 	case full == overMax:
 		return prefixIfChosen(c, fmt.Sprintf("Full: the node has %d sessions, and its limit is %d.", c.Sessions, c.MaxSessions))
 	case full == overBound:
-		return prefixIfChosen(c, fmt.Sprintf("Full: with %d sessions, the node has reached its load bound of %d (%d percent of its weighted share).", c.Sessions, c.Bound, boundedPercent(v.State)))
+		return prefixIfChosen(c, fmt.Sprintf("Full: with %d sessions, the node has reached its upper bound of %d (%d percent of its weighted share).", c.Sessions, c.Bound, boundedPercent(v.State)))
 	case c.Chosen && c.Node == e.Owner:
-		return "Chosen: this node has the first point at or after the key's hash."
+		return "Chosen: this node owns the first point on the ring at or after the key's hash."
 	case c.Chosen:
 		return "Chosen: this is the first node after the owner that is not full."
 	}

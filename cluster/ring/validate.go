@@ -120,5 +120,5 @@ func checkHealth(permille uint32) outcome {
 	case 0, 250, 500, 750, HealthyPermille:
 		return done
 	}
-	return invalidOutcome("health %d: must be 0, 250, 500, 750 or 1000 permille", permille)
+	return invalidOutcome("health %d: must be 0, 250, 500, 750 or 1000 (parts per thousand)", permille)
 }

@@ -129,7 +129,7 @@ func readStamp(dir string) (stamp, error) {
 		return stamp{}, nil
 	}
 	if err != nil {
-		return stamp{}, fmt.Errorf("fabric: cannot read the stamp file of the NATS store: %w", err)
+		return stamp{}, fmt.Errorf("fabric: cannot read the file that records the mode of the NATS store: %w", err)
 	}
 	var s stamp
 	for line := range strings.Lines(string(content)) {
@@ -142,7 +142,7 @@ func readStamp(dir string) (stamp, error) {
 		}
 	}
 	if s.mode == "" {
-		return stamp{}, fmt.Errorf("fabric: %s does not contain a mode= line; add mode=standalone or mode=cluster:NAME, depending on how the store was written", filepath.Join(dir, stampFile))
+		return stamp{}, fmt.Errorf("fabric: %s does not contain a mode= line; add the line \"mode=standalone\" or \"mode=cluster:NAME\", depending on how the store was written", filepath.Join(dir, stampFile))
 	}
 	return s, nil
 }
@@ -154,7 +154,7 @@ func writeStamp(dir string, s stamp) error {
 		content += "accepted=" + s.accepted + "\n"
 	}
 	if err := textfile.Replace(filepath.Join(dir, stampFile), []byte(content)); err != nil {
-		return fmt.Errorf("fabric: cannot write the stamp file of the NATS store: %w", err)
+		return fmt.Errorf("fabric: cannot write the file that records the mode of the NATS store: %w", err)
 	}
 	return nil
 }

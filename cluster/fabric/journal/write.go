@@ -39,7 +39,7 @@ type batch struct {
 }
 
 // errFenced indicates that another node has fenced this node's segment.
-var errFenced = errors.New("another node has locked this node's journal segment")
+var errFenced = errors.New("another node has locked this node's segment of the session journal")
 
 // writeLoop appends the queued records, one batch at a time. After Close is called, it
 // writes the remaining records and seals the segment.
@@ -276,7 +276,7 @@ func (j *Journal) resolveConflict(ctx context.Context, c *segmentState, m *clust
 
 // errConflict indicates that a subject's last sequence number differs from the expected
 // value.
-var errConflict = errors.New("the journal segment has an unexpected last sequence number")
+var errConflict = errors.New("the last record in this node's journal segment has an unexpected sequence number")
 
 // JetStream API error codes, from errors.json in nats-server.
 const (
