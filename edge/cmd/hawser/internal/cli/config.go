@@ -13,7 +13,7 @@ import (
 func newConfig(p command.Process) *cobra.Command {
 	return command.Group(&cobra.Command{
 		Use:   "config",
-		Short: "Create, validate and document configuration files",
+		Short: "Create and validate configuration files, or print the reference",
 	}, newConfigStarter(), newConfigCheck(p), newConfigDefault(), newConfigDoc())
 }
 
@@ -23,8 +23,9 @@ func newConfigCheck(p command.Process) *cobra.Command {
 		Use:   "check [file]",
 		Short: "Validate a configuration file",
 		Long: "Load the configuration in the same way as \"hawser serve\". Every error is reported with its\n" +
-			"location. The check includes the node.env file in the same directory, the HAWSER_ environment\n" +
-			"variables, and all files that the configuration refers to.\n\n" +
+			"location. The check also covers environment variables that start with HAWSER_ and all files that\n" +
+			"the configuration refers to. If there is a node.env file next to the configuration file, it is\n" +
+			"checked too.\n\n" +
 			"The exit code is 0 if the configuration is valid, and 2 otherwise.",
 		Example: "  hawser config check /etc/hawser/hawser.yml",
 		Args:    cobra.MaximumNArgs(1),

@@ -23,13 +23,13 @@ func newConfigStarter() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "starter",
 		Short: "Create a short configuration file for a small production setup",
-		Long: "Print a configuration that enables token authentication, the HTTP API and history. The channel\n" +
-			"\"chat\" and the channels that match \"public.>\" are open to every client. For all other channels,\n" +
-			"the client's token must grant access. The command also generates an API key and prints the key\n" +
-			"once to standard error. The configuration contains only the key's hash.\n\n" +
-			"With --out FILE, the configuration is written to FILE. The secret for signing tokens and the API\n" +
-			"key are written to files named \"secret\" and \"api-key\" in the same directory. Only you can read\n" +
-			"these two files. Existing files are never overwritten.",
+		Long: "Print a configuration that enables token authentication, the HTTP API and history. Every client\n" +
+			"may use the channel \"chat\" and any channel that matches \"public.>\". For all other channels, the\n" +
+			"client's token must grant access. The command also generates an API key and prints the key once\n" +
+			"to standard error. The configuration contains only the key's hash.\n\n" +
+			"With --out FILE, the configuration is written to FILE. Two more files are created in the same\n" +
+			"directory: \"secret\" holds the secret for signing tokens, and \"api-key\" holds the API key. Only\n" +
+			"you can read these two files. Existing files are never overwritten.",
 		Example: "  hawser config starter --out hawser.yml && hawser serve --config hawser.yml",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -47,7 +47,7 @@ func newConfigStarter() *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&out, "out", "", "write the configuration to this `file`, and save the token secret and the API key in the same directory")
+	cmd.Flags().StringVar(&out, "out", "", "write the configuration to this `file`; the token signing secret and the API key are saved next to it")
 	return cmd
 }
 

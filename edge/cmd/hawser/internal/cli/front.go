@@ -63,10 +63,10 @@ func newFront(p command.Process) *cobra.Command {
 		Long: "Print a complete configuration for HAProxy, nginx or Envoy. The nodes and their weights come\n" +
 			"from the running cluster. Ports and timeouts come from the nodes' configuration file. With\n" +
 			"--check FILE, the command reports problems in an existing load balancer configuration instead.\n\n" +
-			"The \"haproxy\" and \"envoy-xds\" configurations track weights and drains automatically. For \"nginx\"\n" +
-			"and \"envoy\", use --follow to rewrite the file whenever the cluster changes, and --run to reload\n" +
-			"the load balancer. For nginx, --follow also checks each node's client port and marks full or\n" +
-			"unreachable nodes as backup servers.\n\n" +
+			"The \"haproxy\" and \"envoy-xds\" configurations adapt automatically when a node's weight changes or\n" +
+			"a node is drained. For \"nginx\" and \"envoy\", use --follow to rewrite the file whenever the cluster\n" +
+			"changes. Add --run with a command that reloads the load balancer. For nginx, --follow also checks\n" +
+			"each node's client port and marks full or unreachable nodes as backup servers.\n\n" +
 			"Regenerating a file with --out discards any manual edits. See deploy/manual/operate/balancers.md.",
 		Example: "  hawser front haproxy --config hawser.yml\n" +
 			"  hawser front nginx --config hawser.yml --node node-1=10.0.0.1 --node node-2=10.0.0.2\n" +
@@ -78,7 +78,7 @@ func newFront(p command.Process) *cobra.Command {
 	b.sources.AddFileFlag(cmd)
 	f.StringArrayVar(&b.nodeFlags, "node", nil, "node to include, in the form `ID=ADDRESS`; if set, the command does not query the cluster (repeatable)")
 	f.StringVar(&b.check, "check", "", "report problems in this existing configuration `file`")
-	f.StringVar(&b.out, "out", "", "write the configuration to this `file` instead of standard output; an existing file is overwritten, including any manual edits")
+	f.StringVar(&b.out, "out", "", "write the configuration to this `file` instead of standard output; if the file exists, it is overwritten and any manual edits are lost")
 	f.BoolVar(&b.follow, "follow", false, "keep running and rewrite the --out file whenever the placement ring changes")
 	f.StringVar(&b.run, "run", "", "shell `command` to run each time the --out file is written, such as \"nginx -s reload\"")
 	b.remote = remote.New(p, cmd)

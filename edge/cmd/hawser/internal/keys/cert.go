@@ -56,8 +56,8 @@ func newCertNode() *cobra.Command {
 		Short: "Create a node certificate",
 		Long: "Create DIR/ID.crt and DIR/ID.key, signed by the CA in DIR. Set cluster.tls_cert_file and\n" +
 			"cluster.tls_key_file to these files. Nodes verify each other by node ID rather than by host name.\n" +
-			"You need --host only if other programs also verify the certificate, such as browsers that open\n" +
-			"the admin endpoint. Existing files are never overwritten.",
+			"You need --host only if other programs also verify the certificate, for example a browser that\n" +
+			"connects to the admin endpoint. Existing files are never overwritten.",
 		Example: "  hawser cert ca ./pki\n  hawser cert node ./pki node-1 --host 10.0.0.1 --host node-1.example.org",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -78,9 +78,9 @@ func newCertClient() *cobra.Command {
 		Use:   "client DIR NAME",
 		Short: "Create a client certificate for an operator",
 		Long: "Create DIR/NAME.crt and DIR/NAME.key, signed by the CA in DIR. Pass these files to --cert and\n" +
-			"--key instead of using an admin token. For the nodes to accept the certificate, add CN:NAME:ROLE\n" +
-			"to admin.certificates and set admin.tls_client_ca_file to the CA's ca.crt. Existing files are\n" +
-			"never overwritten.",
+			"--key instead of using an admin token. To make the nodes accept the certificate, set\n" +
+			"admin.tls_client_ca_file to the ca.crt file. Also add an entry of the form CN:NAME:ROLE to\n" +
+			"admin.certificates. Existing files are never overwritten.",
 		Example: "  hawser cert client ./pki ann\n  hawser node ls --cert ./pki/ann.crt --key ./pki/ann.key --ca ./pki/ca.crt",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -66,8 +66,8 @@ func newTokenGen(p command.Process) *cobra.Command {
 	f.StringSliceVar(&opts.Subscribe, "sub", nil, "channel patterns that the user may subscribe to")
 	f.StringSliceVar(&opts.Publish, "pub", nil, "channel patterns that the user may publish to")
 	f.StringVar(&opts.Issuer, "issuer", "", "value of the \"iss\" claim (default: the first entry of auth.issuer)")
-	f.StringVar(&opts.Audience, "audience", "", "value to include in the \"aud\" claim in addition to the tenant (default: the first entry of auth.audience)")
-	f.StringVar(&opts.KeyID, "kid", "", "key ID (default: the thumbprint of --key)")
+	f.StringVar(&opts.Audience, "audience", "", "audience for the \"aud\" claim, which also lists the tenant (default: the first entry of auth.audience)")
+	f.StringVar(&opts.KeyID, "kid", "", "key ID (default: the thumbprint of the key given by --key)")
 	f.StringVar(&keyFile, "key", "", "private key file in PEM format; the key type determines the algorithm (RS256, ES256 or EdDSA)")
 	f.StringVar(&secretFile, "secret-file", "", "file that contains an HS256 secret")
 	s.AddFileFlag(cmd)
@@ -113,9 +113,10 @@ func newTokenKeygen() *cobra.Command {
 		Use:   "keygen",
 		Short: "Generate a secret or key pair for signing client tokens",
 		Long: "Generate a signing key and print it, or write it to files with --out NAME.\n\n" +
-			"For HS256, the file is NAME.secret. If NAME is \"secret\" or ends in \".secret\", no suffix is\n" +
-			"added. For other algorithms, the files are NAME.key.pem (the private key), NAME.pub.pem (for\n" +
-			"auth.public_keys) and NAME.jwks.json (to serve at auth.jwks_url).\n\n" +
+			"For HS256, the file is NAME.secret. If NAME is \"secret\" or already ends in \".secret\", it is used\n" +
+			"as the file name unchanged. Other algorithms produce three files. NAME.key.pem is the private\n" +
+			"key. NAME.pub.pem is the public key for auth.public_keys. NAME.jwks.json is a key set that you\n" +
+			"can serve at auth.jwks_url.\n\n" +
 			"Use --out rather than shell redirection, because --out makes the secret files readable only by\n" +
 			"you. Existing files are never overwritten.",
 		Example: "  hawser token keygen --out secret",
@@ -188,9 +189,10 @@ func newTokenCheck(p command.Process) *cobra.Command {
 		Short: "Decode a client token and verify it",
 		Long: "Show a token's claims and the result of each check. If you omit the argument or pass \"-\", the\n" +
 			"token is read from standard input.\n\n" +
-			"If keys are configured through --config or the HAWSER_AUTH_ variables, the command verifies the\n" +
-			"token in the same way as a node. The exit code is then 0 if the token is valid, and 1 otherwise.\n" +
-			"Without keys, the signature is not verified, and the exit code is 0 for any well-formed token.",
+			"If keys are configured through --config or HAWSER_AUTH_* environment variables, the command\n" +
+			"verifies the token just as a node would. The exit code is then 0 if the token is valid, and 1\n" +
+			"otherwise. Without keys, the signature is not verified, and the exit code is 0 for any\n" +
+			"well-formed token.",
 		Example: "  hawser token check --config hawser.yml < ann.token",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -211,7 +213,7 @@ func newTokenCheck(p command.Process) *cobra.Command {
 			return inspectionError(in)
 		},
 	}
-	cmd.Flags().StringVar(&tenant, "tenant", "", "tenant to verify the token for (default: the token's tenant)")
+	cmd.Flags().StringVar(&tenant, "tenant", "", "check that the token is valid for this tenant (default: the tenant named in the token)")
 	s.AddFileFlag(cmd)
 	out.AddFlag(cmd)
 	return cmd

@@ -47,7 +47,7 @@ func newTokenApp() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&tenant, "tenant", "", "tenant that the key is valid for, or * for all tenants (required)")
-	cmd.Flags().StringSliceVar(&scopes, "scope", scopes, "scopes to grant to the key: publish, read, users")
+	cmd.Flags().StringSliceVar(&scopes, "scope", scopes, "scopes to grant to the key; one or more of \"publish\", \"read\" and \"users\"")
 	out.AddFlag(cmd)
 	return cmd
 }

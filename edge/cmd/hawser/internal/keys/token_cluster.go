@@ -28,8 +28,8 @@ func newTokenJoin(p command.Process) *cobra.Command {
 		Use:   "join",
 		Short: "Create a token that lets new nodes join the cluster",
 		Long: "Create a join token and print it. The token is shown only once, because the cluster stores only\n" +
-			"its SHA-256 hash. Pass the token to the new node in cluster.join_token_file or\n" +
-			"HAWSER_CLUSTER_JOIN_TOKEN.",
+			"its SHA-256 hash. On the new node, set HAWSER_CLUSTER_JOIN_TOKEN to the token, or save the token\n" +
+			"in the file named by cluster.join_token_file.",
 		Example: "  hawser token join --uses 3 --ttl 30m",
 		Args:    cobra.NoArgs,
 	}

@@ -12,9 +12,10 @@ func newTokenWebhook() *cobra.Command {
 	return &cobra.Command{
 		Use:   "webhook",
 		Short: "Generate a webhook signing secret",
-		Long: "Print a new secret. Add it to webhooks[].secrets and to the backend that receives the events.\n\n" +
-			"To rotate a secret, add the new secret before the old one, update the backend, and then remove\n" +
-			"the old secret.",
+		Long: "Print a new secret. Add the secret to webhooks[].secrets, and configure the same secret in the\n" +
+			"backend that receives the events.\n\n" +
+			"To rotate a secret, put the new secret first in the list and keep the old one. Then update the\n" +
+			"backend, and finally remove the old secret.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			fmt.Fprintln(cmd.OutOrStdout(), webhook.NewSecret())

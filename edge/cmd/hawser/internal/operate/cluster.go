@@ -160,7 +160,8 @@ func newClusterEvents(p command.Process) *cobra.Command {
 		Short: "Stream cluster events",
 		Long: "Print one line for each cluster event until interrupted. Events cover nodes, the placement ring,\n" +
 			"leader changes, drains, rebalances and suspected failures. With --recent, the output starts with\n" +
-			"past events, if the responding node still retains them. With -o json, each line is a JSON object.",
+			"past events, provided that the node you are connected to still has them. With -o json, each line\n" +
+			"is a JSON object.",
 		Example: "  hawser cluster events --recent 20",
 		Args:    cobra.NoArgs,
 	}

@@ -27,10 +27,11 @@ func newDoctor(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "doctor",
 		Short: "Check a cluster for problems",
-		Long: "Check the nodes, the leader, failure tolerance, streams, certificates, clocks, disks, limits,\n" +
-			"versions, the client and API ports, rejected and lost clients, and each --admin URL. Root causes\n" +
-			"are listed before their effects. Each finding refers to the relevant section of\n" +
-			"deploy/RUNBOOK.md. The command does not change anything.\n\n" +
+		Long: "Check the nodes, the leader, failure tolerance, JetStream streams, certificates, clocks, disks,\n" +
+			"limits and versions. The command also tests the client ports, the API ports and each --admin URL,\n" +
+			"and looks for clients that were rejected or lost their connection. Root causes are listed before\n" +
+			"their effects. Each finding refers to the relevant section of deploy/RUNBOOK.md. The command does\n" +
+			"not change anything.\n\n" +
 			"The exit code is 1 if a problem is found, and 0 otherwise. Lines marked \"unsure\" report\n" +
 			"inconclusive checks and do not affect the exit code.",
 		Example: "  hawser doctor\n" +

@@ -38,19 +38,20 @@ func newNodeDrain(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "drain ID",
 		Short: "Move all sessions off a node",
-		Long: "Take a node out of the placement ring and move its sessions to nodes that are below their target\n" +
-			"share of sessions. Clients that use an SDK move transparently. The node keeps running without\n" +
-			"sessions until you stop it or run \"hawser node undrain\". If you run the command again during a\n" +
-			"drain, only the options that you specify are changed.\n\n" +
+		Long: "Take a node out of the placement ring and move its sessions to nodes that have fewer sessions\n" +
+			"than their weight calls for. Clients that use a hawser SDK switch nodes without interruption. The\n" +
+			"node keeps running without sessions until you stop it or run \"hawser node undrain\". If you run\n" +
+			"the command again during a drain, only the options that you specify are changed.\n\n" +
 			"With --wait, the command shows progress and exits when the node is empty. Interrupting the\n" +
-			"command does not cancel the drain. The node may still relay some clients to other nodes. Once\n" +
-			"only relayed clients remain, the command waits for at most 30 more seconds.",
+			"command does not cancel the drain. Some clients may be relayed: they are connected to this node,\n" +
+			"but their sessions are on other nodes. Once only relayed clients remain, the command waits for at\n" +
+			"most 30 more seconds.",
 		Example: "  hawser node drain node-2 --wait",
 		Args:    cobra.ExactArgs(1),
 	}
 	when.AddFlags(cmd)
 	f := cmd.Flags()
-	f.Uint32Var(&rate, "rate", 0, "number of sessions to move per second (0 means 2% of the node's sessions or 50 sessions, whichever is greater)")
+	f.Uint32Var(&rate, "rate", 0, "number of sessions to move per second; 0 moves 2% of the node's sessions per second, but at least 50")
 	f.DurationVar(&deadline, "deadline", 0, "time limit for the drain; clients that remain at the deadline are disconnected (0 means no limit)")
 	f.BoolVar(&leave, "leave", false, "make the node leave the cluster once it is empty")
 	f.StringVar(&start.Reason, "reason", "", "reason for the change, shown in the audit log and in status output")

@@ -23,7 +23,7 @@ func newNode(p command.Process) *cobra.Command {
 }
 
 func newNodeList(p command.Process) *cobra.Command {
-	cmd := &cobra.Command{Use: "ls", Short: "List the nodes with their state, weight, share and sessions", Args: cobra.NoArgs}
+	cmd := &cobra.Command{Use: "ls", Short: "List each node's state, weight, share of the ring and session count", Args: cobra.NoArgs}
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.Nodes, error) {
 		return c.Nodes(ctx)
 	}, nodesTable)
@@ -197,10 +197,10 @@ func newNodeRemove(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove ID",
 		Short: "Remove a node from the cluster permanently",
-		Long: "Remove a node and its pinned sessions from the placement ring. The command also removes the node\n" +
-			"from the Raft group and removes its NATS server from the JetStream cluster. The stream replicas\n" +
-			"that the node held are rebuilt on other nodes. Drain the node before you remove it. A removed\n" +
-			"node needs a new join token to rejoin.\n\n" +
+		Long: "Remove a node from the placement ring, and unpin any sessions that were pinned to that node. The\n" +
+			"command also removes the node from the Raft group and removes its NATS server from the JetStream\n" +
+			"cluster. The stream replicas that the node held are rebuilt on other nodes. Drain the node before\n" +
+			"you remove it. A removed node needs a new join token to rejoin.\n\n" +
 			"If the node is the leader, leadership is transferred first. You cannot remove the only node of a\n" +
 			"cluster.",
 		Example: "  hawser node drain node-3 --wait\n" +
@@ -208,7 +208,7 @@ func newNodeRemove(p command.Process) *cobra.Command {
 		Args: cobra.ExactArgs(1),
 	}
 	cmd.Flags().BoolVar(&how.Force, "force", false, "remove the node even if it is active")
-	cmd.Flags().BoolVar(&how.Abandon, "abandon", false, "remove the node even if its NATS server holds the only replica of some data, which will be lost")
+	cmd.Flags().BoolVar(&how.Abandon, "abandon", false, "remove the node even if its NATS server holds the only copy of some data; that data will be lost")
 	return remote.ChangeWithSummary(p, cmd, func(args []string) string { return args[0] + " was removed" }, func(ctx context.Context, c *adminclient.Client, args []string, opts []adminclient.Option) (*api.Outcome, error) {
 		return c.ForgetNode(ctx, args[0], how, opts...)
 	})

@@ -62,7 +62,7 @@ func serversTable(w io.Writer, s *servers) {
 }
 
 func newRaftStats(p command.Process) *cobra.Command {
-	cmd := &cobra.Command{Use: "stats", Short: "Print the Raft statistics of the responding node", Args: cobra.NoArgs}
+	cmd := &cobra.Command{Use: "stats", Short: "Print the Raft statistics of the node that you connect to", Args: cobra.NoArgs}
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.RaftStats, error) {
 		return c.RaftStats(ctx)
 	}, func(w io.Writer, s *api.RaftStats) {
@@ -106,7 +106,7 @@ func newRaftMember(p command.Process, verb, short string,
 	var member api.RaftMember
 	cmd := &cobra.Command{Use: verb + " ID", Short: short, Args: cobra.ExactArgs(1)}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "validate the request without making changes")
-	cmd.Flags().Uint64Var(&member.Index, "index", 0, "apply the change only if this `index` is the current configuration index, as shown by \"hawser raft servers\"")
+	cmd.Flags().Uint64Var(&member.Index, "index", 0, "apply the change only if the Raft configuration still has this `index`, as shown by \"hawser raft servers\"")
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (*api.RaftDone, error) {
 		member.ID = args[0]
 		return request(c, ctx, member, remote.DryRun(dryRun)...)
@@ -134,9 +134,9 @@ func newSnapshotSave(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "save FILE",
 		Short: "Save a backup of the cluster state to a file",
-		Long: "Save a backup that you can restore with \"hawser raft restore\". The backup contains the nodes,\n" +
-			"weights, pins and the hashes of join tokens, so protect it like a secret. An existing file is\n" +
-			"never overwritten.",
+		Long: "Save a backup that you can restore with \"hawser raft restore\". The backup lists the nodes, their\n" +
+			"weights, and the sessions that are pinned to a node. It also contains the hashes of join tokens,\n" +
+			"so keep it confidential. An existing file is never overwritten.",
 		Example: "  hawser raft snapshot save cluster.snapshot",
 		Args:    cobra.ExactArgs(1),
 	}
@@ -174,10 +174,10 @@ func newRaftRestore(p command.Process) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "restore FILE --yes",
-		Short: "Restore weights, pins, settings and join tokens from a backup",
-		Long: "Restore the weights, pins, ring settings and join tokens from a file written by\n" +
-			"\"hawser raft snapshot save\". The cluster keeps its ID and its current members. Nodes that exist\n" +
-			"only in the backup are skipped.",
+		Short: "Restore node weights, session pins, settings and join tokens from a backup",
+		Long: "Restore node weights, session pins, placement ring settings and join tokens from a file written\n" +
+			"by \"hawser raft snapshot save\". The cluster keeps its ID and its current members. Nodes in the\n" +
+			"backup that are not current members are skipped.",
 		Example: "  hawser raft restore cluster.snapshot --yes",
 		Args:    cobra.ExactArgs(1),
 	}

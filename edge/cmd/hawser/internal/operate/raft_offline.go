@@ -19,11 +19,11 @@ func newRaftInspect() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "inspect DIR",
 		Short: "Show the Raft log of a stopped voter",
-		Long: "Read the Raft state in DIR without changing it. DIR is a voter's node.data_dir or the \"raft\"\n" +
-			"subdirectory of that directory.\n\n" +
-			"After a permanent loss of quorum, use this command to find the most up-to-date voter for\n" +
-			"\"hawser raft recover\". Choose the voter with the highest last term. If the terms are equal,\n" +
-			"choose the voter with the highest last index.",
+		Long: "Read the Raft state in DIR without changing it. DIR is a voter's data directory (node.data_dir)\n" +
+			"or its \"raft\" subdirectory.\n\n" +
+			"After a permanent loss of quorum, use this command to find the most up-to-date voter for \"hawser\n" +
+			"raft recover\". Choose the voter whose last log entry has the highest term. If the terms are\n" +
+			"equal, choose the voter whose last entry has the highest index.",
 		Example: "  hawser raft inspect /var/lib/hawser",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -73,10 +73,11 @@ func newRaftRecover(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "recover DIR --yes",
 		Short: "Recover from a permanent loss of quorum",
-		Long: "Replace the Raft membership in DIR, which must be the node.data_dir of a stopped voter on this\n" +
-			"machine. Every entry in that voter's log is then treated as committed. Run the command on only\n" +
-			"one voter. Use \"hawser raft inspect\" to find the most up-to-date voter. Afterward, start all\n" +
-			"other voters with an empty data directory and let them rejoin.\n\n" +
+		Long: "Replace the list of Raft members that is stored in DIR. DIR must be the data directory\n" +
+			"(node.data_dir) of a stopped voter on this machine. Every entry in that voter's log is then\n" +
+			"treated as committed. Run the command on only one voter. Use \"hawser raft inspect\" to find the\n" +
+			"most up-to-date voter. Afterward, start all other voters with an empty data directory and let\n" +
+			"them rejoin.\n\n" +
 			"The --peers file lists the IDs of the new voters, one per line. The list must include this node.\n" +
 			"Without --peers, this node becomes the only voter.",
 		Example: "  hawser raft recover /var/lib/hawser --yes",
@@ -98,7 +99,7 @@ func newRaftRecover(p command.Process) *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringVar(&peersFile, "peers", "", "`file` that lists the IDs of the new voters (default: only this node)")
-	f.StringVar(&id, "node", "", "`id` of this node (default: read from the data directory)")
+	f.StringVar(&id, "node", "", "this node's `id` (default: read from the data directory)")
 	f.BoolVar(&yes, "yes", false, "confirm that all entries in the log will be treated as committed")
 	return cmd
 }

@@ -26,7 +26,7 @@ func newRebalance(p command.Process) *cobra.Command {
 func newRebalancePlan(p command.Process) *cobra.Command {
 	var perSecond uint32
 	cmd := &cobra.Command{Use: "plan", Short: "Show which sessions a rebalance would move and how long it would take", Args: cobra.NoArgs}
-	cmd.Flags().Uint32Var(&perSecond, "rate", 0, "number of sessions to move per second across the cluster (0 means 200)")
+	cmd.Flags().Uint32Var(&perSecond, "rate", 0, "number of sessions to move per second across the cluster (0 uses the default of 200)")
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.RebalancePlan, error) {
 		return c.PlanRebalance(ctx, perSecond)
 	}, planTable)
@@ -59,14 +59,15 @@ func newRebalanceApply(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "apply",
 		Short: "Start a rebalance",
-		Long: "Compute a new plan and start moving sessions. The plan is computed in the same way as in\n" +
-			"\"hawser rebalance plan\". Clients that use an SDK move transparently. To make sure that the\n" +
-			"cluster has not changed since you reviewed a plan, pass the plan's modify_index to --if-match.",
+		Long: "Compute a new plan, just as \"hawser rebalance plan\" does, and start moving sessions. Clients that\n" +
+			"use a hawser SDK switch nodes without interruption. If you have reviewed a plan, pass its\n" +
+			"modify_index to --if-match. The rebalance then starts only if the cluster has not changed in the\n" +
+			"meantime.",
 		Example: "  hawser rebalance plan\n" +
 			"  hawser rebalance apply --rate 500",
 		Args: cobra.NoArgs,
 	}
-	cmd.Flags().Uint32Var(&start.Rate, "rate", 0, "number of sessions to move per second across the cluster (0 means 200)")
+	cmd.Flags().Uint32Var(&start.Rate, "rate", 0, "number of sessions to move per second across the cluster (0 uses the default of 200)")
 	cmd.Flags().StringVar(&start.Reason, "reason", "", "reason for the change, shown in the audit log and in status output")
 	return remote.ChangeWithSummary(p, cmd, func([]string) string { return "rebalance started; to see its progress, run hawser rebalance status" }, func(ctx context.Context, c *adminclient.Client, _ []string, opts []adminclient.Option) (*api.Outcome, error) {
 		return c.StartRebalance(ctx, start, opts...)

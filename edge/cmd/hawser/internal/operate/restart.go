@@ -36,18 +36,19 @@ func newClusterRestart(p command.Process) *cobra.Command {
 		Short: "Perform a rolling restart or upgrade",
 		Long: "Restart the nodes one at a time, with the leader last. If you specify IDs, only those nodes are\n" +
 			"restarted. The command drains and stops each node, and the node's supervisor starts it again. The\n" +
-			"command continues once the node is ready and all stream replicas are up to date. After restarting\n" +
-			"the last node, it rebalances the sessions. Clients that use an SDK move transparently. To\n" +
-			"upgrade, first install the new binary on all nodes.\n\n" +
+			"command moves on to the next node once the restarted node is ready and all JetStream replicas are\n" +
+			"up to date. After the last node has restarted, the command rebalances the sessions. Clients that\n" +
+			"use a hawser SDK switch nodes without interruption. To upgrade, first install the new binary on\n" +
+			"all nodes.\n\n" +
 			"The nodes must run under systemd or have node.supervised enabled. The restart begins only if the\n" +
 			"cluster can survive the loss of any one node. The restart stops at the first problem, for example\n" +
 			"if the new release makes client round-trip times erratic. You can also stop the restart with\n" +
-			"Ctrl-C. In both cases, the command prints instructions for continuing.\n\n" +
+			"Ctrl-C. If the restart stops early, the command prints instructions for resuming it.\n\n" +
 			"See deploy/manual/operate/upgrade.md.",
 		Example: "  hawser cluster restart --dry-run\n  hawser cluster restart node-2 node-3",
 	}
 	cmd.Flags().BoolVar(&x.dryRun, "dry-run", false, "run the checks and print the restart order without restarting any nodes")
-	cmd.Flags().BoolVar(&x.force, "force", false, "continue even if another node is down or the cluster cannot tolerate a failure; this may disconnect clients")
+	cmd.Flags().BoolVar(&x.force, "force", false, "continue even if another node is down or the cluster cannot survive the loss of a node; this may disconnect clients")
 	cmd.Flags().DurationVar(&x.wait, "wait", restartWait, "time limit for each node to restart")
 	x.remote = remote.New(p, cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -128,7 +129,7 @@ func (x *restart) withResumeAdvice(err error, left []string) error {
 			err = fmt.Errorf("%w\nto continue anyway: hawser cluster restart --force %s", err, strings.Join(left, " "))
 		}
 		if !x.restarted {
-			err = fmt.Errorf("%w\nif hawser node ls shows %s as draining: hawser node undrain %[2]s", err, left[0])
+			err = fmt.Errorf("%w\nif hawser node ls shows %s as draining, run: hawser node undrain %[2]s", err, left[0])
 		}
 		return err
 	}
@@ -181,7 +182,7 @@ func (x *restart) requestRestart(ctx context.Context, n api.Node, opts ...adminc
 		case refused.Reason == api.ReasonConflict:
 			return nil // an earlier attempt succeeded, but its response was lost
 		case refused.Reason == api.ReasonNotFound || refused.Reason == api.ReasonMethodNotAllowed:
-			return errors.New("this node, or the node that received the request, runs an older version without restart support")
+			return errors.New("either the node being restarted or the node that received the request runs an older version that does not support restarts")
 		}
 		return err
 	})

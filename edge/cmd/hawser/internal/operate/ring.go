@@ -25,9 +25,9 @@ func newRingShow(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "show",
 		Short: "Show the placement ring",
-		Long: "Show the placement ring with each node's state, weight and share. The output also lists the\n" +
-			"pinned sessions. Save the output of -o json if you want to compare rings later with\n" +
-			"\"hawser ring diff\".",
+		Long: "Show the placement ring with each node's state, weight and share of the ring. The output also\n" +
+			"lists the sessions that are pinned to a specific node. Save the output of -o json if you want to\n" +
+			"compare rings later with \"hawser ring diff\".",
 		Args: cobra.NoArgs,
 	}
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.Ring, error) {
@@ -64,8 +64,8 @@ func ringTable(w io.Writer, r *api.Ring) {
 
 func newRingLookup(p command.Process) *cobra.Command {
 	var most int
-	cmd := &cobra.Command{Use: "lookup TENANT SESSION", Short: "List the nodes that own a session's key, in order of preference", Args: cobra.ExactArgs(2)}
-	cmd.Flags().IntVar(&most, "owners", 3, "number of owners to list")
+	cmd := &cobra.Command{Use: "lookup TENANT SESSION", Short: "List the nodes that the ring would assign a session to, in order of preference", Args: cobra.ExactArgs(2)}
+	cmd.Flags().IntVar(&most, "owners", 3, "number of nodes to list")
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (*api.Lookup, error) {
 		return c.Lookup(ctx, args[0], args[1], most)
 	}, func(w io.Writer, l *api.Lookup) {
@@ -82,9 +82,10 @@ func newRingPin(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "pin TENANT SESSION NODE",
 		Short: "Pin a session to a node, overriding the placement ring",
-		Long: "Pin a session to a node. The pin applies while that node is active. If the session is currently\n" +
-			"on another node, it moves during the next rebalance. Use pins only for exceptions, and use\n" +
-			"weights to distribute the overall load. To list the pins, run \"hawser ring show\".",
+		Long: "Assign a session to a specific node, regardless of the placement ring. This assignment is called\n" +
+			"a pin, and it applies as long as the node is active. If the session is currently on another node,\n" +
+			"the next rebalance moves the session. Pin sessions only in exceptional cases. To distribute the\n" +
+			"overall load, use node weights. To list the pinned sessions, run \"hawser ring show\".",
 		Args: cobra.ExactArgs(3),
 	}
 	return remote.Change(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string, opts []adminclient.Option) (*api.Outcome, error) {
@@ -93,7 +94,7 @@ func newRingPin(p command.Process) *cobra.Command {
 }
 
 func newRingUnpin(p command.Process) *cobra.Command {
-	cmd := &cobra.Command{Use: "unpin TENANT SESSION", Short: "Remove a session's pin", Args: cobra.ExactArgs(2)}
+	cmd := &cobra.Command{Use: "unpin TENANT SESSION", Short: "Unpin a session so that the placement ring chooses its node again", Args: cobra.ExactArgs(2)}
 	return remote.Change(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string, opts []adminclient.Option) (*api.Outcome, error) {
 		return c.DeletePin(ctx, args[0], args[1], opts...)
 	})

@@ -34,10 +34,10 @@ func newRingDiff(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "diff BEFORE [AFTER]",
 		Short: "Compare two versions of the placement ring",
-		Long: "Compare two files written by \"hawser ring show -o json\". The output shows the share of keys that\n" +
-			"moved to another node. If you omit AFTER, the command compares BEFORE with the cluster's current\n" +
-			"ring. The result describes only which node owns each key. Existing sessions stay on their nodes\n" +
-			"until a drain or rebalance moves them.",
+		Long: "Compare two files written by \"hawser ring show -o json\". The output shows the fraction of session\n" +
+			"keys that are now assigned to a different node. If you omit AFTER, the command compares BEFORE\n" +
+			"with the cluster's current ring. A change in assignment does not move any sessions by itself.\n" +
+			"Existing sessions stay on their nodes until a drain or rebalance moves them.",
 		Example: "  hawser ring show -o json > before.json\n  hawser ring diff before.json",
 		Args:    cobra.RangeArgs(1, 2),
 	}

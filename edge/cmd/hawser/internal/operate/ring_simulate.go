@@ -21,8 +21,8 @@ func newRingSimulate(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "simulate",
 		Short: "Preview the effect of changes to the placement ring",
-		Long: "Apply changes to a copy of the placement ring, in the order given. The output shows the share of\n" +
-			"keys that would move between nodes. The cluster is not changed.",
+		Long: "Apply changes to a copy of the placement ring, in the order given. The output shows the fraction\n" +
+			"of session keys that would be assigned to a different node. The cluster is not changed.",
 		Example: "  hawser ring simulate --weight node-1=50 --remove node-2 --add node-4=200",
 		Args:    cobra.NoArgs,
 	}
@@ -31,7 +31,7 @@ func newRingSimulate(p command.Process) *cobra.Command {
 		{"remove", "remove", "ID", "remove a node"},
 		{"drain", "drain", "ID", "drain a node"},
 		{"weight", "weight", "ID=N", "set a node's weight to N"},
-		{"health", "health", "ID=PERMILLE", "set a node's health level, in thousandths: 0, 250, 500, 750 or 1000"},
+		{"health", "health", "ID=PERMILLE", "set a node's health level to 0, 250, 500, 750 or 1000, where 1000 means fully healthy"},
 	} {
 		cmd.Flags().Var(&changeFlag{&changes, flag.op, flag.form}, flag.name, flag.help)
 	}

@@ -35,7 +35,7 @@ func newSessionList(p command.Process) *cobra.Command {
 	cmd.Flags().StringVar(&q.Tenant, "tenant", "", "list only the sessions of this `tenant`")
 	cmd.Flags().StringVar(&q.User, "user", "", "list only the sessions of this `user`")
 	cmd.Flags().StringVar(&q.Node, "node", "", "list only the sessions on this `node`")
-	cmd.Flags().StringVar(&q.After, "after", "", "list the sessions that follow this `TENANT/ID`, as printed at the end of the previous page")
+	cmd.Flags().StringVar(&q.After, "after", "", "start the list after this `TENANT/ID`; use the value printed at the end of the previous page")
 	cmd.Flags().IntVar(&q.Limit, "limit", 100, "maximum number of sessions per page, up to 1000")
 	cmd.Flags().BoolVar(&all, "all", false, "fetch all pages")
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.Sessions, error) {
@@ -132,7 +132,7 @@ func autopsyTable(w io.Writer, a *api.Autopsy) {
 func newSessionAudit(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "audit",
-		Short: "Verify that the session journal accounts for every connection",
+		Short: "Verify that every connection is accounted for in the session journal",
 		Args:  cobra.NoArgs,
 	}
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.Audit, error) {

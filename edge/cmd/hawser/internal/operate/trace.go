@@ -70,7 +70,7 @@ func newTraceSession(p command.Process) *cobra.Command {
 func newTraceChannel(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "channel TENANT CHANNEL",
-		Short:   "Trace a channel's subscriptions and the delivery of each publication",
+		Short:   "Trace subscriptions to a channel and deliveries of its publications",
 		Example: "  hawser trace channel demo chat --count 50",
 		Args:    cobra.ExactArgs(2),
 	}
@@ -168,15 +168,17 @@ func newTraceMessage(p command.Process) *cobra.Command {
 		Use:   "message TENANT CHANNEL SEQ",
 		Short: "Show when a publication was stored and how many connections received it",
 		Long: "Show when a publication was stored in a channel's history and which nodes have read it. For each\n" +
-			"node, the output shows how many connections the publication was queued for, how many missed it,\n" +
-			"and how many filtered it out. SEQ is the publication's sequence number in the channel. With --id,\n" +
-			"SEQ is instead the publication's Nats-Msg-Id or idempotency key.\n\n" +
-			"Nodes retain delivery counts only for the recent publications that fit in edge.hot_bytes. To see\n" +
-			"deliveries as they happen, use \"hawser trace channel\".",
+			"node, the output shows how many connections the publication was queued for. It also counts the\n" +
+			"connections that filtered the publication out, and those that missed it because they were too\n" +
+			"slow or were closing. SEQ is the publication's sequence number in the channel. With --id, SEQ is\n" +
+			"instead the publication's Nats-Msg-Id or idempotency key.\n\n" +
+			"A node keeps these counts only while the publication is in its cache of recent publications. The\n" +
+			"size of that cache is set by edge.hot_bytes. To see deliveries as they happen, use \"hawser trace\n" +
+			"channel\".",
 		Example: "  hawser trace message demo chat 42",
 		Args:    cobra.ExactArgs(3),
 	}
-	cmd.Flags().BoolVar(&byID, "id", false, "treat SEQ as a Nats-Msg-Id even if it is a number")
+	cmd.Flags().BoolVar(&byID, "id", false, "treat the SEQ argument as a message ID (Nats-Msg-Id), even if it is a number")
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (*api.MessageTrace, error) {
 		seq, err := strconv.ParseUint(args[2], 10, 64)
 		if byID || err != nil {

@@ -22,7 +22,7 @@ func newWebhook(p command.Process) *cobra.Command {
 }
 
 func newWebhookList(p command.Process) *cobra.Command {
-	cmd := &cobra.Command{Use: "ls", Short: "List the webhooks with their pending events and dead letters", Args: cobra.NoArgs}
+	cmd := &cobra.Command{Use: "ls", Short: "List the webhooks with their pending and undelivered (dead-letter) events", Args: cobra.NoArgs}
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.Webhooks, error) {
 		return c.Webhooks(ctx)
 	}, webhooksTable)
@@ -41,7 +41,7 @@ func webhooksTable(w io.Writer, all *api.Webhooks) {
 			fmt.Fprintf(w, "\n! %s rejects %s\n", one.Name, one.Failing)
 		}
 		if one.Backlogs > 0 {
-			fmt.Fprintf(w, "\n! %s: WAITING does not include the events that are still in the journal for %d sessions, users or tenants whose deliveries are failing\n", one.Name, one.Backlogs)
+			fmt.Fprintf(w, "\n! %s: deliveries are failing for %d sessions, users or tenants; they have more events in the journal, which the WAITING column does not include\n", one.Name, one.Backlogs)
 		}
 	}
 }
@@ -58,7 +58,7 @@ func newWebhookReplay(p command.Process) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
 		Use:     "replay NAME",
-		Short:   "Resend a webhook's dead letters that are still in the journal",
+		Short:   "Resend a webhook's undelivered events (dead letters) if the journal still has them",
 		Example: "  hawser webhook replay crm",
 		Args:    cobra.ExactArgs(1),
 	}

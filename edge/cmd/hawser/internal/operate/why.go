@@ -42,7 +42,7 @@ func writeReplaced(w io.Writer, byNode map[string]int, since string) {
 		parts = append(parts, fmt.Sprintf("%d on %s", byNode[node], node))
 	}
 	if len(parts) > 0 {
-		fmt.Fprintf(w, "connections since %s that a client replaced by reconnecting before the node detected the failure: %s\n", since, strings.Join(parts, ", "))
+		fmt.Fprintf(w, "since %s, some clients reconnected before the node noticed that their old connection had failed: %s\n", since, strings.Join(parts, ", "))
 	}
 }
 

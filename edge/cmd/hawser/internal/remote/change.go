@@ -21,7 +21,7 @@ type Condition struct {
 // AddFlags adds the flags to cmd.
 func (d *Condition) AddFlags(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&d.DryRun, "dry-run", false, "show the effect without making changes")
-	cmd.Flags().Uint64Var(&d.ifMatch, "if-match", 0, "apply the change only if the modify_index of the node or cluster state equals this `index`")
+	cmd.Flags().Uint64Var(&d.ifMatch, "if-match", 0, "apply the change only if the node or cluster still has this `index` as its modify_index (version number)")
 }
 
 // Options returns the admin client options for the flags.

@@ -36,9 +36,10 @@ func newDev(p command.Process, open opener) *cobra.Command {
 			"because their origin is \"null\". Adding file:// to --edge.origins does not help, because that\n" +
 			"entry matches only Electron and Cordova apps.\n\n" +
 			"All nodes run in this process. They are named node-1, node-2 and so on, and each has its own\n" +
-			"subdirectory in node.data_dir. The first node uses the configured ports, and the other nodes use\n" +
-			"the ports that follow: 8080, 8081, ... for clients, 8090, 8091, ... for the admin API, and 4222,\n" +
-			"4223, ... for NATS. Press Ctrl-C once to drain and stop all nodes, or twice to stop immediately.\n\n" +
+			"subdirectory in node.data_dir. The first node uses the configured ports, and each further node\n" +
+			"adds one to every port number. By default, the client ports start at 8080, the admin API ports at\n" +
+			"8090, and the NATS ports at 4222. Press Ctrl-C once to drain and stop all nodes, or twice to stop\n" +
+			"immediately.\n\n" +
 			"To run a second cluster on the same machine, give it different values for --node.data_dir,\n" +
 			"--edge.listen, --admin.listen, --nats.listen and --cluster.listen.",
 		Example: "  hawser dev\n" +

@@ -115,7 +115,7 @@ func checkShared(cfg config.Config) error {
 		{"cluster.admin_url", cfg.Cluster.AdminURL},
 	} {
 		if own.value != "" {
-			all = append(all, fmt.Errorf("%s %s: requires --nodes 1, because the key applies to a single node", own.key, own.value))
+			all = append(all, fmt.Errorf("%s %s: requires --nodes 1, because several nodes cannot share this setting", own.key, own.value))
 		}
 	}
 	return errors.Join(all...)

@@ -35,8 +35,9 @@ func newReady(p command.Process) *cobra.Command {
 			"exit code is 0 if the node is ready. Otherwise, the command prints the reason and exits with 1.\n" +
 			"Use this command as the health check for the container image, which does not include a shell or\n" +
 			"curl.\n\n" +
-			"While NATS is unavailable, a node is not ready, but its clients stay connected. Use --live if\n" +
-			"your orchestrator replaces unhealthy containers, as Docker Swarm does.",
+			"While NATS is unavailable, a node reports that it is not ready, although its clients stay\n" +
+			"connected. Some orchestrators, such as Docker Swarm, replace a container that fails its health\n" +
+			"check. Use --live with those orchestrators.",
 		Example: "  hawser ready --config /etc/hawser/hawser.yml",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -32,9 +32,9 @@ func newChaos(e engine) *cobra.Command {
 		Use:   "chaos SCENARIO",
 		Short: "Run a scenario with real processes on this machine",
 		Long: "Run a scenario in real time, like \"hawser sim run --tier S3\". The nodes run as separate processes\n" +
-			"on loopback addresses and use a three-server NATS cluster. The faults are SIGKILL, SIGSTOP and\n" +
-			"network failures between the processes. Set --bin and --bin-new to see how an upgrade from one\n" +
-			"binary to the other affects clients.\n\n" +
+			"on loopback addresses and use a three-server NATS cluster. The simulator injects faults by\n" +
+			"sending SIGKILL or SIGSTOP and by disrupting the network between the processes. Set --bin and\n" +
+			"--bin-new to see how an upgrade from one binary to the other affects clients.\n\n" +
 			"The exit codes are the same as for \"hawser sim run\".",
 		Example: "  hawser sim chaos rolling-deploy --bin ./hawser --bin-new ./next --for 60s",
 		Args:    cobra.ExactArgs(1),
@@ -44,7 +44,7 @@ func newChaos(e engine) *cobra.Command {
 	flags.SortFlags = false
 	flags.StringVar(&f.programs.Hawser, "bin", "", "hawser binary for the nodes (default: this binary)")
 	flags.StringVar(&f.programs.Next, "bin-new", "", "hawser binary for restarted and new nodes (default: the value of --bin)")
-	flags.DurationVar(&f.length, "for", 0, "scale the scenario to this duration")
+	flags.DurationVar(&f.length, "for", 0, "stretch or compress the scenario so that it runs for this long")
 	flags.Uint64Var(&f.seed, "seed", 1, "random seed that determines the targets and timing of faults")
 	f.config.AddFileFlag(cmd)
 	flags.StringVar(&f.trace, "trace", "", "write all events of the run to this file")

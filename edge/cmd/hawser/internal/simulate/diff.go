@@ -15,9 +15,10 @@ func newDiff() *cobra.Command {
 	return &cobra.Command{
 		Use:   "diff BEFORE AFTER",
 		Short: "Compare the results of two versions or configurations",
-		Long: "Compare two files written by \"hawser sim run\" or \"hawser sim soak\" with -o json. The comparison\n" +
-			"of each metric allows for random variation. Use the same seeds for both files. Inconclusive runs\n" +
-			"are excluded, but an increase in the number of inconclusive runs counts as a regression.\n\n" +
+		Long: "Compare two files written by \"hawser sim run\" or \"hawser sim soak\" with -o json. The command\n" +
+			"takes random variation into account when it compares each metric. Use the same seeds for both\n" +
+			"files. Inconclusive runs are excluded, but an increase in the number of inconclusive runs counts\n" +
+			"as a regression.\n\n" +
 			"The exit code is 1 if there is a regression, and 2 if there is nothing to compare.",
 		Example: "  hawser sim run rolling-deploy --seeds 50 -o json > before.json",
 		Args:    cobra.ExactArgs(2),

@@ -46,9 +46,9 @@ func newFleet(p command.Process) *cobra.Command {
 		Use:   "fleet",
 		Short: "Model a large cluster with millions of connections over several days",
 		Long: "Estimate the load, the reconnect storms and the causes of disconnects in a large cluster. The\n" +
-			"model runs the production logic for placement, health, admission and drains, but represents\n" +
-			"connections only as counts. The results are estimates. The same seed always produces the same\n" +
-			"results.\n\n" +
+			"model uses the production code for session placement, node health, admission control and drains.\n" +
+			"It only counts connections and does not simulate each one. The results are estimates. The same\n" +
+			"seed always produces the same results.\n\n" +
 			"Pass your hawser.yml with --config and change one parameter at a time. Modeling a week with\n" +
 			"1.27 million connections takes about a minute. A week with 1000 nodes takes about an hour.",
 		Example: "  hawser sim fleet --conns 1.27M --nodes 32 --days 7\n" +
@@ -69,13 +69,13 @@ func (f *fleetFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.SortFlags = false
 	flags.Uint64Var(&f.seed, "seed", d.Seed, "random seed")
-	flags.IntVar(&f.seeds, "seeds", 1, "number of consecutive seeds to run; the report shows the mean and an interval for each result")
+	flags.IntVar(&f.seeds, "seeds", 1, "number of consecutive seeds to run; the report shows the mean and a 95% confidence interval for each result")
 	flags.Var(&f.conns, "conns", "number of connections during the peak hour, such as 50000 or 1.27M")
 	flags.IntVar(&f.nodes, "nodes", d.Nodes, "number of nodes")
 	flags.Float64Var(&f.days, "days", d.Length.Hours()/24, "number of days to simulate")
 	flags.Float64Var(&f.cores, "cores", d.Cores, "CPU cores per node")
-	flags.StringVar(&f.clients, "clients", d.Clients.Name, "client population: lab, mixed, web, mobile, service, or a JSON file")
-	flags.StringVar(&f.weights, "weights", "", "file that lists one node weight per line; any remaining nodes have weight 100")
+	flags.StringVar(&f.clients, "clients", d.Clients.Name, "mix of clients to simulate: \"lab\", \"mixed\", \"web\", \"mobile\", \"service\", or the path of a JSON file")
+	flags.StringVar(&f.weights, "weights", "", "file that lists one node weight per line; nodes without a line have weight 100")
 	f.sources.AddFileFlag(cmd)
 	flags.IntVar(&f.acceptRate, "accept-rate", d.Edge.AcceptRate, "maximum number of new connections per second on each node (0 means no limit)")
 	flags.Float64Var(&f.deploys, "deploys-per-day", d.Operations.DeploysPerDay, "number of rolling restarts of the whole cluster per day")

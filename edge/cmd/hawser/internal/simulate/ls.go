@@ -25,10 +25,9 @@ func newList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ls [NAME]",
 		Short: "List the built-in scenarios, or print one",
-		Long: "List the built-in scenarios. For each scenario, the list shows the simulation tiers that it runs\n" +
-			"on and the guarantee that it tests. If you specify NAME, the command prints the source of that\n" +
-			"scenario instead. The guarantee IDs P1 to P9 are defined in\n" +
-			"deploy/manual/reference/guarantees.md.",
+		Long: "List the built-in scenarios. The list shows which guarantee each scenario tests and which\n" +
+			"simulation tiers it supports. If you specify NAME, the command prints the source of that scenario\n" +
+			"instead. The guarantee IDs P1 to P9 are defined in deploy/manual/reference/guarantees.md.",
 		Example: "  hawser sim ls\n" +
 			"  hawser sim ls rolling-deploy > my.sim",
 		Args: cobra.MaximumNArgs(1),

@@ -33,10 +33,10 @@ func (pl *player) addFlags(cmd *cobra.Command) {
 	pl.cmd = cmd
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.StringVar(&pl.tier, "tier", "", "simulation tier: S0 (core logic), S1 (full nodes in virtual time) or S3 (real processes); defaults to the scenario's first tier")
+	f.StringVar(&pl.tier, "tier", "", "simulation tier: S0 (core logic), S1 (full nodes in virtual time) or S3 (real processes); defaults to the first tier that the scenario lists")
 	f.IntVarP(&pl.jobs, "jobs", "j", 2, "number of parallel runs; each run uses a separate process and one CPU")
 	f.BoolVar(&pl.det, "det", false, "make S1 runs deterministic; requires the Go toolchain to build a special binary")
-	f.DurationVar(&pl.patience, "patience", 5*time.Minute, "abort a run if it does not produce a result within this much real time")
+	f.DurationVar(&pl.patience, "patience", 5*time.Minute, "wall-clock time to wait for the result of a run before aborting the run")
 	pl.config.AddFileFlag(cmd)
 }
 
@@ -136,8 +136,8 @@ func newRun(e engine) *cobra.Command {
 		Use:   "run SCENARIO…",
 		Short: "Run scenarios and check that the guarantees hold",
 		Long: "Run each scenario once for every seed. SCENARIO is a file or the name of a built-in scenario from\n" +
-			"\"hawser sim ls\". The seed determines all random choices. Each failure is printed with a command\n" +
-			"that reproduces it. See deploy/manual/operate/simulator.md.\n\n" +
+			"\"hawser sim ls\". The seed determines all random choices. For each failure, the output includes a\n" +
+			"command that reproduces the failure. See deploy/manual/operate/simulator.md.\n\n" +
 			"Exit codes:\n\n" +
 			"  0  all checks passed\n" +
 			"  1  an invariant was broken\n" +
@@ -153,7 +153,7 @@ func newRun(e engine) *cobra.Command {
 	cmd.Flags().IntVar(&f.seeds, "seeds", 1, "number of consecutive seeds to run")
 	f.addFlags(cmd)
 	cmd.Flags().StringVar(&f.trace, "trace", "", "write all events of the run to this file")
-	cmd.Flags().StringVar(&f.freeze, "freeze", "", "write the scenario to this file with all random choices resolved")
+	cmd.Flags().StringVar(&f.freeze, "freeze", "", "write the scenario to this file, replacing each random choice with the value used in this run")
 	cmd.Flags().StringVarP(&f.format, "output", "o", "text", "output format: text, json, html")
 	return cmd
 }

@@ -24,9 +24,9 @@ func newShrink(e engine) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "shrink SCENARIO",
 		Short: "Reduce a failing run to a minimal scenario",
-		Long: "Rerun a failing seed with progressively fewer faults, fewer clients and a shorter duration,\n" +
-			"keeping each reduction that still breaks the same invariant. The result is a scenario with all\n" +
-			"random choices resolved. Run that scenario with the same seed.",
+		Long: "Repeat a failing run with progressively fewer faults, fewer clients and a shorter duration. Each\n" +
+			"simplification is kept if the run still violates the same invariant. The result is a scenario in\n" +
+			"which every random choice is replaced by a fixed value. Run that scenario with the same seed.",
 		Example: "  hawser sim shrink my.sim --seed 7 -o small.sim",
 		Args:    cobra.ExactArgs(1),
 		RunE:    func(_ *cobra.Command, args []string) error { return f.run(args[0]) },
@@ -54,7 +54,7 @@ func (f *shrinkFlags) run(name string) error {
 		return fmt.Errorf("%s --seed %d does not break an invariant, so there is nothing to shrink", name, f.seed)
 	}
 	progress := func(format string, args ...any) { fmt.Fprintf(f.cmd.ErrOrStderr(), format+"\n", args...) }
-	progress("%s is broken; searching for a smaller scenario that breaks it", id)
+	progress("the run violates %s; searching for a smaller scenario with the same violation", id)
 	frozen, err := parseScenario(name, []byte(first.Frozen))
 	if err != nil {
 		return err
@@ -76,7 +76,7 @@ func (f *shrinkFlags) run(name string) error {
 		return fails, nil
 	}
 	if fails, err := trial(frozen); err != nil || !fails {
-		return errors.Join(err, fmt.Errorf("the violation of %s does not recur once the random choices are resolved; try --det or another seed", id))
+		return errors.Join(err, fmt.Errorf("the violation of %s does not recur when the random choices are replaced by fixed values; try --det or another seed", id))
 	}
 	small, err := scenario.Shrink(frozen, f.trials, trial)
 	if err != nil && ctx.Err() == nil {

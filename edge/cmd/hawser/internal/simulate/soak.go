@@ -28,17 +28,17 @@ func newSoak(e engine) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "soak [DIR]",
 		Short: "Run many scenarios with many seeds for a long time",
-		Long: "Run all scenarios in DIR, or all built-in scenarios if you omit DIR. The scenarios take turns,\n" +
-			"running a few seeds at a time. If a scenario breaks an invariant, the command prints how to\n" +
-			"reproduce the failure and continues with the other scenarios. The exit codes are the same as for\n" +
-			"\"hawser sim run\".",
+		Long: "Run all scenarios in DIR, or all built-in scenarios if you omit DIR. The command cycles through\n" +
+			"the scenarios and runs each one with a few seeds at a time. If a scenario breaks an invariant,\n" +
+			"the command prints how to reproduce the failure and continues with the other scenarios. The exit\n" +
+			"codes are the same as for \"hawser sim run\".",
 		Example: "  hawser sim soak --for 8h\n  hawser sim soak scenarios --seeds 10000 -o json > results.json",
 		Args:    cobra.MaximumNArgs(1),
 		RunE:    func(_ *cobra.Command, args []string) error { return f.run(args) },
 	}
 	cmd.Flags().Uint64Var(&f.seed, "seed", 1, "first seed")
-	cmd.Flags().IntVar(&f.seeds, "seeds", 0, "number of seeds per scenario (0 means run until the time set by --for has elapsed)")
-	cmd.Flags().DurationVar(&f.length, "for", 0, "how long to run (0 means stop after the number of seeds set by --seeds)")
+	cmd.Flags().IntVar(&f.seeds, "seeds", 0, "number of seeds per scenario; if 0, only --for limits the run")
+	cmd.Flags().DurationVar(&f.length, "for", 0, "how long to run; if 0, only --seeds limits the run")
 	f.addFlags(cmd)
 	cmd.Flags().StringVarP(&f.format, "output", "o", "text", "output format: text, json")
 	return cmd
@@ -92,7 +92,7 @@ func (f *soakFlags) run(dirs []string) error {
 		if going == 0 {
 			break
 		}
-		fmt.Fprintf(f.cmd.ErrOrStderr(), "%s: %d scenarios have finished seed %d\n", time.Now().Format(time.TimeOnly), going, f.lastSeed(from))
+		fmt.Fprintf(f.cmd.ErrOrStderr(), "%s: %d scenarios have finished their runs up to seed %d\n", time.Now().Format(time.TimeOnly), going, f.lastSeed(from))
 	}
 	verdict := report.ExitOK
 	for _, one := range all {

@@ -93,7 +93,7 @@ func (s *summary) String() string {
 		text += fmt.Sprintf(", %d steps affected no client", s.skipped)
 	}
 	if s.real > 0 {
-		text += fmt.Sprintf("; %v of virtual time at %.0f times real time", s.virtual.Round(time.Second), s.virtual.Seconds()/s.real.Seconds())
+		text += fmt.Sprintf("; simulated %v of virtual time at %.0f times real-time speed", s.virtual.Round(time.Second), s.virtual.Seconds()/s.real.Seconds())
 	}
 	if s.differ != "" {
 		text += "\n  " + s.differ
