@@ -372,7 +372,7 @@ func TestCheck(t *testing.T) {
 		`cluster.join "": must list the admin URLs of the 3 nodes`:                               func(c *Config) { c.Cluster.BootstrapExpect = 3 },
 		`cluster.join "": must list the admin URL of a cluster`:                                  func(c *Config) { c.Cluster.BootstrapExpect = 0 },
 		"cluster.bootstrap_expect 2: must be an odd number, because":                             func(c *Config) { c.Cluster.BootstrapExpect = 2 },
-		"cluster.voters 4: must be 1, 3 or 5, because a quorum":                                      func(c *Config) { c.Cluster.Voters = 4 },
+		"cluster.voters 4: must be 1, 3 or 5, because a quorum":                                  func(c *Config) { c.Cluster.Voters = 4 },
 		"cluster.bootstrap_expect 5: must not exceed cluster.voters (3)":                         func(c *Config) { c.Cluster.BootstrapExpect = 5 },
 		`auth.resume_secret "": must be set to the same secret on every`:                         func(c *Config) { c.Cluster.Join = []string{"http://a:1"} },
 		"admin.tokens (entry without a colon): must have the form NAME:ROLE:HASH":                func(c *Config) { c.Admin.Tokens = []string{"swordfish"} },
