@@ -39,7 +39,7 @@ type Config struct {
 	// ConfirmTimeout is how long the leader waits for votes. It must be at least 1s,
 	// because a vote on an unresponsive node takes 0.9s. The default is 1.5s.
 	ConfirmTimeout time.Duration
-	// LoadsInterval is how often the leader broadcasts the session count of every node. The
+	// LoadsInterval is how often the leader broadcasts each node's session count. The
 	// default is 2s.
 	LoadsInterval time.Duration
 	// Successors is the number of nodes that this node probes. With the default of 3, every

@@ -19,11 +19,12 @@ const (
 	voteSpacing = 300 * time.Millisecond // also the timeout of each probe
 )
 
-// maxVotes limits the concurrent votes on a voter. It matches the leader's limit on
-// concurrent confirmations in cluster/health.
+// maxVotes limits how many votes a voter works on at the same time. It matches the number
+// of suspected nodes that the leader may check concurrently (see cluster/health).
 const maxVotes = 16
 
-// errBusy is reported if another health or freeze proposal is in progress.
+// errBusy is reported if another proposal to change node health or freeze the ring is in
+// progress.
 var errBusy = errors.New("detector: another command is in progress")
 
 // confirmSuspect asks all voters to probe a suspected node. It evicts the node if a
@@ -60,7 +61,7 @@ func (c *Monitor) collectVotes(p Placement, e health.Confirm) (outcome health.Ou
 		select {
 		case v := <-votes:
 			switch {
-			case v == nil: // no response
+			case v == nil: // the voter did not respond
 			case v.GetReachable():
 				up++
 			default:

@@ -37,7 +37,7 @@ type Placement interface {
 	Term() uint64
 	// Voters returns the IDs of all voters, including this node.
 	Voters() []string
-	// Propose commits a command. It fails unless this node is the leader.
+	// Propose commits a command to the Raft log. It fails unless this node is the leader.
 	Propose(ctx context.Context, c *clusterv1.Command) (*clusterv1.Result, error)
 }
 

@@ -38,7 +38,8 @@ func (c *Monitor) echoLoop() {
 	}
 }
 
-// noEchoPause is how often a node checks whether it should resume sending echoes.
+// noEchoPause is how often a node that has stopped sending echoes checks whether it should
+// resume.
 const noEchoPause = time.Second
 
 func (c *Monitor) echoesEnabled() bool {
@@ -70,7 +71,7 @@ func (c *Monitor) handleEcho(_ string, data []byte, _ func([]byte)) {
 	if c.echoes.Add(time.Now(), trip) {
 		select {
 		case c.outlierSignal <- struct{}{}:
-		default: // echoLoop has already been signaled
+		default: // echoLoop already has a pending wake-up signal
 		}
 	}
 }

@@ -16,14 +16,14 @@ const (
 	Suspect   = Kind(health.Suspected) // a node's heartbeats are missing
 	Refuted   = Kind(health.Refuted)   // a suspected node turned out to be alive
 	Duplicate = Kind(health.Duplicate) // two processes use the same node ID
-	Jitters   = Kind(health.Jitters)   // a release is increasing the round-trip times of clients
-	Steady    = Kind(health.Steady)    // a release is no longer slower than the others
+	Jitters   = Kind(health.Jitters)   // a hawser release is increasing the round-trip times of clients
+	Steady    = Kind(health.Steady)    // a hawser release is no longer slower than the other releases
 	Down      = Kind("down")           // a node was evicted
 	Health    = Kind("health")         // a node's health changed
-	Frozen    = Kind("frozen")         // the ring was frozen because too many nodes are suspect
+	Frozen    = Kind("frozen")         // the ring was frozen because too many nodes appear to have failed
 	Thawed    = Kind("thawed")         // the ring was unfrozen because the nodes recovered
 	Evicted   = Kind("evicted")        // this node was evicted while it was running
-	Replaced  = Kind("replaced")       // this node was replaced by a later incarnation
+	Replaced  = Kind("replaced")       // this node was replaced by a newer process with the same node ID
 	Rejoined  = Kind("rejoined")       // this node is back in the ring
 	Losses    = Kind("losses")         // many clients were disconnected with the same cause
 )

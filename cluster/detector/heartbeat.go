@@ -56,7 +56,7 @@ func (c *Monitor) sendHeartbeat(b *clusterv1.Heartbeat, next time.Time) {
 	clock, sent := c.deps.Now(), time.Now()
 	answer, err := c.deps.Gossip.Ask(ctx, "hb."+c.cfg.NodeID, data)
 	if err != nil {
-		return // the lack of a leader or of a NATS connection is logged elsewhere
+		return // a missing leader or a lost NATS connection is logged elsewhere
 	}
 	ack := new(clusterv1.HeartbeatAck)
 	if err := proto.Unmarshal(answer, ack); err != nil {
@@ -132,11 +132,11 @@ func (c *Monitor) broadcastLoads(p Placement, fleet []health.Status) {
 	loads := &clusterv1.Loads{ClusterId: state.GetClusterId(), From: c.cfg.NodeID, Term: p.Term(), Nodes: health.PolicyOf(state.GetHealth()).Loads(fleet)}
 	addCapacities(loads, fleet)
 	if data, err := proto.Marshal(loads); err == nil {
-		_ = c.deps.Gossip.Tell("loads", data) // a lost report is superseded by the next one
+		_ = c.deps.Gossip.Tell("loads", data) // if this load report is lost, the next report replaces it
 	}
 }
 
-// addCapacities records which nodes have capacity for new clients.
+// addCapacities records in the load report which nodes can accept new clients.
 func addCapacities(loads *clusterv1.Loads, fleet []health.Status) {
 	beats := make(map[string]*clusterv1.Heartbeat, len(fleet))
 	for _, s := range fleet {

@@ -23,18 +23,18 @@ type Monitor struct {
 	stop  func()    // releases the logger's resources
 	nonce uint64    // distinguishes this process's echoes from those of another process with the same ID
 	start time.Time // reference time for the timestamps in echoes
-	stops []func()  // functions that stop the subscriptions that every node uses
+	stops []func()  // functions that cancel the NATS subscriptions made by listenAlways
 
 	// ctx is canceled by Close, which stops all goroutines.
 	ctx           context.Context
 	cancel        context.CancelCauseFunc
-	loops         sync.WaitGroup // the five loops
+	loops         sync.WaitGroup // tracks the five long-running goroutines started by Open
 	tasks         sync.WaitGroup // probes, votes, confirmations and proposals in progress
 	evictedSignal chan struct{}  // capacity 1; wakes rejoinLoop after an eviction; never closed
 	votes         chan struct{}  // semaphore that limits concurrent votes; never closed
 	outlierSignal chan struct{}  // capacity 1; wakes echoLoop after a slow round trip; never closed
 
-	proposalFailure *conditions.Condition // active if this node is the leader and its commands are failing
+	proposalFailure *conditions.Condition // active while this node is the leader and its Raft commands are failing
 	rejoinFailure   *conditions.Condition // active if this node was evicted and cannot register again
 
 	ownIncarnation atomic.Uint64 // incarnation number in the last heartbeat; 0 before the first heartbeat
@@ -45,11 +45,11 @@ type Monitor struct {
 	detector     *health.Detector // nil unless this node is a voter
 	echoes       health.Echoes
 	peers        []*clusterv1.PeerSeen
-	leader       string // the leader that sent the last acknowledgment
+	leader       string // ID of the leader that last acknowledged a heartbeat
 	leaderAt     time.Time
 	clock        clockOffset
 	medianOffset *int64 // latest result of medianClockOffset on the leader
-	proposing    bool   // a health or freeze proposal is in progress
+	proposing    bool   // a proposal to change node health or freeze the ring is in progress
 }
 
 // errClosed is the cancellation cause of a Monitor's context.
@@ -168,8 +168,8 @@ func (c *Monitor) Blocked() string {
 	return c.detector.BlockedReason()
 }
 
-// leaderLife is how long the node that acknowledged a heartbeat is assumed to remain the
-// leader.
+// leaderLife is how long a node is assumed to remain the leader after it acknowledges a
+// heartbeat.
 const leaderLife = 5 * time.Second
 
 // Leader returns the node that last acknowledged a heartbeat, provided that the

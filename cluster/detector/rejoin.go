@@ -22,14 +22,15 @@ const (
 // incarnation may come from this process's own recent registration.
 const replacedAfter = 5 * time.Second
 
-// selfWatch is the state that watchLoop uses to monitor this node's own record.
+// selfWatch is the state that watchLoop uses to monitor this node's own record in the ring.
 type selfWatch struct {
-	evicted  uint64    // incarnation of the last eviction that was reported to OnEvicted
+	evicted  uint64    // this node's incarnation number when OnEvicted was last called
 	later    time.Time // when a later incarnation first appeared in the ring; zero if there is none
 	replaced bool      // OnReplaced has been called
 }
 
-// watchSelf checks this node's own record for an eviction or a replacement.
+// watchSelf checks the ring to see whether this node has been evicted or replaced by
+// another process.
 func (c *Monitor) watchSelf(w *selfWatch, now time.Time) {
 	own, record := c.ownIncarnation.Load(), c.deps.View().Node(c.cfg.NodeID)
 	if own == 0 || record == nil {

@@ -16,7 +16,7 @@ import (
 // paused.
 const tick = 200 * time.Millisecond
 
-// proposeTimeout is the timeout for one command.
+// proposeTimeout is the timeout for committing one Raft command.
 const proposeTimeout = 3 * time.Second
 
 // role is the state that watchLoop retains between ticks.
@@ -59,7 +59,7 @@ func (c *Monitor) runChecks(r *role, now time.Time) {
 		r.leading = time.Time{}
 	case r.leading.IsZero():
 		r.leading = now
-		c.setMedianOffset(nil) // discard the value from an earlier term as leader
+		c.setMedianOffset(nil) // discard any offset computed while this node was the leader
 	}
 	for _, e := range c.tickDetector(now, r.leading) {
 		c.executeEffect(p, e)
@@ -105,7 +105,8 @@ func (c *Monitor) stopVoting(r *role) {
 	c.detector = nil
 }
 
-// tickDetector advances the health detector and returns its effects.
+// tickDetector advances the health detector and returns the actions (effects) that it
+// requests.
 func (c *Monitor) tickDetector(now, leading time.Time) []health.Effect {
 	state := c.deps.View().State
 	s := health.TickInput{
@@ -124,7 +125,7 @@ func (c *Monitor) tickDetector(now, leading time.Time) []health.Effect {
 	return c.detector.Tick(now, s)
 }
 
-// executeEffect starts the action that an effect requests.
+// executeEffect starts an action that the health detector has requested.
 func (c *Monitor) executeEffect(p Placement, e health.Effect) {
 	switch e := e.(type) {
 	case health.Notice:
@@ -157,7 +158,8 @@ func (c *Monitor) proposeHealth(p Placement, e health.SetHealth) {
 	})
 }
 
-// refundBudget returns the budget spent on a failed health change to the health detector.
+// refundBudget is called when a health change fails. It tells the health detector not to
+// count that change against the limit on weight reductions.
 func (c *Monitor) refundBudget(e health.SetHealth) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -38,7 +38,7 @@ type Change struct {
 // Budget limits how fast health scoring removes weight from the ring. Restoring weight is
 // not rate limited.
 type Budget struct {
-	spent []reduction // reductions within the last budgetWindow
+	spent []reduction // weight reductions within the last budgetWindow
 }
 
 type reduction struct {
@@ -84,8 +84,8 @@ func (b *Budget) Plan(now time.Time, candidates []Candidate) []Change {
 	return changes
 }
 
-// Refund restores the budget that Plan spent at the given time. Call Refund if the planned
-// changes were not applied.
+// Refund cancels the weight reductions that Plan charged to the budget at the given time.
+// Call Refund if the planned changes were not applied.
 func (b *Budget) Refund(at time.Time) {
 	b.spent = slices.DeleteFunc(b.spent, func(s reduction) bool { return s.at.Equal(at) })
 }
@@ -99,10 +99,10 @@ func (b *Budget) maxReduced(n int) int {
 	return max(n/shedShare, 1)
 }
 
-// allowance tracks the budget during one call to Plan.
+// allowance tracks how much weight may still be removed during one call to Plan.
 type allowance struct {
 	limit, spent uint64 // weight that may be removed, and has been removed, in the current budgetWindow
-	total        uint64 // total effective weight after the reductions so far
+	total        uint64 // total effective weight of all nodes after the reductions planned so far
 }
 
 func (b *Budget) newAllowance(all []Candidate) allowance {
@@ -127,8 +127,8 @@ func (p *allowance) reduceHealth(c Candidate) (health uint32) {
 	for health > c.Target {
 		next := health - min(stepSize, health-c.Target)
 		step := c.effectiveWeight(health) - c.effectiveWeight(next)
-		// The first reduction in a window is always allowed, because in a small cluster
-		// even a reduction by one level exceeds the budget.
+		// The first weight reduction in each budgetWindow is always allowed. In a small
+		// cluster, lowering one node by a single level would already exceed the budget.
 		if p.spent > 0 && p.spent+step > p.limit {
 			break
 		}

@@ -17,7 +17,7 @@ const AutoReason = "automatic: "
 const (
 	healthInterval   = 2 * time.Second // minimum interval between SetHealth effects
 	freezeInterval   = 2 * time.Second // minimum interval between SetFrozen effects
-	maxConfirmations = 16              // maximum number of concurrent confirmations
+	maxConfirmations = 16              // maximum number of suspected nodes that are voted on at the same time
 )
 
 // TickInput contains the inputs to Detector.Tick.
@@ -46,8 +46,8 @@ type Detector struct {
 	leading    bool      // whether this voter was the leader at the last Tick
 }
 
-// NewDetector returns a Detector that is not monitoring any nodes yet. The Detector does
-// not request evictions until SettleTime has elapsed.
+// NewDetector returns a Detector that is not monitoring any nodes yet. It does not request
+// evictions until SettleTime has elapsed.
 func NewDetector(now time.Time) *Detector {
 	return &Detector{members: make(map[string]*member), releases: NewReleases(now), gate: NewGate(now), policy: DefaultPolicy()}
 }
@@ -111,7 +111,7 @@ func (d *Detector) recordSighting(now time.Time, by, node string, reachable bool
 // Probe is the result of a probe sent by this voter.
 type Probe struct {
 	By, Node    string
-	Incarnation uint64 // the incarnation that was probed
+	Incarnation uint64 // incarnation number of the node that was probed
 	Reachable   bool
 	// Refused is true if the connection was refused, which indicates that the process has
 	// exited. If a heartbeat is also late, the node becomes suspect immediately.
@@ -173,7 +173,7 @@ func (d *Detector) mayHaveBeenEvicted(now time.Time, r *clusterv1.Node) bool {
 	return r.GetIncarnation() > 1 && now.Sub(since) < FreezeWindow && since.Before(d.gate.lastDisturbed.Add(SettleTime))
 }
 
-// RecordOutcome records the result of a Confirm effect.
+// RecordOutcome records the result of the vote that a Confirm effect requested.
 func (d *Detector) RecordOutcome(now time.Time, node string, incarnation uint64, o Outcome) {
 	m := d.members[node]
 	if m == nil || m.record.GetIncarnation() != incarnation {
@@ -251,7 +251,8 @@ func isWatched(r *clusterv1.Node) bool {
 	return false
 }
 
-// evaluateMembers updates the score, level and suspicion of every member.
+// evaluateMembers updates each monitored node's score and health level, and checks whether
+// the node may have failed.
 func (d *Detector) evaluateMembers(now time.Time) {
 	for _, m := range d.sortedMembers() {
 		m.updateScore(now, d.policy)
@@ -272,7 +273,7 @@ func (d *Detector) markSuspect(now time.Time, m *member, why string) {
 	}
 }
 
-// leaderEffects returns the effects of a Tick on the leader.
+// leaderEffects returns the actions that Tick requests when this voter is the leader.
 func (d *Detector) leaderEffects(now time.Time, s TickInput) []Effect {
 	if s.Frozen != "" {
 		return d.unfreezeIfStable(now, s)
@@ -399,7 +400,8 @@ func (d *Detector) planHealthChanges(now time.Time) []Effect {
 	return []Effect{set}
 }
 
-// Refund restores the budget that was spent on e. Call Refund if e could not be applied.
+// Refund stops counting e against the limit on weight reductions. Call Refund if e could
+// not be applied.
 func (d *Detector) Refund(e SetHealth) { d.budget.Refund(e.At) }
 
 // HasFreshHeartbeat reports whether a node has sent a heartbeat and has not missed any

@@ -7,11 +7,12 @@ import (
 )
 
 const (
-	// calmEchoes is the number of times that each measurement is reported while there are
-	// no outliers.
+	// calmEchoes is how many times each round-trip time is repeated in a heartbeat while
+	// latency is normal.
 	calmEchoes = 7
-	// outlierPeriod is how long sampling stays at the full rate after an outlier. It covers
-	// one window of the jitter detector and the step that evaluates that window.
+	// outlierPeriod is how long echoes are sent at the full rate after an unusually slow
+	// round trip. It covers one window of the jitter detector, plus the 5-second step in
+	// which that window is evaluated.
 	outlierPeriod = (jitterSteps + 1) * jitterStep
 	// usualShare is the weight of one sample in the moving average of round-trip times. The
 	// average adapts over minutes, so a short burst barely changes it.
@@ -69,7 +70,8 @@ func (e *Echoes) RecordLateness(now time.Time, by time.Duration) {
 // Add records a round-trip time. It returns true if the sample is an outlier that switches
 // sampling to the full rate. The caller should then send the next echo immediately.
 func (e *Echoes) Add(now time.Time, trip time.Duration) (alarm bool) {
-	// A round trip that is shorter than "limit" cannot make a window abnormal (see Jitter).
+	// A round trip that is shorter than "limit" is too fast to trigger the jitter detector
+	// (see Jitter).
 	if limit := jitterTrip * (e.average + jitterFloor.Seconds()); e.count > 0 && (trip-e.maxLocalDelay()).Seconds() >= limit {
 		alarm = e.weight(now) > 1
 		e.lastOutlier = now

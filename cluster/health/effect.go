@@ -57,11 +57,11 @@ type NoticeKind string
 
 // The kinds of notices.
 const (
-	Suspected NoticeKind = "suspect"   // a node became suspect
+	Suspected NoticeKind = "suspect"   // a node is now suspected of having failed
 	Refuted   NoticeKind = "refuted"   // a suspected node responded to probes or resumed its heartbeats
 	Duplicate NoticeKind = "duplicate" // two processes use the same node ID
-	Jitters   NoticeKind = "jitter"    // a release is increasing the round-trip times of clients
-	Steady    NoticeKind = "steady"    // a release is no longer slower than the others, or can no longer be compared
+	Jitters   NoticeKind = "jitter"    // a hawser release is increasing the round-trip times of clients
+	Steady    NoticeKind = "steady"    // a hawser release is no longer slower than the other releases, or can no longer be compared with them
 )
 
 // Outcome is the result of the vote that a Confirm effect requested.
@@ -91,10 +91,10 @@ type Status struct {
 	Jitter      JitterReading `json:"jitter"`
 	Observers   int           `json:"observers"` // Number of nodes that probed this node in the last 3 seconds.
 	Reached     int           `json:"reached"`
-	Suspect     string        `json:"suspect,omitempty"` // Why the node is suspect; empty if it is not.
+	Suspect     string        `json:"suspect,omitempty"` // Why the node is suspected of having failed; empty if it is not.
 	Penalty     string        `json:"penalty,omitempty"` // Why the node's weight is reduced; empty if it is not.
 
-	Release       string `json:"release,omitempty"`        // The release that the node runs; empty until it has reported.
+	Release       string `json:"release,omitempty"`        // The hawser release that the node runs; empty until the node reports it.
 	ReleaseJitter string `json:"release_jitter,omitempty"` // How that release slows down clients; empty if it does not.
 
 	// Heartbeat is the most recent heartbeat, or nil if none has arrived. It must not be

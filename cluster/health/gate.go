@@ -31,7 +31,7 @@ const (
 	pauseLimit = time.Second
 )
 
-// VoterStatus describes the state of the local voter for a Gate.
+// VoterStatus describes the state of the local voter. It is the input to Gate.Step.
 type VoterStatus struct {
 	Connected    bool      // whether the voter is connected to NATS
 	Leading      bool      // whether the voter is the Raft leader
@@ -41,7 +41,7 @@ type VoterStatus struct {
 
 // Verdict describes which actions a Gate currently allows.
 type Verdict struct {
-	Disturbed bool   // this voter may have missed heartbeats, so missing heartbeats must be ignored
+	Disturbed bool   // this voter was paused or disconnected, so it must not blame other nodes for missing heartbeats
 	Evict     bool   // suspected nodes may be voted on and evicted
 	Calm      bool   // no node has become suspect within the last FreezeWindow
 	Why       string // the reason why Evict is false
@@ -51,12 +51,12 @@ type Verdict struct {
 // own problems for failures of other nodes. It also prevents a single incident from
 // evicting a large part of the cluster.
 type Gate struct {
-	lastDisturbed time.Time      // time of the last disturbance
+	lastDisturbed time.Time      // when this voter was last paused or disconnected from NATS
 	last          time.Time      // time of the last Step
 	events        []suspectEvent // at most one entry per node, within the last FreezeWindow
 }
 
-// suspectEvent records when a node became suspect or was evicted.
+// suspectEvent records when a node was suspected of having failed or was evicted.
 type suspectEvent struct {
 	node string
 	at   time.Time

@@ -12,24 +12,24 @@ import (
 // latency increase is detected within 10 to 15 seconds.
 const (
 	jitterStep     = 5 * time.Second
-	jitterSteps    = 4   // steps per 20-second window
+	jitterSteps    = 4   // number of 5-second steps in each 20-second window
 	jitterSamples  = 500 // minimum samples per window for a meaningful p99
 	jitterNewest   = jitterSamples / jitterSteps / 2
 	baselineSize   = 7 // non-overlapping windows in the baseline (140 seconds)
 	jitterFloor    = 2 * time.Millisecond
 	jitterSigmas   = 1.5
-	jitterTrip     = 1.8 // a window is abnormal if its p99 reaches this multiple of the threshold
-	jitterWindows  = 2   // consecutive windows required to change the cap
+	jitterTrip     = 1.8 // a window of samples is abnormal if its p99 reaches this multiple of the learned threshold
+	jitterWindows  = 2   // number of consecutive windows required to change a node's maximum health
 	jitterHalf     = 500
 	jitterForget   = 10 * time.Minute // after this long, abnormal latency becomes the new baseline
-	jitterGapSteps = jitterSteps + 1  // after a gap of this many steps, the window is empty
+	jitterGapSteps = jitterSteps + 1  // after this many steps without samples, the window is empty
 )
 
 // JitterReading contains the jitter detector's measurements for the most recent window that
 // had enough samples.
 type JitterReading struct {
 	P99       time.Duration
-	Threshold time.Duration // 0 until the baseline has been learned
+	Threshold time.Duration // upper end of the normal p99 range; 0 until the baseline has been learned
 	Samples   int           // Samples in the latest window, even if there were too few to evaluate.
 	Abnormal  bool
 }
@@ -41,7 +41,7 @@ type Jitter struct {
 	now   int
 	since time.Time // start of the current step
 
-	baseline    baseline // baseline of the p99
+	baseline    baseline // p99 values from recent windows with normal latency
 	penalty     jitterPenalty
 	penalizedAt time.Time
 	reading     JitterReading
@@ -94,7 +94,7 @@ func (j *Jitter) evaluateWindow(now time.Time) {
 	j.reading.Samples = int(window.Total())
 	if window.Total() < jitterSamples {
 		j.reading.Abnormal = j.reading.Abnormal && j.penalty.cap < Full
-		return // too few samples to classify the window
+		return // too few samples to decide whether latency is normal
 	}
 	p99 := window.Quantile(0.99)
 	j.reading.P99 = p99
@@ -119,8 +119,8 @@ func (j *Jitter) evaluateWindow(now time.Time) {
 	}
 }
 
-// recordAbnormal counts an abnormal window. If the penalty has lasted for jitterForget,
-// recordAbnormal lifts the penalty and starts learning a new baseline.
+// recordAbnormal counts a window with abnormally high latency. If the node has been
+// penalized for jitterForget, the penalty is lifted and a new baseline is learned.
 func (j *Jitter) recordAbnormal(now time.Time) {
 	if j.penalty.cap < Full && now.Sub(j.penalizedAt) > jitterForget {
 		j.penalty, j.baseline.learned = newJitterPenalty(), 0
@@ -137,12 +137,12 @@ func (j *Jitter) recordAbnormal(now time.Time) {
 type baseline struct {
 	values   [baselineSize]time.Duration // circular buffer
 	learned  int                         // total number of windows added
-	untilNew int                         // steps until the next non-overlapping window
+	untilNew int                         // number of steps until a window no longer overlaps the last one added
 }
 
 func newBaseline() baseline { return baseline{untilNew: jitterSteps} }
 
-// step advances the baseline by one step.
+// step counts down to the next window that may be added to the baseline.
 func (u *baseline) step() { u.untilNew = max(u.untilNew-1, 0) }
 
 // addWindow adds the value of a normal window, unless that window overlaps the previously
@@ -158,8 +158,8 @@ func (u *baseline) addWindow(value time.Duration) {
 
 func (u *baseline) isEstablished() bool { return u.learned >= baselineSize }
 
-// threshold returns the upper end of the normal range, which is the median plus a margin
-// for variation.
+// threshold returns the upper end of the normal latency range, which is the median plus a
+// margin for variation.
 func (u *baseline) threshold() time.Duration {
 	sorted := slices.Sorted(slices.Values(u.values[:]))
 	var seconds [baselineSize]float64

@@ -8,8 +8,8 @@ import "time"
 const (
 	minRetryPause = time.Minute
 	maxRetryPause = 30 * time.Minute
-	// retryForget is how long a node must keep its full weight before the pause is reset to
-	// minRetryPause.
+	// retryForget is how long a node must keep its full weight before jitterPenalty.pause
+	// is reset to minRetryPause.
 	retryForget = time.Hour
 )
 
@@ -17,12 +17,12 @@ const (
 // windows remove half of the node's full weight, and two consecutive normal windows restore
 // the same amount. That amount is also restored after a period without enough samples.
 type jitterPenalty struct {
-	abnormal, clean int    // counts of consecutive windows
+	abnormal, clean int    // numbers of consecutive windows with abnormal and with normal latency
 	cap             uint32 // highest health allowed for the node: 1000, 500 or 0
 
 	pause   time.Duration // time without enough samples before half of the weight is restored
-	idle    time.Duration // time since the last evaluated window or retry
-	full    time.Duration // time since the cap was last below Full
+	idle    time.Duration // time since a window was last evaluated or the cap was raised for lack of samples
+	full    time.Duration // how long the node has been allowed full health
 	retried bool          // the last change raised the cap without new evidence, to measure the node again
 }
 
@@ -43,8 +43,9 @@ func (l *jitterPenalty) step() {
 	}
 }
 
-// recordAbnormal counts an abnormal window and reports whether the cap was lowered. If the
-// cap had just been raised by a retry, the pause before the next retry doubles.
+// recordAbnormal counts a window with abnormally high latency and reports whether the
+// node's health cap was lowered. If the cap had just been raised for lack of samples, the
+// wait before it can be raised that way again doubles.
 func (l *jitterPenalty) recordAbnormal() bool {
 	l.clean, l.idle = 0, 0
 	l.abnormal++
@@ -59,7 +60,7 @@ func (l *jitterPenalty) recordAbnormal() bool {
 	return true
 }
 
-// recordNormal counts a normal window.
+// recordNormal counts a window with normal latency.
 func (l *jitterPenalty) recordNormal() {
 	l.abnormal, l.idle = 0, 0
 	l.clean++

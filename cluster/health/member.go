@@ -28,26 +28,26 @@ type member struct {
 	score     Score
 	steps     Steps
 	jitter    *Jitter
-	seen      map[string]sighting // latest probe result from each observer
+	seen      map[string]sighting // latest probe result from each node that probes this member
 	beat      *clusterv1.Heartbeat
 
-	suspect      string // why the node is suspect; empty if it is not
+	suspect      string // why the node is suspected of having failed; empty if it is not
 	suspectAt    time.Time
-	confirming   bool      // a Confirm is in progress
-	nextConfirm  time.Time // earliest time of the next Confirm
-	refutations  int       // number of suspicions that proved wrong since the last heartbeat
+	confirming   bool      // a vote on whether the node has failed is in progress
+	nextConfirm  time.Time // earliest time of the next vote on the node
+	refutations  int       // number of times the node was wrongly suspected since its last heartbeat
 	backoffUntil time.Time // end of the backoff period; the node cannot become suspect until then
 	probing      bool      // a ProbeRequest is in progress
 
 	duplicate time.Time // time of the last notice that two processes use this node ID
 
-	health    uint32 // health in the ring at the last Tick
+	health    uint32 // the node's health value in the ring at the last Tick
 	starting  bool   // the node registered recently and is not ready yet
-	cause     string // cause of the most recent low raw score
+	cause     string // reason for the node's most recent low health score
 	unhealthy bool   // the cause of the low score is still present
 }
 
-// sighting is the result of an observer's most recent probe.
+// sighting is the result of one node's most recent probe of another node.
 type sighting struct {
 	at        time.Time
 	reachable bool
@@ -76,7 +76,7 @@ func (m *member) resetObservations(now time.Time) {
 	clear(m.seen)
 }
 
-// observationAt returns the inputs to the node's raw score at the given time.
+// observationAt returns the inputs to the node's unsmoothed health score at the given time.
 func (m *member) observationAt(now time.Time, p Policy) Observation {
 	o := Observation{Ready: true, Fresh: m.suspicion.Missed(now, p.Heartbeat) < 2}
 	if b := m.beat; b != nil {

@@ -42,7 +42,8 @@ func (m *member) endStartup(now time.Time) {
 	}
 }
 
-// updateScore advances the score and the level, and records why the score is low.
+// updateScore updates the node's health score and level, and records the cause if the score
+// is low.
 func (m *member) updateScore(now time.Time, p Policy) {
 	o := m.observationAt(now, p)
 	m.score = m.score.Step(now, o.Raw())

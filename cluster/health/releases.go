@@ -28,8 +28,8 @@ const (
 	// step. The new connections must also make up more than 1/burstShare of the node's
 	// total.
 	burstShare, burstLeast = 20, 10
-	// runnerLife is how long after its last report a node is still considered to be
-	// running.
+	// runnerLife is how long a node is still considered to be running after its last
+	// report.
 	runnerLife = time.Minute
 	// maxReports limits the number of reports per node, and maxCompared limits the number
 	// of client groups. Both limits exist to bound memory use. The oldest reports are
@@ -84,7 +84,7 @@ type releaseNode struct {
 	stateSince    int64 // when the node entered its current ring state, in Unix milliseconds
 	reports       []report
 	baselines     [len(quantiles)]baseline
-	abnormalSteps [len(quantiles)]int // number of consecutive steps with latency far above the baseline
+	abnormalSteps [len(quantiles)]int // number of consecutive 5-second steps with latency far above the node's baseline
 	sample        sample
 }
 
@@ -92,14 +92,15 @@ type releaseNode struct {
 type report struct {
 	at     time.Time
 	opened uint32
-	busy   bool // the report was made during a connection burst and is therefore ignored
+	busy   bool // the node was accepting a burst of connections, so this report is ignored
 	trips  []*clusterv1.RoundTrips
 }
 
-// releasePenalty holds the penalty of a release and the evidence for it.
+// releasePenalty holds the weight penalty for a slow hawser release and the evidence for
+// that penalty.
 type releasePenalty struct {
 	penalty      jitterPenalty
-	lastAbnormal time.Time // time of the last abnormal window
+	lastAbnormal time.Time // when the release's latency was last found to be abnormal
 	why          string
 }
 
@@ -169,8 +170,8 @@ func (r *Releases) Describe(node string) (release, jitter string) {
 	return n.release, jitter
 }
 
-// Step compares the releases if a step has elapsed. It returns a notice for each penalty
-// that started or ended.
+// Step compares the client latency of the running releases once every jitterStep. It
+// returns a notice for each penalty that started or ended.
 func (r *Releases) Step(now time.Time) (news []Notice) {
 	if now.Sub(r.since) < jitterStep {
 		return nil
@@ -261,7 +262,8 @@ func (r *Releases) newestRelease(running []string) (name string) {
 	return name
 }
 
-// groupKey identifies the clients of one tenant and network on one release.
+// groupKey identifies a group of clients that share a tenant, a network and a hawser
+// release.
 type groupKey struct{ release, tenant, network string }
 
 // groups stores the samples of all client groups. It preserves insertion order, because the
@@ -282,8 +284,8 @@ func (g *groups) sample(key groupKey) *sample {
 	return s
 }
 
-// aggregate sums the last window of each node. If byGroup is true, it also sums the samples
-// by release, tenant and network.
+// aggregate sums each node's round-trip samples from the last window. If byGroup is true,
+// it also sums the samples by release, tenant and network.
 func (r *Releases) aggregate(now time.Time, byGroup bool) *groups {
 	all := &groups{of: map[groupKey]*sample{}}
 	for _, id := range slices.Sorted(maps.Keys(r.nodes)) {

@@ -22,12 +22,12 @@ const (
 // Observation holds the inputs to a node's raw score at one point in time.
 type Observation struct {
 	Fresh   bool          // the node has missed fewer than two heartbeats
-	Ready   bool          // the test message (canary) that the node sends to itself gets through NATS
+	Ready   bool          // the node's test message to itself (the canary) is getting through NATS
 	Errors  float64       // fraction of handshakes, publishes and deliveries that failed
 	LoopLag time.Duration // 99th percentile of the node's scheduling delay
 
 	Observers int // number of nodes that recently probed this node
-	Reached   int // number of observers that got a response
+	Reached   int // number of probing nodes that got a response
 }
 
 // Raw returns the raw score, from 0 to 1. The score starts as the fraction of observers

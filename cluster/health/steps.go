@@ -27,10 +27,10 @@ const (
 // Otherwise, the level could stay low forever.
 type Steps struct {
 	level  uint32
-	since  time.Time // time of the last level change
-	rose   time.Time // time of the last increase; zero if there has been none
+	since  time.Time // when the health level last changed
+	rose   time.Time // when the health level last rose; zero if it never has
 	damped time.Duration
-	above  time.Time // when the score crossed the next higher boundary; zero while the score is below it
+	above  time.Time // when the score crossed the boundary to the next higher level; zero while the score is below that boundary
 }
 
 // NewSteps returns a Steps that starts at the given level.
@@ -41,7 +41,8 @@ func NewSteps(now time.Time, level uint32) Steps {
 // Level returns the current level: 0, 250, 500, 750 or 1000.
 func (s Steps) Level() uint32 { return s.level }
 
-// Dwell returns how long the current level must last before it can rise.
+// Dwell returns how long a node must stay at its current health level before the level can
+// rise.
 func (s Steps) Dwell(p Policy) time.Duration { return max(s.damped, p.StepUp) }
 
 // Step returns s updated for the given score, which ranges from 0 to 1.
@@ -65,7 +66,7 @@ func (s Steps) Step(now time.Time, score float64, p Policy) Steps {
 	return s
 }
 
-// raiseTo adopts a higher level that the leader has put into the ring.
+// raiseTo adopts a higher health level that the leader has stored in the ring.
 func (s Steps) raiseTo(now time.Time, level uint32) Steps {
 	if level = min(level, Full) / stepSize * stepSize; level > s.level {
 		s.level, s.since = level, now

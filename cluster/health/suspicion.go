@@ -11,8 +11,8 @@ import (
 // heartbeat will still arrive.
 const (
 	phiLimit     = 8.0
-	phiHistory   = 100 // number of intervals retained
-	phiLeast     = 10  // minimum number of intervals before phi is used
+	phiHistory   = 100 // number of heartbeat intervals retained
+	phiLeast     = 10  // minimum number of heartbeat intervals before phi is used
 	phiDeviation = 0.3 // minimum standard deviation, as a fraction of the mean; a node with regular heartbeats becomes suspect after 2.7 intervals
 )
 
@@ -24,7 +24,7 @@ const lateness = 0.3
 // Suspicion tracks the arrival times of one node's heartbeats.
 type Suspicion struct {
 	last      time.Time
-	intervals [phiHistory]float64 // circular buffer of intervals, in seconds
+	intervals [phiHistory]float64 // circular buffer of intervals between heartbeats, in seconds
 	count     int                 // total number of intervals added
 }
 
@@ -41,8 +41,8 @@ func (s *Suspicion) RecordHeartbeat(now time.Time) {
 	s.last = now
 }
 
-// ResetSilence restarts the silence timer. It is called when this voter may have missed
-// heartbeats because of its own problems.
+// ResetSilence resets the time since the last heartbeat to zero. It is called when this
+// voter may have missed heartbeats because of its own problems.
 func (s *Suspicion) ResetSilence(now time.Time) { s.last = now }
 
 // Silence returns the time since the last heartbeat.

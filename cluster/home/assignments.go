@@ -10,7 +10,7 @@ import (
 // assignments maps each connection that was asked to move to its destination node.
 type assignments[C comparable] struct {
 	to      map[C]string
-	version uint64 // ring version when the destinations were last checked for inactive nodes
+	version uint64 // version of the ring that was last used to check for inactive destination nodes
 }
 
 func newAssignments[C comparable]() assignments[C] { return assignments[C]{to: make(map[C]string)} }

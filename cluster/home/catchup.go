@@ -14,14 +14,14 @@ const RestoreAfter = 7 * time.Second
 type CatchUp struct {
 	incarnation uint64
 	contact     time.Time // when Step last found that the node was a member and NATS was available
-	missed      bool      // NATS has failed since the access lists were last fetched
+	missed      bool      // NATS has been unavailable at some point since the access lists were last fetched
 	wasEvicted  bool
-	absence     time.Duration // the longest recent period without contact
-	absentUntil time.Time     // when that period ended
-	restoreAt   time.Time     // when to restore the journal records; zero if not scheduled
+	absence     time.Duration // the longest recent period without contact with the cluster
+	absentUntil time.Time     // when the period measured by "absence" ended
+	restoreAt   time.Time     // when to record the open connections in the journal again; zero if not scheduled
 }
 
-// CatchUpTasks are the tasks that are due after one step.
+// CatchUpTasks lists the tasks that are due after a call to CatchUp.Step.
 type CatchUpTasks struct {
 	// FetchAccessLists is true if the node must fetch the kicks, blocks and revocations
 	// from another node.
@@ -54,8 +54,8 @@ func (c *CatchUp) Step(now time.Time, works, evicted bool, incarnation uint64, r
 	if evicted {
 		return due
 	}
-	// A node may learn of its eviction shortly after NATS recovers, so remember the length
-	// of the absence for a while.
+	// A node may learn of its eviction shortly after NATS recovers, so remember for a while
+	// how long the node was out of contact.
 	if gap := now.Sub(c.contact); gap > c.absence || c.restoreAt.IsZero() && now.Sub(c.absentUntil) > RestoreAfter {
 		c.absence, c.absentUntil = gap, now
 	}

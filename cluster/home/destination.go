@@ -31,9 +31,9 @@ func (l *Loads) Destination(v *ring.View, tenant, session string) string {
 	return to
 }
 
-// hasShare reports whether the given node has reached its share of all sessions. The total
-// includes the sessions on draining nodes. hasShare returns false if no sessions have been
-// counted.
+// hasShare reports whether the given node already has its share of all sessions in the
+// cluster, including the sessions on draining nodes. It returns false if no sessions have
+// been counted.
 func (l *Loads) hasShare(v *ring.View, node string) bool {
 	total := 0
 	for _, n := range v.State.GetNodes() {

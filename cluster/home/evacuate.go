@@ -12,7 +12,8 @@ const (
 	SurveyEvery    = time.Second // SurveyEvery is also the timeout of a readiness check
 )
 
-// MoveDegraded is the reason in the move message of an evacuation.
+// MoveDegraded is the reason given to clients that are asked to move away from a degraded
+// node.
 const MoveDegraded = "degraded"
 
 const (
@@ -29,17 +30,17 @@ const (
 	// rejected until searchMargin after the end of the phase.
 	searchFor, searchMargin = 10 * time.Second, 4 * time.Second
 
-	// After the search phase, a sample of the clients is invited in each round. Rounds are
-	// aligned to the wall clock, so that nodes that cannot reach each other still reject
-	// moving clients at the same time.
+	// After the search phase (see searchFor), a sample of the clients is invited to move in
+	// each round. Rounds are aligned to the wall clock, so that nodes reject moving clients
+	// at the same time even if they cannot reach each other.
 	roundLength, roundInvite, roundReject = 10 * time.Second, time.Second, 4 * time.Second
 	roundSample                           = 64
 
-	// The delay between invitations to the same client doubles from firstInvitePause to
-	// maxInvitePause.
+	// The delay between two requests for the same client to move starts at firstInvitePause
+	// and doubles up to maxInvitePause.
 	firstInvitePause, maxInvitePause = 2 * time.Second, 16 * time.Second
-	// If a client closes its connection normally within followWithin of an invitation, the
-	// client is assumed to have moved.
+	// If a client closes its connection normally within followWithin of being invited to
+	// move, it is assumed to have moved to another node.
 	followWithin = 8 * time.Second
 	// evidenceLasts is how long successful moves count as evidence that a healthy node
 	// exists.
@@ -49,8 +50,8 @@ const (
 	// reach any other node.
 	newcomerGrace = time.Minute
 
-	// Each step handles 1/stepsForAll of the connections or minStepBatch connections,
-	// whichever is more.
+	// Each step of an evacuation handles 1/stepsForAll of the connections or minStepBatch
+	// connections, whichever is more.
 	stepsForAll, minStepBatch = 12, 50
 
 	// Backend NATS clients are disconnected repeatedly. The delay between the attempts
@@ -70,7 +71,7 @@ type Evacuee interface {
 	Cause() (code cause.Code, ended bool)
 }
 
-// Order pairs a connection with the destination for its client.
+// Order pairs a connection with the destination that its client should move to.
 type Order[C Evacuee] struct {
 	Conn C
 	To   Target
@@ -78,7 +79,7 @@ type Order[C Evacuee] struct {
 
 // Plan lists the actions that a node must take after a step of its Evacuation.
 type Plan[C Evacuee] struct {
-	Invite              []Order[C] // clients to send a move request to, which they may ignore
+	Invite              []Order[C] // clients to ask to move; they may ignore the request
 	Close               []Order[C] // connections to close with cause.Moved
 	ReleaseApplications bool       // whether to disconnect backends from the embedded NATS server
 }
@@ -98,14 +99,14 @@ type Plan[C Evacuee] struct {
 type Evacuation[C Evacuee] struct {
 	began   time.Time // when the node stopped delivering messages; zero while it is healthy
 	outlook Outlook
-	since   time.Time // when the outlook last changed
-	active  bool      // whether the node has started to invite clients
+	since   time.Time // when the Outlook (whether a healthier node exists) last changed
+	active  bool      // whether the node has started to ask clients to move
 
 	clients       map[C]*evacuee
 	returned      map[string]bool // sessions whose clients tried to move but reconnected to this node
 	batch, turn   int
-	round         time.Time // start of the last round that invited a sample of clients
-	invited, left int       // numbers of invited and departed clients, reset on new evidence or a new round
+	round         time.Time // start of the last round in which a sample of clients was asked to move
+	invited, left int       // numbers of clients that were asked to move and that left; reset when a round starts or "evidence" is updated
 	evidence      time.Time // when departing clients last proved that a healthy node exists
 
 	releases     int
@@ -118,12 +119,12 @@ type evacuee struct {
 	session     string
 	closeAfter  time.Time
 	invitations int
-	last, next  time.Time // times of the last and next invitation
+	last, next  time.Time // when the client was last asked to move, and when to ask it again
 	counted     bool      // the client is included in Evacuation.invited
 }
 
-// Step advances the evacuation. The conns function is called only while clients are being
-// invited.
+// Step advances the evacuation. It calls the conns function only while clients are being
+// invited to move.
 func (e *Evacuation[C]) Step(now time.Time, delivers bool, s Survey, conns func() []C) (p Plan[C]) {
 	if delivers {
 		*e = Evacuation[C]{}
@@ -204,11 +205,11 @@ func (e *Evacuation[C]) resetCounts() {
 	}
 }
 
-// planAll selects the next batch of clients that are due. It decides whether to invite or
-// disconnect each of them.
+// planAll selects the next batch of clients to evacuate. For each client, it decides
+// whether to send a move request or close the connection.
 func (e *Evacuation[C]) planAll(now time.Time, s Survey, conns []C, proven bool) (p Plan[C]) {
 	e.batch = max(e.batch, minStepBatch, len(conns)/stepsForAll)
-	var again []C // clients that were invited before are handled last
+	var again []C // clients that have already been asked to move are handled last
 	for _, c := range conns {
 		switch state := e.evacueeFor(now, c); {
 		case state == nil || now.Before(state.next):
@@ -232,7 +233,8 @@ func (e *Evacuation[C]) planAll(now time.Time, s Survey, conns []C, proven bool)
 	return p
 }
 
-// planSample invites a small sample of clients, choosing different clients in each round.
+// planSample asks a small sample of clients to move, choosing different clients in each
+// round.
 func (e *Evacuation[C]) planSample(now time.Time, s Survey, conns []C) (p Plan[C]) {
 	e.resetCounts()
 	first := e.turn
@@ -267,9 +269,9 @@ func (e *Evacuation[C]) evacueeFor(now time.Time, c C) *evacuee {
 	return state
 }
 
-// invite records an invitation and returns the corresponding Order. A client may be able to
-// reach only its configured URL or only the URL of another node. Invitations therefore
-// alternate between the two.
+// invite records that a client is being asked to move and returns the corresponding Order.
+// Some clients can reach only their configured URL, and others only the URL of another
+// node. Successive requests therefore alternate between the two URLs.
 func (e *Evacuation[C]) invite(now time.Time, s Survey, c C, state *evacuee) Order[C] {
 	order := Order[C]{Conn: c}
 	if state.invitations%2 == 0 {

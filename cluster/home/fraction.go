@@ -35,11 +35,11 @@ func (e Entry) serveFraction(v *ring.View) float64 {
 	has, _ := e.Loads(e.Self)
 	due := share * float64(e.totalSessions(v))
 	if due < 1 {
-		return usual // the report predates the first client
+		return usual // the load report was made before the first client connected
 	}
 	bound := float64(v.BoundedLoadPercent())/100 - 1
-	// If the load balancer picks nodes at random, a node with a share of n sessions is off
-	// by about √n sessions.
+	// If the load balancer picks nodes at random, a node that should have n sessions
+	// typically deviates from that number by about √n.
 	fine := min(max(tolerance, 2/math.Sqrt(due)), bound*3/4)
 	most := float64(max(has, e.Own))
 	switch below := 1 - most/due; {
@@ -51,7 +51,7 @@ func (e Entry) serveFraction(v *ring.View) float64 {
 	if usual < 1 {
 		fine = 0 // the node is already passing clients on to other nodes
 	}
-	then := max(0, e.Own-e.Growth) // this node's session count when the other nodes were counted; its count in the report may be older
+	then := max(0, e.Own-e.Growth) // this node's session count at the time when the other nodes were counted; the load report may have an older count for this node
 	above := float64(then)/due - 1
 	return usual * min(1, max(0, (bound-above)/(bound-fine)))
 }

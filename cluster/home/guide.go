@@ -33,9 +33,9 @@ type Due[C Conn] struct {
 // connection closes, because the load balancer may send the client back to the same entry
 // node.
 type moveBackoff struct {
-	next  time.Time     // time of the next request
-	pause time.Duration // delay after the next request
-	seen  bool          // the session was seen in the current step
+	next  time.Time     // when to ask the client to reconnect next
+	pause time.Duration // how long to wait after the next reconnect request
+	seen  bool          // the session was seen in the current call to Guide.Step
 }
 
 // GuideStep is how often a node checks its relayed clients.
@@ -45,10 +45,10 @@ const (
 	// initialGuideDelay is the delay before a newly relayed client is first asked to
 	// reconnect. It equals the maximum age of a load report.
 	initialGuideDelay = 2 * time.Second
-	// maxGuideDelay is the maximum delay between two requests to the same client.
+	// maxGuideDelay is the maximum delay between two reconnect requests to the same client.
 	maxGuideDelay = time.Minute
-	// Each step sends requests to at most 1/guideBatchDivisor of the relayed clients or to
-	// minGuideBatch clients, whichever is more.
+	// Each call to Step asks at most 1/guideBatchDivisor of the relayed clients to
+	// reconnect, or minGuideBatch clients if that is more.
 	guideBatchDivisor, minGuideBatch = 20, 50
 )
 
@@ -66,7 +66,7 @@ func (g *Guide[C]) Step(now time.Time, v *ring.View, self string, loads ring.Loa
 		a.seen = false
 	}
 	most := max(minGuideBatch, len(guests)/guideBatchDivisor)
-	helps := make(map[string]bool) // per entry node: whether reconnecting would end the relay
+	helps := make(map[string]bool) // keyed by entry node; true if that node's clients would no longer be relayed after reconnecting
 	for _, guest := range guests {
 		tenant, session, _, ok := guest.Conn.Session()
 		if !ok {
@@ -90,7 +90,7 @@ func (g *Guide[C]) Step(now time.Time, v *ring.View, self string, loads ring.Loa
 				a.next = soon
 			}
 		}
-		if now.Before(a.next) || len(due) == most || guest.Conn.Moving() { // retried in a later step
+		if now.Before(a.next) || len(due) == most || guest.Conn.Moving() { // the client is considered again in a later step
 			continue
 		}
 		if _, known := helps[guest.Entry]; !known {
@@ -102,7 +102,7 @@ func (g *Guide[C]) Step(now time.Time, v *ring.View, self string, loads ring.Loa
 		}
 	}
 	for key, a := range g.backoffs {
-		if !a.seen && now.Sub(a.next) > initialGuideDelay { // keep the entry for a while, because the client may be reconnecting
+		if !a.seen && now.Sub(a.next) > initialGuideDelay { // keep the backoff state for a while, because the client may be reconnecting
 			delete(g.backoffs, key)
 		}
 	}

@@ -24,20 +24,20 @@ type invitations[C Conn] struct {
 	self  string
 	host  MoverHost[C]
 	open  map[C]invitation
-	count map[string]int // number of invitations per session key
+	count map[string]int // number of times each session has been invited to move, by session key
 
 	// The following maps are keyed by destination node.
 	queues    map[string][]C
 	searched  map[string]time.Time
-	exhausted map[string]bool // whether the last scan failed to find an eligible client
+	exhausted map[string]bool // whether the last scan of the connections found no eligible client
 	waiting   map[string]int  // number of invitations whose outcome is not known yet
 	left      map[string]int  // invited clients that have left this node
-	arrived   map[string]int  // invited clients that the destination has taken over
+	arrived   map[string]int  // invited clients whose sessions have resumed on the destination node
 
 	sent, arrivals int
-	ignored        int // clients that stayed on their connection
-	returned       int // clients that connected to this node again
-	misrouted      int // clients that arrived at a different node, or did not reconnect
+	ignored        int // invited clients that did not reconnect and kept their existing connection
+	returned       int // invited clients that reconnected to this node
+	misrouted      int // invited clients that arrived at the wrong node or never reconnected
 }
 
 type invitation struct {
@@ -118,8 +118,8 @@ func (i *invitations[C]) findCandidates(v *ring.View, to string) []C {
 	return slices.Concat(guests, owned, others, again)
 }
 
-// resolveOutcomes completes the invitations whose outcome is known. It returns the number
-// of sessions that have moved to other nodes.
+// resolveOutcomes stops tracking the invited clients whose outcome is known. It returns the
+// number of sessions that have moved to other nodes.
 func (i *invitations[C]) resolveOutcomes(now time.Time) (moved int) {
 	for c, sent := range i.open {
 		_, _, _, stays := c.Session()
@@ -129,7 +129,7 @@ func (i *invitations[C]) resolveOutcomes(now time.Time) (moved int) {
 		}
 		switch {
 		case node == "" && now.Before(sent.expires):
-			continue // the takeover may be announced after the connection has ended
+			continue // the session's new node may announce the takeover after the old connection has ended
 		case stays:
 			i.ignored++
 			i.count[ring.KeyText(sent.tenant, sent.session)] = maxInvitations

@@ -12,7 +12,7 @@ type Loads struct {
 	known    bool
 	term     uint64
 	sessions map[string]int
-	recent   map[string]bool // nodes whose count in the report was up to date
+	recent   map[string]bool // nodes whose session count in the load report was up to date
 	// sent counts the clients passed on to each node since the last report. Without this
 	// count, a whole burst of connections would go to whichever node had capacity when the
 	// burst began.
@@ -63,7 +63,7 @@ func (l *Loads) isCurrent(v *ring.View, self string) bool {
 // Choose chooses the node for a client by calling Entry.Place with the current loads.
 // Unlike Place, it does not add the client to that node's count.
 func (l *Loads) Choose(v *ring.View, e Entry, s Session) string {
-	e.Loads, e.Known, e.Growth = l.Of, l.isCurrent(v, e.Self), l.served+l.servedBefore // counts can be up to a second older than the report
+	e.Loads, e.Known, e.Growth = l.Of, l.isCurrent(v, e.Self), l.served+l.servedBefore // the session counts can be up to a second older than the load report that contains them
 	e.Sent = func(node string) int { return l.sent[node] }
 	return e.Place(v, s)
 }

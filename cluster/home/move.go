@@ -73,14 +73,14 @@ type Progress struct {
 	Pending int           // sessions and relayed clients that the drain has yet to move
 	Drained int           // sessions that have left the node
 	Waiting int           // clients that were asked to move and are still connected
-	Wait    time.Duration // time until the last waiting client is disconnected
+	Wait    time.Duration // time until the last of the Waiting clients is disconnected
 	Leave   bool          // the node is empty and should now leave the cluster
 	// Rebalance is the ID of the rebalance that is moving sessions from this node, or "" if
 	// there is none. Report is the progress report to send to the leader, or nil if there
 	// is no new progress.
 	Rebalance string
 	Report    []*clusterv1.Transfer
-	Shortfall Shortfall // the most recent rebalance that ended early
+	Shortfall Shortfall // why the most recent incomplete rebalance ended early
 	Done      int       // total number of sessions moved by this Mover
 }
 
@@ -96,8 +96,8 @@ func HasMoves(s *clusterv1.State) bool {
 	})
 }
 
-// Step moves the sessions that are due. It must be called every MoveStep. The "incarnation"
-// parameter is the node's current incarnation.
+// Step moves the next batch of sessions. It must be called every MoveStep with the node's
+// current incarnation number.
 func (m *Mover[C]) Step(v *ring.View, incarnation uint64, now time.Time) (p Progress) {
 	m.drainStep(v, incarnation, now, &p)
 	m.rebalanceStep(v, now, &p)
@@ -124,14 +124,14 @@ func (d *drainState[C]) rate(asked *clusterv1.Drain, left int, now time.Time) fl
 	return DrainPace(ring.DrainRate(asked, d.peak), asked.GetDeadlineMs(), left, now)
 }
 
-// drainStep moves the sessions that are due. It resets the progress when a new drain
-// begins.
+// drainStep moves the next batch of sessions in a drain. It resets the progress counters
+// when a new drain begins.
 func (m *Mover[C]) drainStep(v *ring.View, incarnation uint64, now time.Time, p *Progress) {
 	record, d := v.Node(m.self), &m.drain
 	// After a restart, the saved ring may still contain the previous incarnation's drain.
 	// Ignore that drain, because the node would otherwise leave the cluster again.
 	if record.GetState() != clusterv1.NodeState_NODE_STATE_DRAINING || record.GetIncarnation() != incarnation {
-		moved := d.asked // the node has left, so all clients are gone
+		moved := d.asked // the node has left the cluster, so all of its clients are gone
 		if record.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE {
 			moved = 0 // the drain was canceled
 		}

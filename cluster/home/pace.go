@@ -18,7 +18,7 @@ func DrainPace(rate int, deadlineMs int64, left int, now time.Time) float64 {
 	return max(float64(rate), float64(left)/max(remaining, MoveStep.Seconds()))
 }
 
-// pacer is a token bucket that limits the rate of moves.
+// pacer is a token bucket that limits how fast sessions are moved.
 type pacer struct{ due float64 }
 
 func (p *pacer) refill(rate float64) { p.due = min(p.due+rate*MoveStep.Seconds(), max(rate, 1)) }

@@ -85,7 +85,7 @@ func (e Entry) loadExcludingSelf(node string) (sessions, most int) {
 // client should not be passed on, because it would have to move a second time.
 func (e Entry) wasSent(v *ring.View, s Session) bool {
 	if s.Node == "" || s.Node == e.Self || v.Node(e.Self).GetPublicUrl() == v.Node(s.Node).GetPublicUrl() {
-		return false // with a shared URL, the client could have arrived at any node
+		return false // if nodes share a URL, the client could have arrived at any of them
 	}
 	return v.Node(s.Node).GetState() == clusterv1.NodeState_NODE_STATE_DRAINING
 }

@@ -13,8 +13,8 @@ const (
 	// reportEvery is how often a node reports its rebalance progress. Each report adds an
 	// entry to the Raft log.
 	reportEvery = 2 * time.Second
-	// correctAfter is how long a plan may be overdue before nodes start to move additional
-	// clients to correct the balance. It equals the maximum age of a load report.
+	// correctAfter is how far a rebalance may run past its planned duration before nodes
+	// start to move additional clients. It equals the maximum age of a load report.
 	correctAfter = 3 * time.Second
 	// stallAfter is the minimum time that a rebalance waits for progress before it gives
 	// up.
@@ -35,20 +35,21 @@ type rebalanceState[C Conn] struct {
 	shares  shares
 	start   map[string]int // session count of each node when the rebalance began
 
-	ran      time.Duration // running time, excluding pauses
-	improved time.Duration // running time when progress was last made
-	fewest   int           // lowest number of sessions still to be moved so far; -1 before the first step
-	arrivals int           // number of sessions that had arrived when progress was last made
+	ran      time.Duration // how long the rebalance has been running, excluding pauses
+	improved time.Duration // value of "ran" when the rebalance last made progress
+	fewest   int           // lowest count so far of sessions that remain to be moved; -1 before the first step
+	arrivals int           // number of sessions that had reached their destination when progress was last made
 
-	ended    bool // the node has nothing more to report
+	ended    bool // the node has no more progress to report
 	reported time.Time
-	last     uint32 // total moved sessions in the last report
+	last     uint32 // total number of moved sessions in the last progress report
 }
 
-// Shortfall explains why a node ended a rebalance before the target shares were reached.
+// Shortfall explains why a node ended a rebalance before all nodes reached their target
+// share of sessions.
 type Shortfall struct{ Rebalance, Reason string }
 
-// rebalanceStep invites the clients that are due and sets the progress report in p.
+// rebalanceStep asks the next batch of clients to move and stores the progress report in p.
 func (m *Mover[C]) rebalanceStep(v *ring.View, now time.Time, p *Progress) {
 	plan, r := v.State.GetRebalance(), &m.rebalance
 	mine := transfersOf(plan, m.self)
@@ -86,7 +87,7 @@ func (m *Mover[C]) rebalanceStep(v *ring.View, now time.Time, p *Progress) {
 	}
 }
 
-// sessionCounts returns the session count of each active node from the leader's last
+// sessionCounts returns each active node's session count from the leader's last load
 // report.
 func (m *Mover[C]) sessionCounts(v *ring.View) map[string]int {
 	counts := make(map[string]int)
@@ -98,8 +99,8 @@ func (m *Mover[C]) sessionCounts(v *ring.View) map[string]int {
 	return counts
 }
 
-// invitePlanned invites the clients that are still needed to complete the node's transfers.
-// It reports whether any invitations remain to be sent or answered.
+// invitePlanned asks as many clients to move as are still needed to complete the node's
+// planned transfers. It reports whether any move requests remain to be sent or answered.
 func (m *Mover[C]) invitePlanned(v *ring.View, now time.Time, mine []*clusterv1.Transfer) (outstanding bool) {
 	r, plan := &m.rebalance, v.State.GetRebalance()
 	paced := false
@@ -122,8 +123,8 @@ func (m *Mover[C]) invitePlanned(v *ring.View, now time.Time, mine []*clusterv1.
 	return outstanding
 }
 
-// inviteSurplus invites this node's surplus clients to move to the node that is furthest
-// below its share.
+// inviteSurplus asks this node's surplus clients to move to the node that is furthest below
+// its share of sessions.
 func (m *Mover[C]) inviteSurplus(v *ring.View, now time.Time) {
 	r, plan := &m.rebalance, v.State.GetRebalance()
 	to := r.shares.furthestBelowShare(v, r.start)
@@ -173,7 +174,8 @@ func (m *Mover[C]) hasEnded(v *ring.View, mine []*clusterv1.Transfer, outstandin
 	return true
 }
 
-// explainShortfall describes the most common reason why invitations failed.
+// explainShortfall describes the most common reason why invited clients did not reach their
+// destination.
 func (r *rebalanceState[C]) explainShortfall(v *ring.View, mine []*clusterv1.Transfer) string {
 	i := &r.invites
 	for _, t := range mine {
@@ -248,7 +250,8 @@ func plannedFor(r *clusterv1.Rebalance, to string) (sum int) {
 	return sum
 }
 
-// plannedTime returns how long a plan takes if every client arrives at its destination.
+// plannedTime returns how long a rebalance plan takes if every client arrives at its
+// destination.
 func plannedTime(r *clusterv1.Rebalance) time.Duration {
 	return time.Duration(plannedFor(r, "")) * time.Second / time.Duration(max(r.GetRate(), 1))
 }

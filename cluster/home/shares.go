@@ -17,9 +17,9 @@ const totalLife = 5 * time.Second
 // during a rebalance.
 type shares struct {
 	counts map[string]int // session count of each active node
-	due    map[string]int // target session count of each node; the targets add up to total
-	needed int            // number of sessions that must move to bring all nodes within the tolerance
-	over   int            // number of nodes above their share
+	due    map[string]int // target session count of each node; the targets add up to the "total" field
+	needed int            // number of sessions that must move to bring every node close enough to its target
+	over   int            // number of nodes that have more than their share of sessions
 
 	version uint64 // ring version
 	total   int
@@ -27,8 +27,8 @@ type shares struct {
 	next    int // highest total number of sessions observed since totalAt
 }
 
-// update recomputes the shares from the current session counts. The "at" parameter is the
-// running time of the rebalance.
+// update recomputes each node's share from the current session counts. The "at" parameter
+// is how long the rebalance has been running.
 func (s *shares) update(v *ring.View, counts map[string]int, at time.Duration) {
 	sum, before := 0, s.total
 	for _, n := range counts {

@@ -19,9 +19,9 @@ const (
 // Outlook indicates whether another node can serve the clients of a degraded node.
 type Outlook uint8
 
-// The possible outlooks.
+// The possible values of Outlook.
 const (
-	NoBetterNode Outlook = iota // most nodes responded but none is ready, or there are no other nodes
+	NoBetterNode Outlook = iota // most nodes responded but none is ready, or the cluster has no other nodes
 	Unreachable                 // at least half of the nodes did not respond but may still be serving clients
 	BetterNode                  // another node is ready
 )
@@ -51,7 +51,7 @@ func NewSurvey(v *ring.View, states map[string]PeerState) Survey {
 		target := Target{n.GetId(), n.GetPublicUrl()}
 		state, checked := states[n.GetId()]
 		gone := n.GetState() == clusterv1.NodeState_NODE_STATE_DOWN || n.GetState() == clusterv1.NodeState_NODE_STATE_LEFT
-		if !checked || gone && state != PeerReady { // a node that is marked as down but reports that it is ready has recovered since this ring was built
+		if !checked || gone && state != PeerReady { // a node that the ring marks as down may have recovered since, so include it if it reports that it is ready
 			continue
 		}
 		members++

@@ -13,11 +13,11 @@ import (
 // records when the issuing node stopped.
 type TokenStatus int
 
-// The possible classifications.
+// The possible values of TokenStatus.
 const (
-	TokenExpired   TokenStatus = iota // the connection ended before the resume window
+	TokenExpired   TokenStatus = iota // the connection ended too long ago for the session to be resumed
 	TokenValid                        // the connection may have ended within the resume window
-	TokenAskIssuer                    // only the node that issued the token can decide
+	TokenAskIssuer                    // only the node that issued the token can determine whether it is still valid
 )
 
 // ClassifyOldToken classifies an old resume token. The "issuer" parameter is the ID of the
@@ -30,7 +30,7 @@ func ClassifyOldToken(v *ring.View, issuer, self string, began, now time.Time, w
 	case issuer == self: // this process tracks its own sessions, so the token must be from the previous process
 		return tokenStatusAt(began, now, window)
 	case record.GetState() == clusterv1.NodeState_NODE_STATE_DRAINING:
-		return TokenValid // the issuer is moving its sessions away
+		return TokenValid // the node that issued the token is moving its sessions away
 	case record.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE:
 		return TokenAskIssuer
 	default:

@@ -15,8 +15,8 @@ import (
 // Config configures a Member. Most fields correspond to the cluster.* configuration keys.
 type Config struct {
 	DataDir string
-	// Record is the record that the node registers. Open sets the Incarnation field. If
-	// PeerAddr is empty, Open sets it to the peer port's address.
+	// Record describes this node and is registered in the ring. Open sets its Incarnation
+	// field. If its PeerAddr field is empty, Open fills in the peer port's address.
 	Record *clusterv1.Node
 	// Peer configures the peer port. Peer.ClusterID is the value of cluster.name. Open sets
 	// Peer.Incarnation.
@@ -43,7 +43,7 @@ type Deps struct {
 	Dial   func(ctx context.Context, network, address string) (net.Conn, error)
 	// OnLeader is called on a voter whenever the leader changes.
 	OnLeader func(leader string)
-	// OnIncarnation is called when this process starts a new incarnation.
+	// OnIncarnation is called when this process switches to a new incarnation number.
 	OnIncarnation func(incarnation uint64)
 	// OnEntered is called once the node is in the ring. Enter waits for the callback to
 	// return.

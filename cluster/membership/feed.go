@@ -113,14 +113,15 @@ func (m *Member) offerUpdate(update *clusterv1.RingUpdate) {
 func (m *Member) serveRingGet(data []byte, reply func([]byte)) {
 	get := new(clusterv1.RingGet)
 	if proto.Unmarshal(data, get) != nil || get.GetClusterId() != "" && get.GetClusterId() != m.Follower.Update(0).GetClusterId() {
-		return // the request is for another cluster on the same NATS system
+		return // the request is for another cluster that shares this NATS deployment
 	}
 	if answer, err := proto.Marshal(m.Follower.Update(get.GetModifyIndex())); err == nil {
 		reply(answer)
 	}
 }
 
-// requestRingFetch notifies FollowRing that another node has a newer ring.
+// requestRingFetch notifies FollowRing that another node has a newer ring, so that
+// FollowRing fetches it.
 func (m *Member) requestRingFetch() {
 	select {
 	case m.behind <- struct{}{}:
@@ -144,7 +145,7 @@ func (m *Member) FollowRing(ctx context.Context) {
 		case <-m.behind:
 			m.fetchRing(ctx)
 		case <-ticker.C:
-			if m.Group == nil && m.fabric.Ready() != nil { // Ready detects a hung connection sooner than Connected
+			if m.Group == nil && m.fabric.Ready() != nil { // the Ready method detects a hung connection sooner than the Connected method does
 				m.pollRing(ctx)
 			}
 		}

@@ -31,7 +31,7 @@ type usage struct {
 	mu    sync.Mutex
 	at    time.Time
 	cpu   float64  // CPU seconds at the last measurement
-	waits []uint64 // schedLatency bucket counts at the last measurement
+	waits []uint64 // bucket counts of the scheduling latency histogram at the last measurement
 	done  uint64   // messages sent to or received from NATS
 	lost  uint64   // messages that were rejected, lost or dropped
 }

@@ -25,8 +25,8 @@ type hello struct {
 	// Term and ModifyIndex identify the ring that the You field was read from.
 	Term        uint64 `json:"term"`
 	ModifyIndex uint64 `json:"modify_index"`
-	// You is the record of the node specified by the "node" query parameter, or nil if that
-	// node is not in the ring.
+	// You describes the node named in the "node" query parameter. It is nil if that node is
+	// not in the ring.
 	You *earlierStart `json:"you,omitempty"`
 }
 
@@ -34,7 +34,7 @@ type hello struct {
 type earlierStart struct {
 	Incarnation uint64 `json:"incarnation"`
 	PeerAddr    string `json:"peer_addr"`
-	Gone        bool   `json:"gone"`                // the node is down or has left
+	Gone        bool   `json:"gone"`                // the node is down or has left the cluster
 	JoinedMs    int64  `json:"joined_ms,omitempty"` // when the node joined; release 1f2dc874 and earlier do not set this field
 }
 
@@ -53,7 +53,7 @@ func (m *Member) ServeHello(w http.ResponseWriter, r *http.Request) {
 		NATSRoute: m.record.GetNatsRoute(), Term: view.State.GetTerm(), ModifyIndex: view.State.GetModifyIndex()}
 	h.You = startOf(view.Node(r.URL.Query().Get("node")))
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(h) // the requester retries if the write fails
+	_ = json.NewEncoder(w).Encode(h) // if the write fails, the requesting node retries
 }
 
 func (m *Member) requestHello(ctx context.Context, seed string) (hello, error) {

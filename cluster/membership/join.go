@@ -131,7 +131,7 @@ func (m *Member) bootstrap(ctx context.Context, voters []placement.Voter) error 
 	}
 	err := m.Group.Bootstrap(ctx, voters)
 	if errors.Is(err, placement.ErrHasState) {
-		return nil // the node has restarted and already has a Raft log
+		return nil // the node has restarted and already has a Raft log, so it must not bootstrap again
 	}
 	return err
 }
@@ -208,7 +208,7 @@ func (m *Member) join(ctx context.Context) error {
 		}
 	}
 	if err := m.checkNATSWithSeed(ctx); err != nil {
-		return err // fail before the node enters the ring and receives sessions
+		return err // fail now, before the node enters the ring and is assigned sessions
 	}
 	incarnation := m.Incarnation()
 	m.proposed.Store(incarnation)
@@ -217,7 +217,7 @@ func (m *Member) join(ctx context.Context) error {
 		return err
 	}
 	m.accepted.Store(incarnation)
-	m.joinedMs.Store(0) // this is a new membership; keepRegistered reads the new join time from the ring
+	m.joinedMs.Store(0) // the node is joining as a new member, so keepRegistered will read the new join time from the ring
 	m.log.Info("joined", "node", m.Self, "cluster", joined.ClusterID, "leader", joined.Leader)
 	m.rejectedAsRemoved.Store(false)
 	return m.fetchFirstRing(ctx, joined)
@@ -226,7 +226,7 @@ func (m *Member) join(ctx context.Context) error {
 func (m *Member) requestJoin(ctx context.Context, client *adminclient.Client, how ...adminclient.Option) (*api.Joined, error) {
 	record, seeds := m.Record(), m.seedURLs()
 	weight := record.GetWeight()
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(1+len(seeds))*requestTimeout) // some seeds may be unreachable
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(1+len(seeds))*requestTimeout) // allow extra time, because some seed nodes may be unreachable
 	defer cancel()
 	joined, err := client.Join(ctx, api.Join{Token: m.cfg.JoinToken, Voter: record.GetVoterEligible(), Cluster: m.cfg.Peer.ClusterID, Node: api.JoinNode{
 		ID: record.GetId(), Incarnation: record.GetIncarnation(), PublicURL: record.GetPublicUrl(), PeerAddr: record.GetPeerAddr(),
@@ -247,7 +247,7 @@ func (m *Member) startNATS(ctx context.Context) error {
 	for _, seed := range m.seedURLs() {
 		if h, err := m.requestHello(ctx, seed); err == nil && h.NATSRoute != "" {
 			routes = append(routes, "nats://"+h.NATSRoute)
-			break // the other routes are discovered through this server
+			break // one route is enough, because NATS discovers the other servers through it
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*requestTimeout)

@@ -45,7 +45,7 @@ func awaitLeader(ctx context.Context, wait time.Duration, propose func() error) 
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	var err error
-	_ = ticks.Await(ctx, pause, func() bool { // err is more informative than the context's error
+	_ = ticks.Await(ctx, pause, func() bool { // ignore the context's error, because err is more informative
 		err = propose()
 		return !errors.Is(err, errNoLeader)
 	})

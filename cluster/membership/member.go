@@ -36,28 +36,28 @@ type Member struct {
 	fabric   *fabric.Fabric
 	log      *conditions.Log
 	leader   *Leader
-	record   *clusterv1.Node // this node's record, without the incarnation
+	record   *clusterv1.Node // this node's record for the ring, without the incarnation number
 	peers    *http.Client    // client for the peer ports of other nodes
 	server   *http.Server    // server on this node's peer port
 	serving  sync.WaitGroup  // tracks the server's goroutine
 	behind   chan struct{}   // capacity 1; signals that another node has a newer ring; never closed
 
 	entering sync.Mutex // held by Enter until the node is in the ring
-	rejoins  bool       // guarded by entering; the node was removed and has a new join token
+	rejoins  bool       // guarded by the "entering" mutex; true if the node was removed and has a new join token
 
 	natsVerified      atomic.Bool            // another node has reached this process over NATS
-	joined            atomic.Pointer[string] // the cluster ID, once a seed has accepted the join
-	registered        atomic.Bool            // this incarnation is in the ring
-	registeredAt      atomic.Uint64          // modify_index of this incarnation's registration
+	joined            atomic.Pointer[string] // the cluster ID; set once a seed node has accepted this node's join request
+	registered        atomic.Bool            // the node's current incarnation is registered in the ring
+	registeredAt      atomic.Uint64          // the ring's modify_index when the current incarnation was registered
 	proposed          atomic.Uint64          // the last incarnation that this process tried to register
 	accepted          atomic.Uint64          // the last incarnation that this process registered successfully
-	joinedMs          atomic.Int64           // when this node joined with its current data directory (see joinTime); 0 if unknown
-	wasGone           atomic.Bool            // the previous incarnation was reported as DOWN or LEFT; cleared on registration
+	joinedMs          atomic.Int64           // when this node joined the cluster with its current data directory (see joinTime); 0 if unknown
+	wasGone           atomic.Bool            // another node reported this node's previous incarnation as DOWN or LEFT; cleared on registration
 	rejectedAsRemoved atomic.Bool            // the cluster rejected the registration because the node was removed
-	abandoned         atomic.Bool            // all nodes are stopping together
+	abandoned         atomic.Bool            // all nodes are stopping together, so Close does not wait for the other nodes
 	left              atomic.Bool            // the node has left the cluster and has stopped sending heartbeats
 	joinErr           atomic.Pointer[error]  // why the node is not in the cluster yet; nil if it has joined or no attempt has failed
-	natsCheckErr      atomic.Pointer[error]  // why the node appears to use a different NATS system; nil if there is no such problem
+	natsCheckErr      atomic.Pointer[error]  // why this node appears to use a different NATS deployment from the other nodes; nil if it does not
 	usage             usage
 
 	mu      sync.Mutex
@@ -233,7 +233,7 @@ func (m *Member) IsRegistered() bool { return m.registered.Load() }
 // heartbeats, would mistake its own record for that of another process, and would stop.
 func (m *Member) isInRing() bool {
 	if m.registered.Load() {
-		return !m.isNameReused() // otherwise the heartbeats would be credited to the node that now has the ID
+		return !m.isNameReused() // if another machine now has this node's ID, heartbeats would be credited to that machine
 	}
 	own, ours := m.View().Node(m.Self), m.Record()
 	if m.proposed.Load() != ours.GetIncarnation() || !isRecordOf(own, ours) || own.GetAdminUrl() != ours.GetAdminUrl() ||
@@ -272,7 +272,7 @@ func (m *Member) beginIncarnation(last uint64) error {
 	id, err := m.id.Next(m.cfg.DataDir, last)
 	if err == nil {
 		m.id = id
-		m.Port.SetIncarnation(id.Incarnation) // probes for the new incarnation must succeed
+		m.Port.SetIncarnation(id.Incarnation) // the peer port must answer probes with the new incarnation number
 		m.registered.Store(false)
 	}
 	m.mu.Unlock()

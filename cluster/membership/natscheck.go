@@ -31,18 +31,18 @@ import (
 const subjectHere = "here."
 
 const (
-	maxNATSCheckers = 5 // maximum number of nodes asked in one check
+	maxNATSCheckers = 5 // maximum number of nodes that are asked whether they can reach this node over NATS
 	// natsCheckTimeout is the timeout for one NATS check. It expires only if none of the
 	// other nodes can reach this node and at least one of them does not respond.
 	natsCheckTimeout = 1500 * time.Millisecond
-	// pingTimeout is how long a node keeps trying to reach the caller over NATS. NATS
-	// servers that start together need a moment to discover each other.
+	// pingTimeout is how long a node keeps trying to reach another node that has requested
+	// a NATS check. NATS servers that start together need a moment to discover each other.
 	pingTimeout    = time.Second
-	pingRetryDelay = 50 * time.Millisecond // delay between attempts
+	pingRetryDelay = 50 * time.Millisecond // delay between attempts to reach a node over NATS
 )
 
-// ErrNATSUnverified is the error that a restarted node reports until the NATS check has
-// run.
+// ErrNATSUnverified is the error that a restarted node reports until it has checked that
+// other nodes can reach it over NATS.
 var ErrNATSUnverified = errors.New("node: this node has not yet checked that other nodes can reach it over NATS")
 
 // listenHere responds to NATS checks that are addressed to this node, until the returned
@@ -123,7 +123,7 @@ func (m *Member) checkNATS(ctx context.Context, others []string) error {
 			switch m.requestNATSCheck(ctx, others[of]) {
 			case http.StatusNoContent:
 				heard.Store(true)
-				cancel() // one success is enough
+				cancel() // it is enough that one node can reach this node
 			case http.StatusGone:
 				unreachableFrom.Store(&others[of])
 			}
@@ -140,15 +140,15 @@ func (m *Member) checkNATS(ctx context.Context, others []string) error {
 	return nil
 }
 
-// checkNATSWithRing runs checkNATS against the other nodes in the ring.
+// checkNATSWithRing checks that the other nodes in the ring can reach this node over NATS.
 func (m *Member) checkNATSWithRing(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, natsCheckTimeout)
 	defer cancel()
 	return m.checkNATS(ctx, m.Others())
 }
 
-// checkNATSWithSeed runs checkNATS against a seed node. It is used by a node that has not
-// received the ring yet.
+// checkNATSWithSeed checks that a seed node can reach this node over NATS. It is used
+// before this node has received the ring.
 func (m *Member) checkNATSWithSeed(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -158,7 +158,7 @@ func (m *Member) checkNATSWithSeed(ctx context.Context) error {
 			return m.checkNATS(ctx, []string{h.Node})
 		}
 	}
-	return nil // the join will report that no seed is reachable
+	return nil // the join request will report that no seed node is reachable
 }
 
 // awaitNATSVerified repeats the NATS check until the check succeeds or ctx is done. This is

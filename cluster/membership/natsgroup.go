@@ -36,10 +36,10 @@ type NATSGroup struct {
 	file    string // path of the file that stores the list of removed nodes
 
 	// Owned by Run.
-	before []string // cluster members at the previous check
+	before []string // IDs of the cluster members when the ring was last checked
 
 	mu      sync.Mutex
-	former  map[string]bool          // guarded by mu; removed nodes whose servers are still in the group; saved to disk
+	former  map[string]bool          // guarded by mu; removed nodes whose NATS servers are still in the JetStream group; saved to disk
 	orphans map[string]*orphanServer // guarded by mu; keyed by NATS peer ID; empty unless this node is the leader
 }
 
@@ -54,7 +54,7 @@ type Stream struct {
 // cluster member.
 type orphanServer struct {
 	since             time.Time // when this node first noticed the server
-	removedByOperator bool      // an operator removed the node, so no grace period applies
+	removedByOperator bool      // an operator removed the node, so its NATS server is expelled without a grace period
 	ours              bool      // the server has been seen running and does not belong to another cluster
 	abandon           bool
 	reason            string // why the server has not been expelled yet
@@ -65,7 +65,7 @@ func NewNATSGroup(m *Member, streams func() []Stream) *NATSGroup {
 	g := &NATSGroup{member: m, fabric: m.fabric, streams: streams, file: filepath.Join(m.cfg.DataDir, "ring", "removed.json"),
 		before: ring.NodeIDs(m.View()), former: make(map[string]bool), orphans: make(map[string]*orphanServer)}
 	var former []string
-	if text, err := os.ReadFile(g.file); err == nil && json.Unmarshal(text, &former) == nil { // if the file is unreadable, an operator must remove the nodes again
+	if text, err := os.ReadFile(g.file); err == nil && json.Unmarshal(text, &former) == nil { // if the file is unreadable, an operator must remove the nodes that it listed again
 		for _, id := range former {
 			g.former[id] = true
 		}
@@ -76,8 +76,8 @@ func NewNATSGroup(m *Member, streams func() []Stream) *NATSGroup {
 // Intervals and grace periods of Run.
 const (
 	expelInterval = 2 * time.Second
-	// removedGrace is how long a server stays in the group after its node disappears from
-	// the ring. Restoring a backup can make nodes disappear briefly.
+	// removedGrace is how long a NATS server stays in the JetStream group after its node
+	// disappears from the ring. Restoring a backup can make nodes disappear briefly.
 	removedGrace = 15 * time.Second
 	// downGrace and upGrace are the grace periods for a NATS server whose node was never a
 	// member. downGrace applies if the server is down, and upGrace applies if it is
@@ -106,7 +106,8 @@ func (g *NATSGroup) Run(ctx context.Context) {
 	}
 }
 
-// clearOrphans discards the tracked servers, because only the leader expels servers.
+// clearOrphans stops tracking the NATS servers of non-members, because only the leader
+// expels those servers.
 func (g *NATSGroup) clearOrphans() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -121,7 +122,7 @@ func (g *NATSGroup) trackRemoved(ids []string) {
 	defer g.mu.Unlock()
 	gone := slices.DeleteFunc(append(slices.Collect(maps.Keys(g.former)), g.before...), func(id string) bool { return slices.Contains(ids, id) })
 	former := make(map[string]bool)
-	if len(gone) > 0 { // the list is usually empty, so NATS is rarely queried
+	if len(gone) > 0 { // query NATS only if nodes have been removed, which is rare
 		group := g.fabric.Group(gone)
 		if group == nil {
 			return
@@ -146,8 +147,8 @@ func (g *NATSGroup) trackRemoved(ids []string) {
 	}
 }
 
-// dueForExpulsion returns the servers that should be expelled now. It skips servers that
-// belong to another cluster or cannot be identified.
+// dueForExpulsion returns the NATS servers that should be removed from the JetStream group
+// now. It skips servers that belong to another cluster or cannot be identified.
 func (g *NATSGroup) dueForExpulsion(ids []string, now time.Time) (due []embedded.GroupServer) {
 	if len(ids) == 0 {
 		return nil
@@ -177,7 +178,8 @@ func (g *NATSGroup) dueForExpulsion(ids []string, now time.Time) (due []embedded
 	return due
 }
 
-// The constant "never" is the grace period of a server that only an operator may expel.
+// The constant "never" is the grace period of a NATS server that is not expelled
+// automatically. Only an operator can expel such a server.
 const never = time.Duration(math.MaxInt64)
 
 // gracePeriod returns how long a NATS server whose node is not a cluster member may remain
@@ -194,7 +196,7 @@ func (g *NATSGroup) gracePeriod(l *orphanServer, s embedded.GroupServer) time.Du
 	return downGrace
 }
 
-// expelTimeout limits one attempt to expel a server.
+// expelTimeout limits one attempt to remove a NATS server from the JetStream group.
 const expelTimeout = 20 * time.Second
 
 func (g *NATSGroup) removeServer(ctx context.Context, s embedded.GroupServer) {
@@ -246,7 +248,7 @@ func (g *NATSGroup) State() *api.NATS {
 	former := slices.Collect(maps.Keys(g.former))
 	g.mu.Unlock()
 	state := &api.NATS{Servers: []api.NATSServer{}, Streams: []api.NATSStream{}}
-	spare := -1 // unknown
+	spare := -1 // -1 means unknown
 	if group := g.fabric.Group(slices.Concat(ids, former)); group != nil {
 		state.Leader, state.Quorum, spare = group.Leader, group.Quorum, group.Spare()
 		for _, s := range group.Servers {
@@ -315,7 +317,7 @@ func (g *NATSGroup) Free(ctx context.Context, node string, abandon, dry bool) er
 
 // Expel implements admin.Servers.
 func (g *NATSGroup) Expel(ctx context.Context, node string, abandon bool) (pending string) {
-	g.dueForExpulsion(ring.NodeIDs(g.member.View()), time.Now()) // start tracking the server of the removed node
+	g.dueForExpulsion(ring.NodeIDs(g.member.View()), time.Now()) // start tracking the removed node's NATS server
 	peer := g.peerID(node)
 	g.mu.Lock()
 	if l := g.orphans[peer]; l != nil {
@@ -328,8 +330,8 @@ func (g *NATSGroup) Expel(ctx context.Context, node string, abandon bool) (pendi
 	return ""
 }
 
-// tryExpel retries an expulsion until it succeeds, fails permanently or ctx is done. It
-// returns the last error.
+// tryExpel tries to remove a node's NATS server from the JetStream group until it succeeds,
+// the error is permanent or ctx is done. It returns the last error.
 func (g *NATSGroup) tryExpel(ctx context.Context, node string, how embedded.RemovalOptions) error {
 	const pause = 300 * time.Millisecond
 	var last error

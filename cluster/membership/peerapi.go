@@ -31,10 +31,10 @@ const (
 	pathHears   = "/hears"
 
 	headerLeader      = "Hawser-Leader"      // in a 421 response: the leader, if known
-	headerIncarnation = "Hawser-Incarnation" // in a request: the caller's incarnation; not sent by release 0.1.0
-	headerJoined      = "Hawser-Joined"      // in a request: the caller's joinTime; not sent by release 1f2dc874 and earlier
+	headerIncarnation = "Hawser-Incarnation" // in a request: the calling node's incarnation number; not sent by release 0.1.0
+	headerJoined      = "Hawser-Joined"      // in a request: when the calling node joined (see joinTime); not sent by release 1f2dc874 and earlier
 
-	maxPeerBody = 8 << 20 // in bytes; a state with 10,000 nodes is 3 MB
+	maxPeerBody = 8 << 20 // in bytes; the state of a 10,000-node cluster takes 3 MB
 	maxRingWait = 30 * time.Second
 )
 
@@ -127,7 +127,7 @@ func (m *Member) wasRemoved(ctx context.Context, asked *clusterv1.Node, joined s
 	node := asked.GetId()
 	view, _, err := m.Group.Read(ctx, placement.Linearizable)
 	if err != nil {
-		return false // the proposal will report that this node is not the leader
+		return false // proposing the command will fail and report that this node is not the leader
 	}
 	if record := view.Node(node); record != nil {
 		joinedMs, err := strconv.ParseInt(joined, 10, 64)
@@ -159,5 +159,5 @@ func writeProto(w http.ResponseWriter, m proto.Message) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/x-protobuf")
-	_, _ = w.Write(b) // the requester retries if the write fails
+	_, _ = w.Write(b) // if the write fails, the requesting node retries
 }

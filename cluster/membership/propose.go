@@ -44,7 +44,7 @@ func (m *Member) Propose(ctx context.Context, command *clusterv1.Command) (*clus
 			tried[leader], last = true, err
 		}
 		if errors.Is(last, ErrRemoved) {
-			return nil, last // only the leader returns this error, so it is final
+			return nil, last // only the leader returns this error, so there is no point in trying other nodes
 		}
 		if ctx.Err() != nil {
 			break
@@ -53,8 +53,9 @@ func (m *Member) Propose(ctx context.Context, command *clusterv1.Command) (*clus
 	return nil, errors.Join(errNoLeader, last)
 }
 
-// firstTarget returns the first node to try for a command. It returns the leader if the
-// leader is known. Otherwise, it returns this node if this node is eligible to vote.
+// firstTarget returns the node that a command should be sent to first. That is the leader,
+// if known. Otherwise, it is the local node, provided that the local node is eligible to
+// vote.
 func (m *Member) firstTarget() string {
 	if leader, ok := m.leader.ID(); ok {
 		return leader

@@ -48,7 +48,7 @@ func checkInRing(record, own *clusterv1.Node, proposed, wasGone bool) error {
 		return errOutside
 	case !proposed || !isRecordOf(record, own):
 		if HasGone(record) || record.GetPeerAddr() == own.GetPeerAddr() && !proposed {
-			return errOutside // the next registration will use a higher incarnation
+			return errOutside // the next registration will use a higher incarnation number
 		}
 		return errSuperseded
 	case record.GetState() == clusterv1.NodeState_NODE_STATE_DOWN:

@@ -18,8 +18,8 @@ import (
 // process has used. Because the ID and the incarnation number are not unique, an
 // idempotency key is never derived from them alone.
 
-// errIncarnationTaken is returned if the incarnation was already in the ring when this
-// process tried to register it.
+// errIncarnationTaken is returned if this process tries to register an incarnation number
+// that is already in the ring.
 var errIncarnationTaken = errors.New("node: an earlier run of this node has already used this incarnation number")
 
 // Reregister registers this process as a new incarnation, after the cluster has declared
@@ -35,7 +35,7 @@ func (m *Member) ReregisterAfter(ctx context.Context, last uint64) error {
 	return m.register(ctx)
 }
 
-// register adds this incarnation to the ring.
+// register adds this node's current incarnation to the ring.
 func (m *Member) register(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*requestTimeout)
 	defer cancel()
@@ -74,7 +74,7 @@ func (m *Member) proposeRegistration(ctx context.Context) error {
 	case !ring.IsDone(result):
 		return fmt.Errorf("node: the cluster refused to register this node: %s", result.GetMessage())
 	case result.GetCode() == clusterv1.Code_CODE_UNCHANGED && m.accepted.Load() != record.GetIncarnation():
-		return errIncarnationTaken // a retry of our own attempt would have returned the cached result instead
+		return errIncarnationTaken // if this process had registered the number, the ring would have returned the cached result instead
 	}
 	m.accepted.Store(record.GetIncarnation())
 	m.registeredAt.Store(result.GetModifyIndex())
@@ -107,8 +107,8 @@ func (m *Member) endAttempt() {
 	m.attempt = ""
 }
 
-// skipEarlierStart switches to a higher incarnation if s describes an earlier process that
-// used the current incarnation or a later one. s may be nil.
+// skipEarlierStart switches to a higher incarnation number if s describes an earlier
+// process that used the current number or a higher one. s may be nil.
 func (m *Member) skipEarlierStart(s *earlierStart) error {
 	own := m.Record()
 	if !mustSkip(s, own, m.proposed.Load() == own.GetIncarnation()) {
@@ -123,8 +123,8 @@ func (m *Member) skipEarlierStart(s *earlierStart) error {
 // ring. An incarnation can be missing if Reregister fails or the ring is rolled back, for
 // example by "hawser raft recover". keepRegistered returns when ctx is done.
 func (m *Member) keepRegistered(ctx context.Context) {
-	// A registration takes some time to reach this node's copy of the ring, so a brief
-	// absence is normal.
+	// A registration takes some time to reach this node's copy of the ring, so it is normal
+	// for the node to be missing from that copy briefly.
 	const patience = 2 * RetryEvery
 	var since time.Time
 	for now := range ticks.Each(ctx, RetryEvery) {

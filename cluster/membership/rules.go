@@ -71,7 +71,7 @@ func isSuccessor(s *earlierStart, joinedMs int64, addr string) bool {
 func shutdownDrain(node string, incarnation uint64, record *clusterv1.Node, rate int, deadline time.Time) *clusterv1.Command {
 	drain := &clusterv1.Drain{Id: fmt.Sprintf("stop-%d", incarnation), Rate: uint32(rate), DeadlineMs: deadline.UnixMilli(), Leave: true}
 	if record.GetState() == clusterv1.NodeState_NODE_STATE_DRAINING {
-		drain.Id = record.GetDrain().GetId() // continue the operator's drain, and leave when it ends
+		drain.Id = record.GetDrain().GetId() // continue the drain that an operator started, and leave the cluster when it ends
 	}
 	return &clusterv1.Command{
 		Body: &clusterv1.Command_StartDrain{StartDrain: &clusterv1.StartDrain{
@@ -85,7 +85,7 @@ func IsDown(record *clusterv1.Node, incarnation uint64) bool {
 	return record.GetState() == clusterv1.NodeState_NODE_STATE_DOWN && record.GetIncarnation() >= incarnation
 }
 
-// HasGone reports whether a node is down or has left.
+// HasGone reports whether a node is down or has left the cluster.
 func HasGone(record *clusterv1.Node) bool {
 	return record.GetState() == clusterv1.NodeState_NODE_STATE_DOWN || record.GetState() == clusterv1.NodeState_NODE_STATE_LEFT
 }

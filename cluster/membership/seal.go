@@ -16,8 +16,8 @@ import (
 // Intervals and timeouts of SealJournal.
 const (
 	sealPollInterval = time.Second
-	// sealEvery is how often the leader checks for unsealed segments if the ring has not
-	// changed.
+	// sealEvery is how often the leader checks for unsealed journal segments while the ring
+	// is unchanged.
 	sealEvery = 30 * time.Second
 	// sealUnknown is how long the leader waits for an unknown incarnation to register
 	// before it considers that incarnation lost.
@@ -46,7 +46,7 @@ func (m *Member) SealJournal(ctx context.Context, j *journal.Journal) {
 		}
 		if !m.leader.IsLocal() {
 			s.lastChecked = time.Time{}
-			unsealed.Report(nil) // the new leader is responsible now
+			unsealed.Report(nil) // the new leader is now responsible for sealing the journal
 			continue
 		}
 		if err := s.sealDue(ctx, time.Now()); ctx.Err() == nil {
@@ -62,12 +62,12 @@ type sealer struct {
 		Seal(ctx context.Context, c journal.Segment) (int, error)
 	}
 	view        func() *ring.View
-	lostSince   map[journal.Segment]time.Time // when each segment's node was first found to be lost
+	lostSince   map[journal.Segment]time.Time // for each journal segment, when its node was first found to be lost
 	lastChecked time.Time                     // time of the last check that left no work to do; the zero value forces a check
 }
 
-// sealDue seals the segments that are due. If no work remained after the previous call,
-// sealDue does nothing until sealEvery has elapsed.
+// sealDue seals the journal segments whose grace period has ended. If no work remained
+// after the previous call, sealDue does nothing until sealEvery has elapsed.
 func (s *sealer) sealDue(ctx context.Context, now time.Time) error {
 	if now.Sub(s.lastChecked) < sealEvery {
 		return nil
@@ -91,8 +91,8 @@ func (s *sealer) sealDue(ctx context.Context, now time.Time) error {
 	return errors.Join(all...)
 }
 
-// dueSegments returns the segments that can be sealed now, with recent incarnations first.
-// It also returns the number of segments whose grace period has not ended.
+// dueSegments returns the journal segments that can be sealed now, with recent incarnations
+// first. It also returns the number of segments whose grace period has not ended.
 func (s *sealer) dueSegments(segments []journal.Segment, now time.Time) (due []journal.Segment, waiting int) {
 	view, first := s.view(), make(map[journal.Segment]time.Time)
 	var old []journal.Segment

@@ -62,7 +62,7 @@ func CheckMembership(ctx context.Context, cfg Config, web *http.Client) (*Startu
 		}
 	}
 	if cluster == "" {
-		s.Outside = cfg.BootstrapExpect <= 1 || found // otherwise the node takes part in the bootstrap
+		s.Outside = cfg.BootstrapExpect <= 1 || found // if Outside is false, the node helps to bootstrap the cluster
 		return s, nil
 	}
 	if !isRemoved(answers, s.Last, self, cmp.Or(cfg.Record.GetPeerAddr(), cfg.Peer.Listen)) {

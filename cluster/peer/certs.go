@@ -28,7 +28,7 @@ type certStore struct {
 	stale *conditions.Condition
 
 	mu        sync.Mutex
-	checkedAt time.Time    // guarded by mu; time of the last check
+	checkedAt time.Time    // guarded by mu; when the files were last checked for changes
 	modTimes  [3]time.Time // guarded by mu; modification times of the loaded files
 	current   *credentials // guarded by mu; the referenced value is immutable
 }

@@ -19,7 +19,7 @@ type caller struct {
 	cluster, node string
 	incarnation   uint64
 	protocol      string
-	to            string // the intended node; "" with TLS, where the dialer verifies the target itself
+	to            string // ID of the node that the dialer wants to reach; "" with TLS, where the dialer checks that ID itself
 }
 
 // refusal describes why a connection is rejected.
@@ -32,7 +32,8 @@ func newRefusal(r Reason, format string, args ...any) *refusal {
 	return &refusal{r, fmt.Errorf(format, args...)}
 }
 
-// serveHandshake runs the server side of the handshake and passes the connection to its layer.
+// serveHandshake runs the server side of the handshake and passes the connection to the
+// Layer for its protocol.
 func (p *Port) serveHandshake(raw net.Conn) {
 	raw.SetDeadline(p.now().Add(p.config.HandshakeTimeout))
 	conn, from, bad := p.identifyCaller(raw)
@@ -50,7 +51,7 @@ func (p *Port) serveHandshake(raw net.Conn) {
 		writeMessage(conn, p.welcomeMessage(bad))
 	}
 	raw.Close()
-	if wasOpen { // otherwise, the rejection was already counted when the connection was closed
+	if wasOpen { // if the connection is already closed, its rejection has already been counted
 		p.recordRefusal(raw, from, bad)
 	}
 }
@@ -94,8 +95,9 @@ func (p *Port) checkCaller(from caller) *refusal {
 	return nil
 }
 
-// sendWelcome sends the welcome message and then passes the connection to its layer. This order
-// ensures that the message precedes anything that the layer writes.
+// sendWelcome sends the welcome message and then passes the connection to the Layer for its
+// protocol. This order ensures that the message precedes anything that the Layer's user
+// writes.
 func (p *Port) sendWelcome(raw net.Conn, c *Conn, protocol string) *refusal {
 	if protocol == probe {
 		return p.serveProbes(raw, c)
