@@ -65,7 +65,7 @@ func NewNATSGroup(m *Member, streams func() []Stream) *NATSGroup {
 	g := &NATSGroup{member: m, fabric: m.fabric, streams: streams, file: filepath.Join(m.cfg.DataDir, "ring", "removed.json"),
 		before: ring.NodeIDs(m.View()), former: make(map[string]bool), orphans: make(map[string]*orphanServer)}
 	var former []string
-	if text, err := os.ReadFile(g.file); err == nil && json.Unmarshal(text, &former) == nil { // if the file is unreadable, an operator must remove the nodes that it listed again
+	if text, err := os.ReadFile(g.file); err == nil && json.Unmarshal(text, &former) == nil { // if the file is unreadable, an operator must repeat the removal of each node in it
 		for _, id := range former {
 			g.former[id] = true
 		}

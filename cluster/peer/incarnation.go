@@ -1,8 +1,8 @@
 package peer
 
-// SetIncarnation sets the incarnation reported in probe responses. An evicted node
-// registers again without restarting, and its responses must then match its new record. A
-// value lower than the current incarnation is ignored.
+// SetIncarnation sets the incarnation number reported in probe responses. An evicted node
+// registers again without restarting, and its probe responses must then match its new
+// record in the ring. A value lower than the current number is ignored.
 func (p *Port) SetIncarnation(n uint64) {
 	for {
 		before := p.incarnation.Load()

@@ -136,11 +136,11 @@ func (a *CA) issue(template *x509.Certificate, now time.Time, valid time.Duratio
 }
 
 func signCertificate(template, parent *x509.Certificate, key crypto.PublicKey, by crypto.Signer) (*x509.Certificate, error) {
-	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127)) // RFC 5280 §4.1.2.2: at most 20 bytes
+	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127)) // RFC 5280 §4.1.2.2 limits a serial number to 20 bytes
 	if err != nil {
 		return nil, err
 	}
-	template.SerialNumber = serial.Add(serial, big.NewInt(1)) // must be positive
+	template.SerialNumber = serial.Add(serial, big.NewInt(1)) // the serial number must be positive
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, key, by)
 	if err != nil {
 		return nil, err

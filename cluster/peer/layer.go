@@ -93,7 +93,8 @@ func (l *Layer) isClosed() bool {
 	}
 }
 
-// reserve reserves a slot in the queue. It returns false if the queue is full.
+// reserve claims a slot in the queue of connections waiting for Accept. It returns false if
+// the queue is full.
 func (l *Layer) reserve() bool {
 	select {
 	case l.slots <- struct{}{}:

@@ -34,7 +34,7 @@ type Port struct {
 	config    Config
 	log       *conditions.Log
 	endLog    func()
-	transient *conditions.Condition // logs transient rejections if they persist; see refusal.isTransient
+	transient *conditions.Condition // logs normally harmless connection rejections if they persist; see refusal.isTransient
 	now       func() time.Time
 	dial      func(ctx context.Context, network, address string) (net.Conn, error)
 	listener  net.Listener
@@ -42,9 +42,9 @@ type Port struct {
 	counters  counters
 	done      chan struct{} // closed by Close
 
-	incarnation atomic.Uint64 // reported in probe responses
+	incarnation atomic.Uint64 // incarnation number reported in probe responses
 
-	number atomic.Uint64  // sequence number of the last probe
+	number atomic.Uint64  // sequence number of the last probe sent
 	tasks  sync.WaitGroup // tracks acceptLoop and the handshake goroutines
 
 	mu         sync.Mutex
@@ -192,7 +192,7 @@ func (p *Port) acceptLoop() {
 			p.startGreeting(c)
 		case errors.Is(err, net.ErrClosed):
 			return
-		default: // most likely out of file descriptors; wait for some to be released
+		default: // the process is most likely out of file descriptors, so wait for some to be released
 			delay = min(max(2*delay, 5*time.Millisecond), time.Second)
 			p.log.Warn("cannot accept connections on the peer port; if the error is \"too many open files\", raise the open-file limit", "err", err)
 			if !p.backOff(delay) {

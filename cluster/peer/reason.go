@@ -12,9 +12,9 @@ type Reason string
 // The reasons for rejecting a connection.
 const (
 	RefusedTimeout  Reason = "timeout"       // the handshake timed out
-	RefusedCrowded  Reason = "crowded"       // closed to make room, because too many handshakes were in progress
+	RefusedCrowded  Reason = "crowded"       // the connection was closed because too many handshakes were in progress
 	RefusedTLS      Reason = "tls"           // the caller did not use TLS, or its certificate or ALPN protocol was not accepted
-	RefusedHello    Reason = "hello"         // the hello message is invalid
+	RefusedHello    Reason = "hello"         // the dialer's first handshake message (the hello) is invalid
 	RefusedIdentity Reason = "identity"      // the certificate does not identify a node
 	RefusedCluster  Reason = "wrong_cluster" // the caller belongs to another cluster
 	RefusedNode     Reason = "wrong_node"    // the connection was intended for a different node

@@ -9,8 +9,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// AutopilotConfig configures autopilot, which selects the voters and standbys. Start from
-// DefaultAutopilotConfig.
+// AutopilotConfig configures autopilot, which automatically chooses the Raft voters and the
+// non-voting standby members. Start from DefaultAutopilotConfig.
 type AutopilotConfig struct {
 	// Off disables automatic membership changes. Operators must then add and remove members
 	// manually.
@@ -87,26 +87,26 @@ type member struct {
 	Leader   bool
 	Member   bool // the node is in the Raft configuration
 	Voter    bool
-	Eligible bool // the node is allowed to vote and is not leaving
-	Leaving  bool // the node is draining in order to leave
-	Left     bool // the node has left, or it was removed and no longer responds
+	Eligible bool // the node is allowed to vote and is not leaving the cluster
+	Leaving  bool // the node is being drained and will then leave the cluster
+	Left     bool // the node has left the cluster, or it was removed and no longer responds
 	Healthy  bool
 	For      time.Duration // time since the Healthy field last changed
 }
 
-// change is a kind of membership change.
+// change is a kind of update to the Raft membership.
 type change string
 
 const (
-	changeAdd      change = "add"      // add a node as a standby
-	changePromote  change = "promote"  // make a standby a voter
-	changeDemote   change = "demote"   // make a voter a standby
+	changeAdd      change = "add"      // add a node as a non-voting member (a standby)
+	changePromote  change = "promote"  // turn a non-voting member into a voter
+	changeDemote   change = "demote"   // turn a voter into a non-voting member
 	changeRemove   change = "remove"   // remove a member from the Raft configuration
 	changeTransfer change = "transfer" // transfer leadership to another voter
 )
 
-// decision is a membership change and its reason. The zero value indicates that no change
-// is needed.
+// decision describes a change to the Raft membership and the reason for that change. The
+// zero value indicates that no change is needed.
 type decision struct {
 	Change change
 	ID     string
@@ -211,8 +211,8 @@ func (p *planner) removeLeft() decision {
 	return decision{}
 }
 
-// promote promotes a standby if there are too few healthy voters. It prefers the zone with
-// the fewest voters.
+// promote turns a standby member into a voter if there are too few healthy voters. It
+// prefers a standby in the zone with the fewest voters.
 func (p *planner) promote() decision {
 	if p.count(isVoter, isHealthy, isEligible) >= p.targetVoters() {
 		return decision{}
@@ -241,8 +241,9 @@ func (p *planner) removeDead() decision {
 	return decision{}
 }
 
-// demote demotes a surplus voter if all voters are healthy. It prefers a voter that is no
-// longer eligible, and otherwise chooses a voter in the zone with the most voters.
+// demote turns a surplus voter into a standby member, provided that all voters are healthy.
+// It prefers a voter that is no longer eligible to vote. Otherwise, it chooses a voter in
+// the zone with the most voters.
 func (p *planner) demote() decision {
 	voters := p.filter(isVoter)
 	if len(voters) <= p.targetVoters() || p.count(isVoter, isHealthy) < len(voters) {
@@ -309,7 +310,7 @@ func canVote(n *clusterv1.Node) bool {
 	}
 	switch n.GetState() {
 	case clusterv1.NodeState_NODE_STATE_ACTIVE, clusterv1.NodeState_NODE_STATE_JOINING, clusterv1.NodeState_NODE_STATE_DRAINING,
-		clusterv1.NodeState_NODE_STATE_DOWN: // the DOWN state only affects sessions; a node that still responds can vote
+		clusterv1.NodeState_NODE_STATE_DOWN: // the DOWN state only affects session placement, so a node that still responds can vote
 		return true
 	}
 	return false

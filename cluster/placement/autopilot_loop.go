@@ -21,7 +21,8 @@ type Autopilot struct {
 	Healthy bool `json:"healthy"`
 	// Tolerance is the number of additional voters that can fail without losing the quorum.
 	Tolerance int `json:"failure_tolerance"`
-	// Members lists the members, sorted by ID. It is empty unless this node is the leader.
+	// Members describes the health of each Raft member, sorted by ID. It is empty unless
+	// this node is the leader.
 	Members []MemberHealth `json:"members"`
 	// LastChange describes autopilot's most recent change since this node became the
 	// leader.
@@ -35,11 +36,12 @@ type MemberHealth struct {
 	Voter   bool          `json:"voter"`
 	Leader  bool          `json:"leader"`
 	Healthy bool          `json:"healthy"`
-	For     time.Duration `json:"for_ns"`           // Time since this leader last saw Healthy change.
+	For     time.Duration `json:"for_ns"`           // Time since the current leader last saw the Healthy field change.
 	Reason  string        `json:"reason,omitempty"` // Why the member is unhealthy.
 }
 
-// maxCandidates limits the number of non-members whose status is requested in one round.
+// maxCandidates limits how many nodes outside the Raft group are asked for their status in
+// one autopilot round.
 const maxCandidates = 8
 
 // autopilotState holds autopilot's state. It is reset when this node loses leadership.
@@ -47,12 +49,12 @@ type autopilotState struct {
 	mu     sync.Mutex
 	report Autopilot // guarded by mu
 
-	turn  chan struct{}          // lock with capacity 1, held during an autopilot round or a HandOver; never closed
-	since map[string]healthSince // guarded by the turn lock
+	turn  chan struct{}          // channel used as a lock; held during an autopilot round or a call to HandOver; never closed
+	since map[string]healthSince // guarded by the lock in the "turn" field
 }
 
-// acquire waits for the exclusive right to check and change the members. It returns false
-// if ctx is done first.
+// acquire waits for the exclusive right to check and change the Raft membership. It returns
+// false if ctx is done first.
 func (a *autopilotState) acquire(ctx context.Context) bool {
 	select {
 	case a.turn <- struct{}{}:
@@ -73,7 +75,7 @@ type healthSince struct {
 // Autopilot returns the latest autopilot report. The report is empty unless this node is
 // the leader.
 func (g *Group) Autopilot() Autopilot {
-	servers := g.raft.GetConfiguration().Configuration().Servers // served from memory; never fails
+	servers := g.raft.GetConfiguration().Configuration().Servers // the configuration is read from memory, so this never fails
 	g.autopilot.mu.Lock()
 	defer g.autopilot.mu.Unlock()
 	report := g.autopilot.report
@@ -184,8 +186,9 @@ func (g *Group) checkMembers(ctx context.Context, servers []Server) ([]member, m
 		}
 		since[m.ID] = verdict
 		m.For = now.Sub(verdict.at)
-		// A member does not have a record if RemoveNode deleted the record. However, if
-		// such a member still responds, it has not been removed and is about to register.
+		// A Raft member is missing from the ring if RemoveNode has deleted its record.
+		// However, a missing member that still responds has not been removed and is about
+		// to register.
 		m.Left = m.Left || m.Member && view.Node(m.ID) == nil && !m.Healthy && m.For >= g.cfg.Autopilot.DeadAfter
 	}
 	g.autopilot.since = since

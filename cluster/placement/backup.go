@@ -14,8 +14,8 @@ import (
 	"hawser/cluster/ring"
 )
 
-// maxRestoreBytes limits the size of a backup. A state with 10,000 nodes and 65,536 pins is
-// about 30 MiB.
+// maxRestoreBytes limits the size of a backup. A cluster state with 10,000 nodes and 65,536
+// pinned sessions takes about 30 MiB.
 const maxRestoreBytes = 256 << 20
 
 // Snapshot writes the state to disk and truncates the log. The Group also takes snapshots
@@ -65,7 +65,7 @@ func (g *Group) Restore(ctx context.Context, from io.Reader) error {
 	restored := proto.CloneOf(state)
 	restored.ClusterId = now.GetClusterId()
 	restored.Term = g.raft.CurrentTerm()
-	restored.ModifyIndex = max(state.GetModifyIndex(), g.raft.LastIndex()) + 1 // raft reserves this index for the restore
+	restored.ModifyIndex = max(state.GetModifyIndex(), g.raft.LastIndex()) + 1 // the raft library reserves this log index for the restore
 	restored.Version = max(state.GetVersion(), now.GetVersion()) + 1
 	b, err := snapshotBytes(restored)
 	if err != nil {

@@ -112,7 +112,7 @@ func (g *Group) checkPeers(peers []Voter) ([]Voter, error) {
 func voterListDigest(voters []Voter) uint64 {
 	sum := xxhash.New()
 	for _, v := range voters {
-		_, _ = sum.WriteString(v.ID + "\n") // never fails
+		_, _ = sum.WriteString(v.ID + "\n") // writing to a hash never fails
 	}
 	return sum.Sum64() | 1
 }

@@ -23,8 +23,8 @@ const (
 )
 
 const (
-	// maxBatch is the maximum number of entries in one transaction, one message or one call
-	// to the FSM. It is also the capacity of the leader's command queue.
+	// maxBatch is the maximum number of Raft log entries in one transaction, one message or
+	// one call to the state machine. It is also the capacity of the leader's command queue.
 	maxBatch = 256
 	// keepSnapshots is the number of snapshots retained on disk.
 	keepSnapshots = 3
@@ -81,7 +81,7 @@ type Config struct {
 	// default is 2048.
 	SnapshotInterval  time.Duration
 	SnapshotThreshold uint64
-	// TrailingLogs is the number of entries retained after a snapshot, so that a member
+	// TrailingLogs is the number of log entries retained after a snapshot, so that a member
 	// that was briefly offline does not need the whole snapshot. The default is 4096.
 	TrailingLogs uint64
 
@@ -156,7 +156,7 @@ func (c Config) validateTimes() error {
 			return fmt.Errorf("placement: invalid %s %v: must be between %v and %v", d.field, d.value, d.least, d.max)
 		}
 	}
-	const mostLogs = 1 << 20 // entries are about 200 bytes each
+	const mostLogs = 1 << 20 // log entries are about 200 bytes each
 	if c.SnapshotThreshold < 1 || c.SnapshotThreshold > mostLogs {
 		return fmt.Errorf("placement: invalid SnapshotThreshold %d: must be between 1 and %d", c.SnapshotThreshold, mostLogs)
 	}

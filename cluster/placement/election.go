@@ -12,13 +12,14 @@ import (
 // first election. If HeartbeatTimeout is long, the voter with the lowest ID triggers an
 // election immediately.
 const (
-	// longTimeout is the shortest HeartbeatTimeout that enables an early election.
+	// longTimeout is the shortest HeartbeatTimeout at which the first election is triggered
+	// early.
 	longTimeout = time.Second
 	// electEvery is the interval between attempts to trigger an election.
 	electEvery = 200 * time.Millisecond
 )
 
-// electLoop triggers elections until a leader is known to this member.
+// electLoop triggers elections until this node learns of a leader.
 func (g *Group) electLoop() {
 	ticker := time.NewTicker(electEvery)
 	defer ticker.Stop()
@@ -79,7 +80,7 @@ func (g *Group) chooseCandidate(try int) string {
 // requestElection asks a voter to start an election, using the same RPC as a leadership
 // transfer.
 func (g *Group) requestElection(id string) {
-	address := raft.ServerAddress(id) // a server's Raft address is its node ID; see streams
+	address := raft.ServerAddress(id) // a server's Raft address is its node ID; see the streams type
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(g.cfg.NodeID),
 		Addr: g.transport.EncodePeer(raft.ServerID(g.cfg.NodeID), raft.ServerAddress(g.cfg.NodeID))}
 	err := g.transport.TimeoutNow(raft.ServerID(id), address, &raft.TimeoutNowRequest{RPCHeader: header}, new(raft.TimeoutNowResponse))

@@ -41,7 +41,7 @@ type Follower struct {
 	cfg   FollowerConfig
 	log   *conditions.Log
 	loop  sync.WaitGroup
-	dirty chan struct{} // capacity 1; signals that the file is outdated; closed by Close
+	dirty chan struct{} // capacity 1; signals that the ring file on disk is outdated; closed by Close
 
 	view     atomic.Pointer[ring.View] // never nil; written with mu held
 	rejected atomic.Uint64
@@ -49,7 +49,7 @@ type Follower struct {
 
 	mu      sync.Mutex
 	cluster string        // guarded by mu; "" until the cluster ID is known
-	changed chan struct{} // guarded by mu; closed and replaced on every change
+	changed chan struct{} // guarded by mu; closed and replaced whenever the ring changes
 	closed  bool          // guarded by mu
 }
 
@@ -199,7 +199,8 @@ func (f *Follower) Rejected() uint64 { return f.rejected.Load() }
 // SaveErrors returns the number of failed attempts to save the ring.
 func (f *Follower) SaveErrors() uint64 { return f.saveErrs.Load() }
 
-// Close saves the latest ring and stops saveLoop. Later updates are ignored.
+// Close saves the latest ring and stops saveLoop. Ring updates that arrive afterward are
+// ignored.
 func (f *Follower) Close() {
 	f.mu.Lock()
 	if !f.closed {

@@ -20,12 +20,12 @@ import (
 // concurrently. The "view" and "applied" fields may be read from any goroutine.
 type fsm struct {
 	// Immutable.
-	expectedCluster string                       // Config.ClusterID
+	expectedCluster string                       // the value of Config.ClusterID
 	onView          func(*ring.View)             // called with each new view, in order; may be nil
 	onClusterID     func(clusterID string) error // called when the cluster ID changes; may be nil
 
 	view    atomic.Pointer[ring.View] // never nil
-	applied atomic.Uint64             // index of the last applied command or configuration
+	applied atomic.Uint64             // log index of the last applied command or configuration change
 
 	mu      sync.Mutex
 	changed chan struct{} // guarded by mu; closed and replaced whenever the applied index advances
@@ -75,7 +75,7 @@ func decodeCommand(entry *raft.Log) *clusterv1.Command {
 	return command
 }
 
-// publish installs state as the current view and notifies the callbacks.
+// publish makes the given state the current view and calls the callbacks.
 func (f *fsm) publish(state *clusterv1.State) {
 	before := f.view.Load()
 	after := before.Next(state)

@@ -55,28 +55,28 @@ type Group struct {
 	snaps      *raft.FileSnapshotStore
 	streams    *streams
 	transport  *raft.NetworkTransport
-	heartbeats heartbeatTransport // wraps transport for raft
+	heartbeats heartbeatTransport // the transport passed to raft; wraps the "transport" field
 	raft       *raft.Raft
 	ctx        context.Context // canceled by Close
 	cancel     context.CancelFunc
-	loops      sync.WaitGroup // leaderLoop, autopilotLoop, electLoop
+	loops      sync.WaitGroup // tracks the leaderLoop, autopilotLoop and electLoop goroutines
 
-	leadershipFailure *conditions.Condition // active if this node was elected but cannot establish leadership
+	leadershipFailure *conditions.Condition // active while this node has won the election but cannot start acting as the leader
 	autopilotFailure  *conditions.Condition // active if autopilot cannot apply a membership change
 
-	bootstrapDigest atomic.Uint64 // digest of the voter list passed to Bootstrap; 0 until then
-	hasClusterID    atomic.Bool   // the cluster ID is stored with the log
-	leading         atomic.Bool   // this node is the established leader
-	barrierTerm     atomic.Uint64 // term of the most recently applied barrier
+	bootstrapDigest atomic.Uint64 // hash of the voter list passed to Bootstrap; 0 before Bootstrap is called
+	hasClusterID    atomic.Bool   // the cluster ID has been saved in the Raft log file
+	leading         atomic.Bool   // this node is the leader and has applied all entries from earlier terms
+	barrierTerm     atomic.Uint64 // Raft term of the most recently applied barrier entry
 	leaderChanges   atomic.Uint64 // number of leader changes observed
 	autopilot       autopilotState
 	proposals       proposals
 
 	mu     sync.Mutex
-	hints  map[string]string // guarded by mu; peer addresses that may be missing from the state
+	hints  map[string]string // guarded by mu; peer addresses that may be missing from the cluster state
 	cid    string            // guarded by mu; the cluster ID, or "" if unknown
-	closed bool              // guarded by mu; new requests are rejected
-	calls  sync.WaitGroup    // requests in progress; a new request may call Add only before the Group is closed
+	closed bool              // guarded by mu; if true, new requests are rejected
+	calls  sync.WaitGroup    // tracks requests in progress; a new request may call Add only before the Group is closed
 }
 
 // maxHints limits the number of peer addresses that are stored outside the cluster state.
@@ -152,7 +152,7 @@ func (g *Group) open() error {
 	if g.raft, err = raft.NewRaft(g.cfg.raftConfig(logger), g.fsm, g.store, g.store, g.snaps, g.heartbeats); err != nil {
 		return fmt.Errorf("placement: start raft in %s: %w", g.cfg.DataDir, err)
 	}
-	g.streams.start() // must come after NewRaft, because status requests use raft
+	g.streams.start() // must come after NewRaft, because answering a status request requires the raft instance
 	return nil
 }
 
@@ -219,7 +219,7 @@ func (g *Group) saveClusterID(id string) error {
 		g.log.Error("the cluster ID in the Raft log does not match the configured cluster ID", "cluster", id, "want", g.cfg.ClusterID)
 	}
 	if g.hasClusterID.Swap(true) {
-		return nil // already stored
+		return nil // the cluster ID is already stored
 	}
 	return g.store.Set(clusterKey, []byte(id))
 }
@@ -251,11 +251,11 @@ func (g *Group) resolveAddrs(id string) (addrs []string, err error) {
 	return addrs, nil
 }
 
-// addHint records a peer address that may not be in the state yet.
+// addHint records a peer address that may not be in the cluster state yet.
 func (g *Group) addHint(id, addr string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if _, known := g.hints[id]; known || len(g.hints) < maxHints { // at the limit, the hint is dropped and the node's record must provide the address
+	if _, known := g.hints[id]; known || len(g.hints) < maxHints { // if the map is full, the address is dropped and must come from the node's record instead
 		g.hints[id] = addr
 	}
 }
@@ -320,7 +320,7 @@ const stopTimeout = 10 * time.Second
 // because some requests never complete after the shutdown.
 func (g *Group) waitCalls(ctx context.Context) {
 	done := make(chan struct{})
-	go func() { // always exits, because a leader without a quorum steps down and fails its requests
+	go func() { // this goroutine always exits, because a leader without a quorum steps down and fails all pending requests
 		defer close(done)
 		g.calls.Wait()
 	}()

@@ -18,7 +18,8 @@ import (
 // ErrNoSuccessor is returned by HandOver if no other node can become the leader.
 var ErrNoSuccessor = errors.New("placement: no other node can become the leader")
 
-// handOverPoll is how often HandOver checks the progress of the next leader.
+// handOverPoll is how often HandOver checks the progress of the node that is becoming the
+// leader.
 const handOverPoll = 20 * time.Millisecond
 
 // HandOver makes another node the leader and returns that node's ID. Unlike
@@ -55,7 +56,7 @@ func (g *Group) HandOver(ctx context.Context, dry bool) (leader string, err erro
 		}
 	}
 	if err := g.TransferLeadership(ctx, next.ID); err != nil {
-		return "", fmt.Errorf("%w: %w", ErrBusy, err) // the transfer is safe to retry
+		return "", fmt.Errorf("%w: %w", ErrBusy, err) // the leadership transfer is safe to retry
 	}
 	err = ticks.Await(ctx, handOverPoll, func() bool {
 		leader, _ = g.Leader()

@@ -13,11 +13,11 @@ import (
 type heartbeatGate struct {
 	mu       sync.Mutex
 	closed   bool           // guarded by mu
-	handling sync.WaitGroup // handling.Add must not be called after the gate is closed
+	handling sync.WaitGroup // Add must not be called once the "closed" field is true
 }
 
-// SetHeartbeatHandler implements raft.Transport. Once the gate is closed, heartbeats are
-// left unanswered, as if raft had already stopped.
+// SetHeartbeatHandler implements raft.Transport. Once the heartbeatGate is closed,
+// heartbeats are left unanswered, as if raft had already stopped.
 func (b heartbeatTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	b.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
 		if b.received.begin() {
@@ -27,7 +27,8 @@ func (b heartbeatTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	})
 }
 
-// begin registers an incoming heartbeat. It returns false if the gate is closed.
+// begin records that an incoming heartbeat is being handled. It returns false if the
+// heartbeatGate is closed.
 func (r *heartbeatGate) begin() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

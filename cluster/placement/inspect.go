@@ -24,9 +24,9 @@ type Report struct {
 	LastIndex   uint64           `json:"last_index"`   // last index in the log or in the newest snapshot
 	LastTerm    uint64           `json:"last_term"`    // term of the entry at LastIndex
 	CommitIndex uint64           `json:"commit_index"` // highest index known to be committed
-	Servers     []Server         `json:"servers"`      // the newest configuration, which may be uncommitted
+	Servers     []Server         `json:"servers"`      // members in the newest Raft configuration, which may be uncommitted
 	Snapshots   []SnapshotReport `json:"snapshots"`    // newest first
-	State       StateReport      `json:"state"`        // the state at CommitIndex
+	State       StateReport      `json:"state"`        // the cluster state as of CommitIndex
 }
 
 // SnapshotReport describes a snapshot on disk.
@@ -77,7 +77,7 @@ func (d *offlineDir) report() (*Report, error) {
 			return nil, err
 		}
 	}
-	vote, _ := d.log.Get(keyLastVote) // missing if the voter has never voted
+	vote, _ := d.log.Get(keyLastVote) // the key is missing if the voter has never voted
 	id, _ := d.log.Get(clusterKey)
 	r.VotedFor, r.ClusterID = string(vote), string(id)
 	for _, meta := range d.list {
@@ -86,7 +86,8 @@ func (d *offlineDir) report() (*Report, error) {
 	return r, d.replay(r)
 }
 
-// replay replays the log to fill in the LastTerm, Servers and State fields of r.
+// replay applies the stored log entries to fill in the LastTerm, Servers and State fields
+// of r.
 func (d *offlineDir) replay(r *Report) error {
 	h, err := d.replayTo(r.CommitIndex)
 	if err != nil {

@@ -35,7 +35,8 @@ const establishTimeout = 5 * time.Second
 // leaderLoop tracks leadership until the Group is closed. It establishes this node's
 // leadership after an election, logs each change and calls OnLeader.
 func (g *Group) leaderLoop() {
-	// An event only triggers a check of the current state, so extra events can be dropped.
+	// An event only triggers a check of the current leadership state, so extra events can
+	// be dropped.
 	events := make(chan raft.Observation, 1)
 	observer := raft.NewObserver(events, false, func(o *raft.Observation) bool {
 		switch o.Data.(type) {
@@ -58,16 +59,16 @@ func (g *Group) leaderLoop() {
 	}
 }
 
-// leadership is the leadership state that was last reported to OnLeader.
+// leadership holds the leader information that was last reported to OnLeader.
 type leadership struct {
 	leading bool
 	leader  string
 	term    uint64
-	retry   bool // establishing leadership failed and must be retried
+	retry   bool // this node won the election but failed to start acting as the leader, so it must try again
 }
 
-// updateLeadership handles any change since the previously reported state. It returns the
-// new state.
+// updateLeadership handles any change of leadership since the "previous" state was
+// reported. It returns the new state.
 func (g *Group) updateLeadership(previous leadership) leadership {
 	now := leadership{leading: g.raft.State() == raft.Leader, term: g.raft.CurrentTerm()}
 	now.leader, _ = g.Leader()

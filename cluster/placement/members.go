@@ -52,7 +52,7 @@ func (g *Group) membersIndex() (uint64, error) {
 }
 
 func (g *Group) servers() (servers []Server) {
-	for _, s := range g.raft.GetConfiguration().Configuration().Servers { // served from memory; never fails
+	for _, s := range g.raft.GetConfiguration().Configuration().Servers { // the configuration is read from memory, so this never fails
 		server := Server{ID: string(s.ID), Voter: s.Suffrage == raft.Voter}
 		if addrs, err := g.resolveAddrs(server.ID); err == nil {
 			server.Addr = addrs[0]

@@ -34,7 +34,7 @@ func readDir(dir string) (*offlineDir, error) {
 	}
 	d := &offlineDir{dir: dir, log: log}
 	if _, err := os.Stat(filepath.Join(dir, "snapshots")); err != nil {
-		return d, nil // opening the snapshot store would create the directory
+		return d, nil // do not open the snapshot store, because that would create the missing directory
 	}
 	if err := d.openSnapshots(); err != nil {
 		return nil, errors.Join(err, log.Close())
@@ -157,7 +157,7 @@ func writeCheckpoint(dir string, log *store, snaps *raft.FileSnapshotStore) erro
 	if h.index == h.snapshot {
 		return nil
 	}
-	_, nowhere := raft.NewInmemTransport("") // only used to encode addresses
+	_, nowhere := raft.NewInmemTransport("") // this transport is only used to encode addresses
 	sink, err := snaps.Create(raft.SnapshotVersionMax, h.index, h.term, h.members, h.membersIndex, nowhere)
 	if err != nil {
 		return fmt.Errorf("placement: checkpoint in %s: %w", dir, err)

@@ -18,7 +18,7 @@ import (
 // keyBytes is the length of a generated idempotency key.
 const keyBytes = 16
 
-// proposals counts proposed commands by outcome.
+// proposals counts submitted Raft commands by outcome.
 type proposals struct {
 	decided atomic.Uint64 // commands that returned a result
 	refused atomic.Uint64 // commands that failed without changing anything

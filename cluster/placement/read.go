@@ -65,7 +65,7 @@ func (g *Group) Read(ctx context.Context, c Consistency) (*ring.View, ReadInfo, 
 	default:
 		return nil, ReadInfo{}, fmt.Errorf("placement: invalid %v: must be stale, leader or linearizable", c)
 	}
-	info := g.readInfo() // read the info first, so that it is never newer than the view
+	info := g.readInfo() // call readInfo first, so that its result is never newer than the view
 	return g.View(), info, nil
 }
 

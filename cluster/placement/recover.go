@@ -31,7 +31,7 @@ func Recover(dir, nodeID string, peers []Voter, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
-	if d, err := readDir(dir); err != nil { // check first, because openDir would create an empty log
+	if d, err := readDir(dir); err != nil { // check that a log exists first, because openDir would create an empty one
 		return err
 	} else if err := d.log.Close(); err != nil {
 		return err
@@ -43,7 +43,7 @@ func Recover(dir, nodeID string, peers []Voter, log *slog.Logger) error {
 	}
 	cfg := DefaultConfig()
 	cfg.NodeID, cfg.DataDir = nodeID, dir
-	_, nowhere := raft.NewInmemTransport(raft.ServerAddress(nodeID)) // only used to encode addresses
+	_, nowhere := raft.NewInmemTransport(raft.ServerAddress(nodeID)) // this transport is only used to encode addresses
 	err = raft.RecoverCluster(cfg.raftConfig(logger), newFSM(), entries, entries, snaps, nowhere, configuration)
 	if err = errors.Join(err, entries.Close()); err != nil {
 		return fmt.Errorf("placement: recover %s: %w", dir, err)

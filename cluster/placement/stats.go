@@ -19,7 +19,7 @@ type Counters struct {
 	Decided        uint64 // commands that returned a result
 	Refused        uint64 // commands that failed without changing anything
 	Unknown        uint64 // commands that failed with ErrUnknownOutcome
-	StreamsRefused uint64 // connections rejected because of an invalid header (greeting) or the connection limit
+	StreamsRefused uint64 // connections rejected because their header was invalid or too many others were still sending a header
 }
 
 // Counters returns the Group's metrics. The values are read one at a time, so they are not

@@ -21,7 +21,7 @@ type status struct {
 	Node        string `json:"node"`
 	Cluster     string `json:"cluster,omitempty"` // cluster ID; "" if unknown
 	Named       bool   `json:"named,omitempty"`   // the member has stored a cluster ID, so the cluster exists
-	Birth       uint64 `json:"birth,omitempty"`   // digest of the member's list of initial voters; 0 if it has none
+	Birth       uint64 `json:"birth,omitempty"`   // hash of the member's list of initial voters; 0 if it has no such list
 	Term        uint64 `json:"term"`              // the member's current Raft term
 	LastIndex   uint64 `json:"last_index"`        // last index in the member's log
 	LastContact int64  `json:"last_contact_ms"`   // milliseconds since contact with the leader; 0 on the leader, -1 if there was no contact
@@ -40,7 +40,7 @@ func (s *streams) serveStatus(conn net.Conn) {
 	if err := conn.SetDeadline(time.Now().Add(greetTimeout)); err != nil {
 		return
 	}
-	_ = writeAll(conn, append(line, '\n')) // the requester detects an incomplete response
+	_ = writeAll(conn, append(line, '\n')) // ignore the error, because the requesting node detects an incomplete response
 }
 
 // requestStatus fetches the status of a node. It gives up when the timeout expires or ctx

@@ -17,7 +17,7 @@ import (
 // Buckets and keys of the store.
 var (
 	logBucket    = []byte("log")    // maps an 8-byte big-endian index to an entry; see entry.go
-	stableBucket = []byte("stable") // stores raft's term and vote, as well as the keys defined below
+	stableBucket = []byte("stable") // stores the Raft term and vote, as well as the keys defined below
 	commitKey    = []byte("hawser.commit")
 	clusterKey   = []byte("hawser.cluster") // the cluster ID, once it is known
 )
@@ -45,8 +45,8 @@ type store struct {
 	path string
 	db   *bbolt.DB
 
-	staged  atomic.Uint64               // commit index to write with the next StoreLogs
-	changes atomic.Uint64               // number of writes that may have changed membersIndex
+	staged  atomic.Uint64               // commit index that the next call to StoreLogs writes to disk
+	changes atomic.Uint64               // number of writes that may have changed the result of membersIndex
 	members atomic.Pointer[cachedIndex] // cached result of membersIndex; nil until the first call
 }
 
@@ -180,8 +180,8 @@ func (s *store) GetLog(index uint64, entry *raft.Log) error {
 // StoreLog appends or replaces one entry.
 func (s *store) StoreLog(entry *raft.Log) error { return s.StoreLogs([]*raft.Log{entry}) }
 
-// StoreLogs appends or replaces entries and writes the staged commit index in the same
-// transaction.
+// StoreLogs appends or replaces log entries. In the same transaction, it writes the commit
+// index that was passed to StageCommitIndex.
 func (s *store) StoreLogs(entries []*raft.Log) error {
 	staged := s.staged.Load()
 	for _, entry := range entries {
@@ -261,7 +261,7 @@ func (s *store) GetCommitIndex() (uint64, error) {
 // is none. The log must be searched because GetConfiguration in raft 1.8.0 always returns
 // index 0.
 func (s *store) membersIndex() (index uint64, err error) {
-	changes := s.changes.Load() // load first, so that a concurrent write invalidates the cached result
+	changes := s.changes.Load() // read the counter first, so that a concurrent write invalidates the cached result
 	if last := s.members.Load(); last != nil && last.changes == changes {
 		return last.index, nil
 	}

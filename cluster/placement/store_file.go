@@ -23,7 +23,7 @@ func openFile(path string, readOnly bool) (db *bbolt.DB, err error) {
 		db, err = bbolt.Open(path, 0o600, &bbolt.Options{
 			Timeout:        lockWait,
 			ReadOnly:       readOnly,
-			NoFreelistSync: true, // reduces writes; the freelist is rebuilt at startup
+			NoFreelistSync: true, // reduces disk writes; bbolt rebuilds its list of free pages at startup
 			FreelistType:   bbolt.FreelistMapType,
 		})
 		return err

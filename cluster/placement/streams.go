@@ -37,7 +37,7 @@ const (
 // use plaintext.
 const (
 	greetMagic = "HWR1"
-	kindRaft   = 'R' // the Raft protocol follows
+	kindRaft   = 'R' // the rest of the connection carries the Raft protocol
 	kindStatus = 'S' // a status request; see status.go
 )
 
@@ -58,7 +58,7 @@ type streams struct {
 	cancel   context.CancelFunc
 	loops    sync.WaitGroup
 
-	refused atomic.Uint64 // connections rejected because of an invalid header (greeting) or the connection limit
+	refused atomic.Uint64 // connections rejected because their header was invalid or too many others were still sending a header
 
 	mu   sync.Mutex
 	open map[net.Conn]struct{} // guarded by mu; nil once closed

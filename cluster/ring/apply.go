@@ -142,9 +142,8 @@ func handlerFor(c *clusterv1.Command) func(*change) outcome {
 	return nil
 }
 
-// TargetNode returns the ID of the node that c targets. The command's if_modify_index is
-// compared with that node's modify_index. The result is "" for commands that target the
-// state as a whole.
+// TargetNode returns the ID of the node that c applies to, or "" if c applies to the whole
+// cluster state. The command's if_modify_index is compared with that node's modify_index.
 func TargetNode(c *clusterv1.Command) string {
 	switch b := c.GetBody().(type) {
 	case *clusterv1.Command_RegisterNode:
@@ -196,7 +195,7 @@ func cachedResult(s *clusterv1.State, key []byte) *clusterv1.Result {
 	if i < 0 {
 		return nil
 	}
-	return proto.CloneOf(all[i].GetResult()) // the caller may modify the copy
+	return proto.CloneOf(all[i].GetResult()) // return a copy, because the caller may modify the result
 }
 
 // cacheResult stores r under an idempotency key and evicts the oldest result if the cache

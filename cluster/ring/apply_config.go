@@ -100,7 +100,7 @@ func checkHealthPolicy(p *clusterv1.HealthPolicy) outcome {
 		checkRange("suspect_after", p.GetSuspectAfter(), 1, 100),
 		checkRange("heartbeat_ms", p.GetHeartbeatMs(), 10, 60_000),
 		checkRange("step_up_ms", p.GetStepUpMs(), 100, 3_600_000),
-		checkRange("deadband_permille", p.GetDeadbandPermille(), 1, 120), // health levels are 250 apart, and two deadbands must fit between them
+		checkRange("deadband_permille", p.GetDeadbandPermille(), 1, 120), // health levels are 250 permille apart, and a deadband on each side must fit between two levels
 		checkRange("freeze_permille", p.GetFreezePermille(), 1, 1000),
 	)
 }
@@ -155,8 +155,9 @@ func (ch *change) freeze(b *clusterv1.Freeze) outcome {
 	return done
 }
 
-// setCommandSet raises the cluster's command set. Every running node must support the new
-// set, because any node may become a voter.
+// setCommandSet raises the cluster's command set, which determines the Raft commands that
+// may be used. Every running node must support the new set, because any node may become a
+// voter.
 func (ch *change) setCommandSet(set uint32) outcome {
 	have := ch.state.GetCommandSet()
 	if set == have {

@@ -124,7 +124,7 @@ func (ch *change) setNodeState(b *clusterv1.SetNodeState) outcome {
 		return o
 	}
 	if ch.automatic && ch.state.GetFrozen() && b.GetState() != clusterv1.NodeState_NODE_STATE_LEFT {
-		return ch.frozenConflict() // only evictions are blocked; a node may still leave a frozen ring
+		return ch.frozenConflict() // freezing blocks only evictions; a node may still leave the cluster voluntarily
 	}
 	ch.setState(ch.editNode(n.GetId()), b.GetState(), b.GetReason())
 	if ch.automatic && b.GetState() == clusterv1.NodeState_NODE_STATE_DOWN && ch.emptiedRing() {

@@ -44,8 +44,8 @@ func inProgress(r *clusterv1.Rebalance) bool {
 	return r.GetState() == running || r.GetState() == paused
 }
 
-// clonePlan returns a copy of the transfers, sorted by source and then by destination. It
-// resets the progress of each copy.
+// clonePlan returns a copy of a rebalance's transfers, sorted by source node and then by
+// destination node. The copied transfers have their progress reset.
 func clonePlan(transfers []*clusterv1.Transfer) []*clusterv1.Transfer {
 	plan := make([]*clusterv1.Transfer, len(transfers))
 	for i, t := range transfers {
@@ -152,7 +152,8 @@ func (ch *change) reportRebalance(b *clusterv1.ReportRebalance) outcome {
 	return done
 }
 
-// applyProgress updates t from a reported transfer and reports whether t changed.
+// applyProgress updates the transfer t with the progress that a node has reported. It
+// returns true if t changed.
 func applyProgress(t, reported *clusterv1.Transfer) bool {
 	sessions := min(t.GetSessions(), max(reported.GetSessions(), reported.GetMoved(), t.GetMoved()))
 	moved := min(sessions, max(t.GetMoved(), reported.GetMoved()))
@@ -170,9 +171,9 @@ func finishIfComplete(r *clusterv1.Rebalance) {
 	}
 }
 
-// closeTransfers ends the unfinished transfers to and from a node that is no longer active.
-// Otherwise, the rebalance would wait for that node forever. If the node is draining, the
-// drain moves its remaining sessions.
+// closeTransfers ends the unfinished session transfers to and from a node that is no longer
+// active. Otherwise, the rebalance would wait for that node forever. If the node is
+// draining, the drain moves its remaining sessions.
 func (ch *change) closeTransfers(id string) {
 	r := ch.state.GetRebalance()
 	if !inProgress(r) || ch.node(id).GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE {

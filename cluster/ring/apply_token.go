@@ -44,7 +44,7 @@ func (ch *change) deleteJoinToken(id string) outcome {
 }
 
 // useToken consumes one use of a join token. After the last use, the token is deleted,
-// because a value of 0 in its uses_left field would allow unlimited uses.
+// because a uses_left value of 0 means that the token is unlimited.
 func (ch *change) useToken(id string) (*clusterv1.JoinToken, outcome) {
 	i := findToken(ch.state, id)
 	if i < 0 {

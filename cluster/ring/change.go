@@ -14,11 +14,11 @@ type change struct {
 	// The index and term of the log entry.
 	index     uint64
 	term      uint64
-	now       int64 // the proposing leader's time, in Unix milliseconds
-	automatic bool  // issued by a control loop rather than an operator
+	now       int64 // the clock time of the leader that proposed the command, in Unix milliseconds
+	automatic bool  // the command was issued by a control loop rather than an operator
 
 	before      *clusterv1.State // the previous state; read-only
-	state       *clusterv1.State // the new state; shares its lists with the previous state until they are cloned
+	state       *clusterv1.State // the new state; each list is shared with the previous state until that list is cloned
 	nodesCloned bool             // whether state.Nodes has been cloned
 }
 
@@ -102,8 +102,9 @@ func (ch *change) setState(n *clusterv1.Node, to clusterv1.NodeState, reason str
 // node returns a node's current record, which the caller must not modify.
 func (ch *change) node(id string) *clusterv1.Node { return nodeOf(ch.state, id) }
 
-// checkPointLimit rejects the change if the ring could exceed max_points. It runs after
-// every command, so the previous state is always within the limit.
+// checkPointLimit rejects a command if the ring could exceed max_points as a result.
+// Because this check runs after every command, the previous state is always within
+// max_points.
 func (ch *change) checkPointLimit() outcome {
 	if after, most := potentialPoints(ch.state), maxPoints(ch.state); after > most {
 		return invalidOutcome("the ring would have %d points, which exceeds max_points (%d); lower the node weights, or raise max_points (each point uses 24 bytes on every node). Lowering points_per_weight_100 also works, but it remaps sessions on all nodes", after, most)
@@ -124,7 +125,8 @@ func potentialPoints(s *clusterv1.State) uint64 {
 	return sum
 }
 
-// emptiedRing reports whether this change removed the last node that accepts sessions.
+// emptiedRing reports whether the command being applied has left the ring without any node
+// that accepts sessions.
 func (ch *change) emptiedRing() bool {
 	return slices.ContainsFunc(ch.before.GetNodes(), Placeable) && !slices.ContainsFunc(ch.state.GetNodes(), Placeable)
 }

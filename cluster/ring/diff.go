@@ -10,7 +10,7 @@ import (
 type Move struct {
 	From  string `json:"from"`
 	To    string `json:"to"`
-	Share uint64 `json:"-"` // number of hashes out of 2^64, as in Ring.Share
+	Share uint64 `json:"-"` // size of this part of the ring, as a number of hashes out of 2^64 (see Ring.Share)
 	PPM   uint32 `json:"ppm"`
 }
 
@@ -38,7 +38,7 @@ func Diff(before, after *Ring) []Move {
 	return moves
 }
 
-// Moved returns the total share of the ring that the given moves transfer to new owners.
+// Moved returns the total share of the ring that changes owner in the given moves.
 func Moved(moves []Move) uint64 {
 	sum := uint64(0)
 	for _, m := range moves {
@@ -50,8 +50,9 @@ func Moved(moves []Move) uint64 {
 	return fixOverflow(sum)
 }
 
-// fixOverflow corrects a sum of arcs that covers the whole ring. That sum is 2^64, which
-// wraps to 0. Arcs are never empty, so no other sum can be 0.
+// fixOverflow corrects the total size of a set of hash ranges that covers the whole ring.
+// That total is 2^64, which wraps to 0. The ranges are never empty, so no other total can
+// be 0.
 func fixOverflow(sum uint64) uint64 {
 	if sum == 0 {
 		return wholeRing

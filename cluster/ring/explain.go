@@ -9,7 +9,8 @@ import (
 )
 
 // MaxCandidates is the number of nodes that an Explanation lists in ring order. The chosen
-// node, the pinned node and the home node are appended if they are not already in the list.
+// node, the node that the session is pinned to and the session's home node are appended if
+// they are not already listed.
 const MaxCandidates = 8
 
 // Explanation describes which node a session belongs to and why. The admin API returns it,
@@ -48,7 +49,7 @@ type Candidate struct {
 	Points         int    `json:"points"`
 	SharePPM       uint32 `json:"share_ppm"` // The node's share of the ring, in parts per million.
 	Sessions       int    `json:"sessions"`
-	Bound          uint64 `json:"bound,omitempty"`        // The session count that makes the node full; 0 if loads are unknown.
+	Bound          uint64 `json:"bound,omitempty"`        // The session count at which the node is considered full; 0 if session counts are unknown.
 	MaxSessions    int    `json:"max_sessions,omitempty"` // The node's hard limit on sessions; 0 means no limit.
 	Chosen         bool   `json:"chosen"`
 	Verdict        string `json:"verdict"` // A human-readable explanation of why the node was or was not chosen.
@@ -75,9 +76,9 @@ func (v *View) Explain(tenant, session string, load Load, home string) *Explanat
 
 func hex(n uint64) string { return fmt.Sprintf("%016x", n) }
 
-// explainReason returns the reason code and its description. If the session is on a node
-// that would not be chosen now, the reason explains why the session is there. Otherwise it
-// explains the placement.
+// explainReason returns a reason code and its description. If the session is on a node that
+// would not be chosen now, the result explains why the session is there. Otherwise, it
+// explains why the ring chooses the node in p.
 func (v *View) explainReason(p Placement, home string) (Reason, string) {
 	if home == "" || home == p.Node {
 		return p.Reason, p.describe()
@@ -109,8 +110,9 @@ func (p Placement) describe() string {
 	return "No node is accepting sessions, because there is no active node whose weight and health are both above 0."
 }
 
-// listCandidates returns the first nodes on the ring after hash, followed by the chosen,
-// pinned and home nodes if they are not already listed.
+// listCandidates returns the first few nodes on the ring after the given hash. It appends
+// the chosen node, the node that the session is pinned to and the session's home node if
+// they are not already listed.
 func (v *View) listCandidates(hash uint64, e *Explanation) []string {
 	nodes := v.Ring.Owners(hash, MaxCandidates)
 	for _, extra := range []string{e.Node, e.Pin, e.Home} {

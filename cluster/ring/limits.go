@@ -7,8 +7,9 @@ package ring
 //	2 SetTicketKeys
 const CommandSet = 2
 
-// Limits on the values in the state. They determine which log entries are accepted, so
-// voters with different limits would diverge. Changing a limit requires a new command set.
+// Limits on the values in the cluster state. They determine which log entries are accepted,
+// so voters with different limits would diverge. To change a limit, you must also increment
+// CommandSet.
 const (
 	MaxWeight       = 10_000
 	NominalWeight   = 100
@@ -16,7 +17,7 @@ const (
 
 	MaxNodes      = 10_000
 	MaxPins       = 65_536
-	MaxJoinTokens = 1024 // expired tokens do not count
+	MaxJoinTokens = 1024 // expired tokens do not count toward this limit
 	MaxTransfers  = 20_000
 	MaxAnswers    = 1024 // number of results cached by idempotency key; the oldest is evicted first
 	MaxTicketKeys = 8
@@ -25,18 +26,19 @@ const (
 	MaxPointsLimit        = 4_000_000 // upper limit of RingConfig.max_points; a ring of this size uses 96 MB on every node
 	MinBoundedLoadPercent = 101
 	MaxBoundedLoadPercent = 1000
-	MaxRate               = 1_000_000 // sessions per second
+	MaxRate               = 1_000_000 // highest rate of a drain or rebalance, in sessions per second
 
-	MaxKeyBytes            = 256 // length of a pin key (tenant/session)
+	MaxKeyBytes            = 256 // length of the key (tenant/session) of a pinned session
 	MaxURLBytes            = 512
 	MaxAddrBytes           = 320 // enough for a 253-byte host name, a port and an IPv6 zone
 	MaxTextBytes           = 256 // length of the zone, program and reason fields
 	MaxIdempotencyKeyBytes = 64
-	JoinTokenHashBytes     = 32 // SHA-256
+	JoinTokenHashBytes     = 32 // size of a SHA-256 hash
 	MaxWrappedKeyBytes     = 256
 )
 
-// Defaults for zero values in RingConfig. Changing a default requires a new command set.
+// Defaults for zero values in RingConfig. To change a default, you must also increment
+// CommandSet.
 const (
 	DefaultPointsPerWeight100 = 160
 	DefaultMaxPoints          = 1_000_000

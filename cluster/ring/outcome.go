@@ -14,11 +14,12 @@ type outcome struct {
 	message string
 }
 
-// done is the outcome of a command that changes the state. All other outcomes leave the
-// state unchanged.
+// done is the outcome of a command that has changed the cluster state. With any other
+// outcome, the state is unchanged.
 var done = outcome{code: clusterv1.Code_CODE_OK}
 
-// unchanged is the outcome of a command whose effect is already in place.
+// unchanged is the outcome of a command that had nothing to do, because the cluster state
+// was already as requested.
 var unchanged = outcome{code: clusterv1.Code_CODE_UNCHANGED}
 
 func (o outcome) ok() bool { return o.code == clusterv1.Code_CODE_OK }

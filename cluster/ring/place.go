@@ -19,8 +19,8 @@ func Key(tenant, session string) uint64 {
 func KeyText(tenant, session string) string { return tenant + "/" + session }
 
 // Load is a function that returns a node's session count and session limit (0 means no
-// limit). It is called for placeable nodes. It must return (0, 0) for an unknown node. The
-// counts may be a few seconds old.
+// limit). It is called for nodes that accept new sessions. It must return (0, 0) for an
+// unknown node. The counts may be a few seconds old.
 type Load func(node string) (sessions, max int)
 
 // Reason identifies why a session is placed on a node.
@@ -29,15 +29,16 @@ type Reason string
 // Placement reasons. The last three apply to existing sessions and are returned only by
 // Explain.
 const (
-	// ReasonPin means that an operator pinned the key to the node.
+	// ReasonPin means that an operator pinned the session to the node.
 	ReasonPin Reason = "pin"
-	// ReasonOwner means that the node has the first point at or after the key's hash.
+	// ReasonOwner means that the node owns the first ring point at or after the hash of the
+	// session's key.
 	ReasonOwner Reason = "owner"
-	// ReasonBoundedLoad means that the owner is full and the next node with spare capacity
-	// was chosen.
+	// ReasonBoundedLoad means that the node that owns the session's key is full, so the
+	// next node with spare capacity was chosen.
 	ReasonBoundedLoad Reason = "bounded_load"
-	// ReasonAllFull means that every node is full. The session goes to the owner, which may
-	// reject it.
+	// ReasonAllFull means that every node is full. The session goes to the node that owns
+	// its key, and that node may reject it.
 	ReasonAllFull Reason = "all_full"
 	// ReasonEmpty indicates that no node is accepting sessions. In that case,
 	// Placement.Node is "".
@@ -55,17 +56,17 @@ const (
 
 // Placement is the result of choosing a node for a session.
 type Placement struct {
-	Node       string // the chosen node; "" if the ring is empty and no pin applies
+	Node       string // the chosen node; "" if the ring is empty and the session is not pinned to an available node
 	Reason     Reason
 	Owner      string   // the key's owner on the ring, ignoring pins and load
-	Point      uint64   // hash of the first point at or after the key
+	Point      uint64   // hash of the first ring point at or after the session's key
 	Version    uint64   // ring version
 	Candidates []string // the nodes that were considered, in order
 }
 
-// BoundedLoadFloor is the lowest possible load bound, in sessions. Without it, a cluster
-// with only a few sessions would have bounds of one or two sessions, and most keys would be
-// diverted from their owners.
+// BoundedLoadFloor is the lowest possible load bound, which is the session count that makes
+// a node full. Without this floor, nodes in a nearly empty cluster would be full after one
+// or two sessions. Most sessions would then be diverted from the nodes that own their keys.
 const BoundedLoadFloor = 64
 
 // Place chooses the node for a session. A pin takes precedence if the pinned node is
@@ -96,7 +97,7 @@ func (v *View) Place(tenant, session string, load Load) Placement {
 // weight is ignored, because a pin is an explicit decision by an operator.
 func (v *View) Pinned(tenant, session string) string {
 	if len(v.State.GetPins()) == 0 {
-		return "" // avoid allocating the key
+		return "" // return early to avoid allocating the key string
 	}
 	n := v.Node(v.Pin(KeyText(tenant, session)))
 	if n.GetState() != clusterv1.NodeState_NODE_STATE_ACTIVE || n.GetHealthPermille() == 0 {
@@ -141,8 +142,8 @@ type fullness int
 
 const (
 	notFull   fullness = iota
-	overBound          // at or above its load bound
-	overMax            // at its hard limit
+	overBound          // the node has reached its load bound (see loadChecker.limit)
+	overMax            // the node has reached its hard limit on sessions
 )
 
 // loadChecker determines whether nodes are full. It computes the cluster's total number of
@@ -150,13 +151,14 @@ const (
 type loadChecker struct {
 	view     *View
 	load     Load
-	sessions uint64 // total across all placeable nodes
+	sessions uint64 // total number of sessions on all nodes that accept new sessions
 	summed   bool
 }
 
 func (v *View) newLoadChecker(load Load) *loadChecker { return &loadChecker{view: v, load: load} }
 
-// classify returns the fullness of a node. If no loads are available, it returns notFull.
+// classify returns how full a node is. If session counts are not available, it returns
+// notFull.
 func (b *loadChecker) classify(node string) fullness {
 	if b.load == nil {
 		return notFull
@@ -172,8 +174,8 @@ func (b *loadChecker) classify(node string) fullness {
 	return notFull
 }
 
-// hardLimit returns a node's session limit, which is the lower of the reported limit and
-// the limit in the node's record. Zero means no limit.
+// hardLimit returns the maximum number of sessions for a node. It is the lower of the
+// "reported" argument and the limit in the node's record. Zero means no limit.
 func hardLimit(reported int, n *clusterv1.Node) int {
 	recorded := int(n.GetMaxSessions())
 	if reported <= 0 || recorded > 0 && recorded < reported {

@@ -19,7 +19,7 @@ type Ring struct {
 	points []point
 	nodes  []string // sorted node IDs, indexed by point.node
 	counts []int    // number of points per node
-	shares []uint64 // number of hashes per node; see Share
+	shares []uint64 // number of hash values that each node owns; see Share
 	hash   uint64
 
 	// The "first" field is a lookup table indexed by the top bits of a hash.
@@ -37,7 +37,7 @@ type point struct {
 	node uint32
 }
 
-// slot holds the inputs that determine one node's points.
+// slot holds the inputs that determine one node's points on the ring.
 type slot struct {
 	node   string
 	points int
@@ -62,8 +62,8 @@ func Placeable(n *clusterv1.Node) bool {
 	return n.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE && n.GetWeight() > 0 && n.GetHealthPermille() > 0
 }
 
-// placeableSlots returns the slots of all placeable nodes in s. The ring does not depend on
-// any other part of the state.
+// placeableSlots returns a slot for each node in s that accepts new sessions. The ring does
+// not depend on any other part of the state.
 func placeableSlots(s *clusterv1.State) []slot {
 	var slots []slot
 	for _, n := range s.GetNodes() {
@@ -117,7 +117,8 @@ func comparePoints(a, b point) int {
 	return cmp.Or(cmp.Compare(a.hash, b.hash), cmp.Compare(a.node, b.node))
 }
 
-// buildIndex builds the lookup table, which has one or two 4-byte entries per point.
+// buildIndex builds the table that speeds up searches for a hash. The table has one or two
+// 4-byte entries per ring point.
 func (r *Ring) buildIndex() {
 	width := bits.Len(uint(len(r.points)))
 	r.shift = 64 - uint(width)
@@ -202,8 +203,8 @@ func (r *Ring) Walk(hash uint64) iter.Seq[string] {
 	}
 }
 
-// Owners returns the first n nodes that Walk yields, or all nodes if there are fewer than
-// n.
+// Owners returns the first n nodes in the order of Walk. If the ring has fewer than n
+// nodes, it returns all of them.
 func (r *Ring) Owners(hash uint64, n int) []string {
 	var owners []string
 	for node := range r.Walk(hash) {

@@ -12,9 +12,9 @@ import (
 // weighted share after a rebalance.
 const TolerancePermille = 50
 
-// extraPermille allows a plan to move 5% more sessions than the minimum in order to get
-// closer to the ideal shares. If a plan stopped exactly at the tolerance, the cluster would
-// be out of balance again after a few new connections.
+// extraPermille allows a rebalance plan to move 5% more sessions than the minimum, so that
+// nodes get closer to their ideal shares. If a plan stopped exactly at TolerancePermille,
+// the cluster would be out of balance again after a few new connections.
 const extraPermille = 50
 
 // PlanRebalance returns the transfers that bring every active node within TolerancePermille
@@ -34,7 +34,7 @@ func PlanRebalance(v *View, sessions map[string]int) []*clusterv1.Transfer {
 		return nil
 	}
 	budget := fewest + fewest*extraPermille/1000
-	// Binary search works because the number of moves never increases with the tolerance.
+	// Binary search works because a larger tolerance never requires more moves.
 	tolerance := sort.Search(TolerancePermille, func(t int) bool { return p.minMoves(uint64(t)) <= budget })
 	p.assignChanges(uint64(tolerance))
 	return p.buildTransfers()
@@ -47,12 +47,12 @@ type plan struct {
 	weights uint64 // total effective weight of all nodes
 }
 
-// planNode is one node in a plan.
+// planNode holds the figures for one node in a rebalance plan.
 type planNode struct {
 	node     string
 	weight   uint64 // weight × health
 	sessions uint64 // current number of sessions
-	change   int64  // sessions that the node gains, or loses if negative
+	change   int64  // number of sessions that the node gains; negative if the node loses sessions
 }
 
 // newPlan returns an empty plan for the active nodes in v.
@@ -69,16 +69,17 @@ func newPlan(v *View, sessions map[string]int) *plan {
 }
 
 // targetRange returns the range of session counts that is acceptable for a node. The range
-// always includes both the floor and the ceiling of the node's share, so a plan exists for
-// any tolerance.
+// always includes the node's share rounded down and rounded up, so a plan exists for any
+// tolerance.
 func (p *plan) targetRange(h *planNode, tolerance uint64) (least, most uint64) {
 	least = ceilMulDiv(p.total*(1000-tolerance), h.weight, 1000*p.weights)
 	most = mulDiv(p.total*(1000+tolerance), h.weight, 1000*p.weights)
 	return min(least, mulDiv(p.total, h.weight, p.weights)), max(most, ceilMulDiv(p.total, h.weight, p.weights))
 }
 
-// minMoves returns the minimum number of moves needed to bring all nodes within the
-// tolerance. That number is the larger of the total surplus and the total deficit.
+// minMoves returns the minimum number of sessions that must move to bring all nodes within
+// the given tolerance. That number is the total surplus or the total deficit of the nodes,
+// whichever is larger.
 func (p *plan) minMoves(tolerance uint64) uint64 {
 	give, take := p.imbalance(tolerance)
 	return max(give, take)
@@ -98,8 +99,9 @@ func (p *plan) imbalance(tolerance uint64) (give, take uint64) {
 	return give, take
 }
 
-// assignChanges sets the change for each node. It first brings every node into its target
-// range. It then balances gains and losses using the nodes with the most headroom.
+// assignChanges decides how many sessions each node gains or loses. It first brings every
+// node into its target range. It then makes the total gains equal the total losses by
+// adjusting the nodes with the most headroom.
 func (p *plan) assignChanges(tolerance uint64) {
 	give, take := p.imbalance(tolerance)
 	for i := range p.nodes {
@@ -127,9 +129,9 @@ func (p *plan) assignChanges(tolerance uint64) {
 
 func headroom(high, low int64) uint64 { return uint64(max(0, high-low)) }
 
-// divideAmongNodes divides the given amount among the nodes, starting with the node that
-// has the most headroom. The total headroom is always sufficient, because every target
-// range includes the node's share.
+// divideAmongNodes distributes the given number of sessions among the nodes, starting with
+// the node that has the most headroom. The total headroom is always sufficient, because
+// each node's target range includes its exact share.
 func (p *plan) divideAmongNodes(amount uint64, sign int64, space func(*planNode) uint64) {
 	order := make([]*planNode, len(p.nodes))
 	for i := range p.nodes {
@@ -143,8 +145,8 @@ func (p *plan) divideAmongNodes(amount uint64, sign int64, space func(*planNode)
 	}
 }
 
-// buildTransfers matches source nodes with destination nodes, starting with the largest
-// changes. It produces fewer transfers than there are nodes.
+// buildTransfers pairs nodes that lose sessions with nodes that gain sessions, starting
+// with the largest amounts. It produces fewer transfers than there are nodes.
 func (p *plan) buildTransfers() []*clusterv1.Transfer {
 	var transfers []*clusterv1.Transfer
 	all := p.nodes

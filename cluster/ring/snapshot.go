@@ -29,8 +29,8 @@ const magic = "HAWSRING"
 // versions.
 const SnapshotFormat = 1
 
-// maxRecordBytes limits the size of a record. The largest valid record is a base record
-// whose rebalance contains the maximum number of transfers (MaxTransfers).
+// maxRecordBytes limits the size of a snapshot record. The largest valid record is a
+// kindBase record that contains a rebalance with MaxTransfers transfers.
 const maxRecordBytes = 16 << 20
 
 // kind identifies the message type of a record. The values are stored on disk and must
@@ -39,12 +39,12 @@ type kind byte
 
 const (
 	kindEnd    kind = 0
-	kindHeader kind = 1 // SnapshotHeader; always the first record
-	kindBase   kind = 2 // State without the lists that are stored as separate records; always the second record
-	kindNode   kind = 3 // Node
-	kindPin    kind = 4 // Pin
-	kindToken  kind = 5 // JoinToken
-	kindAnswer kind = 6 // Answered
+	kindHeader kind = 1 // a SnapshotHeader message; always the first record
+	kindBase   kind = 2 // a State message, without the lists that are stored as separate records; always the second record
+	kindNode   kind = 3 // a Node message
+	kindPin    kind = 4 // a Pin message
+	kindToken  kind = 5 // a JoinToken message
+	kindAnswer kind = 6 // an Answered message (a cached command result)
 )
 
 // ErrCorrupt indicates a damaged file. ReadSnapshot returns it wrapped in a more specific
@@ -173,7 +173,7 @@ func (in *recordReader) readHeader() error {
 	return nil
 }
 
-// readState reads the records from the base record through the end record.
+// readState reads the snapshot's records, from the kindBase record through the end marker.
 func (in *recordReader) readState() (*clusterv1.State, error) {
 	k, body, err := in.readRecord()
 	if err != nil {

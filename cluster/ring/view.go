@@ -13,7 +13,7 @@ type View struct {
 	State *clusterv1.State
 	Ring  *Ring
 
-	total uint64 // sum of weight × health over all placeable nodes
+	total uint64 // sum of weight × health over all nodes that accept new sessions
 }
 
 // NewView returns a view of s and builds its ring. s must have been returned by Apply or
@@ -41,7 +41,7 @@ func buildView(s *clusterv1.State, before *View) *View {
 	return v
 }
 
-// builtFrom reports whether r has exactly the points that slots describe.
+// builtFrom reports whether r has exactly the points that the given slots would produce.
 func (r *Ring) builtFrom(slots []slot) bool {
 	return slices.EqualFunc(slots, r.nodes, func(s slot, node string) bool { return s.node == node && s.points == r.Points(node) })
 }
@@ -59,8 +59,8 @@ func effectiveWeight(n *clusterv1.Node) uint64 {
 // of all nodes. A node that does not accept sessions has an effective weight of 0.
 func (v *View) Weight(node string) (own, all uint64) { return effectiveWeight(v.Node(node)), v.total }
 
-// BoundedLoadPercent returns the load bound as a percentage of a node's weighted share of
-// sessions.
+// BoundedLoadPercent returns the threshold at which a node counts as full, as a percentage
+// of the node's weighted share of all sessions.
 func (v *View) BoundedLoadPercent() uint32 { return boundedPercent(v.State) }
 
 // Node returns the record of a cluster member, or nil if there is no such member.

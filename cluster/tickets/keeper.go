@@ -15,7 +15,7 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// checkInterval is how often the leader checks whether a key change is due.
+// checkInterval is how often the leader checks whether the ticket keys need to change.
 const checkInterval = 5 * time.Second
 
 // ErrRotationInProgress is returned if a rotation is requested before the previous rotation
@@ -24,7 +24,7 @@ var ErrRotationInProgress = errors.New("a key rotation is already in progress; t
 
 // Deps holds the dependencies of a Keeper. All fields are required. Only Propose may block.
 type Deps struct {
-	// Secret is used to wrap the keys and must be the same on every node.
+	// Secret is used to encrypt the ticket keys and must be the same on every node.
 	Secret string
 	// View returns this node's current view of the ring. Changed returns a channel that is
 	// closed when the ring next changes.
@@ -49,11 +49,11 @@ type Keeper struct {
 	deps          Deps
 	vault         vault
 	unwrapFailure *conditions.Condition // reported if this node cannot decrypt some of the ticket keys
-	upgradeNeeded *conditions.Condition // reported if some nodes must be upgraded before keys can be shared
+	upgradeNeeded *conditions.Condition // reported if some nodes must be upgraded before ticket keys can be shared
 
 	generation atomic.Uint64 // generation number of the keys last passed to Deps.Use
 
-	used *clusterv1.TicketKeys // the keys seen at the last check; accessed only by the Run method
+	used *clusterv1.TicketKeys // the ticket keys that the ring contained at the last check; accessed only by the Run method
 }
 
 // New returns a Keeper, which is inactive until Run is called.
@@ -122,7 +122,8 @@ func (k *Keeper) installKeys() {
 	}
 }
 
-// proposeDue proposes the next key change, if one is due. It is called on the leader.
+// proposeDue proposes the next change to the ticket keys, if one is due. It is called on
+// the leader.
 func (k *Keeper) proposeDue(ctx context.Context, now time.Time) {
 	state := k.deps.View().State
 	if state.GetClusterId() == "" {
@@ -168,8 +169,8 @@ func (k *Keeper) propose(ctx context.Context, c *clusterv1.Command) bool {
 	return true
 }
 
-// Behind returns the running nodes whose heartbeats do not yet report the generation number
-// of the keys in the given state.
+// Behind returns the running nodes that are not yet using the ticket keys in the given
+// state, according to their heartbeats.
 func (k *Keeper) Behind(state *clusterv1.State) []string {
 	reached := map[string]uint64{}
 	for _, s := range k.deps.Fleet() {

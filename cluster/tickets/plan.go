@@ -30,7 +30,7 @@ func (v vault) nextKeySet(s *clusterv1.State, now time.Time, followed bool) *clu
 	}
 	next := pendingKey(keys)
 	if next != nil && !v.canUnwrap(s, next) {
-		next = nil // discard a pending key created by a leader with a different secret
+		next = nil // discard a key that has not been activated and was created by a leader with a different secret
 	}
 	switch first := keys[0]; {
 	case next != nil && (followed || hasElapsed(next.GetMadeMs(), now, FollowWait)):
@@ -43,16 +43,16 @@ func (v vault) nextKeySet(s *clusterv1.State, now time.Time, followed bool) *clu
 	return nil
 }
 
-// withNext returns the key set with a new pending key added. The new key replaces any
-// existing pending key.
+// withNext returns the set of ticket keys with a new key added. The new key is pending,
+// meaning that it does not encrypt tickets yet. It replaces any existing pending key.
 func (v vault) withNext(s *clusterv1.State, now time.Time) *clusterv1.TicketKeys {
 	keys := slices.DeleteFunc(slices.Clone(s.GetTicketKeys().GetKeys()), isPending)
 	keys = keys[:min(len(keys), ring.MaxTicketKeys-1)] // the oldest keys are at the end
 	return nextGeneration(s, append(keys, v.generateKey(s.GetClusterId(), now)))
 }
 
-// promoteKey returns a new key set that uses the pending key to encrypt new tickets. The
-// previous sealing key is retired.
+// promoteKey returns a new key set in which the pending key encrypts new tickets. The key
+// that previously encrypted them is retired.
 func (v vault) promoteKey(s *clusterv1.State, next *clusterv1.TicketKey, now time.Time) *clusterv1.TicketKeys {
 	sealing := proto.CloneOf(next)
 	sealing.SealingMs = now.UnixMilli()

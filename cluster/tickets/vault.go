@@ -19,7 +19,7 @@ const keyBytes = 32
 // log are useless without the nodes' shared secret.
 type vault struct{ wrapping cipher.AEAD }
 
-// errWrapped is returned for a key that this node cannot unwrap.
+// errWrapped is returned for a ticket key that this node cannot decrypt.
 var errWrapped = errors.New("tickets: the TLS session ticket keys were encrypted with a different auth.resume_secret")
 
 // newVault derives the wrapping key from a secret that all nodes share. Because the secret
@@ -37,8 +37,8 @@ func newVault(secret string) (vault, error) {
 	return vault{wrapping}, err
 }
 
-// generateKey creates a wrapped key for the given cluster. The key is not yet used to
-// encrypt tickets.
+// generateKey creates a ticket key for the given cluster and returns it in encrypted form.
+// The key is not yet used to encrypt tickets.
 func (v vault) generateKey(cluster string, now time.Time) *clusterv1.TicketKey {
 	key := make([]byte, keyBytes)
 	rand.Read(key) // crypto/rand.Read never fails
@@ -47,7 +47,7 @@ func (v vault) generateKey(cluster string, now time.Time) *clusterv1.TicketKey {
 	return one
 }
 
-// unwrapKey decrypts a wrapped key.
+// unwrapKey decrypts a ticket key from the cluster state.
 func (v vault) unwrapKey(cluster string, one *clusterv1.TicketKey) (key [keyBytes]byte, err error) {
 	plain, err := v.wrapping.Open(nil, nil, one.GetWrapped(), additionalData(cluster, one))
 	if err != nil || len(plain) != keyBytes {

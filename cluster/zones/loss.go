@@ -48,8 +48,8 @@ func zonesByNode(view *ring.View) map[string]string {
 	return zoneOf
 }
 
-// quorumGroup is a group that remains available as long as a majority of its nodes are
-// healthy.
+// quorumGroup is a set of nodes, such as the Raft voters, that remains available as long as
+// a majority of them are healthy.
 type quorumGroup struct {
 	name, unit string
 	size       int

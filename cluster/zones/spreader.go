@@ -49,14 +49,14 @@ type Spreader struct {
 	Replicas Replicas
 	Leads    func() bool
 	View     func() *ring.View
-	NATS     func() *api.NATS // returns the cached state, which may be outdated; the result is nil if unknown
+	NATS     func() *api.NATS // returns the cached state of the NATS cluster, which may be outdated, or nil if the state is unknown
 	OnChange func()           // called when the cached NATS state is known to be outdated
 	Log      *slog.Logger
 
 	moved, failed atomic.Uint64
 
 	// These fields are accessed only by the Run method.
-	nodes       map[string]nodeState // node states at the last check
+	nodes       map[string]nodeState // the state of each node when the cluster was last checked
 	stableSince time.Time
 	current     *activeMove // nil if this leader is not moving a replica
 	backoffs    map[target]backoff
@@ -77,8 +77,8 @@ type target struct{ stream, node string }
 type backoff struct {
 	delay time.Duration
 	until time.Time
-	// rejected is true if NATS refused to start the move. Restarting the target node may
-	// fix the cause.
+	// rejected is true if NATS refused to start moving the replica. Restarting the target
+	// node may fix the problem.
 	rejected bool
 }
 
@@ -98,7 +98,7 @@ func (s *Spreader) Run(ctx context.Context) {
 
 func (s *Spreader) step(ctx context.Context, now time.Time) {
 	if !s.Leads() {
-		s.current, s.nodes = nil, nil // NATS completes any move in progress, and the next leader waits for it to finish
+		s.current, s.nodes = nil, nil // NATS finishes moving any replica that is in transit, and the next leader waits for that move
 		return
 	}
 	view := s.View()
@@ -115,7 +115,8 @@ func (s *Spreader) step(ctx context.Context, now time.Time) {
 	}
 }
 
-// trackStability restarts the waiting period if the cluster is unhealthy or its nodes changed.
+// trackStability restarts the stableFor waiting period if the cluster is unhealthy or its
+// nodes have changed.
 func (s *Spreader) trackStability(view *ring.View, nats *api.NATS, now time.Time) {
 	nodes := map[string]nodeState{}
 	for _, n := range view.State.GetNodes() {
@@ -141,8 +142,8 @@ func isHealthy(view *ring.View, nats *api.NATS) bool {
 		!slices.ContainsFunc(nodes, func(n *clusterv1.Node) bool { return n.GetState() != clusterv1.NodeState_NODE_STATE_ACTIVE })
 }
 
-// startMove starts moving the next replica, if necessary. The cached state is used only to
-// decide whether to query NATS for the current state.
+// startMove starts moving the next replica, if necessary. It uses the cached NATS state
+// only to decide whether to query NATS for the current state.
 func (s *Spreader) startMove(ctx context.Context, zoneOf map[string]string, nats *api.NATS, now time.Time) {
 	if _, needed := s.nextMove(cachedLayouts(nats), zoneOf, now); !needed {
 		return
@@ -165,8 +166,8 @@ func (s *Spreader) startMove(ctx context.Context, zoneOf map[string]string, nats
 		s.recordFailure(m, err, now)
 		return
 	}
-	// The move may have started even if the request timed out, so track it in that case
-	// too.
+	// NATS may have started moving the replica even if the request timed out, so track the
+	// move in that case too.
 	s.current = &activeMove{m, now}
 	s.Log.Info("moving a stream replica to another zone", "stream", m.stream, "from", m.from, "from_zone", zoneOf[m.from], "to", m.to, "to_zone", zoneOf[m.to])
 }
@@ -198,8 +199,8 @@ func (s *Spreader) nextMove(layouts []layout, zoneOf map[string]string, now time
 	return move{}, false
 }
 
-// followMove checks whether the current replica move has finished. It cancels the move if
-// it cannot complete.
+// followMove checks whether the current replica move has finished. If the move cannot
+// complete, followMove cancels it.
 func (s *Spreader) followMove(ctx context.Context, nats *api.NATS, now time.Time) {
 	m := s.current
 	p, err := s.Replicas.Placement(ctx, m.stream)
