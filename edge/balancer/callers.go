@@ -10,21 +10,21 @@ import (
 )
 
 const (
-	// maxCallers is the maximum number of tracked addresses. New addresses are ignored
-	// until an entry expires.
+	// maxCallers is the maximum number of load balancer addresses that the server tracks.
+	// At the limit, new addresses are ignored until an entry expires.
 	maxCallers = 64
 	// callerRetention is the time for which the server keeps a caller's address after the
 	// last connection from that address closes.
 	callerRetention = 10 * time.Minute
 )
 
-// Caller is a load balancer that has recently connected to the port.
+// Caller is a load balancer that has recently connected to the health check port.
 type Caller struct {
 	Addr   netip.Addr
-	Silent time.Duration // time since its last connection closed; 0 while it is connected
+	Silent time.Duration // time since the load balancer's last connection closed; 0 while it is connected
 }
 
-// callers tracks the load balancers that connect to the port.
+// callers tracks the load balancers that connect to the health check port.
 type callers struct {
 	mu  sync.Mutex
 	all map[netip.Addr]*caller // guarded by mu; at most maxCallers
@@ -53,7 +53,7 @@ func (c *callers) recordConnect(from netip.Addr, now time.Time) {
 func (c *callers) recordDisconnect(from netip.Addr, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if one := c.all[from]; one != nil && one.open > 0 { // the address is untracked if the map was full
+	if one := c.all[from]; one != nil && one.open > 0 { // the address has no entry if the map was full when the connection opened
 		one.open--
 		one.last = now
 	}

@@ -18,10 +18,10 @@ import (
 // "agent-send" is set.
 const agentCheckDelay = 500 * time.Millisecond
 
-// conn detects a connection's protocol from the first byte after any PROXY header. All HTTP
-// methods start with a capital letter. Any other byte indicates an HAProxy agent check, and
-// so does a timeout. conn responds to an agent check itself and then returns EOF, which
-// makes net/http close the connection.
+// conn is a connection that detects its protocol from the first byte after any PROXY
+// header. All HTTP methods start with a capital letter. Any other byte indicates an HAProxy
+// agent check, and so does a timeout. The conn responds to an agent check itself and then
+// returns EOF, which makes net/http close the connection.
 type conn struct {
 	net.Conn
 	server *Server

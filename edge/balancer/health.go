@@ -21,8 +21,8 @@ const (
 // Each grpc.health.v1 message has a single field, so the wrapperspb types have the same
 // wire format. Using them avoids a dependency on the large grpc-go module.
 type (
-	healthRequest  = wrapperspb.StringValue // HealthCheckRequest: service
-	healthResponse = wrapperspb.UInt32Value // HealthCheckResponse: status
+	healthRequest  = wrapperspb.StringValue // stands in for HealthCheckRequest and its service field
+	healthResponse = wrapperspb.UInt32Value // stands in for HealthCheckResponse and its status field
 )
 
 // The values of HealthCheckResponse.ServingStatus.
@@ -91,8 +91,9 @@ func (s *Server) watch(ctx context.Context, q *connect.Request[healthRequest], o
 	}
 }
 
-// onlyGRPC rejects the other protocols that package connect supports. Their JSON encoding
-// would follow wrapperspb instead of the real health messages.
+// onlyGRPC rejects requests in any protocol other than gRPC. Package connect also supports
+// other protocols, but their JSON encoding would follow wrapperspb instead of the real
+// health messages.
 func onlyGRPC(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.ProtoMajor < 2 || !strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {

@@ -10,7 +10,7 @@ import (
 // Response headers of an HTTP health check.
 const (
 	headerState  = "X-Health-State"  // ready, draining, saturated or unhealthy
-	headerWeight = "X-Health-Weight" // percentage of the highest weight in the cluster
+	headerWeight = "X-Health-Weight" // the node's weight, as a percentage of the highest weight in the cluster
 	headerLoad   = "X-Health-Load"   // percentage of edge.max_connections in use
 	headerRing   = "X-Health-Ring"   // version of the placement ring
 	headerReason = "X-Health-Reason" // why the node is unhealthy

@@ -38,7 +38,8 @@ type Node struct {
 	Dropped func(limit Limit, cause error)
 }
 
-// Limit identifies one of the port's limits. It is used as a metric label.
+// Limit identifies one of the limits of the load balancer port. It is used as a metric
+// label.
 type Limit string
 
 // The values of Limit.

@@ -9,8 +9,8 @@ type Status struct {
 	// Drains is true while the node is moving its clients to other nodes and is not
 	// accepting new clients.
 	Drains bool
-	// Saturated is true while this node is full or over its accept rate, provided that
-	// another node has capacity. It is false if no node has capacity, so that load
+	// Saturated is true while this node is full or over its accept rate limit, provided
+	// that another node has capacity. It is false if no node has capacity, so that load
 	// balancers keep all nodes in rotation.
 	Saturated bool
 	// Undrain makes the agent check cancel HAProxy's drain state. See MayHaveDrained.
@@ -18,8 +18,8 @@ type Status struct {
 	// Percent is the node's weight in the placement ring, adjusted for health, as a
 	// percentage of the highest weight.
 	Percent int
-	// Connections is the current number of clients, and MaxConnections is the limit. A
-	// limit of 0 means unlimited.
+	// Connections is the current number of clients, and MaxConnections is the maximum
+	// number allowed. A maximum of 0 means that there is no limit.
 	Connections, MaxConnections int
 	// Ring is the version of the placement ring that the node is using.
 	Ring uint64

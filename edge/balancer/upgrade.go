@@ -13,8 +13,9 @@ import (
 // operator has set. A node therefore sends "ready" only during the UndrainPeriod that
 // follows an upgrade from that release.
 
-// UndrainPeriod is how long a node sends "ready" after such an upgrade. It is long enough
-// for every load balancer to run its agent check.
+// UndrainPeriod is how long a node responds to HAProxy's agent check with "ready" after an
+// upgrade from release 1f2dc874. It is long enough for every load balancer to run its agent
+// check.
 const UndrainPeriod = 30 * time.Second
 
 // agentFile is a file in the data directory. It records the last hawser version that is

@@ -45,16 +45,16 @@ func (s *Subscription) History() HistoryResult {
 type backfill struct {
 	socket     *socket
 	pages      [][]Publication // newest page first
-	count      int             // total number of publications in pages
+	count      int             // total number of publications in b.pages
 	head       *Position       // end of the channel's history; nil before the first page
 	before     *Position       // cursor for the next page; nil before the first page
 	complete   bool
-	forbidden  bool // the server rejected a page with 403
-	subscribed bool // the temporary subscription exists
+	forbidden  bool // the server rejected a history request with error 403
+	subscribed bool // true while a temporary subscription exists to allow reading the history
 }
 
-// backfillOn returns the backfill of s on the given connection, or nil if s does not need
-// one. The caller must hold client.mu.
+// backfillOn returns the state of loading past publications for s on the given connection,
+// or nil if s does not need any. The caller must hold client.mu.
 func (s *Subscription) backfillOn(on *socket) *backfill {
 	if s.history == 0 || s.granted {
 		return nil
@@ -147,13 +147,14 @@ func (c *Client) requestToggle(on *socket, sub *Subscription) request {
 	})
 }
 
-// advanceBackfill handles the response to one of b's commands. It calls apply with c.mu
-// held, passing the server's error or nil. If apply returns false, the error is treated as
-// a rejection of the subscription.
+// advanceBackfill handles the response to a command that was sent to load past
+// publications. It calls the "apply" function with c.mu held, passing the server's error or
+// nil. If that function returns false, the error is treated as a rejection of the
+// subscription.
 func (c *Client) advanceBackfill(sub *Subscription, b *backfill, err error, apply func(*Error) bool) {
 	var refused *Error
 	if err != nil && !errors.As(err, &refused) {
-		return // the connection ended; the backfill restarts on the next one
+		return // the connection ended; loading the history restarts on the next connection
 	}
 	c.mu.Lock()
 	current := !sub.ended && sub.past == b && b.socket.phases[sub].isPending()

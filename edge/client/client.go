@@ -72,13 +72,13 @@ type Client struct {
 	cfg           Config
 	hasLogger     bool   // Config.Logger was set
 	hasOnState    bool   // Config.OnState was set
-	queue         *queue // callbacks waiting for the dispatch goroutine; readers block when it is full
+	queue         *queue // callbacks waiting for the dispatch goroutine; socket readers block while the queue is full
 	events        chan posted
 	tokenSlot     chan struct{} // semaphore held while Config.Token runs; never closed
 	life          context.Context
 	end           context.CancelCauseFunc // cancels the context that is passed to handlers
 	kill          context.Context
-	cancelSockets context.CancelFunc // cancels the sockets' context, which closes them without a close frame
+	cancelSockets context.CancelFunc // cancels the sockets' context, which closes the sockets without a close frame
 
 	reportedState State // last state passed to OnState; owned by the dispatch goroutine
 
@@ -93,7 +93,7 @@ type Client struct {
 	first  *running // the current connection attempt; nil before the first attempt
 	second *running // the most recent attempt to move to another node
 
-	moveRound *round // URLs of the most recent move; contents guarded by mu
+	moveRound *round // URLs to try for the most recent move to another node; contents guarded by mu
 
 	// Accessed only by the dispatch goroutine.
 	reportedHealth Degraded // last value passed to OnDegraded
@@ -111,9 +111,9 @@ type Client struct {
 	step              string         // guarded by mu; current step of the latest attempt, for error messages
 	pendingConnects   int            // guarded by mu; number of pending Connect calls
 	openEndedConnects int            // guarded by mu; number of pending Connect calls without a deadline
-	warned            bool           // guarded by mu; true once the warning about a stalled Connect call has been logged
+	warned            bool           // guarded by mu; true once the client has logged a warning about a stalled Connect call
 
-	assumed limits // guarded by mu; limits to assume if the server does not report its limits
+	assumed limits // guarded by mu; server limits to assume if the server does not report any
 
 	rand        *rand.Rand               // guarded by mu
 	closeCalled bool                     // guarded by mu
@@ -122,11 +122,11 @@ type Client struct {
 	err         *DisconnectError         // guarded by mu; reason the last connection ended
 	changed     chan struct{}            // guarded by mu; closed and replaced on every state change
 	socket      *socket                  // guarded by mu; the current socket, or nil
-	joining     *socket                  // guarded by mu; a move's new socket, once it has resumed the session
+	joining     *socket                  // guarded by mu; the socket to the node that the client is moving to, once the session has resumed there
 	held        bool                     // guarded by mu; commands are waiting for a new connection
 	session     Session                  // guarded by mu
 	subs        map[string]*Subscription // guarded by mu
-	leaving     []*Subscription          // guarded by mu; ended subscriptions whose unsubscribe command is still to be sent
+	leaving     []*Subscription          // guarded by mu; subscriptions that have ended but whose unsubscribe command has not been sent
 	stats       Stats                    // guarded by mu; the Stalls counter is maintained separately by the queue
 }
 
@@ -168,8 +168,8 @@ func (c *Client) Connect(ctx context.Context) error {
 	if !c.started {
 		c.started = true
 		c.retry, c.stable = stoppedTimer(), stoppedTimer()
-		go c.run()      // Close waits on runDone
-		go c.dispatch() // Close waits on dispatchDone
+		go c.run()      // Close waits for this goroutine by using runDone
+		go c.dispatch() // Close waits for this goroutine by using dispatchDone
 	}
 	c.mu.Unlock()
 	_, hurried := ctx.Deadline()
@@ -197,7 +197,7 @@ func (c *Client) Close(ctx context.Context) error {
 		c.state = Closed
 	}
 	c.mu.Unlock()
-	c.post(machine.CloseCalled{}) // post this first, or the cancellation would be treated as a lost connection
+	c.post(machine.CloseCalled{}) // post this event first; otherwise the cancellation would be treated as a lost connection
 	c.end(ErrClosed)
 	defer c.cancelSockets()
 	stop := context.AfterFunc(ctx, c.cancelSockets)

@@ -24,8 +24,8 @@ const (
 	DefaultWriteTimeout    = 10 * time.Second
 	DefaultStableAfter     = time.Minute
 	DefaultMaxRejections   = 3
-	DefaultQueueLen        = 1024    // messages
-	DefaultMaxMessageBytes = 2 << 20 // bytes; enough for a base64-encoded payload at the default NATS limit of 1 MiB
+	DefaultQueueLen        = 1024    // in messages
+	DefaultMaxMessageBytes = 2 << 20 // in bytes; enough for a base64-encoded payload at the default NATS limit of 1 MiB
 )
 
 // Protocol is a WebSocket subprotocol, which determines how messages are encoded.
@@ -105,7 +105,8 @@ type Config struct {
 	// the node recovers or the connection ends. Use it to warn the user that updates may be
 	// delayed.
 	OnDegraded func(ctx context.Context, d Degraded)
-	// OnGap is the default for SubscriptionConfig.Recover. If both are nil, a gap is only
+	// OnGap is called when publications may have been missed on a subscription that does
+	// not set SubscriptionConfig.Recover. If both callbacks are nil, the gap is only
 	// counted in Stats, and the subscription continues.
 	OnGap func(ctx context.Context, gap Gap) error
 

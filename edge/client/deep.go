@@ -23,8 +23,9 @@ const (
 //
 // Application data that is just within the JSON decoder's nesting limit can exceed it once
 // the protocol's own levels are added. Rejecting such a frame would close the connection,
-// and a channel with history would resend it after every reconnect. Deeply nested values
-// are therefore replaced with placeholders before decoding and restored afterward.
+// and on a channel with history, the server would resend the data after every reconnect.
+// Deeply nested values are therefore replaced with placeholders before decoding and
+// restored afterward.
 func decodeServer(p codec.Protocol, frame []byte) ([]*clientv1.ServerMessage, error) {
 	messages, err := codec.DecodeServer(p, frame)
 	if err == nil || p != codec.JSON {

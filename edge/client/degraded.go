@@ -54,7 +54,8 @@ func (c *Client) handleDegraded(s *socket, m *clientv1.Degraded) func() {
 	return c.healthCallback(c.health())
 }
 
-// notifyMove queues a callback that reports a completed move and the new node's status.
+// notifyMove queues a callback that reports that the client has moved to another node. The
+// callback also reports the new node's status.
 func (c *Client) notifyMove(s *socket) {
 	c.queue.push(func() func() {
 		c.mu.Lock()

@@ -128,9 +128,9 @@ func newDisconnectError(code cause.Code, reason string, err error) *DisconnectEr
 // lostPeer returns the error for a connection that ended without a close frame.
 func lostPeer(err error) *DisconnectError { return newDisconnectError(cause.PeerLost, "", err) }
 
-// newViolationError returns the error for a protocol violation by the server. The advice in
-// cause.Table is meant for the side that violated the protocol. The client ignores that
-// advice and retries, because the likely cause is a faulty proxy.
+// newViolationError returns the error for a protocol violation by the server. The reconnect
+// advice in cause.Table is meant for the side that violated the protocol. The client
+// ignores that advice and retries, because the likely cause is a faulty proxy.
 func newViolationError(code cause.Code, err error) *DisconnectError {
 	d := newDisconnectError(code, "", err)
 	d.Advice = cause.Retry

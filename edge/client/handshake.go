@@ -87,8 +87,8 @@ func (c *Client) upgrade(ctx context.Context, s *socket, t target) *DisconnectEr
 	return nil
 }
 
-// handshaking prevents gws from closing the connection when the handshake is rejected, so
-// that the reason can be read from the response body.
+// handshaking wraps a connection to prevent the gws library from closing it when the server
+// rejects the handshake. The client can then read the reason from the response body.
 type handshaking struct{ *wire }
 
 func (h handshaking) Close() error {
@@ -138,7 +138,7 @@ func parseRetryAfter(value string) time.Duration {
 		return min(time.Duration(seconds)*time.Second, longest)
 	}
 	if date, err := http.ParseTime(value); err == nil {
-		return min(max(time.Until(date), 0), time.Hour) // capped, because the server's clock may differ from the client's
+		return min(max(time.Until(date), 0), time.Hour) // limit the delay, because the server's clock may differ from the client's
 	}
 	return 0
 }
@@ -169,7 +169,7 @@ func refusalOf(response *http.Response, body []byte) (refusal *HandshakeError, t
 	}
 	kind := response.Header.Get("Content-Type")
 	if line, _, _ := strings.Cut(string(body), "\n"); line != "" && (kind == "" || strings.HasPrefix(kind, "text/plain")) {
-		const most = 120 // bytes; enough for one sentence
+		const most = 120 // in bytes; enough for one sentence
 		refusal.Message = strconv.Quote(line[:min(len(line), most)])
 	}
 	return refusal, false

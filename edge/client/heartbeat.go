@@ -3,8 +3,8 @@ package client
 import "time"
 
 const (
-	// socket.startHeartbeat shortens the server's ping interval and pong timeout, but not below
-	// soonPing and soonPong, respectively.
+	// The client uses a shorter ping interval and pong timeout than the server does.
+	// soonPing and soonPong are the lower limits for these shortened values.
 	soonPing = 10 * time.Second
 	soonPong = 5 * time.Second
 

@@ -13,14 +13,14 @@ import (
 	"hawser/proto/tags"
 )
 
-// Limits on the number of internal commands in flight. Internal commands are those that the
-// client sends automatically, such as resubscribing after a reconnect.
+// These constants limit the number of internal commands in flight. Internal commands are
+// those that the client sends automatically, such as resubscribing after a reconnect.
 const (
 	// maxOwnRequests is the number of commands that fit in one frame.
 	maxOwnRequests = codec.MaxMessagesPerFrame
-	// maxLookups is the limit for history requests and, separately, for presence requests.
-	// It is half of the default edge.max_rpc_in_flight, which leaves the other half for the
-	// application.
+	// maxLookups is the maximum number of internal history requests in flight. The same
+	// limit applies separately to presence requests. It is half of the default
+	// edge.max_rpc_in_flight, which leaves the other half for the application.
 	maxLookups = 8
 )
 
@@ -64,7 +64,8 @@ func checkTags(all map[string]string) error {
 	return nil
 }
 
-// limitsOf returns the limits for a connection, and whether the server reported them.
+// limitsOf returns the server's limits for a connection. The second result is true if the
+// server reported those limits.
 func (c *Client) limitsOf(answer *clientv1.Connected) (l limits, told bool) {
 	if m := answer.GetLimits(); m != nil {
 		const most = 1_000_000 // larger limits would overflow the rate limit calculations
@@ -110,9 +111,9 @@ func (c *Client) learnLimits(s *socket, err *DisconnectError) *DisconnectError {
 }
 
 // skipOversized prevents an oversized publication from being replayed after every
-// reconnect. If a subscription has not advanced since the previous oversized message, it is
-// marked to resume at the end of the channel. The skipped publications are reported as a
-// gap. The caller must hold c.mu.
+// reconnect. If a subscription's position has not advanced since the previous oversized
+// message, the subscription is marked to resume at the end of the channel's history. The
+// skipped publications are reported as a gap. The caller must hold c.mu.
 func (c *Client) skipOversized() {
 	for _, sub := range c.subs {
 		if sub.read == nil {
@@ -133,8 +134,8 @@ func (s *socket) setLimits(l limits, told bool) {
 	s.pace.own = now
 }
 
-// commandBudget returns the number of internal commands that may be sent now. The caller
-// must hold Client.mu.
+// commandBudget returns the number of automatic commands, such as resubscribes, that the
+// client may send now. The caller must hold Client.mu.
 func (s *socket) commandBudget(now time.Time) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -145,8 +146,8 @@ func (s *socket) commandBudget(now time.Time) int {
 	return max(min(s.pace.commandBudget(now), s.pace.maxInFlight()-onTheirWay), 0)
 }
 
-// recordSent records that n internal commands were sent. It returns the delay until the
-// rate limit allows more.
+// recordSent records that the client sent n automatic commands, such as resubscribes. It
+// returns the delay until the rate limit allows more.
 func (s *socket) recordSent(n int, now time.Time) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -13,9 +13,9 @@ import (
 	"hawser/proto/cause"
 )
 
-// handleMove handles the server's move request. It runs on readLoop. A request with an
-// unusable URL is safe to ignore, because the server will close the connection if the move
-// is mandatory.
+// handleMove handles the server's request to move to another node. It runs on readLoop. A
+// request with an unusable URL is safe to ignore, because the server will close the
+// connection if the move is mandatory.
 func (c *Client) handleMove(s *socket, m *clientv1.Move) {
 	if _, err := c.defaultTarget().withEndpoint(m.Url); err != nil {
 		c.cfg.Logger.Info("client ignored a request to move to another node because the URL is invalid", "err", err)
@@ -40,17 +40,18 @@ func (c *Client) planMove(to machine.Destination) *round {
 	return c.route.planMove(from, named, to.Node, c.rand)
 }
 
-// arrival describes the move request that led to a new socket.
+// arrival describes the server's request to move to another node. It is stored with the
+// socket that the client opened in response.
 type arrival struct {
 	round *round
 	goal  machine.Destination
-	until time.Time // when the move request expires
+	until time.Time // when the request to move to another node expires
 }
 
-// continueMove tries a move's remaining URLs. The socket s comes from the move's previous
-// attempt. continueMove is called if that attempt reached a degraded node, or reached the
-// node that the client was asked to leave. The old connection no longer accepts commands,
-// so s becomes the current socket before the next attempt.
+// continueMove tries the remaining URLs during a move to another node. It is called if the
+// previous attempt reached a degraded node, or reached the node that the client was asked
+// to leave. The socket s comes from that attempt. The old connection no longer accepts
+// commands, so s becomes the current socket before the next attempt.
 func (c *Client) continueMove(s *socket) {
 	a := s.arrival
 	c.mu.Lock()
@@ -98,8 +99,8 @@ func (c *Client) runMove(ctx context.Context, d machine.StartMove, r *round, ret
 	return c.learnLimits(s, c.serve(ctx, s, c.recordExpiry(answer.ExpiresMs), retired))
 }
 
-// holdCommands delays new commands during a move. The server rejects commands on the old
-// connection as soon as it accepts the new connection.
+// holdCommands delays new commands while the client moves to another node. The server
+// rejects commands on the old connection as soon as it accepts the new connection.
 func (c *Client) holdCommands(ctx context.Context) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -108,7 +109,8 @@ func (c *Client) holdCommands(ctx context.Context) {
 	}
 }
 
-// releaseCommands lets commands use the current connection again after a failed move.
+// releaseCommands lets commands use the current connection again after a move to another
+// node has failed.
 func (c *Client) releaseCommands() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -119,8 +121,9 @@ func (c *Client) releaseCommands() {
 	}
 }
 
-// setJoining directs subscription commands to s. It returns false if s started a new
-// session even though the current session is still alive.
+// setJoining makes the client send subscription commands on s, the socket to the node that
+// it is moving to. It returns false if s started a new session even though the current
+// session is still alive.
 func (c *Client) setJoining(s *socket, answer *clientv1.Connected) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -186,7 +189,7 @@ func (c *Client) caughtUp(s *socket) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, sub := range c.subs {
-		if p := s.phases[sub]; (p == idle || p.isPending()) && !sub.past.isLongOn(s) { // do not delay commands for a backfill that spans several pages
+		if p := s.phases[sub]; (p == idle || p.isPending()) && !sub.past.isLongOn(s) { // do not delay commands while a subscription loads several pages of history
 			return false
 		}
 	}
@@ -205,7 +208,7 @@ func (c *Client) takeOver(s *socket, answer *clientv1.Connected) {
 }
 
 // retireSocket closes a replaced socket once its pending commands have completed. It waits
-// for at most the given duration, because the server would then close the socket anyway.
+// for at most the given duration, after which the server would close the socket anyway.
 func (c *Client) retireSocket(ctx context.Context, s *socket, within time.Duration) *DisconnectError {
 	most := time.NewTimer(within)
 	defer most.Stop()
@@ -258,8 +261,9 @@ func isSafeToResend(err error) bool {
 }
 
 // abandonSocket makes commands wait for a new connection, because s no longer accepts
-// commands. If a move is in progress, that move provides the new connection. Otherwise, the
-// server has completed a move that the client gave up on, so s is unusable and is closed.
+// commands. If a move to another node is in progress, that move provides the new
+// connection. Otherwise, the server has completed a move that the client gave up on, so s
+// is unusable and is closed.
 func (c *Client) abandonSocket(s *socket) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -15,8 +15,9 @@ import (
 	"hawser/proto/cause"
 )
 
-// longest caps durations received from the server so that they cannot overflow
-// time.Duration. At worst, the cap causes an unnecessary token refresh every 41 days.
+// longest is the upper limit for durations received from the server, which prevents them
+// from overflowing time.Duration. At worst, the limit causes an unnecessary token refresh
+// every 41 days.
 const longest = 1000 * time.Hour
 
 // errSlowAnswer ends an attempt if the server does not respond to the connect command in
@@ -82,8 +83,8 @@ func (c *Client) openEitherWay(ctx context.Context, r *round, attempt int, befor
 	return nil, nil, o.err
 }
 
-// openBy races handshakes against the URLs of r and sends the connect command on the first
-// socket that opens.
+// openBy starts overlapping handshakes with the URLs in r, and sends the connect command on
+// the first socket that opens.
 func (c *Client) openBy(ctx context.Context, r *round, attempt int, before func(*socket), streams bool) (o opening, answer *clientv1.Connected) {
 	if o = c.raceDials(ctx, r, attempt, streams); o.err == nil {
 		if answer, o.err = c.sendConnect(ctx, r, o, before); o.err != nil {
@@ -243,8 +244,8 @@ func (c *Client) connectFailure(ctx context.Context, s *socket, err error) *Disc
 	return newViolationError(cause.ProtocolError, err)
 }
 
-// durationFromMillis converts milliseconds received from the server to a duration of at
-// most longest.
+// durationFromMillis converts milliseconds received from the server to a duration. The
+// result is capped at the constant "longest".
 func durationFromMillis(ms uint64) time.Duration {
 	return time.Duration(min(ms, uint64(longest/time.Millisecond))) * time.Millisecond
 }

@@ -7,13 +7,13 @@ import "time"
 // Internal commands, such as resubscribing, may use only the upper half of the bucket. The
 // lower half is reserved for the application's commands, which are counted but never
 // delayed. Restoring many subscriptions therefore does not cause publications to be
-// rate-limited. If the application uses the whole rate, internal commands are still allowed
-// one tenth of it.
+// rate-limited. Even if the application's commands use up the whole rate limit, internal
+// commands may still be sent at one tenth of that rate.
 type pace struct {
 	perSecond int       // commands per second; 0 means unlimited
 	burst     int       // capacity of the bucket
 	full      time.Time // when the bucket will be full again
-	own       time.Time // time of the last internal command
+	own       time.Time // when the client last sent an automatic command, such as a resubscribe
 }
 
 func newPace(l limits) pace { return pace{perSecond: l.perSecond, burst: max(l.burst, 1)} }
@@ -49,7 +49,8 @@ func (p *pace) maxInFlight() int {
 	return min(p.burst-p.burst/2, maxOwnRequests)
 }
 
-// commandBudget returns the number of internal commands that may be sent now.
+// commandBudget returns the number of automatic commands, such as resubscribes, that the
+// client may send now.
 func (p *pace) commandBudget(now time.Time) int {
 	if p.perSecond == 0 {
 		return maxOwnRequests
@@ -64,8 +65,8 @@ func (p *pace) commandBudget(now time.Time) int {
 	return 0
 }
 
-// leastAfter returns the delay until the next internal command is allowed even if the
-// application uses the whole rate.
+// leastAfter returns the delay until the client may send its next automatic command, even
+// if the application's commands use up the whole rate limit.
 func (p *pace) leastAfter(now time.Time) time.Duration {
 	const tenth = 10
 	return p.own.Add(tenth * p.tokenInterval()).Sub(now)
@@ -78,7 +79,7 @@ func (p *pace) nextBatchDelay(now time.Time) time.Duration {
 		return 0
 	}
 	batch := min(max(p.perSecond/10, 1), p.maxInFlight())
-	free := time.Duration(p.burst-p.burst/2-batch) * p.tokenInterval() // a batch can be sent now if refilling the bucket takes no longer than "free"
+	free := time.Duration(p.burst-p.burst/2-batch) * p.tokenInterval() // if the bucket will be full again within this time, a batch can be sent now
 	return max(min(p.full.Sub(now)-free, p.leastAfter(now)), 0)
 }
 

@@ -51,7 +51,7 @@ func (c *Client) findNamed(ctx context.Context, d machine.Dial) (named *target, 
 	}
 	c.mu.Lock()
 	resume, ask := c.resumeToken, c.cfg.AskPlace && !c.placeFailed
-	c.placeFailed = false // skip only one lookup, because a later lookup may return a different node
+	c.placeFailed = false // skip only one home node lookup, because a later lookup may return a different node
 	c.mu.Unlock()
 	if !ask || resume == "" {
 		return nil, false

@@ -55,9 +55,10 @@ type Gap struct {
 	Live bool
 }
 
-// applyPosition sets a subscription's position from a "subscribed" message. It returns a
-// callback that reports the gap, or nil if there is no gap. The parameter "asked" is true
-// if there was anything to recover. The caller must hold c.mu.
+// applyPosition sets a subscription's position from a "subscribed" message. If publications
+// may have been missed, it returns a callback that reports the gap. Otherwise it returns
+// nil. The parameter "asked" is true if there was anything to recover. The caller must hold
+// c.mu.
 func (c *Client) applyPosition(sub *Subscription, m *clientv1.Subscribed, recovered, asked, live bool) func() {
 	from := positionOf(m.GetPosition())
 	if recovered && sub.read != nil && (from == nil || from.Incarnation == sub.read.Incarnation) {
@@ -77,9 +78,9 @@ func (c *Client) applyPosition(sub *Subscription, m *clientv1.Subscribed, recove
 }
 
 // hasRead reports whether s has already read all publications between two positions. This
-// can happen during a move, because the old connection keeps delivering after the client
-// has subscribed on the new one. It returns false if the "from" position precedes the
-// "since" position, which means that the server has lost publications.
+// can happen during a move to another node, because the old connection keeps delivering
+// after the client has subscribed on the new one. It returns false if the "from" position
+// precedes the "since" position, which means that the server has lost publications.
 func (s *Subscription) hasRead(since, from *Position) bool {
 	return s.read != nil && since != nil && from != nil && since.Incarnation == from.Incarnation && from.Incarnation == s.read.Incarnation &&
 		since.Seq <= from.Seq && from.Seq <= s.read.Seq
@@ -107,7 +108,7 @@ func (c *Client) recover(sub *Subscription, gap Gap) {
 }
 
 // handleSkip handles an unsolicited "subscribed" message, which either reports lost
-// publications or just advances the position.
+// publications or just advances the subscription's position.
 func (c *Client) handleSkip(s *socket, m *clientv1.Subscribed) func() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

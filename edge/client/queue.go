@@ -21,7 +21,7 @@ type item struct {
 // same lock.
 type queue struct {
 	limit  int
-	stalls atomic.Uint64 // number of pushes that had to wait
+	stalls atomic.Uint64 // number of times that push had to wait for space in the queue
 
 	work chan struct{} // capacity 1; signals that an item was added; never closed
 	room chan struct{} // capacity 1; signals that the queue may have space; never closed
@@ -69,7 +69,7 @@ func (q *queue) offer(decide func() func()) bool {
 		q.add(item{run: run})
 	}
 	if q.messages < q.limit {
-		signal(q.room) // this call may have consumed a signal intended for the other socket
+		signal(q.room) // pass the signal on, because this call may have consumed one intended for the other socket
 	}
 	return true
 }

@@ -9,7 +9,7 @@ import (
 	"hawser/proto/codec"
 )
 
-// errNoURL ends a move attempt that has no URLs left to try.
+// errNoURL ends an attempt to move to another node when no URLs are left to try.
 var errNoURL = errors.New("no more URLs to try")
 
 // opening is the outcome of the handshake with one URL.

@@ -13,8 +13,8 @@ func (c *Client) warningLogger() *slog.Logger {
 	return slog.Default()
 }
 
-// reportEnd logs that a subscription was ended by the server or by an error from its
-// Recover callback. The caller must not hold c.mu.
+// reportEnd logs that a subscription has ended, either because the server ended it or
+// because its Recover callback returned an error. The caller must not hold c.mu.
 func (c *Client) reportEnd(sub *Subscription, err error) {
 	c.mu.Lock()
 	granted, watched := sub.granted, sub.watched
@@ -27,8 +27,8 @@ func (c *Client) reportEnd(sub *Subscription, err error) {
 	}
 }
 
-// logState logs a state change. If the failure will not be reported by a callback or a
-// pending call (unreported is true), it is also logged as a warning.
+// logState logs a state change. If the "unreported" argument is true, no callback or
+// pending call will report the connection failure, so logState also logs a warning.
 func (c *Client) logState(state State, err *DisconnectError, unreported bool) {
 	if err == nil {
 		c.cfg.Logger.Info("client state changed", "state", state.String())

@@ -15,12 +15,13 @@ type ownKind uint8
 
 const (
 	ownChannel  ownKind = iota // subscribe and unsubscribe
-	ownHistory                 // history pages for a backfill
-	ownPresence                // member lists for OnJoin and OnLeave
+	ownHistory                 // requests for pages of past publications
+	ownPresence                // requests for the member lists that OnJoin and OnLeave need
 	ownKinds    = iota
 )
 
-// request is an internal command and its response callback.
+// request is a command that the client sends automatically, together with the callback for
+// its response.
 type request struct {
 	command *clientv1.ClientMessage
 	done    answer
@@ -170,9 +171,9 @@ func (c *Client) trackRequest(s *socket, kind ownKind, m *clientv1.ClientMessage
 	}}
 }
 
-// markPending marks sub as pending on s and discards any request for sub that is still
-// pending on the old socket. Accepting both responses would make the subscription's
-// position ambiguous. The caller must hold c.mu.
+// markPending records that a request for the subscription is pending on s. It discards any
+// request for the same subscription that is still pending on the old socket. Accepting both
+// responses would make the subscription's position ambiguous. The caller must hold c.mu.
 func (c *Client) markPending(s *socket, sub *Subscription, p phase) {
 	s.phases[sub] = p
 	if sub.requestedAt.IsZero() {

@@ -18,7 +18,8 @@ const (
 	// URLs remain to be tried. It exceeds the round-trip time of any network that can
 	// complete a TLS handshake within ConnectTimeout.
 	answerTimeout = 3 * time.Second
-	// maxDoublings limits how many times the initial stagger and answerTimeout are doubled.
+	// maxDoublings limits how many times the client doubles the stagger delay and
+	// answerTimeout.
 	maxDoublings = 2
 	// spareHandshakes is the number of extra handshakes to try after a timeout if only one
 	// URL is configured. A load balancer may still be sending connections to the
@@ -27,7 +28,8 @@ const (
 )
 
 // route chooses which URL to try next. It does not perform any I/O. Client.mu guards the
-// route and its rounds. The JavaScript and Python SDKs implement the same rules.
+// route and every round (a pass over the URLs) that it creates. The JavaScript and Python
+// SDKs implement the same rules.
 type route struct {
 	order     []target          // configured URLs, in order of preference
 	nodes     map[target]string // the node most recently reached through each configured URL
@@ -37,8 +39,8 @@ type route struct {
 	stuck     bool              // an attempt to move away from the current connection failed on every URL
 }
 
-// round is one pass over the URLs during a reconnect or a move. It consists of one or more
-// attempts.
+// round is one pass over the URLs during a reconnect or a move to another node. It consists
+// of one or more connection attempts.
 type round struct {
 	queue   []target // URLs not yet dialed
 	pending []target // URLs that the current attempt is still waiting for
@@ -51,8 +53,8 @@ func newRoute(urls []target) route {
 	return route{order: urls, nodes: make(map[target]string)}
 }
 
-// reconnectRound returns the round of URLs for the next attempt. The parameter "named", if not
-// nil, is a URL provided by the server and is tried first.
+// reconnectRound returns the URLs to try in the next connection attempt. The parameter
+// "named", if not nil, is a URL provided by the server and is tried first.
 func (rt *route) reconnectRound(named *target) *round {
 	if rt.round == nil {
 		rt.round = &round{queue: slices.Clone(rt.order)}
@@ -74,8 +76,8 @@ type departure struct {
 	degraded bool
 }
 
-// planMove returns the round of URLs for a move to the given node, whose name may be empty.
-// The parameter "named", if not nil, is the URL to try first. URLs of equal rank are
+// planMove returns the URLs to try when moving to the given node, whose name may be empty.
+// The parameter "named", if not nil, is the URL to try first. Equally preferred URLs are
 // shuffled so that a node's clients spread across the other nodes.
 func (rt *route) planMove(from departure, named *target, node string, random *rand.Rand) *round {
 	queue := remove(slices.Clone(rt.order), from.url)
@@ -103,8 +105,9 @@ func (rt *route) planMove(from departure, named *target, node string, random *ra
 	return &round{queue: queue, move: true, from: from.node}
 }
 
-// fallbackRound returns a round that tries t with HTTP streaming. For a reconnect, the round
-// includes the other URLs, so that an unresponsive t does not cause a second long wait.
+// fallbackRound returns the URLs to try with HTTP streaming, starting with t. For a
+// reconnect, the result also includes the other URLs, so that an unresponsive t does not
+// cause a second long wait.
 func (rt *route) fallbackRound(r *round, t target) *round {
 	if r.move {
 		return &round{queue: []target{t}}

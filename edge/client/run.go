@@ -91,7 +91,7 @@ func (c *Client) applyEffect(e machine.Effect, p *posted) {
 		c.releaseCommands()
 	case machine.FinishMove:
 		p.take()
-		c.first.retired <- e.Within // never blocks, because an attempt is replaced only once
+		c.first.retired <- e.Within // never blocks, because a connection is replaced only once
 		c.first = c.second
 	case machine.StartRetryTimer:
 		c.retry.Reset(e.Floor + c.jitter(e.Jitter))
@@ -111,7 +111,7 @@ func (c *Client) applyEffect(e machine.Effect, p *posted) {
 // running holds the handles that the run goroutine uses to end an attempt.
 type running struct {
 	end     context.CancelFunc // closes the connection immediately, with a close frame
-	retired chan time.Duration // capacity 1; send a timeout to close the connection once pending calls finish or time out
+	retired chan time.Duration // capacity 1; sending a duration closes the connection once its pending calls finish or that duration elapses
 }
 
 // startAttempt starts the session goroutine for a connection attempt. The run goroutine
@@ -180,7 +180,7 @@ func (c *Client) dispatch() {
 	}
 }
 
-// jitter returns a random duration less than the given ceiling.
+// jitter returns a random duration less than the given maximum.
 func (c *Client) jitter(ceiling time.Duration) time.Duration {
 	if ceiling <= 0 {
 		return 0

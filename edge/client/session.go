@@ -20,9 +20,9 @@ const (
 	tokenTimeout = 30 * time.Second
 )
 
-// runAttempt obtains a token, connects and serves the connection until it ends. It returns a
-// non-nil error that describes why the connection ended. During a move, runMove runs
-// concurrently to open the replacement connection.
+// runAttempt obtains a token, connects and serves the connection until it ends. It returns
+// a non-nil error that describes why the connection ended. During a move to another node,
+// runMove runs concurrently to open the replacement connection.
 func (c *Client) runAttempt(ctx context.Context, d machine.Dial, retired <-chan time.Duration) *DisconnectError {
 	if err := c.renewToken(ctx, TokenReason(d.Token)); err != nil {
 		return tokenFailure(err)

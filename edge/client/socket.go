@@ -28,7 +28,7 @@ type socket struct {
 	gws.BuiltinEventHandler
 
 	// These fields do not change after the socket is opened.
-	attempt   int // number of the attempt that opened the socket
+	attempt   int // sequence number of the connection attempt that opened the socket
 	place     target
 	arrival   arrival // zero unless the socket was opened to move to another node
 	streams   bool    // uses HTTP streaming instead of a real WebSocket
@@ -42,7 +42,7 @@ type socket struct {
 	ended     chan struct{}                  // closed by readLoop after it sets the err field
 	quit      chan struct{}                  // closed by unblockReadLoop to unblock onPush
 	nudge     chan struct{}                  // capacity 1; wakes the session goroutine; never closed
-	drained   chan struct{}                  // closed once the socket is draining and has no pending commands
+	drained   chan struct{}                  // closed once the socket rejects new commands and has no pending ones
 	loops     sync.WaitGroup
 	quitOnce  sync.Once
 	dryOnce   sync.Once // ensures that the drained channel is closed only once
@@ -92,8 +92,9 @@ func (s *socket) cancelPending(id uint32) bool {
 	return ok
 }
 
-// removePending removes a command from the pending set. If the socket is draining and that
-// was the last pending command, the drain completes. The caller must hold s.mu.
+// removePending removes a command from the set of commands that await a response. If the
+// socket is draining and no commands remain, it closes the s.drained channel. The caller
+// must hold s.mu.
 func (s *socket) removePending(id uint32) {
 	delete(s.waiting, id)
 	if s.leaving && len(s.waiting) == 0 {
@@ -173,10 +174,10 @@ func (s *socket) readLoop() {
 }
 
 // findOversized returns the ID of the command that caused the server to close the
-// connection with too_big, and records the command's size. An oversized command can be sent
-// if the server does not report its limits. Each large command is sent in a separate frame,
-// so the largest pending command must be the cause. The result is 0 if there is no such
-// command. The caller must hold s.mu.
+// connection with too_big, and records the command's size. The client may send an oversized
+// command if the server does not report its limits. Each large command is sent in a
+// separate frame, so the largest pending command must be the cause. The result is 0 if
+// there is no such command. The caller must hold s.mu.
 func (s *socket) findOversized(waiting map[uint32]sent) (culprit uint32) {
 	if !s.tooLong {
 		return 0
@@ -252,9 +253,9 @@ func (s *socket) dispatch(m *clientv1.ServerMessage) {
 func (s *socket) OnClose(_ *gws.Conn, err error) {
 	s.err = s.endOf(err)
 	if s.greeted && s.err.Cause.Code == cause.TooBig && s.err.Advice == cause.Stop {
-		// The standard advice is to stop, because a client might resend the oversized
-		// message. This client fails only the oversized call, so it can safely reconnect
-		// and continue with the other calls.
+		// The standard advice for this close code is not to reconnect, because a client
+		// might resend the oversized message. This client fails only the oversized call, so
+		// it can safely reconnect and continue with the other calls.
 		s.tooLong, s.err.Advice = true, cause.Retry
 	}
 }

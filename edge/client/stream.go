@@ -74,7 +74,7 @@ func (c *Client) runStreamingRPC(ctx context.Context, rpc *clientv1.Rpc, take fu
 		if err != nil {
 			return err
 		}
-		begun := false // once this is set, a retry would deliver responses twice
+		begun := false // once this is true, retrying the RPC would deliver responses twice
 		err = s.receiveResponses(ctx, id, answers, func(data []byte) bool { begun = true; return take(data) })
 		if begun || !isSafeToResend(err) {
 			return err
@@ -141,8 +141,8 @@ func (s *socket) cancelStream(id uint32) {
 	}
 }
 
-// sendFlowControl extends the window of a streaming RPC or cancels it. The server does not
-// respond to this command.
+// sendFlowControl either extends the flow control window of a streaming RPC or cancels the
+// RPC. The server does not respond to this command.
 func (s *socket) sendFlowControl(id uint32, how *clientv1.Stream) {
 	s.mu.Lock()
 	s.pace.takeToken(time.Now())

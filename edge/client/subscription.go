@@ -60,20 +60,20 @@ type Subscription struct {
 	left    chan struct{}         // closed once the subscription no longer exists on the server
 
 	// Guarded by client.mu.
-	grant            string            // grant for a server-side subscription; otherwise empty
+	grant            string            // the server's authorization (grant) for a subscription that the backend created; otherwise empty
 	source           *socket           // socket that delivers the publications, or nil
 	broken           bool              // delivery was interrupted, so publications may be missing
 	read             *Position         // position of the last queued publication; nil for a channel without history
 	past             *backfill         // past publications that have not been delivered yet; may be nil
 	found            int               // number of past publications delivered
-	handled          *Position         // position of the last publication passed to handler
+	handled          *Position         // position of the last publication passed to the handler
 	stuck            *Position         // the subscription's position when the last oversized message arrived
-	skip             bool              // the oversized message recurred, so resume without a position
+	skip             bool              // an oversized message arrived again, so resubscribe without a position to skip it
 	granted          bool              // the server has accepted the subscription, and the "ready" channel is closed
 	requestedAt      time.Time         // when the subscription was first requested
 	refusal          *Error            // the most recent temporary rejection
 	members          map[string]Member // members reported to the application, by session ID
-	presenceDisabled bool              // presence is disabled, and a warning has been logged
+	presenceDisabled bool              // the channel has presence disabled, and the client has logged a warning
 	watched          bool              // Done was called, so the application will notice when the subscription ends
 	ended            bool              // the subscription has ended, and the "done" channel is closed
 	err              error             // reason the subscription ended; nil after Unsubscribe
@@ -84,7 +84,7 @@ type phase uint8
 
 const (
 	idle   phase = iota // not requested yet
-	paging              // waiting for a history page for the backfill
+	paging              // waiting for a page of past publications
 	asked               // waiting for the response to the subscribe command
 	live                // accepted by the server
 	rests               // rejected temporarily; will be retried after a backoff

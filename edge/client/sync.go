@@ -9,8 +9,8 @@ import (
 )
 
 // subscriptionSocket returns the socket to use for subscribe and unsubscribe commands.
-// During a move, this is the new socket, or nil while that socket is still connecting. The
-// caller must hold c.mu.
+// During a move to another node, it returns the new socket, or nil while that socket is
+// still connecting. The caller must hold c.mu.
 func (c *Client) subscriptionSocket() *socket {
 	if c.joining != nil {
 		return c.joining
@@ -138,7 +138,7 @@ func (c *Client) acceptSubscription(s *socket, m *clientv1.Subscribed) func() {
 	close(sub.ready)
 	s.phases[sub] = live
 	c.subs[m.Channel] = sub
-	c.wakeSession() // if a move is in progress, subscribe on the new socket too
+	c.wakeSession() // if the client is moving to another node, subscribe on the new socket too
 	return func() {
 		if sub.handler = c.cfg.Accept(c.life, sub); sub.handler == nil {
 			c.endSubscription(sub, nil)

@@ -48,7 +48,7 @@ func (c *Client) tokenWanted(reason TokenReason) TokenReason {
 
 // fetchToken calls Config.Token and stores the result. The token's expiry is unknown until
 // the server reports it. Calls are serialized, because two session goroutines run during a
-// move.
+// move to another node.
 func (c *Client) fetchToken(ctx context.Context, reason TokenReason) error {
 	ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
 	defer cancel()

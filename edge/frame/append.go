@@ -30,15 +30,15 @@ func (op Opcode) Data() bool { return op == Text || op == Binary }
 
 // Size limits in bytes, from RFC 6455 §5.2 and §5.5.
 const (
-	MaxControlPayload = 125                   // payload of a ping, pong or close frame
-	MaxCloseReason    = MaxControlPayload - 2 // close reason, which follows the 2-byte status code
+	MaxControlPayload = 125                   // maximum payload of a ping, pong or close frame
+	MaxCloseReason    = MaxControlPayload - 2 // maximum length of the reason that follows a close frame's 2-byte status code
 	MaxHeader         = 14                    // 2 fixed bytes, a 64-bit length and a masking key
 )
 
 // The bits of the first two header bytes, RFC 6455 §5.2.
 const (
 	bitFIN  = 0x80
-	bitRSV1 = 0x40 // compressed, RFC 7692 §6
+	bitRSV1 = 0x40 // marks a compressed message (RFC 7692 §6)
 	bitRSV2 = 0x20
 	bitRSV3 = 0x10
 	maskOp  = 0x0f
@@ -121,7 +121,7 @@ func Size(n int) int {
 }
 
 // appendHeader appends the header of a final frame. It uses the shortest length encoding,
-// as RFC 6455 §5.2 requires. mask must be bitMask or 0.
+// as RFC 6455 §5.2 requires. The mask argument must be bitMask or 0.
 func appendHeader(dst []byte, op Opcode, n int, mask byte) []byte {
 	if op.Control() && n > MaxControlPayload {
 		panic(fmt.Sprintf("frame: control frame with opcode %d has a %d-byte payload; the limit is %d", op, n, MaxControlPayload))

@@ -87,20 +87,20 @@ type Guard struct {
 	// State of the frame that is being read.
 	stage  stage
 	first  byte   // first header byte
-	left   uint64 // payload bytes remaining; also accumulates the extended length
-	key    uint32 // masking key, rotated so that its low byte applies to the next byte; 0 for Client
+	left   uint64 // payload bytes remaining; while the header is being read, accumulates the extended length
+	key    uint32 // masking key, rotated so that its low byte unmasks the next payload byte; 0 if the role is Client
 	second byte   // second header byte
-	due    uint8  // bytes remaining in the extended length, the key or the close code
+	due    uint8  // bytes remaining in the extended length, the masking key or the close code
 
 	// State of the message that is being read.
 	message   uint32 // total payload length of the frames so far
 	fragments uint32 // number of frames so far
-	open      byte   // first header byte of the first frame; 0 between messages
+	open      byte   // first header byte of the message's first frame; 0 between messages
 	text      textState
 
 	// Information about how the stream ended.
 	code   cause.Code // the code in the peer's close frame
-	broken rule       // the violated rule, in stageBroken
+	broken rule       // the rule that the peer violated; set in stageBroken
 }
 
 // stage identifies the part of a frame that the Guard expects next.
@@ -354,7 +354,7 @@ func (g *Guard) checkContent(p []byte) (n int, r rule) {
 }
 
 // codeByte consumes one byte of a close frame's status code. Each byte is shifted into
-// g.code, so two bytes replace its initial value, cause.NoStatus.
+// g.code, so after two bytes the field no longer holds its initial value, cause.NoStatus.
 func (g *Guard) codeByte(c byte) (n int, r rule) {
 	g.code = g.code<<8 | cause.Code(c^byte(g.key))
 	if g.due--; g.due == 0 && !validCode(g.code) {

@@ -79,7 +79,7 @@ func multibyteCharLen(word uint32) int {
 	case word&0xc0c0f0 == 0x8080e0 && word&0x200f != 0 && word&0x200f != 0x200d:
 		return 3
 	case word&0xc0c0c0f8 == 0x808080f0 && word&0x3007 != 0 && word&7 < 4:
-		return 4 // excludes private-use plane 16, which textState.step handles
+		return 4 // this case excludes private-use plane 16, which textState.step handles
 	}
 	return 0
 }

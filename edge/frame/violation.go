@@ -18,7 +18,7 @@ func (v *Violation) Error() string { return "frame: " + v.Reason }
 // garbage collector does not have to scan the Guard.
 type rule uint8
 
-// The rules, listed in the same order as the checks.
+// These are the framing rules, listed in the order in which a Guard checks them.
 const (
 	noViolation rule = iota
 	reservedBit

@@ -68,8 +68,8 @@ type Config struct {
 	// The header is ignored in requests from other addresses. By default, the list is
 	// empty.
 	ForwardedFrom []netip.Prefix
-	// PublicURLs indicates that the operator has configured node URLs that are also valid
-	// behind a proxy. If it is false, node URLs are never sent to clients that connect
+	// PublicURLs indicates that the operator has configured node URLs that clients behind a
+	// proxy can also use. If it is false, node URLs are never sent to clients that connect
 	// through a proxy.
 	PublicURLs bool
 	// Paths lists the patterns that may follow the tenant in a client's URL path. See
@@ -91,9 +91,9 @@ type Config struct {
 	// locally. If Deps.Placer is nil, all clients are served locally.
 	Placement string
 	// PeekTimeout limits how long the server waits for the connect message that determines
-	// placement. After the timeout, the client is served locally. The default is 10s. The
-	// value should equal the actors' ConnectTimeout, because both timeouts start at the
-	// handshake.
+	// which node serves the client. After the timeout, the client is served locally. The
+	// default is 10s. The value should equal the actors' ConnectTimeout, because both
+	// timeouts start at the handshake.
 	PeekTimeout time.Duration
 	// RelayTimeout limits the time to open a relay to another node. After the timeout, the
 	// client is served locally. The default is 2s.

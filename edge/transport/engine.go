@@ -87,7 +87,8 @@ type Recorder interface {
 	// Placed records one placement decision.
 	Placed(how Decision)
 	// RelayOpened and RelayClosed record the start and end of a relayed connection. For
-	// each RelaySide, the difference between the two counts is the number of open relays.
+	// each RelaySide, the number of open relays is the number of RelayOpened calls minus
+	// the number of RelayClosed calls.
 	RelayOpened(side RelaySide)
 	RelayClosed(side RelaySide)
 	// Relayed counts the bytes that the entry node forwards in either direction.
@@ -110,7 +111,7 @@ type core struct {
 	guests     *relay.Guests
 	relays     *relay.Entry
 
-	conns    sync.WaitGroup // open sockets, including those in the handshake
+	conns    sync.WaitGroup // counts open sockets, including those still in the handshake
 	stopping atomic.Bool
 
 	acceptErrorLog rate.Sometimes // rate limiter for logAcceptError
@@ -137,7 +138,7 @@ func (e *core) acquireSlot(from netip.Addr, descriptor int) (in admission.Entry,
 	return in, ok
 }
 
-// route parses an HTTP request head and classifies the request. It returns a refusal if the
+// route parses and classifies the head of an HTTP request. It returns a refusal if the
 // request is rejected or redirected.
 func (e *core) route(head []byte, in *admission.Entry) (admission.Request, *admission.Refusal) {
 	req, refusal := e.admission.Route(head, in)

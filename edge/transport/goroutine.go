@@ -26,7 +26,7 @@ type goroutineEngine struct {
 	listener net.Listener          // guarded by mu
 	first    *socket               // guarded by mu; head of the linked list of open sockets
 	sockets  int                   // guarded by mu; number of open sockets
-	pending  map[net.Conn]struct{} // guarded by mu; sockets in the handshake
+	pending  map[net.Conn]struct{} // guarded by mu; sockets that have not completed their handshake
 	closed   bool                  // guarded by mu
 }
 
@@ -94,7 +94,7 @@ func (e *goroutineEngine) placeConn(nc net.Conn, s *pendingConn, buf []byte) boo
 	nc.SetReadDeadline(s.handshakeAt.Add(e.config.PeekTimeout))
 	token, first, err := e.peekFirstMessage(nc, s, buf)
 	if err != nil || s.Early && len(s.early) == 0 {
-		return false // the client disconnected, or the request was replayed early data
+		return false // the client disconnected, or the request was a replay of TLS early data
 	}
 	nc.SetReadDeadline(time.Time{})
 	if first != message.FirstConnect {

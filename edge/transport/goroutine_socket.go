@@ -27,18 +27,19 @@ type socket struct {
 	nc        net.Conn
 	rawWriter *tcp.Writer // non-blocking writer; nil unless this is plain TCP on Linux
 	conn      message.Conn
-	remote    netip.Addr // the address counted against the per-IP limit
+	remote    netip.Addr // the address to which the per-IP connection limit applies
 	cookie    uint64     // kernel socket cookie; 0 unless Config.SocketCookies is set
 
-	// Owned by readLoop, except for its Failed method.
+	// Only readLoop may use this reader, except that other goroutines may call its Failed
+	// method.
 	in message.Reader
 
 	// Accessed from any goroutine.
 	refs        atomic.Int32  // number of running readLoop and writeLoop goroutines
 	writing     atomic.Bool   // writeLoop is running
-	closeQueued atomic.Bool   // our close frame is queued
+	closeQueued atomic.Bool   // the server's close frame has been queued
 	closeCode   atomic.Uint32 // the client's close code, or 0 if it has not sent a close frame
-	endCause    atomic.Uint32 // how the TCP connection ended, as a cause.End plus 1; 0 until recorded
+	endCause    atomic.Uint32 // 1 plus the cause.End that describes how the TCP connection ended; 0 until recorded
 
 	next, prev *socket // guarded by goroutineEngine.mu
 }
@@ -159,7 +160,8 @@ func (k *socket) release() {
 }
 
 // recordEnd stores how the TCP connection ended. It does nothing if the cause is already
-// recorded or the client sent a close frame. err is the result of the last read or write.
+// recorded or the client sent a close frame. The err argument is the result of the last
+// read or write.
 func (k *socket) recordEnd(err error) {
 	if k.closeCode.Load() == 0 && k.endCause.Load() == 0 {
 		k.endCause.CompareAndSwap(0, 1+uint32(tcp.ClassifyConnEnd(k.nc, err)))
@@ -209,7 +211,7 @@ func (k *socket) startWriter() {
 	if !k.acquire() {
 		return
 	}
-	go k.writeLoop() // drops its reference when it exits
+	go k.writeLoop() // writeLoop drops its reference to the socket when it exits
 }
 
 // writeLoop writes until the outbox is empty. It does not need a timeout, because a client

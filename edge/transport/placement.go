@@ -35,7 +35,7 @@ type Placement struct {
 	Node     string // node ID
 	PeerAddr string // address for relay connections; empty if there is none
 	URL      string // ws or wss URL for clients, without a path; empty if there is none
-	Version  uint64 // version of the placement ring that was used
+	Version  uint64 // version of the placement ring that was used for the lookup
 	Fresh    bool   // true if the session has not been created yet
 }
 
@@ -59,9 +59,9 @@ var Decisions = []Decision{DecideHere, DecideRelay, DecideRedirect, DecideUnreac
 // attached to an actor.
 type pendingConn struct {
 	admission.Request
-	remote      netip.Addr       // the address counted against the per-IP limit
+	remote      netip.Addr       // the address to which the per-IP connection limit applies
 	client      netip.Addr       // client address reported by a proxy or an entry node, if any
-	handshakeAt time.Time        // when the handshake completed; zero if no time was spent waiting
+	handshakeAt time.Time        // when the handshake completed; zero if the connection did not wait afterward
 	early       []byte           // bytes already read from the client
 	first       *message.Decoded // the decoded form of the first message in s.early; nil if not decoded yet
 	entryNode   string           // ID of the relaying node; empty for a direct client
@@ -81,8 +81,8 @@ func (e *core) placementEnabled() bool {
 func (e *core) needsFirstMessage(s *pendingConn) bool { return s.Early || e.placementEnabled() }
 
 // keepsURL reports whether a client must keep using its current URL. It returns true if the
-// client is behind a proxy and node URLs are derived from listen addresses, because those
-// URLs would bypass the proxy.
+// client is behind a proxy and node URLs are derived from listen addresses. A client that
+// used such a node URL would bypass the proxy.
 func (e *core) keepsURL(viaProxy bool) bool { return viaProxy && !e.config.PublicURLs }
 
 // decidePlacement decides where to serve a connection, based on the resume token in its first

@@ -26,7 +26,7 @@ func (s *pollSocket) handleHead(b []byte) {
 	if s.state.entry.Proxied {
 		if s.stripProxyHeader(head) {
 			request := s.state.head
-			s.state.head = nil // restart the search for the blank line
+			s.state.head = nil // restart the search for the blank line that ends the request head
 			s.handleHead(request)
 		}
 		return
@@ -45,7 +45,7 @@ func (s *pollSocket) handleHead(b []byte) {
 		return
 	}
 	req, refusal := s.loop.engine.route(head[:end], s.state.entry)
-	s.held = !s.state.entry.Counted // routing may have changed the admission decision
+	s.held = !s.state.entry.Counted // routing the request may have changed whether the socket is admitted
 	if remote := s.state.entry.Remote; remote != s.countedAddr() {
 		s.setCountedAddr(remote)
 	}
@@ -67,8 +67,8 @@ func (s *pollSocket) handleHead(b []byte) {
 	}
 }
 
-// setCountedAddr stores the address that was counted against the per-IP limit. If no per-IP
-// limit is configured, addr is invalid and the call does not allocate.
+// setCountedAddr stores the address to which the per-IP connection limit applies. If no
+// per-IP limit is configured, addr is invalid and the call does not allocate.
 func (s *pollSocket) setCountedAddr(addr netip.Addr) {
 	if addr.IsValid() {
 		s.remote = &addr
@@ -159,7 +159,7 @@ func (s *pollSocket) handOffToHTTP(head []byte, client netip.Addr) {
 		return
 	}
 	web := &webConn{Conn: nc, client: client, early: bytes.Clone(head), onClose: func() { e.releaseSlot(remote) }}
-	go e.web.serve(web) // tracked by e.conns; web.close unblocks it
+	go e.web.serve(web) // tracked by e.conns; returns early if e.web is closed
 }
 
 // startPeek starts waiting for the client's first message, which determines where the
@@ -202,7 +202,8 @@ func (s *pollSocket) openLocally(how Decision) {
 	s.open(s.finishPeek())
 }
 
-// finishPeek stores the peeked bytes in the pending connection and returns it.
+// finishPeek stores the bytes that were read so far in the socket's pendingConn, and
+// returns that pendingConn.
 func (s *pollSocket) finishPeek() *pendingConn {
 	st := s.state.pending
 	st.early, st.first = s.state.peek.Seen, s.state.peek.Decoded

@@ -25,7 +25,7 @@ type pollEngine struct {
 	core
 	start   time.Time      // immutable; the reference point for all deadlines
 	loops   []*pollLoop    // immutable after newPollEngine
-	running sync.WaitGroup // one goroutine per loop
+	running sync.WaitGroup // counts the goroutines that run the epoll loops
 
 	mu       sync.Mutex
 	listener *os.File // guarded by mu; a duplicate of the listener's descriptor

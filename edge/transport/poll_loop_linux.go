@@ -51,9 +51,9 @@ type pollLoop struct {
 	slots              []*pollSocket // guarded by mu; indexed by slot number; free slots are nil
 	free               []uint32      // guarded by mu; free slot numbers
 	closeDeadlines     []deadline    // guarded by mu; sockets that are closing
-	handshakeDeadlines []deadline    // guarded by mu; sockets in the handshake
+	handshakeDeadlines []deadline    // guarded by mu; sockets that have not completed their handshake
 	peekDeadlines      []deadline    // guarded by mu; sockets waiting for their first message
-	relayDeadlines     []deadline    // guarded by mu; sockets waiting for their home node
+	relayDeadlines     []deadline    // guarded by mu; sockets waiting for a response from their home node
 	stalled            []*pollTunnel // guarded by mu; relayed clients that are not reading their data
 	ticking            bool          // guarded by mu; the loop will wake up after loopTick
 	ended              bool          // guarded by mu; the loop no longer accepts sockets
@@ -116,7 +116,7 @@ func (l *pollLoop) adopt(fd int, st *pendingConn) error {
 	return l.add(s)
 }
 
-// add assigns a slot to s and registers it with epoll. The caller must hold l.mu.
+// add assigns a slot to s and registers the socket with epoll. The caller must hold l.mu.
 func (l *pollLoop) add(s *pollSocket) error {
 	if l.ended {
 		return net.ErrClosed
@@ -300,7 +300,7 @@ func (l *pollLoop) dispatch(ev *syscall.EpollEvent) {
 		s.openAdopted()
 	}
 	if s.stage == stageRelayPending && !s.advanceRelay() {
-		return // another event is triggered when the home node responds
+		return // the socket gets another epoll event when the home node responds
 	}
 	if ev.Events&syscall.EPOLLOUT != 0 {
 		s.handleWritable()

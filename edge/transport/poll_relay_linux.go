@@ -22,22 +22,23 @@ const tunnelBufferBytes = relay.MaxFrame
 type relayAttempt struct {
 	to    Placement
 	key   relay.TrunkKey
-	trunk *relay.Trunk // owned by the loop; the trunk that carried the request
+	trunk *relay.Trunk // owned by the loop; the shared connection that carried the relay request
 
 	update    *relayUpdate // guarded by pollLoop.mu; nil if no update is pending
 	abandoned bool         // guarded by pollLoop.mu; further updates are discarded
 }
 
 // relayUpdate reports the progress of a relayAttempt. At most one field is set. If none is
-// set, the home node has accepted the client's relay line.
+// set, the home node has accepted the client over a trunk (a shared relay connection).
 type relayUpdate struct {
-	trunk *relay.Trunk // a trunk to the home node is ready
+	trunk *relay.Trunk // a shared connection to the home node that is ready for use
 	nc    net.Conn     // the home node accepted the client on this dedicated connection
 	err   error
 }
 
-// pollTunnel connects a relayed client's socket to a line on a relay trunk. The socket
-// stays in its epoll loop, so the tunnel does not need its own goroutine.
+// pollTunnel connects a relayed client's socket to a relay.Line, which carries the client's
+// data over a shared connection to the home node. The socket stays in its epoll loop, so
+// the tunnel does not need its own goroutine.
 type pollTunnel struct {
 	// Immutable after requestLine.
 	socket *pollSocket
@@ -84,11 +85,11 @@ func (s *pollSocket) startRelay(to Placement) {
 }
 
 // dialHomeAsync connects to the client's home node on a new goroutine and posts the result
-// to the loop. If the "shared" argument is true, it tries a trunk before falling back to a
-// dedicated connection.
+// to the loop. If the "shared" argument is true, it tries a shared connection (a trunk)
+// before falling back to a dedicated connection.
 func (s *pollSocket) dialHomeAsync(shared bool) {
 	e, h, st := s.loop.engine, s.state.attempt, *s.state.pending
-	st.early = bytes.Clone(st.early) // after a timeout, the loop processes these bytes in place
+	st.early = bytes.Clone(st.early) // copy the bytes, because the loop processes the original in place after a timeout
 	e.conns.Go(func() {
 		update := e.dialHome(h, &st, shared)
 		if !s.loop.postRelayUpdate(s, h, update) && update.nc != nil {
@@ -198,8 +199,8 @@ func (s *pollSocket) fallBackToLocal(err error) {
 	s.open(st)
 }
 
-// abandonRelayAttempt stops a relay attempt. It closes the attempt's relay line, or any
-// connection that the loop has not picked up yet.
+// abandonRelayAttempt stops a relay attempt. It closes the attempt's relay.Line, or any
+// connection to the home node that the loop has not started using yet.
 func (s *pollSocket) abandonRelayAttempt() {
 	l, state := s.loop, s.state
 	l.mu.Lock()
@@ -425,7 +426,7 @@ func (p *pollTunnel) close() {
 }
 
 // endRelay cleans up the relay attempt or tunnel of a socket that is closing, and reports
-// to the home node how the socket ended. err is the result of the last read.
+// to the home node how the socket ended. The err argument is the result of the last read.
 func (s *pollSocket) endRelay(stage pollStage, err error) {
 	switch stage {
 	case stageRelayPending:

@@ -42,19 +42,20 @@ type pollSocket struct {
 	slot       uint32
 	generation uint32
 
-	// Owned by the loop, except for the Failed method of the message.Reader. The fields are
-	// ordered to avoid padding, so that the struct fits in 128 bytes.
+	// Only the loop's goroutine may use these fields, except that other goroutines may call
+	// the Failed method of the message.Reader. The fields are ordered to avoid padding, so
+	// that the struct fits in 128 bytes.
 	stage     pollStage
 	hangup    bool         // the client has closed its side, so read until EOF
-	held      bool         // refused, but held open for the response; not counted as a connection
+	held      bool         // the socket was refused and stays open only for the response; it does not count as a connection
 	inBacklog bool         // the socket is in loop.backlog
-	remote    *netip.Addr  // the address counted against the per-IP limit; nil if there is no limit
+	remote    *netip.Addr  // the address to which the per-IP connection limit applies; nil if there is no limit
 	state     *pollState   // nil in stageOpen
 	conn      message.Conn // set when the socket enters stageOpen
 	in        message.Reader
 	closeCode cause.Code // the client's close code, or 0 if it has not sent a close frame
 
-	closeQueued atomic.Bool // set from any goroutine once our close frame is queued
+	closeQueued atomic.Bool // set by any goroutine once the server's close frame is queued
 }
 
 // pollState holds the fields that a socket does not need in stageOpen. Storing these fields
@@ -65,7 +66,7 @@ type pollState struct {
 	pending *pendingConn     // the result of the handshake, until the connection opens
 	peek    *message.Peek    // set in stagePeeking
 	attempt *relayAttempt    // set in stageRelayPending
-	tunnel  *pollTunnel      // set once a relay line to the home node has been opened
+	tunnel  *pollTunnel      // set once a relay.Line to the home node has been opened
 }
 
 var (
@@ -74,9 +75,9 @@ var (
 	_ message.Host    = (*pollSocket)(nil)
 )
 
-// Flush implements ports.Transport. Data that does not fit in the socket is sent on the
-// next EPOLLOUT event. That event cannot be missed, because the loop cannot handle it until
-// Drain has unlocked the outbox.
+// Flush implements ports.Transport. Data that does not fit in the socket's send buffer is
+// sent on the next EPOLLOUT event. That event cannot be missed, because the loop cannot
+// handle it until Drain has unlocked the outbox.
 func (s *pollSocket) Flush() {
 	if blocked, err := s.conn.Outbox().Drain(s); err == nil && !blocked {
 		s.halfCloseIfFailed()
@@ -194,7 +195,7 @@ func (s *pollSocket) read(turns int) (more bool) {
 		}
 		s.handleInput(s.loop.buf[:n])
 		if n < len(s.loop.buf) && !s.hangup {
-			return false // the socket is empty; new data triggers a new event
+			return false // no data is left to read; epoll reports a new event when more arrives
 		}
 	}
 	return s.stage != stageEnded

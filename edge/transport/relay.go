@@ -33,10 +33,12 @@ func (s *Server) ServeRelay(ln net.Listener) error { return s.relayHome.Serve(ln
 // Tunnels returns the number of clients that this node relays to other nodes.
 func (s *Server) Tunnels() int { return s.engine.sharedCore().relays.Tunnels() }
 
-// RelayHomes returns the IDs of the home nodes of this node's open relay trunks.
+// RelayHomes returns the IDs of the nodes to which this node has an open trunk (a shared
+// relay connection).
 func (s *Server) RelayHomes() []string { return s.engine.sharedCore().relays.Homes() }
 
-// CloseRelays disconnects the clients that are relayed to the given node over trunks.
+// CloseRelays disconnects the clients that are relayed to the given node over shared
+// connections (trunks).
 func (s *Server) CloseRelays(node string) { s.engine.sharedCore().relays.Disconnect(node) }
 
 // Guest is a connection that another node relays to this node.
@@ -55,7 +57,8 @@ func (s *Server) Guests() (all []Guest) {
 	return all
 }
 
-// GuestsFrom returns the number of connections that each other node relays to this node.
+// GuestsFrom returns the number of connections that are relayed to this node, keyed by the
+// ID of the relaying node.
 func (s *Server) GuestsFrom() map[string]int { return s.guests.CountByEntry() }
 
 func (c Config) relayConfig() relay.Config {

@@ -12,8 +12,8 @@ import (
 	"hawser/edge/transport/sse"
 )
 
-// Deps holds the dependencies of a Server. Each field is required unless its comment
-// describes the behavior for nil.
+// Deps holds the dependencies of a Server. Each field is required unless its comment says
+// what happens if it is nil.
 type Deps struct {
 	Sessions Sessions
 	Recorder Recorder
@@ -34,7 +34,7 @@ type Server struct {
 	// Immutable after NewServer.
 	admission      *admission.Admission
 	engine         Engine
-	blockingEngine Engine // goroutine engine for connections that are not plain TCP; may equal engine
+	blockingEngine Engine // goroutine engine for connections that are not plain TCP; may be the same as the engine field
 	guests         *relay.Guests
 	relayHome      *relay.Home
 }
@@ -131,7 +131,7 @@ func (s *Server) Stop() {
 func (s *Server) Close(ctx context.Context) error {
 	s.admission.Drain()
 	s.engine.Stop()
-	err := s.relayHome.Close(ctx) // close this first, because it passes connections to the engines
+	err := s.relayHome.Close(ctx) // close the relay server first, because it passes connections to the engines
 	err = errors.Join(err, s.engine.Close(ctx))
 	if s.blockingEngine != s.engine {
 		err = errors.Join(err, s.blockingEngine.Close(ctx))

@@ -29,7 +29,7 @@ type subscription struct {
 	nonce       string // nonce of the last response
 	sent        string // version of the last response
 	awaitingAck bool   // the last response has not been acknowledged or rejected yet
-	due         bool   // a response is required even if the version is unchanged
+	due         bool   // the server must send a response even if the version is unchanged
 }
 
 // readyCheckInterval is how often a stream checks that the node is still ready.
@@ -71,7 +71,7 @@ func (c *client) handleRequest(r *request) error {
 		c.subscriptions[kind] = &subscription{names: wanted, wildcard: len(wanted) == 0, due: true}
 	case r.GetResponseNonce() != s.nonce:
 		c.mu.Unlock()
-		return nil // stale nonce; the client repeats the request after the next response arrives
+		return nil // the nonce is stale; the client repeats the request after the next response arrives
 	default:
 		if s.awaitingAck {
 			c.server.recordVerdict(s.sent, r)

@@ -28,8 +28,9 @@ type Ring struct {
 // Node describes one node of the placement ring.
 type Node struct {
 	ID string
-	// Clients and Applications are the reachable addresses of edge.listen and
-	// applications.listen. A zero value means that the node has no such address.
+	// Clients and Applications are the addresses at which the node's edge.listen and
+	// applications.listen listeners can be reached. A zero value means that the node has no
+	// such address.
 	Clients, Applications netip.AddrPort
 	// Points is the number of points that the node has in the hash ring. A node with no
 	// points keeps its existing connections but does not receive new connections.
@@ -124,7 +125,7 @@ func checkClientPort(c *xdsv1.Cluster) {
 	c.HealthChecks = []*xdsv1.HealthCheck{{Timeout: every, Interval: every, NoTrafficInterval: every, UnhealthyThreshold: wrapperspb.UInt32(2),
 		HealthyThreshold: wrapperspb.UInt32(2), HttpHealthCheck: &xdsv1.HttpHealthCheck{Path: "/ws/health"}}}
 	c.IgnoreHealthOnHostRemoval = true
-	c.CommonLbConfig.HealthyPanicThreshold.Value = 0.1 // percent
+	c.CommonLbConfig.HealthyPanicThreshold.Value = 0.1 // this value is a percentage
 }
 
 func (s snapshot) addApplications(r Ring) {
@@ -182,9 +183,9 @@ func ringHash(name, endpoints string, points uint64) *xdsv1.Cluster {
 	return c
 }
 
-// endpointsOf returns the endpoints of the nodes that have an address, and their total
-// number of points in the ring. If none of these nodes has any points, all are marked
-// healthy so that clients can still connect.
+// endpointsOf returns the endpoints of the nodes that have an address, and the total number
+// of points that those nodes have in the hash ring. If none of these nodes has any points,
+// all are marked healthy so that clients can still connect.
 func endpointsOf(name string, nodes []Node, address func(Node) netip.AddrPort) (all *xdsv1.ClusterLoadAssignment, points uint64) {
 	open := !slices.ContainsFunc(nodes, func(n Node) bool { return n.Points > 0 && address(n).IsValid() })
 	place := &xdsv1.LocalityLbEndpoints{Locality: &xdsv1.Empty{}, LoadBalancingWeight: wrapperspb.UInt32(1)}

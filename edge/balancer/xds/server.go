@@ -53,15 +53,15 @@ type Server struct {
 
 	mu        sync.Mutex
 	current   snapshot      // guarded by mu; nil before the first Set
-	changed   chan struct{} // guarded by mu; closed when the snapshot next changes
+	changed   chan struct{} // guarded by mu; closed when the current snapshot is replaced
 	ring      Ring          // guarded by mu
-	saturated []string      // guarded by mu; node IDs
+	saturated []string      // guarded by mu; IDs of the nodes that have no capacity for new clients
 
-	rejectionMu sync.Mutex           // held during onRejection, so that its calls are ordered
+	rejectionMu sync.Mutex           // held while calling onRejection, so that the calls happen in order
 	rejections  map[string]rejection // guarded by rejectionMu; the last rejection of each resource type
 }
 
-// rejection records why a client rejected a version.
+// rejection records why an xDS client rejected a version of the resources.
 type rejection struct {
 	version string
 	err     error
@@ -197,8 +197,9 @@ func ignoreEOF(err error) error {
 	return err
 }
 
-// recordVerdict records whether a client accepted or rejected a version. Each rejected
-// version is reported once, regardless of how many clients reject it.
+// recordVerdict records whether an xDS client accepted or rejected a version of the
+// resources. Each rejected version is reported once, regardless of how many clients reject
+// it.
 func (s *Server) recordVerdict(version string, r *request) {
 	kind := r.GetTypeUrl()
 	s.rejectionMu.Lock()

@@ -44,7 +44,7 @@ type Config struct {
 // stream holds both ends of an in-memory pipe. The client uses one end, and the serve and
 // sendCommands goroutines use the other.
 type stream struct {
-	net.Conn // the client's end
+	net.Conn // the client's end of the pipe
 
 	// These fields do not change after Dial returns.
 	cfg    Config

@@ -31,8 +31,8 @@ type Way struct {
 func (w *Way) Streams() bool { return w.streams }
 
 // Blocked records that a WebSocket handshake failed even though the server was reachable.
-// It reports whether the client should try HTTP streaming. Set the parameter "sure" to true
-// if the response shows that WebSockets are permanently blocked.
+// It reports whether the client should try HTTP streaming. Pass true if the response shows
+// that WebSockets are permanently blocked.
 func (w *Way) Blocked(sure bool) bool {
 	if w.failed++; w.failed < maxFailed && !sure {
 		return false

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// files contains the files that npm would include in the published package.
+// files holds the SDK content that npm would include in the published package.
 //
 //go:embed package.json README.md LICENSE dist
 var files embed.FS

@@ -21,17 +21,18 @@ type (
 		Attempt int
 		To      Destination
 	}
-	// CancelMove ends the attempt started by the last StartMove.
+	// CancelMove ends the connection attempt that the last StartMove effect started.
 	CancelMove struct{}
-	// ReleaseCommands lets waiting commands use the current connection again after a failed
-	// move.
+	// ReleaseCommands lets waiting commands use the current connection again after a move
+	// to another node has failed.
 	ReleaseCommands struct{}
 	// FinishMove switches to the connection opened by the last StartMove. The old
 	// connection must be closed once its pending commands complete. The Within field is the
 	// time remaining until the server closes the old connection.
 	FinishMove struct{ Within time.Duration }
 	// StartRetryTimer schedules a RetryDue event after Floor + rand(0, Jitter). The jitter
-	// is added to the minimum delay because many clients may receive the same minimum.
+	// is added on top of the minimum delay, because the server may give many clients the
+	// same minimum.
 	StartRetryTimer struct{ Floor, Jitter time.Duration }
 	// StartStableTimer schedules a StableDue event for when the connection has lasted long
 	// enough to be considered stable. If the timer is already running, it is restarted.

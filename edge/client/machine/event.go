@@ -24,8 +24,8 @@ type (
 		Attempt int
 		To      Destination
 	}
-	// MoveReady reports that all subscriptions have been restored on the new connection
-	// during a move.
+	// MoveReady reports that all subscriptions have been restored on the connection to the
+	// node that the client is moving to.
 	MoveReady struct{ Attempt int }
 	// RetryDue reports that the retry timer has fired.
 	RetryDue struct{}
@@ -39,7 +39,8 @@ type Destination struct {
 	Within time.Duration // time until the server closes the old connection
 	Node   string        // the server's preferred node; may be empty
 
-	// Continued is true if the client is trying the remaining URLs of the previous move.
+	// Continued is true if the client is trying the URLs that remain from its previous
+	// attempt to move to another node.
 	Continued bool
 }
 

@@ -28,21 +28,22 @@ type Machine struct {
 	MaxRejections int  // the client fails after this many consecutive token rejections
 
 	state    State
-	newest   int         // number of the most recent attempt
-	attempt  int         // number of the current attempt; events from older attempts are ignored
-	failures int         // number of consecutive failed reconnect rounds and unstable connections
+	newest   int         // sequence number of the most recent connection attempt
+	attempt  int         // sequence number of the current connection attempt; events from older attempts are ignored
+	failures int         // number of consecutive failures; each failed pass over the URLs and each unstable connection counts as one
 	planned  int         // number of planned disconnects since the last stable connection
 	rejected int         // number of consecutive token rejections
 	reason   TokenReason // why the next attempt requires a new token; empty if it does not
 	url      string      // redirect URL from the server for the next attempt, if any
 	strays   int         // number of abandoned attempts whose connect command a node may still process
 
-	// These fields describe a move in progress. They are zero at other times.
-	moving int         // number of the attempt that opens the new connection
-	goal   Destination // destination of the move
+	// These fields describe a move to another node that is in progress. They are zero at
+	// other times.
+	moving int         // sequence number of the attempt that opens the new connection
+	goal   Destination // where the client is moving to
 	fenced bool        // the server accepted the new connection, so the old connection can only receive
 	orphan bool        // the old connection ended during the move
-	after  Destination // destination of a further move requested on the new connection, if any
+	after  Destination // where to move next, if the server requested another move on the new connection
 }
 
 // State returns the current state.
@@ -112,7 +113,8 @@ func (m Machine) establish(attempt int) (Machine, []Effect) {
 	return m, nil
 }
 
-// handleLost handles a Lost event for the current attempt or for a move's attempt.
+// handleLost handles a Lost event for the current connection attempt or for an attempt to
+// move to another node.
 func (m Machine) handleLost(ev Lost) (Machine, []Effect) {
 	if m.state != Connecting && m.state != Connected {
 		return m, nil
@@ -129,16 +131,18 @@ func (m Machine) handleLost(ev Lost) (Machine, []Effect) {
 		m, rest := m.applyReconnectAdvice(ev.End)
 		return m, append(effects, rest...)
 	}
-	// The move in progress is the fastest way to reconnect, so let it continue. The server
-	// is expected to close the old connection with Replaced once it has accepted the new
-	// connection. If the client continued the move without a request from the node, that
-	// close can arrive before the Established event.
+	// The move to another node that is already in progress is the fastest way to reconnect,
+	// so let it continue. The server is expected to close the old connection with Replaced
+	// once it has accepted the new connection. If the client continued the move without a
+	// request from the node, the old connection can close before the Established event
+	// arrives.
 	m.orphan = true
 	return m, nil
 }
 
-// maxStrays limits how many times a client reconnects after being replaced. Without a
-// limit, two clients that share a session could replace each other forever.
+// maxStrays limits how many times a client reconnects after another connection has taken
+// over its session. Without a limit, two clients that share a session could take it from
+// each other forever.
 const maxStrays = 3
 
 // handleAbandonedAttempt handles an abandoned attempt whose connect command a node may
@@ -184,7 +188,7 @@ func (m Machine) applyReconnectAdvice(end End) (Machine, []Effect) {
 	return m, []Effect{StopStableTimer{}, Enter{Suspended}, retry}
 }
 
-// freePlannedCloses is the number of consecutive planned disconnects that reset the
+// freePlannedCloses is the maximum number of consecutive planned disconnects that reset the
 // backoff. If more occur without a stable connection in between, the server is probably
 // flapping.
 const freePlannedCloses = 3

@@ -40,7 +40,8 @@ func (m Machine) startMove(to Destination) (Machine, []Effect) {
 	return m, []Effect{StartMove{m.moving, to}}
 }
 
-// finishMove switches to the new connection and starts any deferred move.
+// finishMove switches to the new connection. If the server has already requested another
+// move, finishMove then starts that move.
 func (m Machine) finishMove() (Machine, []Effect) {
 	m.attempt = m.moving
 	after, effects := m.after, []Effect{FinishMove{m.goal.Within}}
@@ -52,7 +53,7 @@ func (m Machine) finishMove() (Machine, []Effect) {
 	return m, append(effects, rest...)
 }
 
-// failMove handles the loss of the new connection during a move.
+// failMove handles the loss of the new connection during a move to another node.
 func (m Machine) failMove(end End) (Machine, []Effect) {
 	orphan, fenced, goal := m.orphan, m.fenced, m.goal
 	m = m.forgetMove()
@@ -70,7 +71,7 @@ func (m Machine) failMove(end End) (Machine, []Effect) {
 	return m, []Effect{ReleaseCommands{}}
 }
 
-// cancelMove cancels the move in progress, if any.
+// cancelMove cancels the move to another node, if one is in progress.
 func (m Machine) cancelMove() (Machine, []Effect) {
 	if m.moving == 0 {
 		return m, nil

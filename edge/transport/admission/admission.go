@@ -26,7 +26,7 @@ type Recorder interface {
 type Admission struct {
 	// Immutable after New.
 	files         int      // sockets with a descriptor number at or above this value are refused; 0 means no limit
-	heldFiles     int      // like the files field, but for refused sockets that are held open
+	heldFiles     int      // the same kind of descriptor limit, but for refused sockets that are held open
 	loginByHeader bool     // the backend receives headers that may identify the user
 	proxyFrom     networks // load balancers that send a PROXY header
 	forwardedFrom networks // proxies whose X-Forwarded-For header is trusted
@@ -46,9 +46,9 @@ type Admission struct {
 	mu          sync.Mutex
 	limits      Limits             // guarded by mu
 	bucket      *rate.Limiter      // guarded by mu; the accept rate limiter, or nil if unlimited
-	slots       Slots              // guarded by mu; retry times for rate-limited clients
+	slots       Slots              // guarded by mu; assigns retry times to rate-limited clients
 	conns       int                // guarded by mu
-	held        int                // guarded by mu; refused sockets that are not included in conns
+	held        int                // guarded by mu; number of refused sockets that are held open; not included in a.conns
 	holdLimiter *rate.Limiter      // guarded by mu; limits how often refused sockets are held open
 	perIP       map[netip.Addr]int // guarded by mu; empty unless MaxConnsPerIP is set
 }
@@ -67,7 +67,7 @@ type Config struct {
 func New(c Config, r Recorder, log *slog.Logger) *Admission {
 	a := &Admission{files: ConnsWithin(c.Files), proxyFrom: c.ProxyFrom, forwardedFrom: c.ForwardedFrom, paths: c.Paths, recorder: r, log: log,
 		created: time.Now(), origins: &originLog{log: log}, perIP: make(map[netip.Addr]int)}
-	a.heldFiles = a.files + (c.Files-a.files)/4 // held sockets may use a quarter of the reserved descriptors
+	a.heldFiles = a.files + (c.Files-a.files)/4 // refused sockets that are held open may use a quarter of the reserved descriptors
 	a.loginByHeader = mayIdentifyUser(c.PassHeaders)
 	a.Set(c.Limits)
 	return a
@@ -131,10 +131,10 @@ func (a *Admission) countAddr(remote netip.Addr) netip.Addr {
 
 // canHoldRefused reports whether a refused socket may stay open until its request arrives.
 // Waiting for the request lets the server respond in a format that the client understands.
-// If it returns true, the caller must call Release.
+// If canHoldRefused returns true, the caller must call Release.
 //
-// Reading a request consumes resources, so holding is also rate-limited. Otherwise refused
-// clients could bypass the accept rate limit.
+// Reading a request consumes resources, so a rate limit applies to the sockets that are
+// held open. Otherwise refused clients could bypass the accept rate limit.
 func (a *Admission) canHoldRefused(descriptor int) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -178,8 +178,8 @@ func (a *Admission) countClient(client netip.Addr) (counted netip.Addr, refusal 
 	return a.countAddr(client), nil
 }
 
-// Leave frees the slot of a counted socket. The argument must be the Remote field of the
-// socket's Entry.
+// Leave frees the admission slot of a socket that was counted as a connection. The argument
+// must be the Remote field of the socket's Entry.
 func (a *Admission) Leave(remote netip.Addr) {
 	if remote == NotCounted {
 		return
@@ -196,7 +196,8 @@ func (a *Admission) Leave(remote netip.Addr) {
 	}
 }
 
-// Count returns the number of counted sockets, including those in the handshake.
+// Count returns the number of sockets that count as connections, including those still in
+// the handshake.
 func (a *Admission) Count() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()

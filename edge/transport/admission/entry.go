@@ -12,10 +12,10 @@ import (
 // Entry holds the admission state of an accepted socket.
 type Entry struct {
 	Accepted  time.Time
-	Remote    netip.Addr // the address counted against the per-IP limit; pass it to Leave
+	Remote    netip.Addr // the address to which the per-IP connection limit applies; pass it to Leave
 	Proxied   bool       // a PROXY header is expected; see ApplyProxyHeader
 	Forwarded bool       // the client's address is in X-Forwarded-For; see Route
-	Counted   bool       // the socket counts as a connection; false if it is only held open for a refusal
+	Counted   bool       // the socket counts as a connection; false if it stays open only to receive a refusal
 	viaProxy  bool       // the peer is a configured proxy
 	from      netip.Addr // the best known client address, for logging
 	refusal   *Refusal   // if set, the refusal to send once the request has arrived
@@ -36,7 +36,7 @@ func (a *Admission) Enter(from netip.Addr, descriptor int) (in Entry, ok bool) {
 		remote = countedAddr(from)
 	}
 	if in.Remote, in.refusal = a.countIn(remote, descriptor); in.refusal != nil {
-		if ok = a.canHoldRefused(descriptor); !ok { // a held socket may still be admitted, so Refuse records it later
+		if ok = a.canHoldRefused(descriptor); !ok { // a refused socket that stays open may still be admitted, so Refuse records the refusal later
 			a.recordRefusal(in.refusal, func() netip.Addr { return from })
 		}
 		return in, ok
@@ -64,9 +64,9 @@ func (a *Admission) applyClientLimit(in *Entry, client netip.Addr) {
 	in.Remote, in.refusal = a.countClient(countedAddr(client))
 }
 
-// Refuse records a refusal and returns the response to send. r is nil if no request was
-// parsed. An earlier refusal from Enter or ApplyProxyHeader takes precedence over the
-// refusal argument.
+// Refuse records a refusal and returns the response to send. The request is nil if none was
+// parsed. An earlier refusal from Enter or ApplyProxyHeader takes precedence over the one
+// that is passed in.
 func (a *Admission) Refuse(in *Entry, r *http.Request, refusal *Refusal) []byte {
 	refusal = cmp.Or(in.refusal, refusal)
 	a.recordRefusal(refusal, func() netip.Addr { return in.from })

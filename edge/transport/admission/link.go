@@ -10,18 +10,19 @@ import (
 )
 
 // Link holds the admission state of an HTTP/2 or HTTP/3 connection, which can carry many
-// WebSockets and event streams. Each WebSocket or event stream counts as one connection.
-// The link itself counts as a connection only while it is not carrying a WebSocket or event
-// stream. A page with one WebSocket therefore uses one slot, the same as over HTTP/1.1.
+// WebSockets and event streams. Each WebSocket or event stream uses one slot of the
+// connection limit. The HTTP connection itself uses a slot only while it is not carrying a
+// WebSocket or event stream. A page with one WebSocket therefore uses one slot, the same as
+// over HTTP/1.1.
 type Link struct {
 	// Immutable after NewLink.
 	admission *Admission
-	client    netip.Addr // invalid if the address must be read from each request
+	client    netip.Addr // the client's address; invalid if the address must be read from each request
 	forwarded bool       // the client's address is in X-Forwarded-For
 	viaProxy  bool
 
 	mu      sync.Mutex
-	in      Entry // guarded by mu, except for its refusal field; Counted is set while the link itself is counted
+	in      Entry // guarded by mu, except for its refusal field; Counted is true while the HTTP connection itself uses a slot
 	streams int   // guarded by mu
 	closed  bool  // guarded by mu
 }
@@ -47,9 +48,10 @@ func (l *Link) Client(r *http.Request) netip.Addr {
 	return l.client
 }
 
-// Check returns a refusal if the link exceeded a limit when it was opened, and nil
-// otherwise. Event stream commands and health checks are allowed even on such a link.
-// Because the link never becomes usable, every response instructs the client to close it.
+// Check returns a refusal if the HTTP connection exceeded a limit when it was opened, and
+// nil otherwise. Event stream commands and health checks are allowed even on such a
+// connection. Because the connection never becomes usable for other requests, every
+// response instructs the client to close it.
 func (l *Link) Check(w http.ResponseWriter, r *http.Request) *Refusal {
 	if l.in.refusal == nil {
 		return nil
@@ -62,7 +64,7 @@ func (l *Link) Check(w http.ResponseWriter, r *http.Request) *Refusal {
 }
 
 // Enter counts a new WebSocket, or returns the reason for refusing it. When the WebSocket
-// ends, the caller must pass remote to Admission.Leave and then call Exit.
+// ends, the caller must pass the returned address to Admission.Leave and then call Exit.
 func (l *Link) Enter(client netip.Addr) (remote netip.Addr, refusal *Refusal) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -84,8 +86,8 @@ func (l *Link) Enter(client netip.Addr) (remote netip.Addr, refusal *Refusal) {
 	return remote, nil
 }
 
-// Exit records the end of a WebSocket. After the last WebSocket ends, the link itself is
-// counted as a connection again.
+// Exit records the end of a WebSocket. After the last WebSocket ends, the underlying HTTP
+// connection counts against the connection limit again.
 func (l *Link) Exit() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -26,7 +26,7 @@ type originLog struct {
 	mu     sync.Mutex
 	policy *originPolicy       // guarded by mu; l.seen is cleared when the policy changes
 	since  time.Time           // guarded by mu; start of the current interval
-	seen   map[string]struct{} // guarded by mu; at most maxLoggedOrigins+1
+	seen   map[string]struct{} // guarded by mu; origins logged in this interval, at most maxLoggedOrigins+1
 }
 
 // logRejection logs an origin that p rejected. If the header argument is empty, the request

@@ -22,13 +22,14 @@ type Refusal struct {
 	Reason     string // metric label; lowercase letters and underscores only
 	Message    string
 	RetryAfter int        // Retry-After value in seconds; 0 omits the header
-	Close      cause.Code // close code for browsers; if 0, browsers get the HTTP response
+	Close      cause.Code // WebSocket close code for browsers; if 0, browsers get the HTTP response instead
 
 	wait time.Duration // the retry delay with sub-second precision; if 0, RetryAfter is used
 	url  string        // base URL of the node to redirect to
 }
 
-// NewRefusal returns a Refusal. Only the values in Refusals are counted in metrics.
+// NewRefusal returns a Refusal. Metrics count only the refusals that are listed in the
+// Refusals variable.
 func NewRefusal(status int, reason, sentence string, retryAfter int) *Refusal {
 	return &Refusal{Status: status, Reason: reason, Message: sentence, RetryAfter: retryAfter}
 }
@@ -54,7 +55,8 @@ func (r *Refusal) withMessage(sentence string) *Refusal {
 	return &c
 }
 
-// Handshake refusals, listed in the same order as the checks.
+// These are the refusals for a handshake, listed in the order in which the server checks
+// for them.
 //
 // A refusal includes a close code if a web page or its developer can act on it. RefuseFull
 // and RefuseDraining do not include one, because status 503 makes load balancers and SDKs

@@ -39,8 +39,8 @@ type Request struct {
 const WebSocketPath = "/ws/"
 
 // headReader is a pooled bufio.Reader for http.ReadRequest. Without pooling, these readers
-// account for a third of the memory allocated during a connection storm. Reuse is safe,
-// because the body of the parsed request is never read.
+// would account for a third of the memory allocated during a connection storm. Reuse is
+// safe, because the body of the parsed request is never read.
 type headReader struct {
 	source   bytes.Reader
 	buffered bufio.Reader

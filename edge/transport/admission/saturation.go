@@ -24,8 +24,8 @@ func (a *Admission) Saturated(now time.Time) bool {
 	return a.limits.MaxConns > 0 && a.conns >= a.limits.MaxConns
 }
 
-// recordShedding updates the state that Saturated and Responses report. It does nothing
-// unless r is a refusal for lack of capacity.
+// recordShedding updates the state that the Saturated and Responses methods report. It does
+// nothing unless the client was refused for lack of capacity.
 func (a *Admission) recordShedding(r *Refusal) {
 	if r.Reason == RefuseFull.Reason || r.Reason == RefuseRate.Reason {
 		a.lastShed.Store(max(1, int64(time.Since(a.created))))

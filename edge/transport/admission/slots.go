@@ -5,13 +5,13 @@ import "time"
 // MaxSlotWait is the longest retry delay that Slots assigns.
 const MaxSlotWait = 60 * time.Second
 
-// Slots assigns a retry time to each client that exceeds the accept rate limit. The times
-// are spaced to match the accept rate, so the clients of a failed node reconnect gradually
-// instead of all at once.
+// Slots assigns a retry time to each client that is refused because of the accept rate
+// limit. The times are spaced to match the accept rate, so the clients of a failed node
+// reconnect gradually instead of all at once.
 //
 // The zero value is ready to use. Slots is not safe for concurrent use. It takes the
 // current time as an argument, so that the simulator can also use it.
-type Slots struct{ last time.Time } // the most recently assigned time
+type Slots struct{ last time.Time } // the most recently assigned retry time
 
 // Next returns the retry delay for the next client. perSecond must be at least 1. When the
 // delay reaches MaxSlotWait, the schedule wraps around, so a large number of clients is
@@ -39,7 +39,8 @@ var rateRefusals = func() (all [int(MaxSlotWait/slotStep) + 1]*Refusal) {
 	return all
 }()
 
-// rateRefusal assigns the next retry slot and returns the matching copy of RefuseRate.
+// rateRefusal assigns the next retry time and returns the copy of RefuseRate that has the
+// matching delay.
 func rateRefusal(s *Slots, now time.Time, acceptRate int) *Refusal {
 	wait := s.Next(now, acceptRate)
 	return rateRefusals[min(int((wait+slotStep-1)/slotStep), len(rateRefusals)-1)]

@@ -15,8 +15,9 @@ import (
 )
 
 const (
-	// An EventSource reconnects after minRetry plus a random fraction of retrySpread. This
-	// prevents the clients of a failed node from all reconnecting at the same time.
+	// An EventSource reconnects after minRetry plus a random fraction of retrySpread. The
+	// randomness prevents the clients of a failed node from all reconnecting at the same
+	// time.
 	minRetry    = time.Second
 	retrySpread = 2 * time.Second
 )
@@ -43,7 +44,7 @@ func SetStreamHeaders(h http.Header, mediaType string) {
 func (a *Admission) RefuseStream(w http.ResponseWriter, r *http.Request, refusal *Refusal) {
 	allowed := a.setCORS(w.Header(), r)
 	switch {
-	case allowed && r.Method == http.MethodOptions: // allow the preflight, so that the actual request receives the refusal
+	case allowed && r.Method == http.MethodOptions: // allow the CORS preflight, so that the refusal can be sent in response to the actual request
 		RespondToPreflight(w, r)
 	case allowed && refusal.RetryAfter > 0 && r.Method == http.MethodGet && StreamType(r) == TypeEvents:
 		SetStreamHeaders(w.Header(), TypeEvents)
@@ -88,8 +89,8 @@ const arrivedBytes = 24 << 10
 
 var arrivedBuffers = sync.Pool{New: func() any { return new([arrivedBytes]byte) }}
 
-// RefuseImmediately returns the response for a plain TCP socket that Enter neither counted
-// nor held open. It does not wait for the request, but uses the request if it has already
+// RefuseImmediately returns the response for a plain TCP socket that Enter refused and did
+// not hold open. It does not wait for the request, but uses the request if it has already
 // arrived. Under heavy load, the request has usually arrived, so most EventSource clients
 // still receive a response that makes them reconnect.
 func (a *Admission) RefuseImmediately(in Entry, descriptor int) []byte {
@@ -97,7 +98,7 @@ func (a *Admission) RefuseImmediately(in Entry, descriptor int) []byte {
 	defer arrivedBuffers.Put(buf)
 	head := readArrived(descriptor, buf[:])
 	if in.Proxied {
-		_, size, _ := proxyheader.Parse(head) // if the header is invalid, parsing the request fails too
+		_, size, _ := proxyheader.Parse(head) // if the PROXY header is invalid, parsing the request fails too
 		head = head[size:]
 	}
 	if bytes.Contains(head, []byte(TypeEvents)) {

@@ -62,8 +62,8 @@ func openKernel(port uint16, room uint32) (k *kernel, err error) {
 	return k, err
 }
 
-// attach loads the programs and attaches each program to the tracepoint specified by its
-// map key. The programs stay loaded as long as their links are open.
+// attach loads the eBPF programs and attaches each one to a tracepoint. The map is keyed by
+// tracepoint name. The programs stay loaded as long as their eBPF links are open.
 func (k *kernel) attach(programs map[string]*ebpf.ProgramSpec, types *btf.Cache) error {
 	loaded, err := ebpf.NewCollectionWithOptions(&ebpf.CollectionSpec{Programs: programs},
 		ebpf.CollectionOptions{Cache: types, Programs: ebpf.ProgramOptions{LogDisabled: true}})

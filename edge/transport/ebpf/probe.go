@@ -16,8 +16,9 @@ const (
 	// The ring buffer is polled every busyInterval while sockets are waiting for a match.
 	// Otherwise it is polled every idleInterval, which avoids waking an idle node.
 	busyInterval, idleInterval = 250 * time.Millisecond, 5 * time.Second
-	// matchWindow is how long a watched socket waits for a matching kernel event, and vice
-	// versa. It is long enough for the client's response to the last packet to arrive.
+	// matchWindow is the maximum time between a Watch call and the kernel event that it
+	// matches. Either may come first. The window is long enough for the client's response
+	// to the last packet to arrive.
 	matchWindow = 2 * time.Second
 	// batchSize limits the number of events that are processed while holding the lock,
 	// because Watch waits for that lock.
@@ -30,8 +31,8 @@ type Config struct {
 	Port uint16
 	// Count is called for each failed socket, whether or not it was watched.
 	Count func(cause.Break)
-	// OnFailure is called for each failed socket that was passed to Watch. Both callbacks run on
-	// the probe's goroutine and must not block.
+	// OnFailure is called for each failed socket that was passed to Watch. Count and
+	// OnFailure run on the probe's goroutine and must not block.
 	OnFailure func(account any, how cause.Break)
 }
 
@@ -41,11 +42,11 @@ type Probe struct {
 	cfg    Config
 	stop   context.CancelFunc
 	loop   sync.WaitGroup // tracks the run goroutine
-	kernel *kernel        // owned by run, except for its limitations method
-	wake   chan struct{}  // capacity 1; signals that the table is no longer empty; never closed
+	kernel *kernel        // used only by the run goroutine, except that any goroutine may call its limitations method
+	wake   chan struct{}  // capacity 1; signals that the socket table is no longer empty; never closed
 
 	missed   atomic.Uint64 // events dropped because the ring buffer was full
-	overflow atomic.Uint64 // entries dropped because the table was full
+	overflow atomic.Uint64 // number of entries dropped because the socket table was full
 
 	mu    sync.Mutex
 	table table // guarded by mu
@@ -142,8 +143,8 @@ func (p *Probe) readEvents(buf []event) {
 	}
 }
 
-// reportExpired calls the callbacks for the failed sockets whose match window has expired.
-// It reports whether any sockets are still waiting.
+// reportExpired invokes the Config callbacks for each failed socket whose matchWindow has
+// expired. It reports whether any sockets are still waiting.
 func (p *Probe) reportExpired(now time.Time) (more bool) {
 	var broken []match
 	for due := true; due; {

@@ -35,8 +35,8 @@ const (
 // programs to read its structures.
 const license = "Dual BSD/GPL"
 
-// reasons maps each sk_rst_reason value of interest to its cause.Break. It is keyed by
-// name, because the numeric values differ between Linux releases.
+// reasons maps the relevant TCP reset reasons of the kernel (sk_rst_reason) to cause.Break
+// values. It is keyed by name, because the numeric values differ between Linux releases.
 var reasons = map[string]cause.Break{
 	"SK_RST_REASON_TCP_ABORT_ON_CLOSE":    cause.BreakUnread,
 	"SK_RST_REASON_TCP_ABORT_ON_DATA":     cause.BreakLateData,
@@ -137,7 +137,7 @@ func memberOffset(members []btf.Member, path []string) (offset uint32, ok bool) 
 func (a *assembler) buildPrograms() map[string]*ebpf.ProgramSpec {
 	reason := asm.Mov.Imm(asm.R1, 0)
 	if a.reasons != nil {
-		reason = asm.LoadMem(asm.R1, asm.R6, 16, asm.DWord) // the third argument
+		reason = asm.LoadMem(asm.R1, asm.R6, 16, asm.DWord) // load the tracepoint's third argument
 	}
 	failure := asm.LoadMem(asm.R1, asm.R7, a.failure, asm.Word)
 	all := make(map[string]*ebpf.ProgramSpec)
@@ -155,10 +155,10 @@ func (a *assembler) buildPrograms() map[string]*ebpf.ProgramSpec {
 	return all
 }
 
-// buildProgram returns a program that records an event of the given kind for sockets on the
-// client port. The instructions in the "skip" argument jump to "out" to ignore an event.
-// The instruction in the "value" argument loads the event's value into R1. Both can use the
-// tracepoint's arguments in R6 and the socket in R7.
+// buildProgram returns an eBPF program that records an event of the given kind for sockets
+// on the client port. The instructions in the "skip" argument jump to the label "out" to
+// ignore an event. The instruction in the "value" argument loads the event's value into R1.
+// These instructions can use the tracepoint's arguments in R6 and the socket in R7.
 func (a *assembler) buildProgram(kind int64, skip asm.Instructions, value asm.Instruction) asm.Instructions {
 	p := asm.Instructions{
 		asm.Mov.Reg(asm.R6, asm.R1),
@@ -192,7 +192,7 @@ func (a *assembler) buildProgram(kind int64, skip asm.Instructions, value asm.In
 		asm.StoreMem(asm.R8, offState, asm.R1, asm.Half),
 		asm.StoreImm(asm.R8, offKind, kind, asm.Half),
 		asm.Mov.Reg(asm.R1, asm.R8),
-		asm.Mov.Imm(asm.R2, unix.BPF_RB_NO_WAKEUP), // a wakeup would cost ten times as much as the rest of the program
+		asm.Mov.Imm(asm.R2, unix.BPF_RB_NO_WAKEUP), // waking the reader would cost ten times as much as the rest of the program
 		asm.FnRingbufSubmit.Call(),
 		asm.Ja.Label("out"),
 

@@ -16,14 +16,14 @@ type event struct {
 	how    cause.Break
 }
 
-// match pairs a socket's failure with the account value that was passed to Watch. Either of
-// the two may not have arrived yet.
+// match pairs a socket's failure with the value that was passed to Watch to identify the
+// connection. The failure or the value may still be missing.
 type match struct {
 	account any // nil if Watch has not been called
 	how     cause.Break
 }
 
-// expiry records when a socket's match window ends.
+// expiry records when a socket's matchWindow ends.
 type expiry struct {
 	socket uint64
 	due    time.Time
@@ -36,8 +36,8 @@ type table struct {
 	expiries []expiry // one per socket, earliest first
 }
 
-// watch records the account value that was passed to Watch for a socket. It returns false
-// if the table is full.
+// watch stores the value that was passed to Probe.Watch to identify a socket's connection.
+// It returns false if the table is full.
 func (t *table) watch(socket uint64, account any, now time.Time) bool {
 	w, known := t.sockets[socket]
 	w.account = account
@@ -93,7 +93,7 @@ func rootCause(first, second cause.Break) cause.Break {
 	switch {
 	case first == cause.BreakNone, first == cause.BreakAborted && second == cause.BreakDestroyed:
 		return second
-	case first == cause.BreakAborted && second == cause.BreakUnacked: // only a keepalive timeout sends a reset first
+	case first == cause.BreakAborted && second == cause.BreakUnacked: // among timeouts, only a keepalive timeout sends a reset before it reports the error
 		return cause.BreakKeepalive
 	}
 	return first

@@ -55,7 +55,7 @@ func newAssembler(u *gws.Upgrader, header http.Header) (*assembler, error) {
 }
 
 // run assembles the raw frames of one message and passes the result to the sink callback.
-// It returns a close code if the message is invalid, and 0 otherwise.
+// It returns a WebSocket close code if the message is invalid, and 0 otherwise.
 func (f *assembler) run(message []byte, sink func(text bool, payload []byte)) cause.Code {
 	f.input, f.sink = message, sink
 	f.next()
@@ -110,7 +110,8 @@ func (c assemblerConn) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// assemblerEvents passes the messages from gws to the assembler's sink.
+// assemblerEvents passes the messages that gws has assembled to the assembler's sink
+// callback.
 type assemblerEvents struct{ gws.BuiltinEventHandler }
 
 // OnMessage implements gws.Event.
@@ -138,11 +139,11 @@ type Assemblers struct {
 	upgrader *gws.Upgrader
 
 	mu   sync.Mutex
-	free []*assembler // guarded by mu; at most maxFreeAssemblers
+	free []*assembler // guarded by mu; idle assemblers, at most maxFreeAssemblers
 }
 
-// maxFreeAssemblers limits the number of idle assemblers in the pool. Additional assemblers
-// are stopped when they are returned.
+// maxFreeAssemblers limits the number of idle assemblers in the pool. An assembler that is
+// returned to a full pool is stopped.
 const maxFreeAssemblers = 64
 
 // NewAssemblers returns an empty pool. maxMessageBytes limits a message both before and

@@ -10,11 +10,11 @@ import (
 // actors.Conn. The engine makes all calls in order from the goroutine that reads the
 // socket. The methods must not block on the network.
 type Conn interface {
-	// Message delivers a complete data message. payload is valid only during the call.
+	// Message delivers a complete data message. The payload is valid only during the call.
 	Message(text bool, payload []byte)
 	// Receive is called instead of Message if a Peek has already decoded the first message.
 	Receive(commands []*clientv1.ClientMessage, payloadBytes int)
-	// Ping and Pong deliver control frames. payload is valid only during the call.
+	// Ping and Pong deliver control frames. The payload is valid only during the call.
 	Ping(payload []byte)
 	Pong(payload []byte)
 	// Fail reports that the client violated the protocol. The engine does not deliver any

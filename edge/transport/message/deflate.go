@@ -38,9 +38,9 @@ func CompressedFrame(op frame.Opcode, payload []byte) []byte {
 	return frame.AppendCompressed(make([]byte, 0, frame.Size(len(short))), op, short)
 }
 
-// inflateCause returns the close code for a message that passed the guard but was rejected
-// by gws. The status code in the gws error distinguishes an oversized message from corrupt
-// data. gws does not export the error's type.
+// inflateCause returns the close code for a message that frame.Guard accepted but the gws
+// library rejected. The status code in the gws error distinguishes an oversized message
+// from corrupt data. The library does not export the error's type.
 func inflateCause(err error) cause.Code {
 	if status, ok := err.(interface{ Uint16() uint16 }); ok && cause.Code(status.Uint16()) == cause.TooBig {
 		return cause.TooBig

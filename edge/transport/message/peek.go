@@ -19,7 +19,7 @@ type First uint8
 // The results of Peek.Feed.
 const (
 	FirstPartial First = iota // the message is incomplete
-	FirstOther                // not a simple connect message; the local session handles it
+	FirstOther                // not a simple connect message, so this node serves the client
 	FirstConnect
 )
 
@@ -31,12 +31,12 @@ type Decoded struct {
 }
 
 // Peek inspects a client's first message without consuming it. The resume token in a
-// connect message determines the session's home node. A Peek uses a separate frame.Guard,
-// so the Reader that later receives the bytes validates them from the start.
+// connect message determines the session's home node. A Peek uses its own frame.Guard, so
+// the Reader that later receives the same bytes validates them from the start.
 type Peek struct {
 	guard   frame.Guard
 	Seen    []byte   // all bytes received so far
-	Decoded *Decoded // set with FirstConnect, unless the message was compressed or partly invalid
+	Decoded *Decoded // set if Feed returns FirstConnect, unless the message was compressed or partly invalid
 }
 
 // NewPeek returns a Peek for a connection with the given limits.

@@ -21,7 +21,7 @@ const MaxDiscardBytes = 1 << 20
 type Reader struct {
 	guard     frame.Guard
 	rest      *remainder  // nil unless a frame or message is incomplete
-	discarded int32       // total bytes counted by Discard
+	discarded int32       // total number of bytes passed to Discard
 	failed    atomic.Bool // the client violated the protocol
 }
 
@@ -51,8 +51,8 @@ func (in *Reader) Discard(bytes int) bool {
 }
 
 // FeedEarly is like Feed, but processes the bytes that arrived before the connection was
-// opened. If a Peek has already decoded the message at the start of those bytes, pass its
-// result as the *Decoded argument. Otherwise pass nil.
+// opened. If a Peek has already decoded the message at the start of those bytes, pass the
+// decoded message as the second argument. Otherwise pass nil.
 func (in *Reader) FeedEarly(early []byte, first *Decoded, h Host, conn Conn) bool {
 	if first != nil {
 		in.guard.Scan(early[:first.frame]) // cannot fail, because the Peek has validated these bytes
@@ -166,7 +166,7 @@ func (in *Reader) collectFragment(head frame.Header, raw []byte, h Host, conn Co
 	first, _ := frame.Next(message)
 	notUTF8 := false
 	bad := h.Assemblers().Assemble(message, func(text bool, payload []byte) {
-		if notUTF8 = text && first.RSV1 && !utf8.Valid(payload); notUTF8 { // the guard cannot validate compressed text
+		if notUTF8 = text && first.RSV1 && !utf8.Valid(payload); notUTF8 { // frame.Guard cannot check that compressed text is valid UTF-8
 			return
 		}
 		h.CountRead(len(payload))

@@ -25,7 +25,7 @@ type streamConn struct {
 	tenant   string
 	secret   string // authenticates commands; empty if the stream is read-only
 	control  *http.ResponseController
-	started  chan struct{} // closed once the engine has read the initial commands
+	started  chan struct{} // closed once the engine has read the client's initial commands
 	done     chan struct{} // closed by Close; nothing is written to c.out afterward
 	closing  sync.Once
 	replies  sync.WaitGroup // goroutines started by sendAfter; they exit when done is closed
@@ -40,11 +40,11 @@ type streamConn struct {
 
 const (
 	commandWait = 5 * time.Second // how long the engine may take to read commands
-	endWait     = time.Second     // time allowed to finish the response; clients treat truncation as an error
+	endWait     = time.Second     // time allowed to finish the HTTP response; clients treat a truncated response as an error
 )
 
-// open writes the first event, which contains the stream's name and secret. For a GET
-// request, the event is buffered until the follower has determined the response status.
+// open writes the first event, which contains the event stream's name and secret. For a GET
+// request, the event is buffered until the HTTP status of the response is known.
 func (c *streamConn) open(name string) {
 	data, _ := json.Marshal(struct {
 		Stream string `json:"stream"`
@@ -97,7 +97,7 @@ func (c *streamConn) sendAfter(delay time.Duration, op frame.Opcode, payload []b
 	})
 }
 
-// Write implements net.Conn. b must contain only complete frames.
+// Write implements net.Conn. The buffer must contain only complete WebSocket frames.
 func (c *streamConn) Write(b []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -109,7 +109,7 @@ func (c *streamConn) Write(b []byte) (int, error) {
 		payload := rest[h.Offset:size]
 		rest = rest[size:]
 		switch {
-		case h.Op == frame.Ping: // respond on the client's behalf; TCP detects a dead client
+		case h.Op == frame.Ping: // send the pong on the client's behalf; TCP detects a dead client
 			c.out.writeHeartbeat()
 			c.sendAfter(0, frame.Pong, nil)
 		case h.Op == frame.Close:

@@ -30,9 +30,10 @@ func (s *Server) serveReadOnlyStream(w http.ResponseWriter, r *http.Request, ten
 		refuseFilter.Respond(w)
 		return
 	}
-	// Polyfills send the last event ID as a query parameter, and so do pages that reopen a
-	// stream themselves. The Last-Event-ID header takes precedence, because an EventSource
-	// reuses its original URL and sends newer IDs in that header.
+	// EventSource polyfills send the last event ID as a query parameter, and so do web
+	// pages that reopen an event stream themselves. The Last-Event-ID header takes
+	// precedence, because an EventSource reuses its original URL and sends newer IDs in
+	// that header.
 	lastID := cmp.Or(r.Header.Get("Last-Event-ID"), query.Get("lastEventId"), query.Get("lastEventID"))
 	if final, found := readFinalCause(lastID); found {
 		refusalOfCause(final).Respond(w)

@@ -39,7 +39,7 @@ type followedChannel struct {
 	name     string
 	position *clientv1.Position // nil if unknown, or if the channel has no history
 	state    subscriptionState
-	delay    time.Duration // the base delay of the most recent retry
+	delay    time.Duration // base delay before the most recent subscription retry
 }
 
 // sender delivers a frame to the engine after a delay, without blocking the caller.
@@ -57,10 +57,10 @@ type follower struct {
 
 	connected  bool
 	anonymous  bool                 // the client connected without a user ID
-	temporary  bool                 // the connect command failed, but may succeed later
+	temporary  bool                 // the connect command failed with a temporary error
 	refusal    *admission.Refusal   // the first permanent error
 	disconnect *clientv1.Disconnect // nil until the server sends a disconnect message
-	leaving    bool                 // every channel was refused, and a close frame has been scheduled
+	leaving    bool                 // every subscription was refused, and a close frame has been scheduled
 }
 
 // newFollower returns a follower for the given channels. lastID is the ID of the last event
@@ -95,7 +95,8 @@ func (f *follower) eventID() string {
 	return formatID(f.channels)
 }
 
-// firstCommands returns the frame that connects and subscribes to every channel.
+// firstCommands returns a frame that contains the connect command and a subscribe command
+// for each channel.
 func (f *follower) firstCommands() []byte {
 	b := codec.AppendClient([]byte("["), codec.JSON, &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Connect{Connect: &clientv1.Connect{ClientName: "http"}}})
 	for i := range f.channels {
@@ -115,8 +116,8 @@ func (f *follower) appendSubscribe(b []byte, i int) []byte {
 func (f *follower) handleText(payload []byte, out *output, engine sender) {
 	messages, _ := codec.DecodeServer(codec.JSON, payload) // cannot fail, because this node encoded the payload
 	for _, m := range messages {
-		// The gap event carries the old positions, so the gap is reported again if the
-		// stream ends immediately after this event.
+		// The gap event carries the old channel positions, so the gap is reported again if
+		// the event stream ends immediately after this event.
 		if f.isGap(m, out.started) {
 			data, _ := json.Marshal(map[string]string{"channel": m.GetSubscribed().GetChannel()})
 			out.writeEvent(eventGap, f.eventID(), data)
@@ -130,7 +131,7 @@ func (f *follower) handleText(payload []byte, out *output, engine sender) {
 	case !f.connected || f.leaving || f.count(statePending) > 0:
 	case f.count(stateRefused) < len(f.channels):
 		out.start()
-	default: // if status 200 was already sent, the client's next request is refused
+	default: // if status 200 was already sent, the server refuses the client's next request instead
 		f.leaving = true
 		out.refuse(f.refusal)
 		engine.sendAfter(0, frame.Close, frame.AppendClosePayload(nil, cause.ClientClosed, ""))
@@ -182,7 +183,7 @@ func (f *follower) recordError(i int, e *clientv1.Error, engine sender) {
 	case i >= len(f.channels), i < 0 && f.connected:
 	case i < 0 && temporary:
 		f.temporary = true
-	case temporary && f.anonymous && e.GetCode() == http.StatusUnauthorized: // a read-only stream cannot send the login RPC
+	case temporary && f.anonymous && e.GetCode() == http.StatusUnauthorized: // a client on a read-only event stream cannot send the login RPC
 		f.refusal, f.channels[i].state = cmp.Or(f.refusal, refuseAnonymous), stateRefused
 	case temporary:
 		c := &f.channels[i]

@@ -19,12 +19,12 @@ const (
 )
 
 // output writes the HTTP response of an event stream. It buffers events until the start or
-// refuse method sets the status. It is not safe for concurrent use. Write errors are
-// returned by flush.
+// refuse method sets the HTTP status. It is not safe for concurrent use. The flush method
+// returns any write errors.
 type output struct {
 	w       http.ResponseWriter
 	control *http.ResponseController
-	lines   bool // the format is newline-delimited JSON, not server-sent events
+	lines   bool // true for newline-delimited JSON, false for server-sent events
 
 	held    []byte
 	started bool
@@ -71,7 +71,8 @@ func (o *output) write(b []byte) {
 	}
 }
 
-// flush sends the events that were written. A refusal is sent when the handler returns.
+// flush sends the events that were written. If the request was refused, the error response
+// is sent when the HTTP handler returns.
 func (o *output) flush() error {
 	if !o.started {
 		return nil

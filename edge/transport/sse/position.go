@@ -13,9 +13,10 @@ import (
 // channel, such as chat=k3x9.41&news=. Channels without a position are included too. The ID
 // is therefore never empty, which distinguishes a reconnecting client from a new one.
 
-// finalMark is appended to the ID of a close event, followed by the close code, if the
-// client must not reconnect. An EventSource reconnects anyway, but the server finds the
-// marker in the last event ID and refuses the request.
+// finalMark is a marker that indicates that the client must not reconnect. The server
+// appends the marker and the close code to the ID of the close event. An EventSource
+// reconnects anyway, but the server finds the marker in the last event ID and refuses the
+// request.
 const finalMark = "&!="
 
 // readPositions returns the positions in an event ID. It ignores malformed entries.

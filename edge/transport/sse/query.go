@@ -51,7 +51,7 @@ func checkQuery(query url.Values) *admission.Refusal {
 	return nil
 }
 
-// foldName returns the letters of a name in lower case.
+// foldName converts a name to lower case and removes all characters that are not letters.
 func foldName(name string) string {
 	return strings.Map(func(r rune) rune {
 		if r < 'a' || r > 'z' {

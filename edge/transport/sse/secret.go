@@ -75,10 +75,10 @@ func (s *Server) authorize(c *streamConn, body []byte) ([]byte, error) {
 	return nil, ErrNoStream
 }
 
-// newName returns a name of the form NODE.RANDOM for the stream that r opens. If r has a
-// bearer token, digests of the token and of the client's address are appended, so that any
-// node can check them with matchesOpener. A client cannot strip the digests, because the
-// full name identifies the stream.
+// newName returns a name of the form NODE.RANDOM for the event stream that r opens. If r
+// has a bearer token, newName appends a digest of the token and a digest of the client's
+// address. Any node can then check the digests with matchesOpener. A client cannot strip
+// the digests, because the full name identifies the stream.
 func newName(node string, r *http.Request) string {
 	salt := rand.Text()
 	token := admission.Bearer(r.Header.Get("Authorization"))

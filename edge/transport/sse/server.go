@@ -98,7 +98,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	tenant, _, refusal := s.admission.ReadPath(r)
 	switch {
-	case r.Method == http.MethodOptions: // a page cannot read the status of a failed preflight
+	case r.Method == http.MethodOptions: // a web page cannot read the status of a failed CORS preflight request
 		admission.RespondToPreflight(w, r)
 	case refusal != nil:
 		refusal.Respond(w)
@@ -153,7 +153,7 @@ func (s *Server) serveCommands(w http.ResponseWriter, r *http.Request, tenant, n
 		w.WriteHeader(http.StatusNoContent)
 	case !errors.Is(err, ErrNoStream):
 		refuseBusy.Respond(w)
-	case s.config.RequireSecret && !hasSecret: // infer the reason, because the node serving the stream does not report it
+	case s.config.RequireSecret && !hasSecret: // infer why the commands were rejected, because the node serving the stream does not report a reason
 		refuseNoSecret.Respond(w)
 	default:
 		refuseNoStream.Respond(w)
@@ -192,7 +192,8 @@ func (s *Server) Command(tenant, name string, body []byte) error {
 	}
 }
 
-// serve opens an event stream and blocks until it ends. f is nil for a POST request.
+// serve opens an event stream and blocks until it ends. The follower argument is nil for a
+// POST request.
 func (s *Server) serve(w http.ResponseWriter, r *http.Request, tenant string, commands []byte, f *follower) {
 	control := http.NewResponseController(w)
 	if s.admission.Draining() {
@@ -225,7 +226,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, tenant string, co
 		c.Close()
 	}
 	c.replies.Wait()
-	control.SetWriteDeadline(time.Now().Add(endWait)) // the engine's deadline may have expired
+	control.SetWriteDeadline(time.Now().Add(endWait)) // the write deadline that the engine set may have expired
 	c.out.start()                                     // if no status has been sent yet, send 200 so that the client reconnects
 }
 

@@ -9,9 +9,10 @@ import (
 	"hawser/proto/cause"
 )
 
-// ClassifyEnd determines how the connection on fd ended. err is the result of the last read
-// or write. It is io.EOF at the end of the stream, and nil if this node is closing the
-// connection. The result is cause.EndUnknown if TCP shows no sign of failure.
+// ClassifyEnd determines how the connection on fd ended. The err argument is the result of
+// the last read or write: io.EOF if the peer closed its side, or nil if this node is
+// closing the connection. ClassifyEnd returns cause.EndUnknown if TCP shows no sign of
+// failure.
 func ClassifyEnd(fd int, err error) cause.End { return classifyEnd(err, readKernelState(fd)) }
 
 // ClassifyConnEnd is like ClassifyEnd for a net.Conn, which may use TLS. If c has no socket

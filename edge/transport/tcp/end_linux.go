@@ -25,7 +25,7 @@ func readKernelState(fd int) (s kernelState) {
 		s.finished = true
 	}
 	silent := info.Probes > maxProbesInFlight
-	s.unacked = info.Retransmits > 0 || silent && info.Notsent_bytes > 0 // probes with unsent data are zero-window probes
+	s.unacked = info.Retransmits > 0 || silent && info.Notsent_bytes > 0 // if there is unsent data, the unanswered probes are zero-window probes
 	s.probed = silent
 	return s
 }

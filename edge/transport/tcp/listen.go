@@ -19,9 +19,9 @@ const (
 	// is bounded and can be dropped. Without this option, the backlog could use up to 4 MB
 	// of kernel memory.
 	unsentLowBytes = 16 << 10
-	// userTimeoutSlack is added to the ping interval and the pong timeout to compute
-	// TCP_USER_TIMEOUT (RFC 5482). The pong timeout then fires first, which gives a more
-	// specific disconnect cause.
+	// userTimeoutSlack is added to the sum of the ping interval and the pong timeout to
+	// compute TCP_USER_TIMEOUT (RFC 5482). As a result, the pong timeout fires first, which
+	// gives a more specific disconnect cause.
 	userTimeoutSlack = 5 * time.Second
 )
 

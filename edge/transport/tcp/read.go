@@ -27,9 +27,9 @@ func rawReader(nc net.Conn) (syscall.RawConn, bool) {
 	return raw, err == nil
 }
 
-// ReadLoop reads from src and calls the given function for each chunk, until a read or the
-// function returns an error. ReadLoop returns that error, which is io.EOF if the peer
-// closed its side. A chunk is valid only until the function returns.
+// ReadLoop reads from src and passes each chunk of data to the callback, until a read fails
+// or the callback returns an error. ReadLoop returns that error, which is io.EOF if the
+// peer closed its side. A chunk is valid only until the callback returns.
 func ReadLoop(src net.Conn, use func([]byte) error) error {
 	if raw, ok := rawReader(src); ok {
 		return readLoopRaw(raw, use)

@@ -32,8 +32,9 @@ func NewWriter(nc net.Conn, recorder Recorder) *Writer {
 	return &Writer{raw, recorder}
 }
 
-// writevCall holds the arguments and results of one sendmsg call. Its run field is bound
-// once, so passing it to RawConn.Control does not allocate.
+// writevCall holds the arguments and results of one sendmsg call. The function in its run
+// field is created only once, so passing that function to RawConn.Control does not
+// allocate.
 type writevCall struct {
 	vec   [outbox.MaxBatch]unix.Iovec
 	msg   unix.Msghdr // points to vec

@@ -18,8 +18,8 @@ type Engine interface {
 	// Route validates and classifies a request.
 	Route(r *http.Request) (admission.Request, *admission.Refusal)
 	// Serve takes ownership of a WebSocket that has completed its handshake. It may block
-	// while waiting for the client's first message. The engine must pass remote to
-	// Admission.Leave when the connection ends.
+	// while waiting for the client's first message. When the connection ends, the engine
+	// must pass the "remote" argument to Admission.Leave.
 	Serve(nc net.Conn, r admission.Request, remote, client netip.Addr)
 	// Health returns the frames for a successful WebSocket health check, or a refusal if
 	// the node is unhealthy.
@@ -99,7 +99,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case refusal != nil:
 		l.Counted.Refuse(resp, r, refusal)
-		clear(r.Header) // the request stays in memory until the client has read the response
+		clear(r.Header) // free the headers, because the request stays in memory until the client has read the response
 	case request.Fallback:
 		client := l.Counted.Client(r)
 		r.RemoteAddr = netip.AddrPortFrom(client, 0).String()

@@ -93,7 +93,7 @@ func (r *response) stopWrites() {
 	r.closed = true
 }
 
-// end is called when the handler returns.
+// end is called when the HTTP handler returns.
 func (r *response) end() {
 	r.stopWrites()
 	r.mu.Lock()

@@ -34,9 +34,10 @@ const (
 	// streams, in every HTTP version.
 	ReadTimeout  = 10 * time.Second
 	WriteTimeout = 30 * time.Second
-	// decodeFactor is multiplied by Config.MaxHeaderBytes to compute the header limit for
-	// net/http. The higher limit lets Handler respond with status 431. If a single field
-	// exceeds the net/http limit, the whole connection is closed.
+	// decodeFactor is multiplied by Config.MaxHeaderBytes to compute the header size limit
+	// for net/http. That limit is set higher so that Handler can respond to oversized
+	// headers with status 431. If a single header field exceeds the net/http limit, the
+	// whole connection is closed.
 	decodeFactor = 4
 )
 

@@ -24,7 +24,7 @@ type stream struct {
 
 	done      chan struct{} // closed when the engine has finished with the stream
 	closeOnce sync.Once
-	closed    atomic.Bool // set before done is closed
+	closed    atomic.Bool // set before the done channel is closed
 	reset     atomic.Bool // the client reset the stream or lost the connection
 }
 

@@ -33,8 +33,8 @@ const (
 // concurrent use and must not block.
 type Gate interface {
 	// Enter is called for the first packet of a connection. It returns a nil Link to refuse
-	// the connection. Otherwise onClose is called when the connection ends, even if the
-	// handshake fails.
+	// the connection. Otherwise the server calls the returned onClose function when the
+	// connection ends, even if the handshake fails.
 	Enter(from netip.Addr) (counted *admission.Link, onClose func())
 	// Secured records a completed TLS handshake.
 	Secured(resumed bool)
@@ -152,7 +152,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		r.Header.Set("Early-Data", "1")
 		r.Body = earlyBody{r.Body, r.Context().Value(connKey{}).(*quic.Conn)}
 	}
-	if r.Method == http.MethodConnect { // match the form that net/http uses for HTTP/2
+	if r.Method == http.MethodConnect { // convert the request to the form that net/http uses for HTTP/2
 		r.Header[":protocol"], r.Proto = []string{r.Proto}, "HTTP/3.0"
 	}
 	s.handler.ServeHTTP(responseWriter{w}, r)

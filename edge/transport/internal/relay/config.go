@@ -19,7 +19,7 @@ type Config struct {
 	StallTimeout time.Duration
 	// CloseTimeout limits how long a client may take to finish closing its connection.
 	CloseTimeout time.Duration
-	// Compression allows relayed clients that negotiated permessage-deflate.
+	// Compression allows clients that negotiated permessage-deflate to be relayed.
 	Compression bool
 	// FrameLimits applies to the frames of relayed clients. AllowCompressed is set for each
 	// client from its handshake.

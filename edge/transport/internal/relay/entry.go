@@ -44,12 +44,12 @@ type Entry struct {
 	cancel   context.CancelFunc
 
 	tunnels tunnelSet
-	tasks   sync.WaitGroup // one goroutine per trunk
+	tasks   sync.WaitGroup // counts one goroutine for each shared connection (trunk)
 	turn    atomic.Uint32  // round-robin counter for nextTrunkKey
 
 	mu      sync.Mutex
-	dials   map[TrunkKey]*trunkDial // guarded by mu; trunks that accept new clients
-	running map[*Trunk]string       // guarded by mu; all open trunks and their node IDs
+	dials   map[TrunkKey]*trunkDial // guarded by mu; shared connections (trunks) that accept new clients
+	running map[*Trunk]string       // guarded by mu; maps each open trunk to the ID of the node at its other end
 }
 
 // NewEntry returns an Entry with no open connections.
@@ -71,8 +71,8 @@ func (e *Entry) Close() {
 	e.tunnels.close()
 }
 
-// Wait blocks until all trunks have stopped. Call it after Close, once no client can request a
-// trunk.
+// Wait blocks until all shared connections (trunks) have stopped. Call it after Close, once
+// no client can request a trunk.
 func (e *Entry) Wait() { e.tasks.Wait() }
 
 // Request describes a client that is to be relayed.
@@ -83,8 +83,8 @@ type Request struct {
 	Remote netip.Addr           // passed to EntryDeps.Release
 }
 
-// Encode returns the body of the frame that opens a line for r. It returns ErrNeedsDedicated if
-// the body would exceed MaxFrame, which can happen with a long token.
+// Encode returns the body of the frame that opens a Line for r. It returns
+// ErrNeedsDedicated if the body would exceed MaxFrame, which can happen with a long token.
 func (r Request) Encode() ([]byte, error) {
 	b, err := proto.Marshal(r.Open)
 	if err == nil && len(b) > MaxFrame {
@@ -108,7 +108,7 @@ func (e *Entry) Relay(client net.Conn, r Request) error {
 	err := t.requestLine(r)
 	if err == nil {
 		e.recorder.TunnelOpened()
-		go t.run(r.Early, r.Remote) // a new goroutine starts with a small stack
+		go t.run(r.Early, r.Remote) // use a new goroutine, because it starts with a small stack
 		return nil
 	}
 	if errors.Is(err, ErrNeedsDedicated) {
@@ -121,8 +121,9 @@ func (e *Entry) Relay(client net.Conn, r Request) error {
 	return err
 }
 
-// DialDedicated opens a connection to the home node for a single client. It sends r.Early only
-// after the home node has accepted, so the client can still be served locally after an error.
+// DialDedicated opens a connection to the home node for a single client. It sends r.Early
+// only after the home node has accepted the request, so the client can still be served
+// locally after an error.
 func (e *Entry) DialDedicated(r Request) (net.Conn, error) {
 	home, err := e.dial(r.Addr, r.Open)
 	if err != nil {
@@ -145,7 +146,7 @@ func (e *Entry) StartDedicated(client, home net.Conn, remote netip.Addr) {
 		return
 	}
 	e.recorder.TunnelOpened()
-	go t.run(remote) // dialing has grown the caller's stack; a new goroutine starts small
+	go t.run(remote) // use a new goroutine with a small stack, because dialing has grown the caller's stack
 }
 
 // openContext returns a context that expires after Config.OpenTimeout or when e is closed.

@@ -18,7 +18,7 @@ type Guests struct {
 	byEntry map[string]int      // guarded by mu; number of relayed connections per entry node
 }
 
-// NewGuests returns an empty set.
+// NewGuests returns an empty set of relayed connections.
 func NewGuests(r Recorder) *Guests {
 	return &Guests{recorder: r, all: make(map[*guest]struct{}), byEntry: make(map[string]int)}
 }

@@ -29,8 +29,9 @@ type RefusedError string
 func (r RefusedError) Error() string { return "home node rejected the relay request: " + string(r) }
 
 var (
-	// ErrNeedsDedicated indicates that the client cannot use a trunk. Either the home node
-	// does not support trunks, or the request does not fit in a trunk frame.
+	// ErrNeedsDedicated indicates that the client cannot use a shared relay connection (a
+	// trunk). Either the home node does not support trunks, or the request does not fit in
+	// a trunk frame.
 	ErrNeedsDedicated = errors.New("relay: the client requires a dedicated connection to its home node")
 	// ErrTimeout indicates that the home node did not respond within Config.OpenTimeout.
 	ErrTimeout = errors.New("relay: timed out waiting for the home node")
@@ -81,8 +82,8 @@ func handshake(home net.Conn, open *clusterv1.RelayOpen) error {
 	return answerError(&answer)
 }
 
-// ParseAnswer decodes the RelayAnswer in the first data frame of a line. It returns nil if the
-// home node accepted the client.
+// ParseAnswer decodes the RelayAnswer in the first data frame of a Line. It returns nil if
+// the home node accepted the client.
 func ParseAnswer(b []byte) error {
 	var answer clusterv1.RelayAnswer
 	if err := proto.Unmarshal(b, &answer); err != nil {

@@ -42,7 +42,8 @@ type Client struct {
 
 // HomeDeps holds the dependencies of a Home. All fields except Evacuating are required.
 type HomeDeps struct {
-	// Engine serves clients on trunks, and on dedicated connections that use plain TCP.
+	// Engine serves clients that arrive over a shared connection (a trunk) or over a
+	// dedicated connection that uses plain TCP.
 	Engine Engine
 	// BlockingEngine serves clients on dedicated connections that do not use plain TCP,
 	// such as TLS connections.
@@ -68,7 +69,7 @@ type Home struct {
 	mu       sync.Mutex
 	closed   bool                  // guarded by mu
 	listener net.Listener          // guarded by mu
-	conns    map[net.Conn]struct{} // guarded by mu; trunks, and connections in the relay handshake
+	conns    map[net.Conn]struct{} // guarded by mu; open trunks and connections that have not completed the relay handshake
 }
 
 // NewHome returns a Home. Call Serve to start accepting connections.
@@ -135,8 +136,9 @@ func (h *Home) startConn(nc net.Conn) {
 	h.tasks.Go(func() { h.serveConn(nc) })
 }
 
-// serveConn reads the RelayOpen on a new connection. Depending on the request, it runs the
-// connection as a trunk, hands it to an engine, or rejects it.
+// serveConn reads the RelayOpen message on a new connection. Depending on the message, it
+// serves the connection as a Trunk that many clients share, hands the connection to an
+// engine, or rejects it.
 func (h *Home) serveConn(nc net.Conn) {
 	defer func() {
 		h.mu.Lock()

@@ -30,7 +30,7 @@ type lineSocket struct {
 	ended bool           // guarded by mu
 
 	closeCode   atomic.Uint32 // the client's close code, or 0 if it has not sent a close frame
-	closeQueued atomic.Bool   // set once our close frame is queued
+	closeQueued atomic.Bool   // set once the server's close frame is queued
 }
 
 var (

@@ -32,17 +32,17 @@ type Line struct {
 	peerEnded   bool // guarded by trunk.mu; the peer has finished sending
 
 	endReason  []byte        // guarded by trunk.mu; optional reason to send in the end frame
-	peerReason atomic.Uint32 // the peer's end reason plus 1, or 0 if there is none
+	peerReason atomic.Uint32 // 1 plus the reason in the peer's end frame, or 0 if there is no reason
 
-	uncredited atomic.Int32 // bytes received but not yet credited back to the peer
+	uncredited atomic.Int32 // bytes received for which no flow control credit has been sent to the peer yet
 	consumed   atomic.Int32 // the part of l.uncredited that the handler has already processed
 }
 
-// SetHandler sets the handler of a line that the peer opened.
+// SetHandler sets the handler of a Line that the peer node opened.
 func (l *Line) SetHandler(h LineHandler) { l.handler = h }
 
 // Available returns the number of bytes that Write would currently accept, up to the given
-// maximum. If the line is open and the result is zero, HandleWritable is called when space
+// maximum. If the Line is open and the result is zero, HandleWritable is called when space
 // becomes available.
 func (l *Line) Available(want int) int {
 	l.trunk.mu.Lock()
@@ -98,8 +98,8 @@ func (l *Line) Write(bufs ...[]byte) (n int) {
 	return n
 }
 
-// Respond sends the response to the request that opened the line. It bypasses the send
-// queue limit. b must not exceed MaxFrame bytes.
+// Respond sends the response to the request that opened the Line. It bypasses the send
+// queue limit. The response must not exceed MaxFrame bytes.
 func (l *Line) Respond(b []byte) {
 	l.trunk.mu.Lock()
 	defer l.trunk.mu.Unlock()
@@ -130,8 +130,8 @@ func (l *Line) Consume(n int) {
 	}
 }
 
-// SetEndReason sets the reason to send in the end frame, which the peer reads with
-// EndReason. Call it before CloseWrite or Close.
+// SetEndReason sets the reason to send in the frame that ends the Line. The peer reads the
+// reason with EndReason. Call SetEndReason before CloseWrite or Close.
 func (l *Line) SetEndReason(reason byte) {
 	l.trunk.mu.Lock()
 	defer l.trunk.mu.Unlock()

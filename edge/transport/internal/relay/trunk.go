@@ -10,18 +10,19 @@ import (
 )
 
 const (
-	// Window is the number of bytes that may be in flight on a line in each direction.
+	// Window is the number of bytes that may be in flight in each direction for one relayed
+	// client.
 	Window = 64 << 10
 	// MaxFrame is the maximum size of a frame body. It also limits the size of the request
-	// that opens a line.
+	// that opens a Line.
 	MaxFrame = 16 << 10
 
 	headerBytes = 8
 	// readBufferBytes leaves space to complete a frame that started at the end of the
 	// previous read.
 	readBufferBytes = 2 * (headerBytes + MaxFrame)
-	// maxQueued limits the trunk's send queue. When the queue holds this many bytes, lines
-	// stop accepting writes.
+	// maxQueued limits the size of a Trunk's send queue. When the queue holds this many
+	// bytes, Line.Write stops accepting data.
 	maxQueued = 256 << 10
 	// maxIdleBufferBytes is the largest send buffer that an idle trunk retains.
 	maxIdleBufferBytes = 16 << 10
@@ -85,8 +86,8 @@ func (t *Trunk) Run() error {
 // Close closes the connection, which causes Run to return.
 func (t *Trunk) Close() { t.conn.Close() }
 
-// Retire stops the trunk from opening new lines. The trunk closes when its last line is
-// closed.
+// Retire prevents the Trunk from accepting new clients. The Trunk closes when its last Line
+// is closed.
 func (t *Trunk) Retire() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -239,7 +240,7 @@ func (t *Trunk) handleFrame(k frameKind, id uint32, body []byte) error {
 	case kindData:
 		l := t.lookupLine(id)
 		if l == nil {
-			return nil // the line is already closed on this side
+			return nil // this node has already closed the Line
 		}
 		if l.uncredited.Add(int32(len(body))) > Window {
 			return fmt.Errorf("%w: relayed connection %d exceeded its flow control window", ErrProtocol, id)
@@ -280,8 +281,8 @@ func (t *Trunk) lookupLine(id uint32) *Line {
 	return t.lines[id]
 }
 
-// markPeerEnded records that the peer has closed its half of a line. It returns nil if the
-// line is unknown or was already marked.
+// markPeerEnded records that the peer has closed its half of a Line. It returns nil if the
+// Line is unknown or the peer had already closed its half.
 func (t *Trunk) markPeerEnded(id uint32) *Line {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -12,18 +12,19 @@ import (
 )
 
 const (
-	// maxTrunks limits the number of trunks to one node. A single goroutine reads each
-	// trunk, so an Entry opens one trunk per CPU, up to maxTrunks.
+	// maxTrunks limits the number of shared connections (trunks) to one node. A single
+	// goroutine reads each trunk, so an Entry opens one trunk per CPU, up to maxTrunks.
 	maxTrunks = 4
 	// trunkRetryInterval is how long to wait before trying again to open a trunk to a node
 	// that did not support trunks. The node may have been upgraded in the meantime.
 	trunkRetryInterval = time.Minute
-	// A trunk stops accepting new clients once it is older than maxTrunkAge. Opening its
-	// replacement makes both nodes verify each other's certificates again.
+	// A shared connection (trunk) stops accepting new clients once it is older than
+	// maxTrunkAge. When a new trunk replaces it, the two nodes verify each other's
+	// certificates again.
 	maxTrunkAge = 24 * time.Hour
 )
 
-// TrunkKey identifies one of the trunks to a node.
+// TrunkKey identifies one of the shared relay connections (trunks) to a node.
 type TrunkKey struct {
 	node, addr string
 	number     int
@@ -153,7 +154,7 @@ func (e *Entry) trackTrunk(t *Trunk, node string) (untrack func()) {
 	}
 }
 
-// Homes returns the sorted IDs of the home nodes of all open trunks.
+// Homes returns the sorted IDs of the nodes to which this node has an open Trunk.
 func (e *Entry) Homes() []string {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -12,7 +12,7 @@ type tunnel interface {
 type tunnelSet struct {
 	mu     sync.Mutex
 	open   map[tunnel]struct{} // guarded by mu
-	polled int                 // guarded by mu; number of additional tunnels in epoll loops
+	polled int                 // guarded by mu; number of clients that epoll loops relay, which are not in the map
 	closed bool                // guarded by mu
 }
 
@@ -43,8 +43,8 @@ func (s *tunnelSet) close() {
 	}
 }
 
-// AddPolled adds a tunnel that runs in an epoll loop to the tunnel count. It returns false
-// if the Entry is closed. Otherwise the caller must call RemovePolled when the tunnel ends.
+// AddPolled counts a client that an epoll loop relays. It returns false if the Entry is
+// closed. Otherwise the caller must call RemovePolled when the relay ends.
 func (e *Entry) AddPolled() bool {
 	e.tunnels.mu.Lock()
 	defer e.tunnels.mu.Unlock()
@@ -70,8 +70,9 @@ func (e *Entry) Tunnels() int {
 	return len(e.tunnels.open) + e.tunnels.polled
 }
 
-// Goroutines returns the number of long-lived goroutines that the tunnels use. A tunnel
-// uses two goroutines on a dedicated connection, one on a trunk, and none in an epoll loop.
+// Goroutines returns the number of long-lived goroutines that relayed clients use. A client
+// uses two goroutines on a dedicated connection, one on a shared connection (a trunk), and
+// none in an epoll loop.
 func (e *Entry) Goroutines() (n int) {
 	e.tunnels.mu.Lock()
 	defer e.tunnels.mu.Unlock()

@@ -23,7 +23,7 @@ type lineTunnel struct {
 	result   chan error    // capacity 1; receives the result of the relay request
 	writable chan struct{} // capacity 1; signals that the relay line accepts data again
 
-	writers sync.WaitGroup // at most one writeLoop
+	writers sync.WaitGroup // counts writeLoop goroutines; at most one runs at a time
 
 	mu        sync.Mutex
 	hasResult bool   // guarded by mu
@@ -32,7 +32,7 @@ type lineTunnel struct {
 	stopped   bool   // guarded by mu; writeLoop must not be started again
 	pending   []byte // guarded by mu; data waiting to be written to the client
 
-	doneOnce sync.Once     // closes done
+	doneOnce sync.Once     // ensures that the done channel is closed only once
 	done     chan struct{} // closed when no more data will be written to the client
 }
 

@@ -52,7 +52,7 @@ func write(w io.Writer) {
 	fmt.Fprint(w, head)
 	for _, row := range cause.Table {
 		if row.Code == cause.NodeLost {
-			continue // used only in records; clients never see this code
+			continue // this close code appears only in server-side records; clients never see it
 		}
 		fmt.Fprintf(w, "  %d: { name: %s, advice: %s, sentence: %s },\n", row.Code,
 			strconv.Quote(row.Name), strconv.Quote(string(row.Advice)), strconv.Quote(row.Sentence))
