@@ -22,7 +22,7 @@ type Runner func(ctx context.Context, s *scenario.Scenario, seed uint64, cfg con
 // Simulation describes one run of a scenario.
 type Simulation struct {
 	Run      Runner
-	Scenario *scenario.Scenario // the scenario's first tier must match the Run field
+	Scenario *scenario.Scenario // the first tier that it lists must be the tier that Simulation.Run implements
 	Seed     uint64
 	Config   config.Config
 	Trace    *report.Trace // receives every event; may be nil
@@ -79,9 +79,9 @@ func (r *Simulation) Do(ctx context.Context) Outcome {
 	return Outcome{result, frozen}
 }
 
-// withConfiguredVoters returns s with its voter count taken from the node configuration,
-// unless s sets its own count. The fault scheduler needs the count to avoid disabling a
-// majority of the voters.
+// withConfiguredVoters returns s with the number of Raft voters taken from the node
+// configuration, unless s already specifies that number. The fault scheduler needs the
+// number to avoid disabling a majority of the voters.
 func withConfiguredVoters(s *scenario.Scenario, c config.Config) *scenario.Scenario {
 	odd := func(n int) int { return n - (n+1)%2 } // a cluster has an odd number of voters
 	want := c.Cluster.Voters

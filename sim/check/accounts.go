@@ -7,11 +7,12 @@ import (
 	"hawser/sim/event"
 )
 
-// sealedWithin is the time allowed for the surviving nodes to detect a dead node and close
-// its journal records. It does not include the time for a leader election.
+// sealedWithin is the time allowed for the surviving nodes to detect a dead node and record
+// its connections as closed in the session journal. It does not include the time for a
+// leader election.
 const sealedWithin = 25 * time.Second
 
-// accounts checks I7: every connection is accounted for.
+// accounts checks invariant I7: every connection is accounted for.
 type accounts struct {
 	*runState
 	*verdict

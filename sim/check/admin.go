@@ -7,23 +7,23 @@ import (
 	"hawser/sim/event"
 )
 
-// admin checks I9: admin operations are linearizable. The checker does not need to search
-// through possible orderings, because the ring version only increases and each change
-// creates a unique version. Instead, it records the highest version returned so far
-// whenever a request is sent. The response to that request must not contain an older
-// version.
+// admin checks invariant I9: admin operations are linearizable. The checker does not need
+// to search through possible orderings of the operations, because the ring version only
+// increases and each change creates a unique version. Instead, whenever a request is sent,
+// the checker records the highest version returned so far. The response to that request
+// must not contain an older version.
 type admin struct {
 	*runState
 	*verdict
 	pending  map[string]adminRequest // pending requests by operation ID
 	newest   adminResponse
-	creators map[uint64]string // operation IDs by the ring version they created
+	creators map[uint64]string // maps each ring version to the ID of the operation that created it
 }
 
 // adminRequest is an admin request that is awaiting its response.
 type adminRequest struct {
 	text  string
-	floor adminResponse // response with the highest ring version when this request was sent
+	floor adminResponse // of the responses received before this request was sent, the one with the highest ring version
 }
 
 // adminResponse records a ring version and the operation that returned it.

@@ -23,8 +23,8 @@ type Checker interface {
 
 // clocked is implemented by checkers that enforce deadlines.
 type clocked interface {
-	// Advance checks the deadlines that have expired by the given time. Set.Observe calls
-	// it when an event moves the clock forward, before applying that event to the run
+	// Advance checks the deadlines that have expired by the given time. When an event moves
+	// the clock forward, Set.Observe calls Advance before applying that event to the run
 	// state.
 	Advance(at time.Duration)
 }
@@ -44,7 +44,7 @@ type Invariant struct {
 type runState struct {
 	*event.State
 	scenario *scenario.Scenario
-	step     uint64 // number of the current event
+	step     uint64 // position of the current event in the event log
 	ledger   *ledger
 	journal  *journal
 	hostile  map[string]bool // names of the hostile clients
@@ -58,15 +58,16 @@ type runState struct {
 	audited    bool        // the final audit of the journal did not find any discrepancies
 }
 
-// suspicion is a possible violation that could also be explained by a lost journal event,
-// because journal events are delivered at most once. A suspicion is discarded if the final
-// audit of the journal does not find any discrepancies.
+// suspicion is a possible invariant violation that could also be explained by a lost
+// journal event, because journal events are delivered at most once. A suspicion is
+// discarded if the final audit of the session journal does not find any discrepancies.
 type suspicion struct {
 	verdict *verdict
 	broken  report.Broken
 }
 
-// Set holds the checkers of one run. It is a sink for an [event.Log].
+// Set holds the checkers of one simulator run and receives the run's events from an
+// [event.Log].
 type Set struct {
 	runState *runState
 	checkers []Checker
@@ -94,7 +95,8 @@ func Of(s *scenario.Scenario, t Times) *Set {
 }
 
 // newRunState returns the initial state for a run of s. It identifies hostile clients by
-// their numbers, which are assigned in the order of the scenario's client groups.
+// client number. Clients are numbered in the order in which the scenario lists its client
+// groups.
 func newRunState(s *scenario.Scenario, t Times) *runState {
 	st := &runState{State: event.NewState(), scenario: s, hostile: make(map[string]bool), times: t}
 	st.ledger, st.journal = newLedger(st), newJournal(st)
@@ -157,8 +159,8 @@ func (s *Set) Broken() bool {
 	return false
 }
 
-// wasDisturbed reports whether the node was recently affected by an unplanned fault or a
-// state change (start, stop, pause or resume). The "since" parameter specifies how far back
+// wasDisturbed reports whether the node recently started, stopped, paused or resumed, or
+// was recently affected by an unplanned fault. The "since" parameter specifies how far back
 // to look.
 func (s *runState) wasDisturbed(node string, since time.Duration) bool {
 	return s.Faults.Affecting(node, "", since)&event.Unplanned != 0 || s.Now-s.Node(node).Changed <= since
@@ -176,9 +178,9 @@ func (s *runState) mayReceiveStale(client string) bool {
 	return s.Faults.Affecting(s.Client(client).Node, "", natsHangs)&event.Unplanned != 0
 }
 
-// journalEventsLost reports whether journal events may have been lost within the given
-// duration. NATS delivers these events at most once. Faults that affect only clients are
-// ignored.
+// journalEventsLost reports whether journal events may have been lost recently. The "since"
+// parameter specifies how far back to look. NATS delivers journal events at most once.
+// Faults that affect only clients are ignored.
 func (s *runState) journalEventsLost(since time.Duration) bool {
 	return s.journalFault || s.hadJournalFault && s.journalFaultUntil+natsBack >= s.Now-since
 }
@@ -215,7 +217,8 @@ type verdict struct {
 	early    bool // the deadline has not expired, so failed checks are ignored
 }
 
-// countChecks adds n to the number of evaluations, whether they passed or failed.
+// countChecks adds n to the number of times that the invariant has been evaluated. Both
+// passed and failed evaluations are counted.
 func (v *verdict) countChecks(n int) { v.Judged += uint64(n) }
 
 // recordViolation records a violation at the current event. The message should be one

@@ -6,13 +6,14 @@ import (
 	"hawser/sim/event"
 )
 
-// clientAcks tracks publications sent by clients. A node's acknowledgment does not include
-// a stream position, so the ledger records the position only when the publication is
-// delivered. Only the first maxPosted publications of a run are tracked.
+// clientAcks tracks publications sent by clients. When a node acknowledges such a
+// publication, it does not report the stream position, so the position is recorded only
+// when the publication is delivered. Only the first maxPosted publications of a run are
+// tracked.
 type clientAcks struct {
 	*runState
-	when map[string]time.Duration    // acknowledgment time by publication ID; 0 before the acknowledgment, and the constant "seen" after delivery
-	gaps map[[2]string]time.Duration // time of the last reported gap by client and channel
+	when map[string]time.Duration    // maps a publication ID to its acknowledgment time, to 0 if not yet acknowledged, or to the constant "seen" once delivered
+	gaps map[[2]string]time.Duration // for each client and channel, the time of the last gap notification
 }
 
 // seen is a sentinel value for a publication that at least one client has received.
@@ -43,8 +44,8 @@ func (c *clientAcks) observe(e *event.Event) {
 
 // expectedReader returns a subscriber that should have received p, or nil if there is none.
 // A subscriber qualifies if the channel has history and the subscription began before p was
-// sent. In addition, enough time must have passed for p to arrive, with no gap notification
-// in the meantime.
+// sent. In addition, enough time must have passed for p to arrive, and the subscriber must
+// not have been notified of a gap during that time.
 func (c *clientAcks) expectedReader(p *posted) *reader {
 	for _, r := range c.ledger.allReaders() {
 		who := c.Client(r.client)

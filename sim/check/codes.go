@@ -9,7 +9,7 @@ import (
 	"hawser/sim/event"
 )
 
-// codes checks I8: close codes are valid and accurate.
+// codes checks invariant I8: close codes are valid and accurate.
 type codes struct {
 	*runState
 	*verdict
@@ -26,7 +26,7 @@ func (c *codes) Observe(e *event.Event) {
 	case event.AdminInvoked:
 		c.kicked = c.kicked || strings.Contains(e.Text, "kick")
 	case event.Connected:
-		delete(c.stopped, e.Client) // the client had replaced its own connection
+		delete(c.stopped, e.Client) // the client's old connection was replaced by its own new connection
 	case event.ClientEnded:
 		c.checkStopped(e.Client)
 	case event.JournalClosed:
@@ -46,8 +46,8 @@ func (c *codes) Observe(e *event.Event) {
 	}
 }
 
-// checkCode validates the close code of an event. These rules also apply to hostile
-// clients.
+// checkCode validates the close code of an event. The close codes of hostile clients'
+// connections are validated too.
 func (c *codes) checkCode(e *event.Event, what string) (row cause.Cause, ok bool) {
 	row = cause.Of(cause.Code(e.Code))
 	switch {

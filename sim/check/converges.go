@@ -7,14 +7,15 @@ import (
 	"hawser/sim/event"
 )
 
-// converges checks L1: the ring converges and a leader exists.
+// converges checks invariant L1: all nodes install the latest ring version, and the cluster
+// has a leader.
 type converges struct {
 	*runState
 	*verdict
 	newest uint64        // latest ring version
 	since  time.Duration // when a node first installed the latest ring version
-	done   bool          // the latest version has been checked
-	led    bool          // the leader check has already been counted
+	done   bool          // checkRing has already checked the latest ring version
+	led    bool          // the check for a leader has already been counted as an evaluation
 	vacant bool          // a violation has already been reported for the current period without a leader
 }
 
@@ -34,8 +35,8 @@ func (c *converges) Advance(at time.Duration) {
 	}
 }
 
-// checkRing verifies that all nodes have installed the latest ring version by its deadline.
-// A version that is superseded before its deadline is not checked.
+// checkRing verifies that all nodes have installed the latest ring version in time. A
+// version that is superseded before the deadline is not checked.
 func (c *converges) checkRing(at time.Duration) {
 	if c.done || c.newest == 0 || at < max(c.since, c.Healed.At)+c.times.electionLimit() {
 		return

@@ -12,12 +12,13 @@ import (
 // delay of 2 s.
 const redWithin = 7 * time.Second
 
-// delivering checks I15: a node that cannot reach NATS reports that it is not ready.
+// delivering checks invariant I15: a node that cannot reach NATS reports that it is not
+// ready.
 type delivering struct {
 	*runState
 	*verdict
 	cuts    []*event.Span           // NATS outages that have not been checked yet
-	notices map[string]healthNotice // the last notification that each client received
+	notices map[string]healthNotice // the last node health notification that each client received
 }
 
 // healthNotice is a notification to a client that its node is degraded or has recovered.
@@ -36,7 +37,7 @@ func (c *delivering) Observe(e *event.Event) {
 		c.notices[e.Client] = healthNotice{e.OK, e.Node, e.At}
 	}
 	if e.Kind != event.FaultBegan || event.ClassOf(e.Fault) != event.ByNATS || strings.Contains(e.ID, ".") {
-		return // not a NATS fault, or only a part of a composite fault
+		return // ignore faults unrelated to NATS, and the individual parts of a composite fault
 	}
 	// Only F50 (NATS is down) and F51 (a node is cut off from NATS) stop delivery
 	// completely.

@@ -7,7 +7,7 @@ import (
 	"hawser/sim/event"
 )
 
-// drains checks L6: drains and graceful stops finish in time.
+// drains checks invariant L6: drains and graceful stops finish in time.
 type drains struct {
 	*runState
 	*verdict

@@ -9,10 +9,10 @@ import (
 // Eviction limits.
 const (
 	recoveredAfter = 30 * time.Second // how long after a fault a node may still be evicted
-	fewEvictions   = 2                // evictions allowed in any cluster; a large cluster may evict up to a third of its nodes
+	fewEvictions   = 2                // evictions allowed regardless of cluster size; the limit is a third of the nodes if that is higher
 )
 
-// evictions checks I13: healthy nodes are not evicted.
+// evictions checks invariant I13: healthy nodes are not evicted.
 type evictions struct {
 	*runState
 	*verdict
@@ -20,7 +20,8 @@ type evictions struct {
 	last     map[string]time.Duration // time of each node's last eviction
 }
 
-// eviction identifies an eviction, so that reports from several nodes are counted once.
+// eviction identifies the removal of a node from the ring, so that a removal reported by
+// several nodes is counted only once.
 type eviction struct {
 	node        string
 	incarnation int64

@@ -6,7 +6,7 @@ import (
 	"hawser/sim/event"
 )
 
-// silent checks I2: every gap is reported.
+// silent checks invariant I2: a client is notified whenever it misses publications.
 type silent struct {
 	*runState
 	*verdict
@@ -39,9 +39,9 @@ func (*silent) Finish(time.Duration) {}
 // verify a client's position, even if the client has not missed any publications.
 const purgeStream = "F55"
 
-// needless checks I16: a client that is up to date is never notified of a gap. The
-// invariant holds for any retention setting, because a channel's latest publication is the
-// last to be removed.
+// needless checks invariant I16: a client that is up to date is never notified of a gap.
+// The invariant holds for any retention setting, because history always removes a channel's
+// older publications before the latest one.
 type needless struct {
 	*runState
 	*verdict

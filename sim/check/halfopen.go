@@ -6,7 +6,7 @@ import (
 	"hawser/sim/event"
 )
 
-// halfOpen checks L4: half-open connections are closed.
+// halfOpen checks invariant L4: half-open connections are closed.
 type halfOpen struct {
 	*runState
 	*verdict
@@ -25,8 +25,9 @@ func (c *halfOpen) Observe(e *event.Event) {
 	}
 }
 
-// sweeps is the maximum delay in detecting a timeout. Sending the ping and detecting the
-// missing pong can each be late by one sweep interval.
+// sweeps is the maximum delay before a node detects a pong timeout. The node checks its
+// connections periodically, so it can be one check interval late in sending the ping and
+// another interval late in noticing the missing pong.
 const sweeps = 2 * time.Second
 
 // checkConnection verifies that a running node did not keep a connection open for too long

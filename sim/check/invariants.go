@@ -1,8 +1,9 @@
 package check
 
-// Invariants lists all invariants in report order. The IDs must never change, because
-// scenarios and saved reports refer to them. The descriptions give the deadlines for the
-// default configuration. See the package comment for the formulas.
+// Invariants holds every property that the simulator checks, in the order used in reports.
+// The IDs must never change, because scenarios and saved reports refer to them. The
+// descriptions give the deadlines for the default configuration. See the package comment
+// for how the deadlines are computed.
 var Invariants = []Invariant{
 	{"I1", "acked publications arrive", "P1", "An acknowledged publication reaches every client that was subscribed at the time, unless that client is notified of a gap.", newLost},
 	{"I2", "no silent gap", "P1", "On a channel with history, a client never skips a publication unless it is first notified of a gap.", newSilent},

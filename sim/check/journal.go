@@ -7,11 +7,11 @@ import (
 	"hawser/sim/event"
 )
 
-// account is an open connection in the session journal.
+// account describes a connection that the session journal lists as open.
 type account struct {
 	session     string
 	node        string
-	incarnation int64 // incarnation of the node when the connection opened
+	incarnation int64 // identifies which start of the node's process opened the connection
 	generation  int64
 	opened      time.Duration
 }
@@ -25,8 +25,8 @@ type closedAccount struct {
 // maxPast is the number of closed connections retained per session.
 const maxPast = 8
 
-// journal tracks the open connections in the session journal and the client that owns each
-// session.
+// journal tracks which connections the session journal lists as open and which client owns
+// each session.
 type journal struct {
 	runState *runState
 	open     map[string][]*account      // open connections by session, oldest first
@@ -66,7 +66,7 @@ func (j *journal) observe(e *event.Event) {
 			j.double = true
 			return
 		}
-		j.twice = false // a restored connection is opened and closed twice
+		j.twice = false // a connection that was wrongly recorded as lost is opened and closed a second time
 		j.closed = all[i]
 		if all = slices.Delete(all, i, i+1); len(all) == 0 {
 			delete(j.open, e.Session)
@@ -77,7 +77,8 @@ func (j *journal) observe(e *event.Event) {
 }
 
 func (j *journal) begin(e *event.Event) {
-	// A client that resumes twice with the same token receives the same generation twice.
+	// If a client resumes twice with the same token, both connections get the same session
+	// generation number.
 	j.past[e.Session] = slices.DeleteFunc(j.past[e.Session], func(past closedAccount) bool { return past == closedAccount{e.Node, e.N} })
 	a := &account{session: e.Session, node: e.Node, incarnation: j.runState.Node(e.Node).Incarnation, generation: e.N, opened: e.At}
 	for _, other := range j.open[e.Session] {
@@ -97,9 +98,9 @@ func (j *journal) hasProcessEnded(a *account) bool {
 	return !n.Up || n.Incarnation != a.incarnation
 }
 
-// clientLoss reports whether the given connection has lost its client. If so, it also
-// returns the time and the reason. A connection loses its client when the node stops, or
-// when the client disconnects or switches sessions.
+// clientLoss reports whether the given connection's client is gone. If so, it also returns
+// when and why that happened. The client is considered gone once it disconnects or switches
+// sessions, or once the connection's node stops.
 func (j *journal) clientLoss(a *account) (since time.Duration, why string, yes bool) {
 	s := j.runState
 	if j.hasProcessEnded(a) {

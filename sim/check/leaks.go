@@ -6,7 +6,7 @@ import (
 	"hawser/sim/event"
 )
 
-// leaks checks R1: no resources leak.
+// leaks checks invariant R1: the cluster does not leak resources.
 type leaks struct{ *verdict }
 
 func newLeaks(_ *runState, v *verdict) Checker { return &leaks{v} }

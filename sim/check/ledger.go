@@ -8,12 +8,12 @@ import (
 	"hawser/sim/event"
 )
 
-// Retention limits of the ledger.
+// Limits on how much data the ledger type retains.
 const (
 	maxStored = 4096    // publications per channel and epoch
 	maxPosted = 1 << 16 // publications per run that can be looked up by ID
-	maxHoles  = 16      // ranges of missed publications per reader
-	maxRecent = 16      // publications per reader on a channel without history
+	maxHoles  = 16      // ranges of missed publications per subscriber
+	maxRecent = 16      // recent publications per subscriber on a channel without history
 )
 
 // position is a location in a JetStream stream. Many channels share a stream, so a
@@ -30,35 +30,35 @@ func (p position) String() string {
 	return fmt.Sprintf("%s:%d", p.epoch, p.seq)
 }
 
-// posted is the publisher's record of a publication.
+// posted describes a publication from the publisher's point of view.
 type posted struct {
 	id, channel, by string
-	number          uint64 // position in the run's send order, starting at 1
+	number          uint64 // 1 for the first publication sent in the run, 2 for the second, and so on
 	sent            time.Duration
 	after           position // the channel's last acknowledged position when this publication was sent
 }
 
-// stored is a publication that is known to be stored, because it was acknowledged or
-// delivered to a client.
+// stored describes a publication that must have reached the channel's history, because it
+// was acknowledged or delivered to a client.
 type stored struct {
 	seq   uint64
 	id    string
 	acked time.Duration // time of the acknowledgment; 0 if none was observed
-	leap  leap          // largest jump in sequence numbers that ended at this publication, across all subscribers
+	leap  leap          // the largest jump in sequence numbers by which any subscriber reached this publication
 }
 
 // leap is the jump in sequence numbers between two publications that a subscriber received
 // consecutively.
 type leap struct {
 	from   uint64
-	client string // the subscriber that made the jump; empty if there was no jump
+	client string // the subscriber that received the two publications; empty if there was no jump
 }
 
 // stream holds the known publications of one channel in one epoch, sorted by sequence
 // number.
 type stream struct {
 	all       []stored
-	trimmed   uint64 // entries up to this sequence number have been discarded
+	trimmed   uint64 // publications up to this sequence number have been discarded
 	delivered bool   // at least one publication was delivered to a client
 }
 
@@ -70,9 +70,9 @@ type ledger struct {
 	order    []string // publication IDs; used as a ring buffer once full
 	next     int
 	number   uint64
-	streams  map[string]map[string]*stream // by channel and epoch
+	streams  map[string]map[string]*stream // known publications, keyed by channel and then by epoch
 	last     map[string]position           // highest acknowledged position by channel
-	readers  map[string]map[string]*reader // by client and channel
+	readers  map[string]map[string]*reader // subscribers, keyed by client and then by channel
 	shifted  map[string]time.Duration      // when each client last opened or closed a connection
 
 	// These fields describe the current event.
@@ -148,9 +148,10 @@ func (l *ledger) recordAck(e *event.Event) {
 	}
 }
 
-// recordStored records a stored publication and detects subscribers that have already
-// skipped it. It returns the ledger entry, the preceding entry, and whether the entry is
-// new. The entry is nil if the publication is too old to check.
+// recordStored records that a publication was stored and detects subscribers that have
+// already skipped that publication. It returns the publication's ledger entry and the
+// preceding entry, and reports whether the publication is new to the ledger. The first
+// result is nil if the publication is too old to check.
 func (l *ledger) recordStored(channel string, e *event.Event) (s, before *stored, fresh bool) {
 	byEpoch := l.streams[channel]
 	if byEpoch == nil {

@@ -10,7 +10,7 @@ import (
 // when no fault is active.
 const lateness = 5 * time.Second
 
-// lost checks I1: acknowledged publications are not lost.
+// lost checks invariant I1: acknowledged publications always reach their subscribers.
 type lost struct {
 	*runState
 	*verdict

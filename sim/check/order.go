@@ -6,7 +6,7 @@ import (
 	"hawser/sim/event"
 )
 
-// order checks I3: all clients see the same order.
+// order checks invariant I3: all clients receive publications in the same order.
 type order struct {
 	*runState
 	*verdict
@@ -42,7 +42,7 @@ func (c *order) Observe(e *event.Event) {
 // Finish implements Checker.
 func (*order) Finish(time.Duration) {}
 
-// duplicates checks I4: no publication is delivered twice.
+// duplicates checks invariant I4: no publication is delivered twice.
 type duplicates struct {
 	*runState
 	*verdict

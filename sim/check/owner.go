@@ -10,11 +10,11 @@ import (
 // nodes can reach each other.
 const fenceWithin = 5 * time.Second
 
-// owner checks I5: each session has one owner.
+// owner checks invariant I5: each session belongs to only one connection at a time.
 type owner struct {
 	*runState
 	*verdict
-	taken map[string]takeover // by session
+	taken map[string]takeover // keyed by session ID
 }
 
 // takeover records when a client took over a session from another client.
@@ -48,8 +48,8 @@ func (c *owner) Observe(e *event.Event) {
 	}
 }
 
-// checkDelivery verifies that a client does not receive new publications after losing its
-// session.
+// checkDelivery verifies that a client does not receive new publications after another
+// client has taken over its session.
 func (c *owner) checkDelivery(e *event.Event) {
 	who := c.Client(e.Client)
 	t := c.taken[who.Session]

@@ -6,8 +6,8 @@ import (
 	"hawser/sim/event"
 )
 
-// panics checks I12: nodes do not panic or exit unexpectedly. It is evaluated whenever a
-// node stops and at the end of the run.
+// panics checks invariant I12: nodes do not panic or exit unexpectedly. The invariant is
+// evaluated whenever a node stops and at the end of the run.
 type panics struct {
 	*runState
 	*verdict

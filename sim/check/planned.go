@@ -8,20 +8,20 @@ import (
 	"hawser/sim/event"
 )
 
-// socketlessLimit is how long a client may be without a socket while its application still
-// considers it connected. The SDK opens a new socket either before it closes the old socket
-// or immediately afterward.
+// socketlessLimit is how long a client may be without a socket while the application still
+// considers the client connected. The SDK opens a new socket either before it closes the
+// old socket or immediately afterward.
 const socketlessLimit = 5 * time.Second
 
-// planned checks I14: planned work does not disconnect clients.
+// planned checks invariant I14: planned maintenance does not disconnect clients.
 type planned struct {
 	*runState
 	*verdict
 	after time.Duration // grace period after a fault, during which disconnects are not violations
-	lossy bool          // the scenario's links drop TCP segments even when no fault is active
+	lossy bool          // the simulated network drops TCP segments even when no fault is active
 
 	sockets    map[string]int           // number of open sockets by client
-	socketless []socketless             // unchecked records of clients whose last socket closed
+	socketless []socketless             // clients whose last socket has closed and that have not been checked yet
 	since      map[string]time.Duration // when each client's last socket closed
 }
 
@@ -75,7 +75,7 @@ func (c *planned) Advance(at time.Duration) {
 	}
 }
 
-// describeWork describes the most recent planned work.
+// describeWork returns a description of the most recent planned maintenance.
 func (c *planned) describeWork() string {
 	for _, s := range slices.Backward(c.Faults.Spans()) {
 		if s.On || c.Now-s.Ended < c.after {

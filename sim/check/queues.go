@@ -6,7 +6,7 @@ import (
 	"hawser/sim/event"
 )
 
-// queues checks I11: queues stay within their limits.
+// queues checks invariant I11: no queue exceeds its size limit.
 type queues struct{ *verdict }
 
 func newQueues(_ *runState, v *verdict) Checker { return &queues{v} }

@@ -16,24 +16,25 @@ type reader struct {
 	known           bool      // the "at" field is valid
 	first           uint64    // the subscription started after this sequence number
 	begun           bool      // the client's position has advanced since it subscribed
-	holes           []hole    // missed ranges in the current epoch, oldest first
+	holes           []hole    // ranges of publications missed in the current epoch, oldest first
 	recent          []*posted // recent publications on a channel without history, oldest first
-	stood           position  // position before a failed recovery; retained for the Gap event that follows
+	stood           position  // the client's position before history recovery failed; kept for the Gap event that follows
 }
 
 // hole is a range of sequence numbers, (from, to], that a subscriber did not receive.
 type hole struct{ from, to uint64 }
 
-// delivery is the ledger's classification of a Delivered event.
+// delivery describes how a delivered publication relates to those that the subscriber
+// received earlier.
 type delivery struct {
 	reader *reader
 	before position // the reader's previous position, if known
 	known  bool
-	jumped bool    // the epoch changed without a notification
+	jumped bool    // the epoch changed without the client being notified
 	again  bool    // the publication is a duplicate
 	late   bool    // the publication arrived out of order
 	missed *stored // the last publication that was skipped, if any
-	post   *posted // the publisher's record, if known
+	post   *posted // what the publisher sent, if known
 	other  string  // ID of a different publication at the same position
 }
 
@@ -77,7 +78,7 @@ func (l *ledger) recordGap(e *event.Event) {
 	r.skip(position{e.Epoch, e.Seq})
 }
 
-// skip advances the reader to p after a reported gap.
+// skip advances the reader to position p after the client has been notified of a gap.
 func (r *reader) skip(p position) {
 	switch {
 	case !r.known || p.epoch != r.at.epoch:
@@ -127,8 +128,8 @@ func (l *ledger) recordDelivery(e *event.Event) {
 		r.at, r.begun, r.first, r.holes = position{e.Epoch, e.Seq}, true, e.Seq-1, nil
 		return
 	case e.Seq == r.at.seq && !r.begun:
-		// The publication was already being delivered when the application read its
-		// starting position.
+		// The publication was already being delivered when the application read the
+		// subscription's starting position.
 		r.begun = true
 		return
 	case e.Seq <= r.at.seq:

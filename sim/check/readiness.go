@@ -8,7 +8,7 @@ import (
 // for a leader election.
 const readyWithin = 25 * time.Second
 
-// readiness checks L5: nodes become ready after the last fault.
+// readiness checks invariant L5: nodes become ready after the last fault.
 type readiness struct {
 	*runState
 	*verdict

@@ -9,7 +9,7 @@ import (
 // reconnectWithin is the minimum time that clients are given to reconnect and catch up.
 const reconnectWithin = 30 * time.Second
 
-// reconnects checks L2: clients reconnect and catch up after the last fault.
+// reconnects checks invariant L2: clients reconnect and catch up after the last fault.
 type reconnects struct {
 	*runState
 	*verdict

@@ -7,7 +7,7 @@ import (
 	"hawser/sim/event"
 )
 
-// relayed checks I17: few clients remain relayed.
+// relayed checks invariant I17: few clients remain relayed through another node.
 type relayed struct {
 	*runState
 	*verdict

@@ -6,13 +6,14 @@ import (
 	"hawser/sim/event"
 )
 
-// ring checks I6: ring versions are consistent and never decrease.
+// ring checks invariant I6: nodes agree on the contents of each ring version and never
+// revert to an older version.
 type ring struct {
 	*runState
 	*verdict
-	versions map[string]uint64   // each node's latest version since it started
-	hashes   map[uint64]ringHash // by version
-	leaders  map[uint64]string   // by term
+	versions map[string]uint64   // the latest ring version that each node has installed since it started
+	hashes   map[uint64]ringHash // keyed by ring version
+	leaders  map[uint64]string   // keyed by Raft term
 }
 
 // ringHash records a ring hash and the first node that reported it.
@@ -25,7 +26,7 @@ func newRing(s *runState, v *verdict) Checker {
 func (c *ring) Observe(e *event.Event) {
 	switch e.Kind {
 	case event.NodeStarted:
-		delete(c.versions, e.Node) // a restarted node begins with the version on its disk
+		delete(c.versions, e.Node) // a restarted node begins with the ring version stored on its disk
 	case event.RingSeen:
 		c.countChecks(1)
 		if before := c.versions[e.Node]; e.Seq < before {

@@ -6,9 +6,9 @@ import (
 	"hawser/sim/event"
 )
 
-// once runs a check at a fixed time after the last fault. If the settle period ends first,
-// the check runs at the end of the period instead. A failure in such an early check is not
-// a violation, because the deadline has not expired.
+// once runs a check at a fixed time after the last fault. If the scenario's recovery period
+// ends first, the check runs at the end of that period instead. A failure in such an early
+// check is not a violation, because the deadline has not expired.
 type once struct {
 	verdict *verdict
 	within  time.Duration

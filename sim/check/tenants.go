@@ -7,11 +7,11 @@ import (
 	"hawser/sim/event"
 )
 
-// tenants checks I10: tenants are isolated.
+// tenants checks invariant I10: tenants are isolated from each other.
 type tenants struct {
 	*runState
 	*verdict
-	homes map[string]string // each client's tenant, taken from its first subscription
+	homes map[string]string // each client's tenant, taken from the client's first subscription
 }
 
 func newTenants(s *runState, v *verdict) Checker {

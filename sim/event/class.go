@@ -15,13 +15,13 @@ const (
 	ByCluster                   // Raft and the ring
 	ByNATS                      // NATS servers and JetStream streams
 	ByClient                    // a faulty or malicious client
-	Planned                     // planned work, which must not disconnect clients
+	Planned                     // planned maintenance, which must not disconnect clients
 )
 
 // Unplanned contains every class except Planned.
 const Unplanned = ByNetwork | ByNode | ByCluster | ByNATS | ByClient
 
-// ClassOf returns the class of the given fault ID. IDs are allocated in ranges by class. A
+// ClassOf returns the class of the given fault ID. Each class has its own range of IDs. A
 // malformed ID is classified as ByNode, the class that the checkers treat most leniently.
 func ClassOf(code string) Class {
 	n, err := strconv.Atoi(strings.TrimPrefix(code, "F"))

@@ -13,10 +13,11 @@ type Kind uint8
 const (
 	_ Kind = iota
 
-	// Fault events. ID identifies the occurrence, and Fault identifies the type of fault.
-	// Node or Client is the target, and Text is the step in scenario syntax. N is the start
-	// time in nanoseconds, measured from when all clients were connected. If the fault is
-	// part of a composite fault, its ID contains a dot.
+	// Fault events. The ID field identifies this occurrence of the fault, and the Fault
+	// field identifies the type of fault. Node or Client is the fault's target, and Text is
+	// the step as written in a scenario file. N is the fault's start time in nanoseconds,
+	// measured from when all clients were connected. If the fault is part of a composite
+	// fault, its ID contains a dot.
 	FaultBegan
 	FaultEnded
 	// HealedAll marks the end of all faults. Liveness deadlines are measured from this
@@ -26,7 +27,7 @@ const (
 	Settled
 
 	// Node events. The Node field identifies the node.
-	NodeStarted // the node is serving; N is its incarnation
+	NodeStarted // the node is serving; N identifies this start of the node
 	NodeCrashed // the node lost its in-memory state
 	NodeStopped // the node drained and exited; OK is true if it exited without an error
 	NodePaused
@@ -36,7 +37,7 @@ const (
 	LeaderSeen   // the node is the Raft leader in term Seq
 	LeaderLost   // the node does not know of a Raft leader
 	Ready        // OK is the node's readiness; Text is the reason if it is not ready
-	NodeEvicted  // the ring on Node lists another node as down; Session holds that node's ID
+	NodeEvicted  // Node's copy of the ring lists a peer as down; the Session field holds the peer's ID
 
 	// Client events, as observed through the SDK. The Client field identifies the client.
 	Dialed       // the client is opening a socket to Node
@@ -54,12 +55,12 @@ const (
 
 	// Publisher events. The Client field identifies the backend application or client.
 	Published // the publication with this ID was sent to Channel
-	Acked     // the publication was stored at Epoch and Seq; both are zero if the publisher is a client
+	Acked     // the publication was stored at Epoch and Seq, which are zero if a client published it
 	Refused   // the publication was not stored; Code and Text give the reason
 	Unknown   // the publication may or may not have been stored
 
 	// Session journal events, as received by backend applications.
-	JournalOpened // Session opened on Node; N is the generation; OK is true if the record restores a connection that was closed as node_lost
+	JournalOpened // Session was opened on Node; N is the generation; OK is true if this reopens a connection recorded as node_lost
 	JournalClosed // same fields as JournalOpened, plus the close cause in Cause
 
 	// Accounts reports a node's connection counters. N is the number of connections opened,
@@ -81,11 +82,12 @@ const (
 	Note
 )
 
-// Skipped is the prefix of the Text field in a Note event that reports a step skipped for
-// lack of a target. The prefix is followed by the step and the reason.
+// Skipped is the prefix of a Note event's text when a scenario step was skipped because it
+// had no target. The prefix is followed by the step and the reason.
 const Skipped = "skipped "
 
-// Event is one observation made from outside the production code.
+// Event is one observation of the cluster or its clients, made from outside the code under
+// test.
 type Event struct {
 	At   time.Duration // time since the run began; virtual in tiers S0 and S1
 	Step uint64        // position in the log, starting at 1

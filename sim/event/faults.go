@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// faultRetention is how long [Faults] retains a fault after the fault ends. It must be
+// faultRetention is how long [Faults] remembers a fault that has ended. This period must be
 // longer than the slowest possible reaction to a fault. With the maximum values of
 // edge.ping_interval and edge.pong_timeout, a client takes 15 minutes to detect a dead
 // network path.
@@ -15,9 +15,9 @@ const faultRetention = 16 * time.Minute
 
 // Span records one fault and the period during which it was active.
 type Span struct {
-	ID    string // identifies the occurrence; "f3.1" is a part of "f3"
-	Code  string // fault ID
-	Text  string // the step in scenario syntax, with resolved targets
+	ID    string // identifies this occurrence of the fault; "f3.1" is a part of the composite fault "f3"
+	Code  string // type of fault, such as "F20"
+	Text  string // the step as written in a scenario file, but with the actual targets filled in
 	Began time.Duration
 	Ended time.Duration // when the fault ended; valid only if the On field is false
 	On    bool

@@ -2,8 +2,8 @@ package event
 
 import "fmt"
 
-// kinds holds each kind's name in traces and reports, and its description in the trace
-// legend.
+// kinds holds a name and a description for each event kind. The name appears in traces and
+// reports, and the description appears in the trace legend.
 var kinds = [...]struct{ name, means string }{
 	FaultBegan:       {"fault", "a fault began"},
 	FaultEnded:       {"mended", "a fault ended"},

@@ -10,11 +10,11 @@ type State struct {
 	Faults  Faults
 	Nodes   []*Node // every node seen so far, in order of appearance
 	Leader  string  // the most recent leader; empty before the first election
-	Term    uint64  // Raft term of Leader
+	Term    uint64  // the Raft term in which that leader was elected
 	Vacant  Moment  // set if the leader has stopped or stepped down and has not been replaced
 	Online  int     // number of connected clients
-	Healed  Moment  // all faults have ended
-	Settled Moment  // the recovery period is over
+	Healed  Moment  // whether and when all faults ended
+	Settled Moment  // whether and when the recovery period ended
 
 	nodes   map[string]*Node
 	clients map[string]*Client
@@ -41,7 +41,7 @@ type Node struct {
 // Client is the state of a client as its application sees it.
 type Client struct {
 	Name          string
-	Node          string // current or most recent home node
+	Node          string // the session's current or most recent home node
 	Entry         string // the node that accepted the socket
 	Session       string
 	Generation    int64
@@ -51,7 +51,7 @@ type Client struct {
 	Changed       time.Duration // when Online last changed
 	Since         time.Duration // when the client connected to its current node
 	Cut           Moment        // set if the client's last socket has closed and has not been replaced
-	dialed        string        // destination of the most recently opened socket
+	dialed        string        // the node that the client dialed most recently
 }
 
 // NewState returns the state before the first event.

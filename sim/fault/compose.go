@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// beginComposite begins a fault that is built from simpler faults.
+// beginComposite starts a fault that is built from simpler faults.
 func (d *driver) beginComposite(ctx context.Context, r *running) error {
 	f := r.fault
 	switch f.Verb {
@@ -28,10 +28,10 @@ func (d *driver) beginComposite(ctx context.Context, r *running) error {
 	panic("fault: no implementation for composite verb " + f.Verb)
 }
 
-// flap begins one network cut and schedules the next.
+// flap cuts the network once and schedules the next cut.
 func (d *driver) flap(ctx context.Context, r *running, draws *rand.Rand) error {
 	f := r.fault
-	about := func(name string) time.Duration { // between 0.5 and 1.5 times the value of the named argument
+	about := func(name string) time.Duration { // returns between 0.5 and 1.5 times the value of the named argument
 		return time.Duration((0.5 + draws.Float64()) * float64(f.Duration(name))).Round(time.Millisecond)
 	}
 	down, up := about("down"), about("up")

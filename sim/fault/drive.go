@@ -59,7 +59,7 @@ type driver struct {
 	queue  []action   // sorted by time; FIFO for equal times
 	active []*running // sorted by start time
 	begun  int        // number of faults started so far; used to assign IDs
-	joined int        // number of the last node that joined
+	joined int        // the number in the ID of the node that joined most recently
 	equal  map[string]int
 
 	slow sync.WaitGroup // tracks the goroutines of slow operations
@@ -82,7 +82,7 @@ type running struct {
 	fault  *Fault
 	verb   *scenario.Verb
 	parent *running // the composite fault that this fault is part of
-	parts  int      // number of parts started so far
+	parts  int      // number of this composite fault's parts that have started
 	works  bool     // a slow operation is in progress on a separate goroutine
 	ended  bool
 }
@@ -98,8 +98,8 @@ func (d *driver) schedule(at time.Duration, owner *running, do func(context.Cont
 	d.queue = slices.Insert(d.queue, i, action{at, owner, do})
 }
 
-// runUntil executes the actions that are due before the given end time. It blocks until the
-// end time.
+// runUntil executes the actions that are due before the given end time. It does not return
+// until that time.
 func (d *driver) runUntil(ctx context.Context, end time.Duration) error {
 	for {
 		if err := d.runCompletions(ctx); err != nil {

@@ -11,7 +11,7 @@ import (
 	"hawser/sim/scenario"
 )
 
-// runStep resolves a scheduled step into a fault and begins it.
+// runStep converts a scheduled scenario step into a fault and starts the fault.
 func (d *driver) runStep(ctx context.Context, m moment) error {
 	verb := scenario.VerbNamed(m.step.Verb)
 	f, err := d.resolveStep(verb, m)
@@ -71,7 +71,7 @@ func (d *driver) disabledNodes() map[string]bool {
 	return hurt
 }
 
-// step converts the fault into a step with a fixed time and fixed targets.
+// step converts the fault into a scenario step with a fixed time and fixed targets.
 func (f *Fault) step() *scenario.Step {
 	s := &scenario.Step{At: f.At, Verb: f.Verb, Target: f.Nodes, Other: f.Others, OneWay: f.OneWay, For: f.For, Chance: 1, Args: f.Args}
 	switch scenario.VerbNamed(f.Verb).Scope {

@@ -34,8 +34,8 @@ type picker struct {
 }
 
 // resolve chooses a step's targets, including both sides of a network fault. If the
-// "careful" parameter is true, a count or percentage selects only targets that leave a
-// majority of the voters healthy.
+// "careful" parameter is true and the step gives its targets as a count or percentage,
+// resolve selects only targets that leave a majority of the voters healthy.
 func (p *picker) resolve(verb *scenario.Verb, step *scenario.Step, careful bool) (nodes, others []string, err error) {
 	for _, word := range step.Target {
 		found, err := p.resolveWord(word, nodes, verb.DisablesNode, careful)
@@ -107,10 +107,10 @@ func targetCount(word string, all int) (n int, asked bool) {
 }
 
 // pickRandomNodes chooses n healthy nodes at random. The "hurts" parameter indicates that
-// the fault disables its targets. For such a fault, pickRandomNodes avoids voters whose
-// loss would leave no healthy majority, although it always allows one voter to be disabled.
-// If too few nodes remain, the "careful" parameter decides the outcome: pickRandomNodes
-// returns an error if it is true and adds more voters if it is false.
+// the fault disables its targets. For such a fault, pickRandomNodes avoids disabling so
+// many voters that no healthy majority remains, although it always allows one voter to be
+// disabled. If too few nodes are eligible, pickRandomNodes returns an error when the
+// "careful" parameter is true. Otherwise, it chooses additional voters.
 func (p *picker) pickRandomNodes(free []string, n int, hurts, careful bool) ([]string, error) {
 	p.rand.Shuffle(len(free), func(i, j int) { free[i], free[j] = free[j], free[i] })
 	spare := max((p.voters-1)/2, 1)
@@ -145,7 +145,8 @@ func (p *picker) pickRandomNodes(free []string, n int, hurts, careful bool) ([]s
 	return drawn, nil
 }
 
-// sortEndpoints sorts network endpoints. Nodes come first, in start order.
+// sortEndpoints sorts network endpoints. Nodes come first, in the order in which they
+// started.
 func (p *picker) sortEndpoints(ends []string) []string {
 	rank := func(end string) int {
 		if i := slices.Index(p.ids, end); i >= 0 {

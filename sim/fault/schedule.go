@@ -19,7 +19,7 @@ type Schedule struct {
 	moments  []moment // sorted by time
 }
 
-// moment is one occurrence of a step.
+// moment is one scheduled occurrence of a scenario step.
 type moment struct {
 	at    time.Duration // measured from when all clients are connected
 	step  scenario.Step // the step's own time fields are ignored
@@ -27,8 +27,8 @@ type moment struct {
 	swarm bool
 }
 
-// NewSchedule computes the schedule for a run on the scenario's first tier. All steps occur
-// before the heal time.
+// NewSchedule computes the schedule for a run on the first simulator tier that the scenario
+// lists. All steps occur before the heal time, when every fault ends.
 func NewSchedule(s *scenario.Scenario, seed uint64) *Schedule {
 	schedule := &Schedule{scenario: s, seed: seed}
 	equal := map[string]int{} // counts identical steps so that each gets a different seed
@@ -75,7 +75,8 @@ func (s *Schedule) Steps() []scenario.Step {
 	return steps
 }
 
-// deriveSeed returns a seed for one purpose. The result depends only on the arguments.
+// deriveSeed derives a separate random seed for the given purpose from the seed argument.
+// The result depends only on the arguments.
 func deriveSeed(seed uint64, purpose string, n int) uint64 {
 	h := fnv.New64a()
 	h.Write([]byte(strconv.FormatUint(seed, 10) + " " + strconv.Itoa(n) + " " + purpose)) // hash writes never fail

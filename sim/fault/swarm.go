@@ -12,8 +12,8 @@ import (
 // Random faults use swarm testing (Groce et al., 2012): each run injects many faults of a
 // few types. Such runs find bugs that an even mix of all types would hide. Each type of
 // fault is enabled with probability 1/2. Out of every 8 consecutive seeds, one seed
-// disables random faults to provide a baseline. Another of the 8 enables at least three
-// types.
+// disables random faults to provide a baseline, and another seed enables at least three
+// types of fault.
 const (
 	seedsInRow  = 8
 	calmSeed    = 0 // a seed disables random faults if seed%seedsInRow equals this value
@@ -21,8 +21,8 @@ const (
 	crowd       = 3
 )
 
-// class pairs a scenario verb with the random number that determines whether the verb is
-// enabled.
+// class pairs a type of fault (a scenario verb) with the random number that determines
+// whether that type is enabled.
 type class struct {
 	verb *scenario.Verb
 	u    float64
@@ -52,9 +52,9 @@ func randomFaultVerbs(s *scenario.Scenario, seed uint64) []*scenario.Verb {
 	return on
 }
 
-// addSwarm schedules the random faults of each enabled verb as a Poisson process. It
-// divides the total rate equally among the verbs and then scales each verb's rate by a
-// factor between 0.5 and 2.
+// addSwarm schedules random faults of each enabled type as a Poisson process. It divides
+// the total fault rate equally among the types and then scales each type's rate by a factor
+// between 0.5 and 2.
 func (s *Schedule) addSwarm() {
 	on := randomFaultVerbs(s.scenario, s.seed)
 	for _, verb := range on {

@@ -29,16 +29,16 @@ type World interface {
 }
 
 // Overlapping is a World whose methods may be called while Begin is running a slow
-// operation on another goroutine. In any other World, steps that become due during a slow
-// operation are delayed.
+// operation on another goroutine. If a World does not implement Overlapping, scenario steps
+// that become due during a slow operation are delayed.
 type Overlapping interface {
 	World
 	// Overlaps reports whether overlapping calls are allowed. The result must not change.
 	Overlaps() bool
 }
 
-// Settling is a World that can detect recovery before the settle period ends, so that the
-// run can finish early.
+// Settling is a World that can detect that the cluster has recovered. This allows a run to
+// finish before the scenario's recovery period ends.
 type Settling interface {
 	World
 	// Settled returns a channel that is closed when the cluster has recovered. It returns
@@ -46,11 +46,11 @@ type Settling interface {
 	Settled() <-chan struct{}
 }
 
-// Fault is one occurrence of a step, with its time and targets resolved.
+// Fault is one occurrence of a scenario step, with a definite time and definite targets.
 type Fault struct {
 	ID      string // identifies this occurrence: "f1", "f2" and so on
 	Verb    string // a name from scenario.Verbs
-	Code    string // fault ID, such as "F20"
+	Code    string // type of fault, such as "F20"
 	At      time.Duration
 	For     time.Duration     // duration; if 0, the fault lasts until all faults end or its operation completes
 	Nodes   []string          // targeted nodes; a network fault may also list "nats" and "clients"
@@ -61,10 +61,10 @@ type Fault struct {
 	Seed    uint64            // seed for the fault's own random choices
 }
 
-// Value returns the numeric value of the named argument, or its default. The value is a
-// number of seconds, a number of bytes, or a fraction from 0 to 1. The value of a flag is 1
-// if the flag is present and 0 otherwise. Value panics if the verb does not accept the
-// argument.
+// Value returns the numeric value of the named argument, or the argument's default. The
+// result is a number of seconds, a number of bytes, or a fraction from 0 to 1. For a flag,
+// the result is 1 if the flag is present and 0 otherwise. Value panics if the fault's
+// scenario verb does not accept the argument.
 func (f *Fault) Value(name string) float64 { return scenario.VerbNamed(f.Verb).Value(f.Args, name) }
 
 // Duration returns the value of the named duration argument, or its default.

@@ -8,7 +8,7 @@ import (
 // event is a function scheduled at a point in virtual time.
 type event struct {
 	at    time.Duration
-	order uint64 // breaks ties so that the event scheduled first runs first
+	order uint64 // breaks ties between simultaneous events, so that they run in the order scheduled
 	do    func()
 }
 
@@ -18,7 +18,7 @@ type calendar struct {
 	count  uint64 // number of events scheduled so far
 }
 
-// schedule schedules an event.
+// schedule adds an event that calls the "do" callback at the given time.
 func (c *calendar) schedule(at time.Duration, do func()) {
 	c.count++
 	heap.Push(c, event{at, c.count, do})
@@ -55,10 +55,10 @@ type cohort struct {
 	order      uint64
 	count      int
 	kind       uint8
-	cause      Cause // noCause for new clients
+	cause      Cause // why the clients were disconnected; noCause for new clients
 	notices    bool  // the clients' next action is to detect the disconnect rather than to dial
-	tries      uint8 // consecutive failed attempts
-	storm      int16 // index of the cohort's storm, or noStorm
+	tries      uint8 // number of consecutive failed connection attempts
+	storm      int16 // index of the reconnect storm that the cohort belongs to, or noStorm
 	cut        time.Duration
 	detectedAt time.Duration // when the clients detected the disconnect
 }

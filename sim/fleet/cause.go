@@ -2,8 +2,8 @@ package fleet
 
 import "hawser/proto/cause"
 
-// Cause is the actual reason that a connection closed. A real node does not always have
-// this information, so [Causes] also lists the close code that the node would record.
+// Cause is the actual reason that a connection closed. A real node cannot always determine
+// that reason, so [Causes] also lists the close code that the node would record.
 type Cause uint8
 
 // Close causes. [Causes] describes each of them.
@@ -47,12 +47,12 @@ func (g Group) String() string {
 type CauseInfo struct {
 	Name     string
 	Group    Group
-	Planned  bool       // the connection was closed because of planned work
+	Planned  bool       // the connection was closed because of planned maintenance
 	Code     cause.Code // the close code that the node records
 	Sentence string
 }
 
-// Causes describes each [Cause].
+// Causes holds the name and other details of each [Cause].
 var Causes = [numCauses]CauseInfo{
 	AppClosed:       {"app_closed", Intended, false, cause.ClientClosed, "The user closed the app or page."},
 	NetworkChanged:  {"network_changed", Client, false, cause.PeerLost, "The device switched networks."},

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// placeInitialClients places the initial clients in 100 batches, so that bounded-load
-// placement behaves as if they had arrived gradually.
+// placeInitialClients assigns the initial clients to nodes in 100 batches, so that the
+// ring's load limits take effect as if the clients had arrived gradually.
 func (f *fleet) placeInitialClients() {
 	const parts = 100
 	for part := range parts {
@@ -26,8 +26,8 @@ func (f *fleet) openSessions(kind uint8, count int) {
 	})
 }
 
-// placeNew places new sessions on the entry node. If the entry node is full, it places each
-// session on the node that the ring assigns to it.
+// placeNew places new sessions on the entry node (the node chosen by the load balancer). If
+// that node is full, each session goes to the node that the ring assigns to the session.
 func (f *fleet) placeNew(entry int, kind uint8, count int) {
 	if f.servesLocally(entry) {
 		f.open(entry, kind, count)
@@ -81,8 +81,9 @@ func (f *fleet) closeDepartures() {
 	}
 }
 
-// closeRandom closes random connections of one client kind across all nodes. The number
-// closed follows a Poisson distribution based on the given mean lifetime.
+// closeRandom closes randomly chosen connections of one client kind across all nodes. The
+// number of connections closed is drawn from a Poisson distribution based on the given mean
+// connection lifetime.
 func (f *fleet) closeRandom(d *dice, kind uint8, cause Cause, mean time.Duration) {
 	if mean == 0 {
 		return

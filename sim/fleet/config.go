@@ -6,12 +6,14 @@ import (
 	"time"
 )
 
-// Config describes a fleet, its operations and its faults. Start from [DefaultConfig].
+// Config describes a simulated cluster, how it is operated, and the faults that it suffers.
+// Start from [DefaultConfig].
 type Config struct {
 	// Seed determines all random choices. The default is 1.
 	Seed uint64 `json:"seed"`
 	// Conns is the number of connections at the busiest hour. The default is 1,270,000,
-	// which matches the reference deployment (see [ReferenceRate]).
+	// which matches the real deployment that the model is compared with (see
+	// [ReferenceRate]).
 	Conns int `json:"conns"`
 	// Nodes is the number of nodes. The nodes are identical except for their weights. The
 	// default is 32.
@@ -19,12 +21,13 @@ type Config struct {
 	// Length is the simulated duration. The default is 7 days.
 	Length time.Duration `json:"length_ns"`
 	// Swing is the drop in load from the busiest hour to the quietest, as a fraction of
-	// Conns. It does not apply to clients that never leave. The default is 0.3.
+	// Conns. The number of clients that stay connected permanently does not vary. The
+	// default is 0.3.
 	Swing float64 `json:"swing"`
 	// Clients is the mix of client kinds. The default is the "mixed" population.
 	Clients Population `json:"clients"`
-	// Weights lists the node weights in node order. Nodes without an entry have a weight of
-	// 100.
+	// Weights holds each node's placement weight, starting with the first node. Nodes
+	// without an entry have a weight of 100.
 	Weights []uint32 `json:"weights"`
 	// Cores is the number of CPUs per node. The default is 4.
 	Cores float64 `json:"cores"`
@@ -44,26 +47,26 @@ type Edge struct {
 	PongTimeout    time.Duration `json:"pong_timeout_ns"`  // time to wait for the pong
 	ResumeWindow   time.Duration `json:"resume_window_ns"` // how long a session can be resumed
 	DrainTimeout   time.Duration `json:"drain_timeout_ns"` // time limit for a graceful stop
-	DrainRate      int           `json:"drain_rate"`       // sessions moved per second; if 0, 2% of the node's sessions per second
+	DrainRate      int           `json:"drain_rate"`       // sessions moved per second during a drain; if 0, 2% of the node's sessions per second
 	BoundedPercent uint32        `json:"bounded_percent"`  // maximum load as a percentage of a node's weighted share; defaults to 125 if 0
 }
 
-// Operations configures deploys and operational policies.
+// Operations configures how the simulated cluster is deployed and operated.
 type Operations struct {
 	// DeploysPerDay is the number of rolling restarts per day. The default is 1.
 	DeploysPerDay float64 `json:"deploys_per_day"`
 	// DeployBatch is the number of nodes that restart at a time. The default is 1% of the
 	// nodes, with a minimum of one node.
 	DeployBatch int `json:"deploy_batch"`
-	// Moves controls whether planned work moves sessions to other nodes without
-	// disconnecting them. If Moves is false, the connections are closed instead. The
-	// default is true.
+	// Moves controls whether planned maintenance transfers sessions to other nodes without
+	// disconnecting the clients. If it is false, the clients' connections are closed
+	// instead. The default is true.
 	Moves bool `json:"moves"`
 	// Detector enables the failure detector. If Detector is false, a dead node stays in the
 	// ring until the node restarts. The default is true.
 	Detector bool `json:"detector"`
-	// Rebalance starts a rebalance after each deploy and after a failed node returns. The
-	// default is true.
+	// Rebalance controls whether sessions are redistributed after each deploy and after a
+	// failed node returns. The default is true.
 	Rebalance bool `json:"rebalance"`
 	// RebalanceRate is the number of sessions that a rebalance moves per second. The
 	// default is 200, which matches the admin API. In a large fleet, the default is raised
@@ -134,8 +137,8 @@ func DefaultConfig() Config {
 	}
 }
 
-// Size limits of a fleet. They are necessary because every change rebuilds the placement
-// ring, which takes 35 ms for 1000 nodes with 160 points each.
+// Limits on the size of a simulated fleet. They are necessary because every change to the
+// placement ring rebuilds it, which takes 35 ms for 1000 nodes with 160 points each.
 const (
 	maxConns = 1_000_000_000
 	maxNodes = 2000
@@ -211,8 +214,8 @@ func (c Config) checkCapacity() error {
 
 // Expect estimates how much CPU time [Run] needs for c. The estimate was calibrated with
 // the "mixed" population on 32 to 1000 nodes. Each node costs 0.35 s per simulated day, and
-// each ring change costs 40 µs per node. Startup changes the ring once per node, and a
-// deploy changes it twice per node.
+// each ring change costs 40 µs per node. The ring changes once per node at startup and
+// twice per node during a deploy.
 func (c Config) Expect() time.Duration {
 	days, nodes := c.Length.Hours()/24, float64(c.Nodes)
 	changes := nodes * (1 + 2*c.Operations.DeploysPerDay*days)

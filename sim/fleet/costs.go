@@ -13,7 +13,7 @@ type Costs struct {
 	// of 204 µs excludes TLS and comes from deploy/manual/reference/benchmarks.md.
 	Handshake time.Duration `json:"handshake_ns"`
 	// Resume is the additional CPU time for resuming a session. The default is 67 µs,
-	// because the same benchmark measured 271 µs for a resumed connection.
+	// because a resumed connection took 271 µs in the benchmark used for Handshake.
 	Resume time.Duration `json:"resume_ns"`
 	// Busy is the fraction of a node's CPU time spent delivering publications to
 	// subscribers. The default of 0.3 is an estimate.
@@ -29,9 +29,9 @@ type Costs struct {
 	// RelayTimeout is how long an entry node waits for an unresponsive home node. The
 	// default matches edge/transport.
 	RelayTimeout time.Duration `json:"relay_timeout_ns"`
-	// ProbeTimeout is the timeout of a direct probe. Vote is how long a voter spends
-	// probing a node that is suspected of having failed (three probes of 300 ms). The
-	// defaults match cluster/detector.
+	// ProbeTimeout is how long the failure detector waits for a node to answer a direct
+	// probe. Vote is how long a voter spends probing a node that is suspected of having
+	// failed (three probes of 300 ms). The defaults match cluster/detector.
 	ProbeTimeout time.Duration `json:"probe_timeout_ns"`
 	Vote         time.Duration `json:"vote_ns"`
 	// Restart is the time from when a node's process exits until the node rejoins the ring.
@@ -39,9 +39,9 @@ type Costs struct {
 	// minutes are estimates.
 	Restart time.Duration `json:"restart_ns"`
 	Repair  time.Duration `json:"repair_ns"`
-	// EchoRTT is the median round-trip time of a node's echo messages through NATS.
-	// EchoSpread is the standard deviation of log(round-trip time). The defaults match the
-	// tests in cluster/health.
+	// EchoRTT is the median round-trip time of the test messages that a node sends through
+	// NATS to measure latency. EchoSpread is the standard deviation of log(round-trip
+	// time). The defaults match the tests in cluster/health.
 	EchoRTT    time.Duration `json:"echo_rtt_ns"`
 	EchoSpread float64       `json:"echo_spread"`
 	// BackoffFirst and BackoffMost define the SDKs' exponential backoff with full jitter:
@@ -51,8 +51,8 @@ type Costs struct {
 	// AtOnce is the maximum random delay before the first reconnect attempt after a stable
 	// connection is lost. It applies only if the server did not request a delay.
 	AtOnce time.Duration `json:"at_once_ns"`
-	// RetryAfter is the minimum delay before clients reconnect after the server closes
-	// their connection. The default matches actors.DefaultRetryAfter.
+	// RetryAfter is the minimum time that a client waits before reconnecting after the
+	// server closes its connection. The default matches actors.DefaultRetryAfter.
 	RetryAfter time.Duration `json:"retry_after_ns"`
 }
 

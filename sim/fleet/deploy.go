@@ -27,7 +27,8 @@ type nodeStopping struct {
 	due      float64 // number of sessions that are due to move; fractions carry over to the next time step
 }
 
-// planDeploys schedules deploys at even intervals, starting after half an interval.
+// planDeploys schedules deploys at regular intervals. The first deploy starts half an
+// interval into the run.
 func (f *fleet) planDeploys() {
 	per := f.cfg.Operations.DeploysPerDay
 	if per == 0 {
@@ -53,8 +54,8 @@ func (f *fleet) startDeploy() {
 	}
 }
 
-// deployStep advances the deploy by one time step. It does not restart a node while another
-// node is down, because doing so could cause an outage.
+// deployStep advances the deploy by one time step. It does not restart a node while any
+// other node is down, because doing so could cause an outage.
 func (f *fleet) deployStep() {
 	d := &f.deploy
 	if len(d.queue)+len(d.stopped) == 0 {
@@ -83,7 +84,7 @@ func (f *fleet) othersUp() bool {
 	return true
 }
 
-// stopNode starts draining a node, which simulates SIGTERM.
+// stopNode starts draining a node, as if the node had received SIGTERM.
 func (f *fleet) stopNode(i int) *nodeStopping {
 	n, e := f.nodes[i], f.cfg.Edge
 	s := &nodeStopping{node: i, deadline: f.now + e.DrainTimeout, sessions: n.total}

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// dice is a random number generator for one purpose. Separate generators ensure that, for
-// example, an extra crash does not change when users leave.
+// dice is a random number generator dedicated to one part of the model. Separate generators
+// ensure that, for example, an extra crash does not change when users leave.
 type dice struct{ r *rand.Rand }
 
 func newDice(seed uint64, purpose string) *dice {
@@ -35,8 +35,8 @@ func (d *dice) durationBelow(most time.Duration) time.Duration {
 	return time.Duration(d.r.Int64N(int64(most)))
 }
 
-// exact is a threshold on the mean of a random count. Up to this mean, counts are drawn
-// from their exact distribution. Above it, the normal approximation is accurate enough.
+// exact is the largest mean for which a random count is drawn from its exact distribution.
+// For a larger mean, the normal approximation is accurate enough.
 const exact = 30
 
 // poisson returns a Poisson-distributed count with the given mean.
@@ -90,7 +90,8 @@ func (d *dice) exactBinomial(n int, p float64) int {
 // the number of weights.
 type table struct{ sums []float64 } // cumulative weights
 
-// set replaces the distribution with n weights, reusing the existing storage.
+// set replaces the distribution with one defined by n weights. It reuses the existing
+// storage.
 func (t *table) set(n int, weight func(i int) float64) {
 	t.sums = t.sums[:0]
 	sum := 0.0
@@ -121,11 +122,11 @@ func (t *table) randomIndex(d *dice) int {
 	return min(sort.Search(len(t.sums), func(i int) bool { return t.sums[i] > at }), len(t.sums)-1)
 }
 
-// split assigns each of the given number of items to a random index, independently of the
-// other items. For each index that receives items, it calls the "part" callback one or more
-// times.
+// split randomly distributes the given number of items over the table's indexes, assigning
+// each item independently. For each index that receives items, split calls the "part"
+// callback at least once.
 func (t *table) split(d *dice, count int, part func(i, n int)) {
-	if count <= 2*len(t.sums) { // a single draw costs about a tenth of a binomial draw
+	if count <= 2*len(t.sums) { // assigning one item costs about a tenth as much as drawing a binomial count
 		for range count {
 			part(t.randomIndex(d), 1)
 		}

@@ -6,9 +6,9 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// planFaults schedules all faults before the run starts, which allows the failure detector
-// to be started ahead of each fault. It also ensures that runs with different policies
-// experience the same faults.
+// planFaults schedules all faults before the run starts, so that the failure detector can
+// be started ahead of each fault. Scheduling faults in advance also ensures that runs with
+// different policies experience the same faults.
 func (f *fleet) planFaults() {
 	c := f.cfg.Faults
 	for i := range f.nodes {
@@ -71,9 +71,9 @@ func (f *fleet) start(i int) {
 	f.stale = true
 }
 
-// pause suspends a node like a frozen VM. Clients reconnect only if their ping timeout
-// expires during the pause. If the node is evicted, it keeps the remaining connections and
-// registers again one second after it resumes.
+// pause suspends a node as if its VM had frozen. Clients reconnect only if their ping
+// timeout expires during the pause. If the node is evicted from the ring, it keeps its
+// remaining connections and registers again one second after it resumes.
 func (f *fleet) pause(i int, length time.Duration) {
 	n := f.nodes[i]
 	if !n.up {
@@ -105,7 +105,7 @@ func (f *fleet) timeoutShare(silence time.Duration) float64 {
 	return min(1, max(0, float64(silence-e.PongTimeout)/float64(e.PingInterval)))
 }
 
-// rejoin registers a node again after it was evicted while still running.
+// rejoin adds a node to the ring again after the node was evicted while still running.
 func (f *fleet) rejoin(n *node, life uint64) {
 	if !n.up || n.incarnation != life {
 		return

@@ -9,13 +9,14 @@ import (
 	"hawser/cluster/ring"
 )
 
-// step is the model's time step. Cohorts and events keep their exact times within a step.
+// step is the interval by which the model advances time. Events and client actions within a
+// step still happen at their exact times.
 const step = time.Second
 
 // fleet holds the state of one run.
 type fleet struct {
 	cfg Config
-	now time.Duration // start of the current step, or the time of the current event
+	now time.Duration // start of the current time step, or the time of the current event
 	rtt [maxKinds][rttStrata]time.Duration
 
 	// Nodes and outages.
@@ -24,7 +25,7 @@ type fleet struct {
 	natsEnd time.Duration // end of the current NATS outage
 
 	pathBack time.Duration // end of the latest network outage
-	pauseEnd time.Duration // end of the latest pause that caused client timeouts
+	pauseEnd time.Duration // end of the most recent node pause that caused clients to time out
 
 	// Replicated cluster state.
 	view  *ring.View
@@ -104,7 +105,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// step simulates the time step that ends at the given time.
+// step advances the simulation to the given time by one time step.
 func (f *fleet) step(end time.Duration) {
 	f.runScheduled(end)
 	f.now = end

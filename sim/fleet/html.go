@@ -61,7 +61,7 @@ type line struct {
 	Class, Path string
 }
 
-// mark shows the time of a storm on the timeline.
+// mark shows when a reconnect storm occurred on the timeline.
 type mark struct {
 	X     float64
 	Title string

@@ -8,7 +8,7 @@ import (
 
 // ledger accumulates the counters for the report.
 type ledger struct {
-	opened   int64 // includes the initial connections
+	opened   int64 // number of connections opened, including the initial connections
 	closedBy [numCauses]int64
 	moved    int64
 
@@ -18,7 +18,7 @@ type ledger struct {
 
 	ringChanges, healthChanges, evictions, freezes int
 	deploys, rebalances                            int
-	nodeDown                                       time.Duration // summed over all nodes
+	nodeDown                                       time.Duration // total downtime of all nodes
 
 	onlineSeconds, degradedSeconds float64
 	peak                           int
@@ -31,8 +31,8 @@ type ledger struct {
 // tally holds the latency histograms for one close cause.
 type tally struct{ detection, reconnect, attempt latency.Histogram }
 
-// windowLength is the period over which disconnect rates are expressed. It matches the
-// period used for the reference deployment.
+// windowLength is the period over which disconnect rates are expressed. The published
+// results that the model is compared with use the same period.
 const windowLength = 5 * time.Minute
 
 // Window summarizes five minutes of a run.
@@ -57,13 +57,13 @@ type windowSum struct {
 	Window
 	steps          int
 	closedBefore   [numGroups]int64
-	moved, refused int64 // totals at the start of the window
+	moved, refused int64 // running totals at the start of the window
 }
 
-// countClosed counts n closed connections.
+// countClosed records that n connections closed with cause c.
 func (l *ledger) countClosed(c Cause, n int) { l.closedBy[c] += int64(n) }
 
-// tallyFor returns the histograms for a cause.
+// tallyFor returns the latency histograms for the given close cause.
 func (l *ledger) tallyFor(c Cause) *tally { return &l.tallies[c] }
 
 func (l *ledger) totalClosed() (sum int64) {
@@ -73,7 +73,7 @@ func (l *ledger) totalClosed() (sum int64) {
 	return sum
 }
 
-// byGroup returns the number of closed connections in each group.
+// byGroup returns the number of closed connections in each group of close causes.
 func (l *ledger) byGroup() (sums [numGroups]int64) {
 	for c, n := range l.closedBy {
 		sums[Causes[c].Group] += n

@@ -1,8 +1,8 @@
 package fleet
 
-// move moves the given number of sessions from node i to the destination node. If the
-// destination is -1, each session moves to the node that the ring assigns to it. The result
-// is the number of sessions that left node i.
+// move transfers the given number of sessions from node i to the destination node. If the
+// destination is -1, each session goes to the node that the ring assigns to the session.
+// The result is the number of sessions that left node i.
 //
 // Each client opens its new connection before closing the old connection. If admission
 // control rejects the new connection, the client stays on node i. If session moves are
@@ -46,7 +46,7 @@ func (f *fleet) kindsOf(n *node, count int) (picked [maxKinds]int) {
 		count -= k
 		left -= online
 	}
-	for kind, online := range n.online { // assign the connections that the per-kind limits left over
+	for kind, online := range n.online { // assign the connections that did not fit within the limit for each client kind
 		more := min(count, online-picked[kind])
 		picked[kind] += more
 		count -= more
@@ -54,8 +54,8 @@ func (f *fleet) kindsOf(n *node, count int) (picked [maxKinds]int) {
 	return picked
 }
 
-// handOver transfers up to the given number of sessions, depending on how many the
-// destination node admits.
+// handOver transfers up to the given number of sessions to another node. It transfers fewer
+// if the destination node does not admit them all.
 func (f *fleet) handOver(from, to int, kind uint8, count int) {
 	if to < 0 || to == from || !f.nodes[to].isResponsive(f.now) {
 		return

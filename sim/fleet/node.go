@@ -8,8 +8,8 @@ import (
 	"hawser/edge/transport/admission"
 )
 
-// node models one machine and its process. The node's membership state is stored in the
-// ring.
+// node models one machine and the hawser process that runs on it. The membership state is
+// stored in the placement ring.
 type node struct {
 	id          string
 	number      int
@@ -21,7 +21,7 @@ type node struct {
 	jitterUntil time.Duration
 	draining    bool   // a deploy is draining the node, so load balancers avoid it
 	evicted     bool   // the node was evicted while still running
-	beats       uint64 // heartbeats sent by this incarnation
+	beats       uint64 // number of heartbeats sent since the node last started
 
 	online [maxKinds]int
 	total  int // sum of the counts in node.online
@@ -87,7 +87,7 @@ func (n *node) queueHandshakes(now, each time.Duration, k int) (first, last time
 	return begin - now + each, n.busy - now
 }
 
-// add adjusts the number of connections of one kind.
+// add adjusts the node's connection count for one kind of client.
 func (n *node) add(kind uint8, count int) {
 	n.online[kind] += count
 	n.total += count

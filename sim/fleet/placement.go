@@ -10,11 +10,11 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// loadsEvery is the interval between load updates to the nodes. It matches
-// cluster/detector.
+// loadsEvery is how often the nodes receive updates about each other's load. The value
+// matches cluster/detector.
 const loadsEvery = 2 * time.Second
 
-// onward caches the current placement of the sessions that hash to one node. The
+// onward caches which nodes currently receive the sessions that hash to a given node. The
 // distribution is computed on first use after each routing change.
 type onward struct {
 	here       bool // all sessions that hash to the node are placed on that node
@@ -91,8 +91,8 @@ func (f *fleet) refreshRouting() {
 	f.homes.set(len(f.nodes), func(i int) float64 { return float64(f.view.Ring.Share(f.nodes[i].id)) })
 }
 
-// updateFull applies the ring's bounded-load check to the nodes that are near their load
-// limit. It reports whether the result changed for any node.
+// updateFull determines which nodes are full by applying the ring's load check to the nodes
+// that are near their load limit. It reports whether the result changed for any node.
 func (f *fleet) updateFull() (changed bool) {
 	sessions, weights := 0, 0.0
 	for _, n := range f.nodes {
@@ -112,7 +112,8 @@ func (f *fleet) updateFull() (changed bool) {
 	return changed
 }
 
-// boundedShare returns a node's maximum load as a multiple of its weighted share.
+// boundedShare returns a node's maximum load as a multiple of the load that its weight
+// calls for.
 func (f *fleet) boundedShare() float64 {
 	return float64(f.view.State.GetConfig().GetBoundedLoadPercent()) / 100
 }
@@ -122,8 +123,8 @@ func (f *fleet) load(id string) (sessions, most int) { return f.nodes[f.byID[id]
 
 // homesOf returns the distribution of home nodes for the sessions that hash to node i. It
 // returns nil if all of those sessions are placed on node i. Like View.Place, it walks the
-// ring and skips full nodes. It starts one walk from each of node i's ring points, assuming
-// that the node is fully healthy.
+// ring and skips full nodes. It starts one walk from each ring point that node i owns when
+// fully healthy.
 func (f *fleet) homesOf(i int) *table {
 	o := &f.onward[i]
 	if o.here {
@@ -170,8 +171,8 @@ func (f *fleet) firstAvailableNode(hash uint64) (int, bool) {
 }
 
 // servesLocally reports whether node i hosts the sessions of the clients that the load
-// balancer sends to it. A node does so unless it exceeds its share of the load. This rule
-// approximates home.Entry.
+// balancer routes to that node. A node hosts them unless it exceeds its share of the load.
+// This rule approximates home.Entry.
 func (f *fleet) servesLocally(i int) bool {
 	return f.onward[i].here || !f.full[i] && ring.Placeable(f.view.Node(f.nodes[i].id))
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // Kind describes one type of client. Connection lifetimes are exponentially distributed, so
-// each cause contributes independently to the disconnect rate.
+// each cause of disconnects contributes independently to the disconnect rate.
 type Kind struct {
 	Name  string  `json:"name"`
 	Share float64 `json:"share"` // fraction of all connections
@@ -25,8 +25,8 @@ type Kind struct {
 	NetworkGap time.Duration `json:"network_gap_ns"`
 	// PathReset is the mean time until the network resets a connection. Zero means never.
 	PathReset time.Duration `json:"path_reset_ns"`
-	// MoveMiss is the fraction of clients that miss the deadline of a move request. Such a
-	// client may be asleep, for example, or may not use an SDK.
+	// MoveMiss is the fraction of clients that do not reconnect in time when asked to move
+	// to another node. Such a client may be asleep, for example, or may not use an SDK.
 	MoveMiss float64 `json:"move_miss"`
 }
 
@@ -40,9 +40,9 @@ type Population struct {
 // a small array.
 const maxKinds = 4
 
-// Populations lists the built-in client populations. Their failure rates are estimates, not
-// measurements of real users, so replace the rates with your own data. The report lists the
-// disconnects caused by these failures separately from those caused by hawser.
+// Populations holds the built-in mixes of client types. Their failure rates are estimates,
+// not measurements of real users, so replace the rates with your own data. The report lists
+// the disconnects caused by these failures separately from those caused by hawser.
 var Populations = []Population{
 	// The "lab" clients are load generators that never leave or change networks. Their 10
 	// ms round-trip time was chosen to match the reconnect time of the reference

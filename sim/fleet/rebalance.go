@@ -19,7 +19,7 @@ const reportEvery = 2 * time.Second
 // balancing tracks the progress of the current rebalance.
 type balancing struct {
 	number int
-	moved  []uint32 // sessions moved for each transfer
+	moved  []uint32 // number of sessions moved so far in each node-to-node transfer
 	due    []float64
 }
 
@@ -75,8 +75,8 @@ func (f *fleet) rebalanceStep() {
 	}
 }
 
-// advanceTransfer moves the next batch of sessions in one transfer. The transfer is
-// considered complete if its source node is empty.
+// advanceTransfer moves the next batch of sessions from one node to another during a
+// rebalance. The transfer is considered complete if the source node has no sessions left.
 func (f *fleet) advanceTransfer(i int, t *clusterv1.Transfer, due int) {
 	from, to := f.byID[t.GetFrom()], f.byID[t.GetTo()]
 	if f.nodes[from].total == 0 {
@@ -86,8 +86,8 @@ func (f *fleet) advanceTransfer(i int, t *clusterv1.Transfer, due int) {
 	f.balancing.moved[i] += uint32(f.move(from, due, to, RebalanceClosed))
 }
 
-// reportRebalance records the progress of each transfer in the ring. The ring ends the
-// rebalance once all transfers are complete.
+// reportRebalance updates the ring with the progress of each transfer of sessions. The ring
+// ends the rebalance once all transfers are complete.
 func (f *fleet) reportRebalance(r *clusterv1.Rebalance) {
 	told := make([]*clusterv1.Transfer, 0, len(r.GetTransfers()))
 	for i, t := range r.GetTransfers() {

@@ -7,7 +7,8 @@ import (
 	"hawser/edge/transport/admission"
 )
 
-// noStorm is the storm index of clients whose disconnect is not part of a storm.
+// noStorm is used in place of a storm index if a disconnect is not part of a reconnect
+// storm.
 const noStorm = -1
 
 // dropConnections closes up to the given number of connections on node i and schedules the
@@ -50,7 +51,7 @@ func (f *fleet) scheduleDetection(c cohort) {
 		f.scheduleAfterOutage(c, k.NetworkGap)
 	case PathCut:
 		// The clients kept retrying during the outage, so they are partway through a
-		// backoff when the path recovers.
+		// backoff delay when the network path recovers.
 		c.detectedAt = f.pathBack
 		f.scheduleUniformly(c, f.pathBack, min(f.cfg.Costs.BackoffMost, max(f.cfg.Costs.backoff(0), (f.pathBack-f.now)/2)), false)
 	case DeployClosed, RebalanceClosed, MoveMissed:
@@ -62,12 +63,14 @@ func (f *fleet) scheduleDetection(c cohort) {
 	}
 }
 
-// spreadParts is the number of cohorts into which a large cohort is split.
+// spreadParts is the number of smaller groups into which a large group of reconnecting
+// clients is split.
 const spreadParts = 64
 
-// maxCohorts limits the number of waiting cohorts. Once the limit is reached, new cohorts
-// are no longer split, so all clients in such a cohort reconnect at the same random time.
-// This limit keeps the memory use of a large storm to about 200 MB.
+// maxCohorts limits the number of cohorts (groups of clients) that are waiting to
+// reconnect. Once the limit is reached, new cohorts are no longer split, so all clients in
+// such a cohort reconnect at the same random time. This limit keeps the memory use of a
+// large reconnect storm to about 200 MB.
 const maxCohorts = 1 << 20
 
 // scheduleUniformly schedules a cohort's clients uniformly over an interval. The clients of
@@ -141,8 +144,8 @@ func (f *fleet) runCohort(c cohort) {
 	f.dial(c)
 }
 
-// dial makes a connection attempt for each client in the cohort, at a node chosen by the
-// load balancer.
+// dial makes a connection attempt for each client in the cohort. The load balancer chooses
+// the node for each attempt.
 func (f *fleet) dial(c cohort) {
 	f.ledger.attempts += int64(c.count)
 	f.countStormAttempts(c)
@@ -198,8 +201,8 @@ func (f *fleet) scheduleRejected(c cohort, slots *[maxSlotSeconds + 1]int) {
 	}
 }
 
-// retry schedules the next connection attempt for the given number of clients. The delay is
-// the given minimum plus the backoff.
+// retry schedules the next connection attempt for the given number of clients. Each client
+// waits for the given minimum time plus its backoff delay.
 func (f *fleet) retry(c cohort, count int, floor time.Duration) {
 	if count == 0 {
 		return
@@ -263,7 +266,7 @@ func (f *fleet) relay(entry, home int) (at int, takes time.Duration) {
 	case home == entry || home < 0:
 		return entry, 0
 	case f.nodes[home].isResponsive(f.now):
-		return home, 3 * costs.PeerRTT // TCP handshake, TLS handshake and RelayOpen
+		return home, 3 * costs.PeerRTT // one round trip each for the TCP handshake, the TLS handshake and RelayOpen
 	case f.nodes[home].machine && !f.nodes[home].up:
 		return entry, costs.PeerRTT
 	}

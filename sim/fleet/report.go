@@ -37,12 +37,12 @@ type Report struct {
 	Online     int64   `json:"online"` // connections open at the end
 	Away       int     `json:"away"`   // clients still reconnecting at the end
 
-	// Groups contains one row per [Group]. Causes contains one row per [Cause] that
-	// occurred.
+	// Groups and Causes break down the closed connections. The first field has one row per
+	// [Group], and the second has one row per [Cause] that occurred.
 	Groups []Row `json:"groups"`
 	Causes []Row `json:"causes"`
 	// Abnormal summarizes all connections that the user did not intend to close. Planned
-	// summarizes the connections closed by planned work.
+	// summarizes the connections closed by planned maintenance.
 	Abnormal Row `json:"abnormal"`
 	Planned  Row `json:"planned"`
 	// Worst is the highest disconnect rate caused by hawser (the Fabric group) in any
@@ -70,8 +70,8 @@ type Report struct {
 	NodeDownHours float64 `json:"node_down_hours"`
 
 	Nodes   []NodeRow  `json:"nodes"`
-	Storms  []StormRow `json:"storms"`       // the largest storms
-	Total   int        `json:"storms_total"` // total number of storms
+	Storms  []StormRow `json:"storms"`       // the largest reconnect storms
+	Total   int        `json:"storms_total"` // total number of reconnect storms
 	Windows []Window   `json:"windows"`
 }
 
@@ -110,11 +110,11 @@ type NodeRow struct {
 	Weight uint32 `json:"weight"`
 	Online int    `json:"online"`
 	Peak   int    `json:"peak"`
-	// Load is the Online field divided by the node's weighted share of all connections. A
-	// value of 1 indicates perfect balance.
+	// Load is the node's connection count (Online) divided by the count that its weight
+	// calls for. A value of 1 indicates perfect balance.
 	Load float64 `json:"load"`
-	// PeakLoad is the Peak field divided by the node's weighted share of the fleet's peak
-	// connection count.
+	// PeakLoad is the node's highest connection count (Peak) divided by the count that its
+	// weight calls for when the fleet's load is at its peak.
 	PeakLoad float64 `json:"peak_load"`
 	Refused  int64   `json:"refused"`
 }
@@ -131,7 +131,7 @@ type StormRow struct {
 	All     time.Duration `json:"back_all_ns"`
 }
 
-// shownStorms is the maximum number of storms in a report.
+// shownStorms is the maximum number of reconnect storms listed in a report.
 const shownStorms = 50
 
 func (f *fleet) report() *Report {
@@ -158,7 +158,8 @@ func (f *fleet) report() *Report {
 	return r
 }
 
-// reportCloses adds a row for each cause, and summary rows for the groups.
+// reportCloses adds a row to the report for each close cause, and a summary row for each
+// group of causes.
 func (f *fleet) reportCloses(r *Report) {
 	sum := func(name string, is func(Cause) bool) Row {
 		row, t := Row{Name: name}, tally{}

@@ -12,16 +12,16 @@ type storm struct {
 	refused  int
 	second   time.Duration // the one-second interval that storm.inSecond refers to
 	inSecond int
-	peak     int // highest number of attempts in one second
+	peak     int // highest number of connection attempts in one second
 	most     time.Duration
 	all      time.Duration
 }
 
-// maxStorms limits the number of individually tracked storms. Later storms are included
-// only in the totals.
+// maxStorms limits the number of reconnect storms that are tracked individually. Later
+// storms are included only in the totals.
 const maxStorms = 10_000
 
-// beginStorm starts tracking a storm and returns its index.
+// beginStorm starts tracking a reconnect storm and returns the storm's index.
 func (f *fleet) beginStorm(cause Cause, node string) int16 {
 	if len(f.storms) >= maxStorms {
 		return noStorm
@@ -30,7 +30,8 @@ func (f *fleet) beginStorm(cause Cause, node string) int16 {
 	return int16(len(f.storms) - 1)
 }
 
-// countStormAttempts adds a cohort's connection attempts to its storm.
+// countStormAttempts adds the connection attempts of the clients in c to the statistics of
+// their reconnect storm.
 func (f *fleet) countStormAttempts(c cohort) {
 	if c.storm < 0 {
 		return
@@ -43,7 +44,8 @@ func (f *fleet) countStormAttempts(c cohort) {
 	s.peak = max(s.peak, s.inSecond)
 }
 
-// countStormReconnects adds reconnected clients to the cohort's storm.
+// countStormReconnects records that the given number of clients in c have reconnected
+// during their storm.
 func (f *fleet) countStormReconnects(c cohort, count int) {
 	if c.storm < 0 {
 		return

@@ -20,7 +20,7 @@ const MaxSeeds = 1000
 type Study struct {
 	Schema   int    `json:"schema"`
 	Modelled bool   `json:"modelled"` // always true
-	Config   Config `json:"config"`   // configuration of the first run; later runs increment Seed
+	Config   Config `json:"config"`   // configuration of the first run; each later run uses the next seed
 
 	Runs []StudyRun `json:"runs"`
 	// Rate is the disconnect rate caused by hawser, in percent per five minutes.

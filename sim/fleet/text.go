@@ -27,7 +27,8 @@ func (r *Report) WriteText(w io.Writer) error {
 	return t.Flush()
 }
 
-// writeComparison writes the main results next to those of the reference deployment.
+// writeComparison writes the model's main results next to the published results of a real
+// deployment.
 func (r *Report) writeComparison(w io.Writer) {
 	fabric := r.Groups[Fabric]
 	fmt.Fprint(w, "\tthis model\treference\t\n")
@@ -61,7 +62,7 @@ func (r *Report) writeWork(w io.Writer) {
 	fmt.Fprintf(w, "connections closed\t%s\tfreezes\t%d\tsessions lost\t%s\t\n", report.Count(r.Planned.Closes), r.Freezes, report.Count(r.SessionsLost))
 }
 
-// writeLoad writes the least and most loaded nodes. The JSON report lists every node.
+// writeLoad prints the least and most loaded nodes. The JSON report lists every node.
 func (r *Report) writeLoad(w io.Writer) {
 	least, most, peak := r.Nodes[0], r.Nodes[0], r.Nodes[0]
 	for _, n := range r.Nodes {

@@ -8,8 +8,8 @@ import (
 )
 
 // The model runs the leader's failure detector only shortly before and after faults. At
-// other times, heartbeats do not affect the outcome, which the tests in cluster/health
-// verify.
+// other times, heartbeats do not affect the outcome. The tests in cluster/health verify
+// this assumption.
 const (
 	wakeBefore = 220 * time.Second // lets the detector observe seven measurement windows without jitter, plus a margin
 	wakeAfter  = 12 * time.Minute  // lets the detector restore a node's health score after jitter ends
@@ -44,8 +44,8 @@ func (f *fleet) wakeDetector() {
 	f.sendHeartbeats()
 }
 
-// watchTick runs one detector tick and schedules the next. It stops once the active period
-// is over and all nodes are healthy.
+// watchTick runs the failure detector once and schedules its next run. The runs stop once
+// the detector's active period is over and all nodes are healthy.
 func (f *fleet) watchTick() {
 	w := &f.watch
 	if f.now >= w.until && f.allHealthy() {
@@ -145,7 +145,7 @@ func (f *fleet) probe(e health.ProbeRequest) {
 }
 
 // vote decides whether to evict a node that is suspected of having failed. In this model,
-// the voters always agree.
+// the Raft voters always agree.
 func (f *fleet) vote(e health.Confirm) {
 	d := f.watch.detector
 	if d == nil {

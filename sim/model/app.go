@@ -95,7 +95,8 @@ func (a *app) sendQueued() {
 	}
 }
 
-// sendToNATS runs the given function on the NATS server if the server is reachable.
+// sendToNATS runs the given function on the simulated NATS server if the server is
+// reachable.
 func (a *app) sendToNATS(do func()) {
 	b := a.w.bus
 	if b.isUp() && a.w.network.canReach(a.host, b.host) {
@@ -104,7 +105,8 @@ func (a *app) sendToNATS(do func()) {
 	}
 }
 
-// store retries a publication until JetStream acknowledges it or the application stops.
+// store keeps resending a publication until JetStream acknowledges it or the application
+// stops.
 func (a *app) store(p *publication) {
 	const patience = 2 * time.Second
 	answered := false

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// balancer models the load balancer. It routes clients to the nodes that were ready at its
-// last health check. It detects a change in readiness within one second.
+// balancer models the load balancer. It routes clients to the nodes that were ready at the
+// last health check. It detects a change in a node's readiness within one second.
 type balancer struct {
 	w            *world
 	rng          *rand.Rand

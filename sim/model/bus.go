@@ -27,8 +27,9 @@ type link struct {
 	interests map[string]bool // subjects that this node has subscribed to on the NATS server
 }
 
-// replicaLag is how far a replica can lag behind its stream. Any replica can answer a
-// JetStream direct get request, so a response can be this stale.
+// replicaLag is how far a replica of a JetStream stream can lag behind the stream's latest
+// message. Any replica can answer a direct get request, so a response can be out of date by
+// this much.
 const replicaLag = 5 * time.Millisecond
 
 func newBus(w *world) *bus {
@@ -108,7 +109,8 @@ func (b *bus) handleMessage(subject, id string, data []byte, stored func(s *stre
 	}
 }
 
-// dropsMessage randomly decides whether the next live message on l is lost.
+// dropsMessage randomly decides whether the next message delivered over the NATS connection
+// l is lost.
 func (b *bus) dropsMessage(l *link) bool { return l.node.loss > 0 && b.rng.Float64() < l.node.loss }
 
 func (b *bus) store(subject, tenant, channel, id string, data []byte, done func(*stream, uint64)) {

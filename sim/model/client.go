@@ -32,12 +32,12 @@ type client struct {
 	state   machine.State   // most recently entered state
 
 	current    *socket // current socket; may still be connecting
-	attempt    int     // attempt number of the current socket; 0 after a disconnect
+	attempt    int     // number of the connection attempt that opened the current socket; 0 after a disconnect
 	resume     string  // latest resume token
 	session    string
 	generation int64
 	node       string // node ID as reported to the application
-	watches    int    // ID of the latest timer that marks the connection as stable; older timers are ignored
+	watches    int    // ID of the latest timer that will mark the connection as stable; older timers are ignored
 	subs       []*subscription
 	posts      posts
 
@@ -66,7 +66,7 @@ func (s *socket) abnormalEnd() machine.End {
 
 // socketState is the client-side state of a socket.
 type socketState struct {
-	attempt      int  // attempt number in the state machine
+	attempt      int  // the state machine's number for this connection attempt
 	open         bool // the connect response has arrived
 	over         bool
 	lastReceived time.Duration

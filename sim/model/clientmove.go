@@ -8,22 +8,23 @@ import (
 	"hawser/sim/event"
 )
 
-// move is the client-side state of a move to another node. The zero value means that no
-// move is in progress.
+// move holds a client's state while the client is switching to another node. The zero value
+// means that no switch is in progress.
 type move struct {
 	attempt int
-	next    *socket             // nil until a node accepts the connection
+	next    *socket             // the new socket; nil until a node accepts the connection
 	answer  *clientv1.Connected // connect response on the new socket
 	late    bool                // the client has timed out waiting for the subscribe responses
 }
 
-// askedToMove handles a request, received on s, to move to another node.
+// askedToMove handles the server's request that the client move to another node. The
+// request arrived on socket s.
 func (c *client) askedToMove(s *socket, m *clientv1.Move) {
 	c.step(machine.MoveRequested{Attempt: s.link.attempt, To: machine.Destination{URL: m.Url, Within: time.Duration(m.WithinMs) * time.Millisecond}})
 }
 
-// scheduleTwin makes a "twin-session" client periodically open a second socket for its
-// session, even though the server did not ask it to move.
+// scheduleTwin makes a hostile client of type "twin-session" periodically open a second
+// socket for its session, even though the server did not ask the client to move.
 func (c *client) scheduleTwin() {
 	const least, more = 10 * time.Second, 20 * time.Second
 	c.w.scheduleAfter(least+c.w.upTo(c.rng, more), c.life, func() {
@@ -53,9 +54,9 @@ func (c *client) establishMove(s *socket, m *clientv1.Connected) {
 	c.checkMoveReady()
 }
 
-// checkMoveReady notifies the state machine when the new socket can take over. Normally,
-// all subscribe responses must have arrived. The new socket also takes over if those
-// responses time out or the old socket closes.
+// checkMoveReady notifies the state machine when the new socket can replace the old socket.
+// Normally, all subscribe responses must have arrived on the new socket. The switch also
+// happens if those responses time out or the old socket closes.
 func (c *client) checkMoveReady() {
 	s := c.move.next
 	if s == nil || c.move.answer == nil {
@@ -69,8 +70,8 @@ func (c *client) checkMoveReady() {
 	c.step(machine.MoveReady{Attempt: s.link.attempt})
 }
 
-// takeOver completes a move to another node by replacing the current socket with the new
-// socket.
+// takeOver finishes moving the client to another node by replacing the current socket with
+// the new socket.
 func (c *client) takeOver(within time.Duration) {
 	old, m := c.current, c.move
 	c.current, c.attempt, c.move = m.next, m.attempt, move{}

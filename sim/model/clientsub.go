@@ -15,19 +15,19 @@ type subscription struct {
 	source        *socket            // socket that delivers publications, or nil
 	read          *clientv1.Position // position of the last publication received; nil if the channel has no history
 	since         *clientv1.Position // position sent in the last subscribe command
-	broken        bool               // the source socket closed, so publications may be missing
+	broken        bool               // the socket that delivered publications has closed, so some may be missing
 	granted       bool
-	pauses        int // number of temporary errors so far
+	pauses        int // number of temporary subscribe errors so far
 }
 
 // phase is the state of a subscription on one socket.
 type phase uint8
 
 const (
-	idle      phase = iota // not requested
+	idle      phase = iota // no subscribe command has been sent
 	requested              // waiting for the subscribe response
 	live                   // subscribed
-	rejected               // rejected; retried after a backoff if the error is temporary
+	rejected               // the subscription failed and will be retried after a backoff if the error is temporary
 )
 
 // firstSub is the command ID of the first subscription. The connect command has ID 1.
@@ -138,7 +138,8 @@ func (c *client) handleMessage(s *socket, m *clientv1.ServerMessage) {
 	}
 }
 
-// handleSubscribed handles a subscribe response and makes s the source of the subscription.
+// handleSubscribed handles a subscribe response and makes s the socket that delivers the
+// subscription's publications.
 func (c *client) handleSubscribed(s *socket, sub *subscription, m *clientv1.Subscribed) {
 	if s.link.phases[sub] != requested {
 		return
@@ -167,7 +168,8 @@ func (s *subscription) hasReceived(since, from *clientv1.Position) bool {
 		since.Seq <= from.Seq && from.Seq <= s.read.Seq
 }
 
-// reportGap reports a gap to the application before any later publication is delivered.
+// reportGap notifies the application of missed publications before any later publication is
+// delivered.
 func (c *client) reportGap(sub *subscription) {
 	c.emit(event.Event{Kind: event.Gap, Channel: sub.full, Epoch: sub.read.GetIncarnation(), Seq: sub.read.GetSeq()})
 }
@@ -241,7 +243,7 @@ func (c *client) deliverPublication(s *socket, p *clientv1.Publication) {
 	c.emit(event.Event{Kind: event.Delivered, Channel: sub.full, ID: string(id), Epoch: sub.read.GetIncarnation(), Seq: p.Seq})
 }
 
-// emitHealth notifies the application of the current node's degraded status.
+// emitHealth notifies the application whether the client's current node is degraded.
 func (c *client) emitHealth() {
 	h := c.current.link.health
 	c.emit(event.Event{Kind: event.DegradedNotified, Node: c.node, OK: h.GetOn(), Text: h.GetReason()})

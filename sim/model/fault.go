@@ -40,12 +40,13 @@ func (w *world) Leader() string {
 // Clients implements fault.World.
 func (w *world) Clients() int { return len(w.clients) }
 
-// verbHandler holds the functions that inject and revert the fault for one scenario verb.
+// verbHandler holds the functions that inject and revert one type of fault.
 type verbHandler struct {
 	begin, end func(w *world, ctx context.Context, f *fault.Fault) error
 }
 
-// verbHandlers lists the scenario verbs that tier S0 supports.
+// verbHandlers maps each scenario verb that simulator tier S0 supports to its
+// implementation.
 var verbHandlers = map[string]verbHandler{
 	"crash":        {(*world).crash, (*world).revive},
 	"pause":        {(*world).pauseNodes, (*world).resumeNodes},

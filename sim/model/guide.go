@@ -7,7 +7,8 @@ import (
 )
 
 // guide asks clients that are relayed through another node to connect directly to this
-// node. It mirrors edge/sessions/place and is idle while there are no relayed clients.
+// node. It reproduces the logic of edge/sessions/place and is idle while there are no
+// relayed clients.
 type guide struct {
 	awake bool
 	rules home.Guide[*actors.Conn]

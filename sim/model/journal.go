@@ -14,8 +14,8 @@ import (
 )
 
 // journal models the session journal, which records when each connection opens and closes.
-// Its JetStream stream never fails. The model exists to test that surviving nodes record a
-// dead node's connections as closed.
+// The simulated JetStream stream behind the journal never fails. The journal is modeled in
+// order to test that surviving nodes record a dead node's connections as closed.
 type journal struct {
 	w    *world
 	open map[string]*account
@@ -27,7 +27,7 @@ type account struct {
 	ports.SessionRef
 	key         string
 	node        string
-	incarnation uint64 // incarnation of the node that owns the connection
+	incarnation uint64 // identifies which start of the node's process owns the connection
 	written     bool   // the journal has recorded that the connection opened
 	over        string // close cause, or "" while the connection is open
 }
@@ -40,7 +40,8 @@ type nodeJournal struct {
 
 func (j *journal) newNodeJournal(n *member) nodeJournal { return nodeJournal{j, n} }
 
-// forNode returns the journal for the actors of n, or nil if journal.mode is "off".
+// forNode returns the journal that the actors on node n write to, or nil if journal.mode is
+// "off".
 func (j *journal) forNode(n *member) ports.Journal {
 	if j.w.cfg.Journal.Mode == config.JournalOff {
 		return nil
@@ -91,7 +92,8 @@ func (d nodeJournal) restore(a *account) {
 	}
 }
 
-// catchUp resends the records that were lost when the previous NATS connection failed.
+// catchUp resends the journal records that were lost when the previous NATS connection
+// failed.
 func (d nodeJournal) catchUp() {
 	d.n.unwritten = slices.DeleteFunc(d.n.unwritten, func(a *account) bool { return a.written })
 	for _, a := range d.n.unwritten {
@@ -130,7 +132,7 @@ func (j *journal) close(a *account, why string) {
 }
 
 // closeOrphans closes the journal records that a node left open. It covers the given
-// incarnation and all earlier incarnations.
+// incarnation (one start of the node's process) and all earlier incarnations.
 func (j *journal) closeOrphans(node string, incarnation uint64) {
 	left := slices.Collect(maps.Values(j.open))
 	slices.SortFunc(left, func(a, b *account) int { return cmp.Compare(a.key, b.key) })

@@ -41,7 +41,7 @@ func (n *member) connectNATS() {
 	})
 }
 
-// ping sends periodic pings to detect a dead NATS connection.
+// ping periodically checks the NATS connection to detect when the connection is dead.
 func (n *member) ping(l *link, missed int) {
 	n.w.scheduleAfter(natsPing, l.life, func() {
 		switch {
@@ -76,7 +76,8 @@ func (n *member) isConnected() bool {
 	return n.up && n.link != nil && !n.link.up.isStalled() && !n.link.down.isStalled()
 }
 
-// register adds this incarnation of the node to the ring, retrying until it succeeds.
+// register adds the node's current process to the ring, retrying until the registration
+// succeeds.
 func (n *member) register() {
 	start, zone := n.start, ""
 	if zones := n.w.scenario.Zones; len(zones) > 0 {
@@ -98,7 +99,7 @@ func (n *member) register() {
 	})
 }
 
-// isEvicted reports whether the ring marks this incarnation of the node as down.
+// isEvicted reports whether the ring marks the node's current process as down.
 func (n *member) isEvicted() bool { return membership.IsDown(n.view.Node(n.id), n.start) }
 
 // rejoinAfterEviction registers an evicted node again. It also restores the journal records
@@ -130,8 +131,8 @@ type healthState struct {
 // degradeEvery is the health check interval. It matches the interval in edge/node.
 const degradeEvery = 200 * time.Millisecond
 
-// startHealthChecks runs the node's health checks until it is healthy. It must be called
-// after any change that can make the node unhealthy.
+// startHealthChecks runs health checks until the node is healthy. It must be called after
+// any change that can make the node unhealthy.
 func (n *member) startHealthChecks() {
 	if n.life != nil && !n.status.checking && n.up {
 		n.status.checking = true
@@ -167,9 +168,9 @@ func (n *member) checkHealth() {
 }
 
 // canaryOK reports whether the node's canary has returned in time. The canary is a test
-// message that the node sends to itself through NATS. It is tracked only while health
-// checks are running. At other times, canaryOK returns true for any node that is connected
-// to NATS.
+// message that the node sends to itself through NATS. The model tracks the canary only
+// while health checks are running. At other times, canaryOK returns true for any node that
+// is connected to NATS.
 func (n *member) canaryOK() bool {
 	return n.link != nil && (!n.status.checking || n.w.now-n.status.canary <= canaryTimeout)
 }

@@ -14,7 +14,8 @@ type linkFault struct {
 	paths []*netPath                   // affected paths
 }
 
-// beginLinkFault applies a network fault to all paths between its two sides.
+// beginLinkFault applies a network fault to all paths between the fault's two sets of
+// hosts.
 func (w *world) beginLinkFault(f *fault.Fault, apply func(*netPath, int)) {
 	s := &linkFault{fault: f, apply: apply}
 	w.linkFaults = append(w.linkFaults, s)
@@ -73,8 +74,8 @@ func (w *world) resolveHosts(words []string) (all []*host) {
 // everyClient is the target name for all clients, including clients that connect later.
 const everyClient = "clients"
 
-// applyLinkFaults applies the active faults that target all clients to the new client host
-// c.
+// applyLinkFaults is called for a new client host c. It applies every active network fault
+// that targets all clients.
 func (w *world) applyLinkFaults(c *host) {
 	for _, s := range w.linkFaults {
 		if slices.Contains(s.fault.Nodes, everyClient) {

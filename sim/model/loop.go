@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// loop is the event loop, which advances virtual time. The seed determines the order of
-// simultaneous turns.
+// loop runs the simulation's scheduled work and advances virtual time. The seed determines
+// the order of work that is due at the same time.
 type loop struct {
 	now   time.Duration
 	turns []turn // min-heap ordered by time
 	ties  *rand.Rand
-	done  uint64 // number of turns executed
+	done  uint64 // number of units of work executed so far
 }
 
 // turn is one scheduled unit of work, such as a message arrival, a timer or an actor
@@ -23,8 +23,9 @@ type turn struct {
 	do  func()
 }
 
-// life is the lifetime of a process or connection. Its scheduled work is delayed while the
-// process is paused, and discarded once the lifetime ends.
+// life represents the lifetime of a process or connection. Work scheduled for that process
+// or connection is delayed while the process is paused, and is discarded once the lifetime
+// ends.
 type life struct {
 	process *life // the process that owns the connection; nil if this is the lifetime of a process
 	ended   bool
