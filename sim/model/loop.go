@@ -109,7 +109,7 @@ func (l *loop) step(until time.Duration) bool {
 	return true
 }
 
-// pause suspends a process without notifying it.
+// pause suspends a simulated process without notifying the process.
 func (l *loop) pause(p *life) { p.paused = true }
 
 // resume continues a paused process and runs its delayed work in order.

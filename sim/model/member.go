@@ -18,8 +18,8 @@ import (
 	"hawser/sim/event"
 )
 
-// member is a simulated node. It consists of a machine and the process that runs the node's
-// actors and NATS fabric.
+// member is a simulated node. It consists of a machine and a process, which runs the node's
+// actors and its NATS messaging layer.
 type member struct {
 	w      *world
 	id     string
@@ -29,7 +29,7 @@ type member struct {
 
 	// Machine state, which survives a restart.
 	up         bool // the process is running
-	poweredOff bool // the machine is off, so connections time out instead of being refused
+	poweredOff bool // the machine is off, so connection attempts time out instead of being refused
 	gone       bool // the node has left the cluster permanently
 	lives      int64
 	pauses     int     // number of active pause faults
@@ -44,19 +44,19 @@ type member struct {
 	link        *link // nil while disconnected from NATS
 	fabricDue   time.Duration
 	wakePending bool
-	turns       []func() // pending shard activations
-	unturned    int      // publications delivered since a shard last ran
+	turns       []func() // actor shard activations that are waiting to run
+	unturned    int      // number of publications delivered since an actor shard last ran
 	counts      *recorder
 	sockets     []*socket  // client sockets, oldest first
 	loads       home.Loads // session count of each node, as reported by the leader
-	start       uint64     // incarnation number in the ring; incremented after a restart or an eviction
+	start       uint64     // the node's incarnation number in the ring; incremented after a restart or an eviction
 	registered  bool
 	stopping    bool // SIGTERM was received, so new clients are rejected
 	mover       mover
 	guide       guide
-	detector    *health.Detector // set only on voters
+	detector    *health.Detector // failure detector; set only on Raft voters
 	beats       uint64
-	unwritten   []*account // records that may not have reached the journal
+	unwritten   []*account // connection records that may not have reached the session journal
 	status      healthState
 	evacuation  evacuation
 }
@@ -141,7 +141,7 @@ func (n *member) dispatch(turn func()) {
 
 func (n *member) runTurn() {
 	if len(n.turns) == 0 {
-		return // receiver.Deliver has already run this activation
+		return // receiver.Deliver has already run this shard activation
 	}
 	turn := n.turns[0]
 	n.turns = n.turns[1:]
@@ -159,7 +159,7 @@ func (n *member) deliver(tenant, channel string, m *streams.Message, data []byte
 	n.wakeFabric()
 }
 
-// wakeFabric schedules the node's NATS fabric to process its pending work.
+// wakeFabric schedules the node's NATS messaging layer to process its pending work.
 func (n *member) wakeFabric() {
 	if !n.wakePending {
 		n.wakePending = true
@@ -181,7 +181,8 @@ func (n *member) stepFabric() {
 	})
 }
 
-// broker adapts the fabric to the actors' broker interface.
+// broker adapts the NATS messaging layer (package fabric) to the ports.Broker interface
+// that the actors use.
 type broker struct {
 	n *member
 	*fabric.Fabric
@@ -213,13 +214,13 @@ func (b broker) PublishChannel(tenant string, p *clientv1.Publication, done func
 	b.n.wakeFabric()
 }
 
-// receiver forwards publications from the fabric to the actors.
+// receiver forwards publications from the NATS messaging layer to the actors.
 type receiver struct{ *member }
 
 var _ fabric.Receiver = receiver{}
 
-// maxUndispatched is the number of publications that can be delivered before the pending
-// shard activations are forced to run. In production, the fabric blocks until the shards
+// maxUndispatched is the number of publications that can be delivered before the model
+// forces the waiting actor shards to run. In production, delivery blocks until the shards
 // catch up. The model cannot block, because it runs on a single goroutine.
 const maxUndispatched = 512
 

@@ -18,11 +18,11 @@ const shutdown = cause.Shutdown
 type mover struct {
 	awake bool
 	rules *home.Mover[*actors.Conn]
-	left  bool // the node has reported that it is empty
+	left  bool // the node has reported that it has no sessions left
 }
 
-// wake schedules the mover's next step if the ring shows that a drain or rebalance is in
-// progress.
+// wake schedules the next batch of session moves if the ring shows that a drain or
+// rebalance is in progress.
 func (m *mover) wake(n *member) {
 	if m.awake || !home.HasMoves(n.view.State) {
 		return

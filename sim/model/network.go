@@ -15,7 +15,7 @@ type host struct {
 	number uint32
 }
 
-// network holds the paths between hosts.
+// network holds the simulated routes between hosts.
 type network struct {
 	loop    *loop
 	links   []scenario.Link
@@ -28,10 +28,10 @@ type network struct {
 // netPath is one direction of the network between two hosts.
 type netPath struct {
 	latency, jitter time.Duration // configured by the scenario
-	loss            float64       // fraction of segments lost
+	loss            float64       // fraction of TCP segments that are lost
 	late, lateBy    time.Duration // latency and jitter added by faults
 	cuts            int           // number of faults that block the path
-	rates           []float64     // per-connection limits set by faults, in bytes per second
+	rates           []float64     // bandwidth limits that faults impose on each connection, in bytes per second
 }
 
 // Default one-way latencies. They result in a round-trip time of 20 ms to clients and 1 ms
@@ -83,7 +83,7 @@ func (n *network) newPath(from, to string) *netPath {
 // each retransmission.
 const firstRetry = 200 * time.Millisecond
 
-// delay returns a random transit time for one segment, including retransmissions.
+// delay returns a random transit time for one TCP segment, including retransmissions.
 func (n *network) delay(w *netPath) time.Duration {
 	d := w.latency + w.late + n.upTo(w.jitter) + n.upTo(w.lateBy)
 	for retry := firstRetry; w.loss > 0 && n.rng.Float64() < w.loss && retry < time.Minute; retry *= 2 {
@@ -106,9 +106,9 @@ func (n *network) canReach(a, b *host) bool { return n.path(a, b).cuts == 0 && n
 // reordered.
 type pipe struct {
 	network *network
-	paths   []*netPath // two paths if the connection is relayed
+	paths   []*netPath // the network paths that the data crosses; two if the connection is relayed
 	relay   *life      // the relaying process, or nil
-	to      *life      // the receiving end
+	to      *life      // lifetime of the receiving end of the connection
 	last    time.Duration
 	held    []func() // messages that are waiting for a blocked path to reopen
 	since   time.Duration
@@ -133,7 +133,8 @@ func (p *pipe) isBlocked() bool {
 // happen much later.
 func (p *pipe) isStalled() bool { return len(p.held) > 0 || p.isBlocked() }
 
-// send calls the given function when the message arrives.
+// send transmits a simulated message. The given function is called when the message
+// arrives.
 func (p *pipe) send(do func()) { p.sendAfter(0, do) }
 
 // sendBytes is like send, but adds the time needed to transmit n bytes on a throttled path.
@@ -171,8 +172,8 @@ func (p *pipe) sendAfter(d time.Duration, do func()) {
 	n.loop.scheduleAt(p.last, p.to, do)
 }
 
-// releaseStalledPipes schedules the next retransmission for each stalled pipe whose path
-// has reopened.
+// releaseStalledPipes schedules the next TCP retransmission for each stalled connection
+// whose network path is no longer blocked.
 func (n *network) releaseStalledPipes() {
 	left := n.stalled[:0]
 	for _, p := range n.stalled {
@@ -189,8 +190,8 @@ func (n *network) releaseStalledPipes() {
 	n.stalled = left
 }
 
-// nextRetransmission returns the next retransmission time of the segment that was lost at
-// p.since.
+// nextRetransmission returns when TCP will next retransmit the segment that was lost at
+// time p.since.
 func (p *pipe) nextRetransmission() time.Duration {
 	at, gap := p.since+firstRetry, firstRetry
 	for at < p.network.loop.now {

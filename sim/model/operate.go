@@ -15,8 +15,8 @@ import (
 // operationTimeout limits how long a simulated operator waits for an operation.
 const operationTimeout = 2 * time.Minute
 
-// runAdminCommand submits an operator's command to the leader. It retries until it receives
-// a result or times out.
+// runAdminCommand submits an operator's command to the Raft leader. It retries until it
+// receives a result or times out.
 func (w *world) runAdminCommand(ctx context.Context, f *fault.Fault, what string, c *clusterv1.Command) (*clusterv1.Result, error) {
 	id := f.ID + "-" + what
 	w.emit(event.Event{Kind: event.AdminInvoked, ID: id, Text: what})
@@ -44,7 +44,8 @@ func (w *world) runAdminCommand(ctx context.Context, f *fault.Fault, what string
 	return result, err
 }
 
-// drain drains the targeted nodes and waits until all their connections have closed.
+// drain asks the targeted nodes to move their sessions away and waits until all connections
+// on those nodes have closed.
 func (w *world) drain(ctx context.Context, f *fault.Fault) error {
 	return w.forEachTarget(f, func(n *member) error {
 		_, err := w.runAdminCommand(ctx, f, "drain "+n.id, &clusterv1.Command{Body: &clusterv1.Command_StartDrain{
@@ -63,8 +64,9 @@ func (w *world) undrain(ctx context.Context, f *fault.Fault) error {
 	})
 }
 
-// ignoreError returns nil if err matches the second argument. Otherwise, it returns err.
-// Callers use it to ignore timeouts, because the checkers already report slow operations.
+// ignoreError returns nil if err matches the second argument, and returns err otherwise.
+// Callers use this function to ignore timeouts, because the checkers already report slow
+// operations.
 func ignoreError(err, one error) error {
 	if errors.Is(err, one) {
 		return nil
@@ -116,7 +118,7 @@ func (w *world) terminate(ctx context.Context, n *member) {
 	}
 }
 
-// announceLeave records in the ring that the node has left voluntarily.
+// announceLeave records in the ring that the node has left the cluster voluntarily.
 func (n *member) announceLeave() {
 	n.w.group.propose(n, &clusterv1.Command{Body: &clusterv1.Command_SetNodeState{SetNodeState: &clusterv1.SetNodeState{
 		Id: n.id, Incarnation: n.start, State: clusterv1.NodeState_NODE_STATE_LEFT, Reason: "stopped"}}}, func(*clusterv1.Result, error) {})
@@ -171,7 +173,8 @@ func (w *world) weigh(ctx context.Context, f *fault.Fault) error {
 	})
 }
 
-// rebalance starts a rebalance and waits for it to finish.
+// rebalance starts redistributing sessions among the nodes and waits until the
+// redistribution is finished.
 func (w *world) rebalance(ctx context.Context, f *fault.Fault) error {
 	sessions := make(map[string]int)
 	for _, n := range w.nodes {

@@ -12,8 +12,8 @@ import (
 
 // This file adapts resume tokens and session placement to the rules in cluster/home.
 
-// token holds the contents of a resume token. Clients receive only the token's index in a
-// table.
+// token holds the data behind a session resume token. Instead of this data, clients receive
+// only an index into a table of tokens.
 type token struct {
 	ports.ResumeState
 	expires time.Duration

@@ -31,9 +31,9 @@ func (w *world) setPongDelay(f *fault.Fault, delay time.Duration) error {
 	})
 }
 
-// addRoundTrips adds the node's release name and one second of ping latency samples to a
-// heartbeat. Each session contributes one sample per ping interval. Nothing is added until
-// the scenario introduces a second release.
+// addRoundTrips adds two things to a heartbeat: the name of the node's release, and the
+// ping latency samples for one second. Each session contributes one sample per ping
+// interval. Nothing is added until the scenario introduces a second release.
 func (n *member) addRoundTrips(b *clusterv1.Heartbeat) {
 	if n.w.pongDelays == nil {
 		return

@@ -11,7 +11,7 @@ import (
 // posts holds a client's unacknowledged publications.
 type posts struct {
 	next    uint32
-	waiting []*post // waiting for a connection, oldest first
+	waiting []*post // publications that are waiting for the client to connect, oldest first
 	sent    []*post
 }
 
@@ -24,11 +24,12 @@ type post struct {
 	until   time.Duration
 }
 
-// firstPost is the command ID of the first publication. It is greater than the ID of any
-// subscribe command.
+// firstPost is the command ID of a client's first publish command. It is greater than the
+// ID of any subscribe command.
 const firstPost = 1 << 16
 
-// publish sends publications at the client group's rate until the client closes.
+// publish sends publications until the client closes, at the rate configured for the
+// client's group.
 func (c *client) publish() {
 	if c.crowd.Publish <= 0 {
 		return
@@ -92,7 +93,7 @@ func (p *posts) handleResponse(c *client, command uint32) {
 }
 
 // handleError handles a publish error. If the publication was rejected because a newer
-// connection took over, it is resent on the newer connection.
+// connection took over the session, the publication is resent on the newer connection.
 func (p *posts) handleError(c *client, command uint32, e *clientv1.Error) {
 	one := p.remove(command)
 	switch {
@@ -120,7 +121,7 @@ func (p *posts) handleSocketEnd(c *client, s *socket) {
 	p.sent = kept
 }
 
-// expire fails a publication that has timed out.
+// expire gives up on a publication that has timed out.
 func (p *posts) expire(c *client, one *post) {
 	for i, other := range p.waiting {
 		if other == one {

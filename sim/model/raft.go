@@ -31,7 +31,7 @@ type raftGroup struct {
 const (
 	electionLeast = 900 * time.Millisecond
 	electionMost  = 1800 * time.Millisecond
-	commitTimeout = 3 * time.Second // time limit for a proposal
+	commitTimeout = 3 * time.Second // time limit for committing a proposed command
 )
 
 var errNoLeader = errors.New("cannot reach the Raft leader")
@@ -68,7 +68,8 @@ func (g *raftGroup) replaceVoter(n *member) {
 	g.checkLeader()
 }
 
-// hasQuorum reports whether n is a running voter that can reach a majority of the voters.
+// hasQuorum reports whether n is running, is a Raft voter, and can reach a majority of the
+// voters.
 func (g *raftGroup) hasQuorum(n *member) bool {
 	heard := 0
 	for _, v := range g.voters {
@@ -117,8 +118,8 @@ func (g *raftGroup) elect() {
 	g.checkLeader()
 }
 
-// nodeStarted handles the start of n. If n was the leader and no other leader has been
-// elected, n becomes the leader again in a new term.
+// nodeStarted is called when node n starts. If n was the leader and no other leader has
+// been elected, n becomes the leader again in a new term.
 func (g *raftGroup) nodeStarted(n *member) {
 	if g.leader == n {
 		g.term++
@@ -154,8 +155,8 @@ func (g *raftGroup) forward(n *member, c *clusterv1.Command, until time.Duration
 	leader := g.leader
 	w.scheduleAfter(w.network.delay(w.network.path(n.host, leader.host))+g.replicationDelay(), leader.life, func() {
 		if g.leader != leader || !g.hasQuorum(leader) {
-			// An entry from a deposed leader has a 50% chance of reaching the next leader's
-			// log.
+			// A log entry written by a leader that has since lost its leadership has a 50%
+			// chance of reaching the next leader's log.
 			if g.rng.IntN(2) == 0 {
 				g.apply(c)
 			}

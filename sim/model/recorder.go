@@ -71,7 +71,7 @@ func (n *member) emitMetrics() {
 }
 
 // newLogger returns a node's logger. Log records at error level indicate that an actor has
-// failed, so they are converted to events. All other records are discarded.
+// failed, so they are converted to simulator events. All other records are discarded.
 func newLogger(n *member) *slog.Logger { return slog.New(panics{n}) }
 
 // panics is a slog.Handler that converts error records into NodePanicked events.

@@ -36,8 +36,8 @@ func runScenario(ctx context.Context, s *scenario.Scenario, seed uint64, cfg con
 	return w.run(ctx, func() error { return fault.Drive(ctx, fault.NewSchedule(s, seed), w, sink{w}) })
 }
 
-// run forms the cluster, connects the clients, injects the faults through the drive
-// callback, and shuts down.
+// run executes the whole simulation. It forms the cluster, connects the clients, calls the
+// "drive" callback to inject the faults, and then shuts everything down.
 func (w *world) run(ctx context.Context, drive func() error) error {
 	if err := w.formCluster(ctx); err != nil {
 		return fmt.Errorf("model: the cluster failed to form: %w", err)
@@ -101,8 +101,8 @@ func (c *client) isSettled() bool {
 	return c.state == connected
 }
 
-// scheduleReplacement closes the client after a random session length and replaces it with
-// a new client.
+// scheduleReplacement schedules the client to be closed after a random time and replaced
+// with a new client.
 func (c *client) scheduleReplacement() {
 	if c.crowd.Session <= 0 {
 		return
@@ -130,7 +130,8 @@ func (w *world) end(ctx context.Context) {
 		c.leave()
 	}
 	w.runUntil(ctx, w.now+calm+w.cfg.Edge.CloseTimeout)
-	// If a client vanished silently, its socket stays open until the pong timeout expires.
+	// If a client disappeared without closing its socket, the server keeps the socket open
+	// until the pong timeout expires.
 	noticed := w.now + w.cfg.Edge.PingInterval + w.cfg.Edge.PongTimeout + calm
 	for conns, _ := w.countRemaining(); conns > 0 && w.now < noticed && ctx.Err() == nil; conns, _ = w.countRemaining() {
 		w.runUntil(ctx, min(w.now+calm, noticed))
@@ -145,7 +146,8 @@ func (w *world) end(ctx context.Context) {
 	w.emit(event.Event{Kind: event.Left, Text: "connection actors", N: int64(alive)})
 }
 
-// countRemaining counts the connections and connection actors on running nodes.
+// countRemaining returns the number of connections and the number of connection actors that
+// remain on running nodes.
 func (w *world) countRemaining() (conns, alive int) {
 	for _, n := range w.nodes {
 		if n.up {

@@ -27,8 +27,8 @@ type socket struct {
 	link   socketState // client-side state
 
 	unread int  // bytes in flight or not yet read by the client
-	full   bool // the socket buffer is full and the outbox has more data
-	ended  bool // the server's end is closed
+	full   bool // the socket buffer is full and more data is waiting in the connection's outbox
+	ended  bool // the server's end of the socket is closed
 }
 
 var (
@@ -84,7 +84,8 @@ func (s *socket) handleConnect(connect *clientv1.ClientMessage) {
 	}
 }
 
-// relay forwards the connection from the entry node to the home node.
+// relay forwards the connection from the node that accepted the socket to the session's
+// home node.
 func (s *socket) relay(home *member, connect *clientv1.ClientMessage) {
 	n, w := s.entry, s.w
 	if !home.up {
@@ -99,14 +100,14 @@ func (s *socket) relay(home *member, connect *clientv1.ClientMessage) {
 	home.guideGuests()
 }
 
-// attach creates the connection's actor on n.
+// attach creates the connection's actor on node n.
 func (s *socket) attach(n *member, connect *clientv1.ClientMessage) {
 	s.home = n
 	n.system.Attach(actors.AttachParams{Transport: s, Tenant: s.client.tenant, Handshake: ports.Handshake{Remote: "192.0.2.1"}, Bind: func(c *actors.Conn) { s.conn = c }})
 	s.conn.Receive([]*clientv1.ClientMessage{connect}, commandBytes)
 }
 
-// commandBytes is the size that the byte rate limiter assumes for every command.
+// commandBytes is the size that is charged to the byte rate limit for each client command.
 const commandBytes = 64
 
 // refuse rejects the handshake with HTTP 503.
@@ -133,8 +134,8 @@ func (s *socket) sendPong() {
 	})
 }
 
-// hangUp closes the socket from the client side. If the code is PeerLost, it simulates a
-// TCP reset. Otherwise, it simulates a close frame.
+// hangUp closes the socket from the client side. If the code is PeerLost, hangUp simulates
+// a TCP reset. Otherwise, it simulates a close frame.
 func (s *socket) hangUp(code cause.Code) {
 	if s.near.ended {
 		return
@@ -169,7 +170,8 @@ func (s *socket) WriteBatch(frames [][]byte) (n int, err error) {
 	return n, nil
 }
 
-// read records that the client has consumed bytes, which frees buffer space.
+// read records that the client has consumed the given number of bytes, which frees space in
+// the socket buffer.
 func (s *socket) read(bytes int) {
 	s.unread -= bytes
 	if s.full && s.unread < bufferBytes/2 {
@@ -211,8 +213,9 @@ func (s *socket) end(n *member) {
 	}
 }
 
-// processEnded is called when the process on the entry node or home node dies. The client
-// receives a reset unless the machine also lost power.
+// processEnded is called when the process dies on the node that accepted the socket or on
+// the session's home node. The client receives a TCP reset unless the machine also lost
+// power.
 func (s *socket) processEnded(n *member) {
 	if s.ended && s.near.ended {
 		return

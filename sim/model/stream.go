@@ -10,15 +10,16 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// stream models the JetStream stream of one history class, including the guarantees that
-// the fabric relies on. Sequence numbers are never reused, and the oldest messages are
-// removed first. Each message refers to the previous message with the same subject.
+// stream models the JetStream stream that stores the history of the channels matching one
+// pattern (a history.Class). The model preserves the guarantees that package fabric relies
+// on. Sequence numbers are never reused, and the oldest messages are removed first. Each
+// message refers to the previous message with the same subject.
 type stream struct {
 	name     string
 	keeps    int // maximum number of messages per subject
 	age      time.Duration
 	created  time.Time
-	epochs   int // number of epochs so far
+	epochs   int // number of history epochs that the stream has had
 	first    uint64
 	last     uint64
 	messages []stored // indexed by offset from the first sequence number; a removed message has Seq 0
@@ -33,9 +34,9 @@ type stored struct {
 	gone time.Duration // when the message was evicted; 0 if it is still stored
 }
 
-// subjectIndex lists the sequence numbers of one subject's messages. The first entries
-// belong to evicted messages, which a lagging replica may still return. subjectIndex.gone
-// is the number of such entries.
+// subjectIndex lists the sequence numbers of one subject's messages. The list starts with
+// evicted messages, which a lagging replica may still return. The "gone" field is the
+// number of those messages.
 type subjectIndex struct {
 	seqs []uint64
 	gone int
@@ -56,7 +57,7 @@ func (s *stream) begin(created time.Time) {
 
 func (s *stream) epoch() string { return fmt.Sprintf("%s.%d", s.name, s.epochs) }
 
-// add stores a message and reports whether it is a duplicate.
+// add stores a message and reports whether the message is a duplicate.
 func (s *stream) add(now time.Duration, at, subject, id string, data []byte) (m *streams.Message, again bool) {
 	if seq := s.ids[id]; id != "" && seq > 0 {
 		return &streams.Message{Seq: seq}, true
@@ -87,7 +88,7 @@ func (s *stream) add(now time.Duration, at, subject, id string, data []byte) (m 
 }
 
 // expire removes messages that have expired. It also removes evicted messages once no
-// replica can return them.
+// lagging replica can still return them.
 func (s *stream) expire(now time.Duration) {
 	for len(s.leaving) > 0 {
 		seq := s.leaving[0]
@@ -104,7 +105,7 @@ func (s *stream) expire(now time.Duration) {
 	}
 }
 
-// remove deletes a message, which must be the oldest on its subject.
+// remove deletes a message, which must be the oldest message with its subject.
 func (s *stream) remove(seq uint64) {
 	m := &s.messages[seq-s.first]
 	of := s.subjects[m.Subject]

@@ -17,9 +17,9 @@ const (
 	voteTime   = 900 * time.Millisecond // three probe timeouts
 	loadsEvery = 2 * time.Second
 
-	// Once connectivity has been stable for calmAfter, the failure detectors run less
-	// often, which saves about 10% of the run time. The next change in connectivity
-	// restores the normal interval.
+	// Once connectivity has been stable for the duration calmAfter, the failure detectors
+	// run less often, which saves about 10% of the run time. The next change in
+	// connectivity restores the normal interval.
 	calmAfter = time.Minute
 	calmTick  = 800 * time.Millisecond // must be less than the pause limit in cluster/health
 )
@@ -68,8 +68,8 @@ func (n *member) canProbe(other *member) bool {
 	return other == n || other.isAwake() && n.w.network.canReach(n.host, other.host)
 }
 
-// handleHeartbeat processes a heartbeat on a voter. The leader responds with the current
-// ring, so that the sender can catch up.
+// handleHeartbeat processes a heartbeat that a Raft voter has received. If that voter is
+// the leader, it responds with the current ring so that the sender can catch up.
 func (n *member) handleHeartbeat(from *member, b *clusterv1.Heartbeat) {
 	if n.detector != nil {
 		n.detector.RecordHeartbeat(n.w.time(), b)
@@ -80,7 +80,7 @@ func (n *member) handleHeartbeat(from *member, b *clusterv1.Heartbeat) {
 	}
 }
 
-// tickDetector runs one tick of a voter's failure detector.
+// tickDetector runs a Raft voter's failure detector once.
 func (n *member) tickDetector() {
 	wait := watchTick
 	if n.w.now-n.w.lastChange > calmAfter {
@@ -143,8 +143,8 @@ func (n *member) probeSuspect(e health.ProbeRequest) {
 	})
 }
 
-// confirmSuspect collects votes on a node that is suspected of having failed. It evicts the
-// node if a majority of the voters cannot reach it.
+// confirmSuspect collects votes on whether a suspected node has failed. The node is evicted
+// if a majority of the voters cannot reach it.
 func (n *member) confirmSuspect(e health.Confirm) {
 	g, suspect, now := n.w.group, n.w.nodeByID(e.Node), n.w.time()
 	down, up := 0, 0
@@ -185,8 +185,8 @@ func (n *member) confirmSuspect(e health.Confirm) {
 	})
 }
 
-// broadcastLoads sends the session counts of all nodes to every node. It does nothing
-// unless n is the leader.
+// broadcastLoads sends every node a list of how many sessions each node has. It does
+// nothing unless n is the leader.
 func (n *member) broadcastLoads() {
 	if n.w.group.leader != n || n.detector == nil || n.link == nil {
 		return

@@ -8,8 +8,8 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// wire connects a node's fabric to NATS through the node's current link. Messages sent
-// while there is no link are lost.
+// wire connects a node's messaging layer to the simulated NATS server through the node's
+// current connection. Messages sent while the node is disconnected are lost.
 type wire struct{ *member }
 
 var _ fabric.Wire = wire{}
@@ -21,7 +21,8 @@ func (w wire) sendToServer(do func(l *link)) {
 	}
 }
 
-// sendToNode runs the given function on the node.
+// sendToNode simulates a message from the NATS server to the node. The given function runs
+// on the node when the message arrives.
 func (l *link) sendToNode(do func()) {
 	l.down.send(func() {
 		do()

@@ -43,7 +43,7 @@ type world struct {
 	journal    *journal
 	nodes      []*member // every node ever created
 	balancer   *balancer
-	first      *actors.System // the first actor system; the systems created later share its registry
+	first      *actors.System // the first actor system created; later systems share its registry
 	clients    []*client
 	linkFaults []*linkFault // active network faults
 	apps       []*app
@@ -52,15 +52,15 @@ type world struct {
 	lastChange time.Duration     // time of the last connectivity change
 	rest       func()            // suspends the running coroutine; nil outside a coroutine
 
-	pongDelays map[string]time.Duration // ping delay of each node that runs the canary (trial) release; nil if no node does
+	pongDelays map[string]time.Duration // extra ping delay of each node that runs the trial release; nil if no node runs that release
 }
 
 // mutant enables deliberate bugs that are used to test the checkers.
 type mutant struct {
 	lose       func(channel string, seq uint64) bool // drops a live publication before it reaches the actors
-	forgetful  bool                                  // clients resubscribe without their positions
+	forgetful  bool                                  // clients resubscribe without sending their history positions
 	gullible   bool                                  // clients do not filter duplicates
-	uncounted  bool                                  // nodes occasionally fail to count a close
+	uncounted  bool                                  // nodes occasionally fail to count a closed connection
 	silentLoss bool                                  // nodes do not report lost publications
 }
 
@@ -81,8 +81,8 @@ func newWorld(s *scenario.Scenario, seed uint64, cfg config.Config, log *event.L
 	return w, nil
 }
 
-// random returns an independent random number generator for one purpose, so that extra
-// draws in one component do not affect the others.
+// random returns an independent random number generator for the given purpose, so that
+// drawing extra numbers in one component does not affect other components.
 func (w *world) random(purpose uint64) *rand.Rand { return rand.New(rand.NewPCG(w.seed, purpose)) }
 
 // time returns the current virtual time.
@@ -100,15 +100,15 @@ func (w *world) emit(e event.Event) {
 	w.log.Add(e)
 }
 
-// sink timestamps and logs events from other packages.
+// sink receives events from other packages, timestamps them and adds them to the log.
 type sink struct{ w *world }
 
 // Add implements event.Sink.
 func (s sink) Add(e event.Event) { s.w.emit(e) }
 
-// nodeConfig returns the configuration shared by all nodes. It adds the scenario's settings
-// and channel rules to c. It also uses fixed values for the settings that would otherwise
-// depend on the host machine.
+// nodeConfig returns the configuration shared by all nodes. It adds the channel rules and
+// the scenario's settings to c. It also uses fixed values for the settings that would
+// otherwise depend on the host machine.
 func nodeConfig(s *scenario.Scenario, c config.Config) (config.Config, error) {
 	if len(s.Set) > 0 {
 		c.Auth.AllowAnonymous = true // otherwise validation requires a signing key
@@ -183,8 +183,8 @@ func (w *world) await(ctx context.Context, most time.Duration, done func() bool)
 
 // coroutine is one of several operations that run concurrently in virtual time.
 type coroutine struct {
-	next func() (struct{}, bool) // runs until the operation waits; returns false when it is finished
-	rest func()                  // yields from inside the operation
+	next func() (struct{}, bool) // resumes the operation until it next waits; returns false once the operation has finished
+	rest func()                  // called by the operation to suspend itself
 }
 
 // eachConcurrently calls the "do" callback for every node that f targets. Each call runs as a

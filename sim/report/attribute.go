@@ -11,15 +11,15 @@ import (
 // Parties that can be responsible for a disconnect.
 const (
 	Fabric   = "fabric"   // hawser, its machines or NATS
-	Operator = "operator" // planned work
+	Operator = "operator" // planned maintenance
 	Path     = "network"  // the network
 	Client   = "client"
 	Unknown  = "unknown" // no known explanation
 )
 
 // aftermath is the period after a fault during which disconnects are still attributed to
-// the fault. It is longer than the default ping interval plus pong timeout, because some
-// clients detect a fault only when they time out.
+// the fault. The period is longer than the sum of the default ping interval and pong
+// timeout, because some clients detect a fault only when they time out.
 const aftermath = time.Minute
 
 // clientCauses lists the close causes that are attributed to the client, no matter which

@@ -28,19 +28,19 @@ type Collector struct {
 	events uint64
 	counts [256]uint64 // indexed by event kind
 
-	reconnect  latency.Histogram // time from the application's disconnect notification to the reconnect
-	offline    latency.Histogram // time from the close of a client's last socket to the reconnect
+	reconnect  latency.Histogram // time from when the application is notified of a disconnect until the client reconnects
+	offline    latency.Histogram // time from when a client's last socket closes until the client reconnects
 	resumed    tally
 	recovered  tally
-	subscribed map[string]bool // set of past subscriptions, keyed by "client channel"
+	subscribed map[string]bool // subscriptions seen so far, keyed by client name and channel, separated by a space
 	closes     map[Close]uint64
 	faults     map[Injected]uint64
-	skipped    map[string]uint64 // counts of skipped steps, keyed by the step and the reason
+	skipped    map[string]uint64 // how often each scenario step was skipped, keyed by the step and the reason
 
 	rounds    []round
-	converged time.Duration // longest ring convergence time
+	converged time.Duration // longest time that a ring version took to reach all nodes
 	red       time.Duration
-	online    float64 // total time that all clients were connected, in seconds
+	online    float64 // connected time summed over all clients, in seconds
 
 	timeline timeline
 	tail     tail
@@ -65,7 +65,7 @@ func (t tally) successRatio() float64 {
 	return float64(t.good) / float64(t.all)
 }
 
-// round is a ring version that has not reached all nodes yet.
+// round tracks a ring version that has not reached all nodes yet.
 type round struct {
 	version uint64
 	began   time.Duration
@@ -78,10 +78,10 @@ func NewCollector(s *scenario.Scenario, tier scenario.Tier, seed uint64) *Collec
 		subscribed: make(map[string]bool), closes: make(map[Close]uint64), faults: make(map[Injected]uint64), skipped: make(map[string]uint64)}
 }
 
-// Around configures the Collector to retain the events surrounding the first violation
-// instead of the final events of the run. The "broken" callback reports whether a violation
-// has occurred. It is called after each event, so the Collector must come after the
-// checkers in the log's list of sinks.
+// Around configures the Collector to retain the events surrounding the first invariant
+// violation instead of the final events of the run. The "broken" callback reports whether a
+// violation has occurred. The callback is called after each event, so the Collector must
+// come after the checkers in the log's list of sinks.
 func (c *Collector) Around(broken func() bool) { c.tail.broken = broken }
 
 // Observe records an event.
@@ -139,12 +139,12 @@ func causeName(e *event.Event) string {
 
 func (c *Collector) recordFault(e *event.Event) {
 	if strings.Contains(e.ID, ".") {
-		return // part of a composite fault
+		return // skip the individual parts of a composite fault
 	}
 	c.faults[Injected{Code: e.Fault, Verb: faultVerb(e)}]++
 }
 
-// faultVerb returns the verb of a fault event.
+// faultVerb returns the scenario verb, such as "crash", that caused a fault event.
 func faultVerb(e *event.Event) string {
 	first, _, _ := strings.Cut(e.Text, " ")
 	return first
@@ -160,8 +160,8 @@ func (c *Collector) recordConnect(e *event.Event) {
 	c.resumed.add(e.OK)
 }
 
-// recordSubscribe records whether a resubscription recovered its missed publications. A
-// first subscription is not counted, because there is nothing to recover.
+// recordSubscribe records whether a client recovered its missed publications when it
+// resubscribed. A first subscription is not counted, because there is nothing to recover.
 func (c *Collector) recordSubscribe(e *event.Event) {
 	key := e.Client + " " + e.Channel
 	if c.subscribed[key] {

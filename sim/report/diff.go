@@ -11,7 +11,7 @@ import (
 // Change compares one metric between two sets of runs.
 type Change struct {
 	Figure Figure
-	A, B   float64 // mean values in the first and second sets
+	A, B   float64 // the metric's mean in the first and second sets of runs
 	// Low and High bound the 95% confidence interval for the difference between the means.
 	// Both equal B-A if either set contains only one run.
 	Low, High float64
@@ -39,15 +39,16 @@ func (c Change) Verdict() string {
 // Difference is the result of [Diff].
 type Difference struct {
 	RunsA, RunsB int      // number of runs compared
-	VoidA, VoidB int      // number of inconclusive runs; they and their counterparts in the other set are excluded
+	VoidA, VoidB int      // number of inconclusive runs; each is excluded along with its counterpart in the other set
 	Changes      []Change // one entry per metric, in the order of Figures
-	Broken       []string // invariants violated only in the second set
-	Mended       []string // invariants violated only in the first set
+	Broken       []string // invariants violated only in the second set of runs
+	Mended       []string // invariants violated only in the first set of runs
 }
 
-// Diff compares two sets of runs, using the first as the baseline. If every run has a
-// counterpart with the same scenario, tier and seed, Diff uses a paired comparison, which
-// detects smaller differences. Inconclusive runs and their counterparts are excluded.
+// Diff compares two sets of runs, using the first set as the baseline. If every run has a
+// counterpart in the other set with the same scenario, tier and seed, Diff uses a paired
+// comparison, which detects smaller differences. Inconclusive runs and their counterparts
+// are excluded.
 func Diff(a, b []*Result) *Difference {
 	d := &Difference{}
 	a, b, d.VoidA, d.VoidB = dropInconclusive(a, b)
@@ -74,7 +75,8 @@ func Diff(a, b []*Result) *Difference {
 	return d
 }
 
-// key identifies the runs that can be paired.
+// key identifies a run's scenario, tier and seed. Runs with equal keys can be paired for
+// comparison.
 type key struct {
 	scenario, tier string
 	seed           uint64
@@ -82,7 +84,8 @@ type key struct {
 
 func keyOf(r *Result) key { return key{r.Scenario, r.Tier, r.Seed} }
 
-// dropInconclusive removes inconclusive runs and their counterparts from both sets.
+// dropInconclusive removes the inconclusive runs from both sets of runs, along with the
+// runs that they would be paired with.
 func dropInconclusive(a, b []*Result) (wholeA, wholeB []*Result, voidA, voidB int) {
 	void := make(map[key]bool)
 	count := func(runs []*Result) (n int) {
@@ -206,7 +209,7 @@ func (d *Difference) Worse() bool {
 	return len(d.Broken) > 0 || d.VoidB > d.VoidA || slices.ContainsFunc(d.Changes, func(c Change) bool { return c.Verdict() == "worse" })
 }
 
-// WriteText writes a table of the metrics that are nonzero in either set.
+// WriteText writes a table of the metrics that are nonzero in either set of runs.
 func (d *Difference) WriteText(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(t, "%d runs before, %d after\n\nmetric\tbefore\tafter\tdifference (95%% interval)\t\t\n", d.RunsA, d.RunsB)

@@ -18,8 +18,8 @@ const (
 	Higher  Better = 1
 )
 
-// Figures lists all metrics in report order. The names must never change, because scenario
-// budgets and saved results refer to them.
+// Figures describes every metric, in the order used in reports. The metric names must never
+// change, because saved results and the budgets in scenarios refer to them.
 var Figures = []Figure{
 	{"disconnect.rate", "%", Lower, "Number of unwanted disconnects in five minutes, as a percentage of the connected clients."},
 	{"disconnect.fabric", "%", Lower, "The portion of the disconnect rate that is caused by hawser, its machines or NATS."},

@@ -59,15 +59,15 @@ const (
 // drawing holds the SVG geometry of the timeline.
 type drawing struct {
 	Width, Height, Margin int
-	Online                string // SVG path of the connected client count
-	OnlineY               int    // y coordinate of the baseline of the Online path
-	Most                  string // highest connected client count
+	Online                string // SVG path that plots the number of connected clients
+	OnlineY               int    // y coordinate of the baseline of that plot
+	Most                  string // highest number of connected clients
 	Rows                  []row
 	Ticks                 []tick
-	Break                 float64 // x coordinate of the first violation, or 0
+	Break                 float64 // x coordinate of the first invariant violation, or 0 if there was none
 }
 
-// row is a timeline row for one node, the leader or one type of fault.
+// row is one line of the timeline. It shows a node, the Raft leader or a type of fault.
 type row struct {
 	Name string
 	Y    int
@@ -115,7 +115,7 @@ func (r *Result) drawTimeline() drawing {
 	return d
 }
 
-// x returns the x coordinate of a time.
+// x returns the horizontal position of the given time on the timeline.
 func (r *Result) x(at time.Duration) float64 {
 	return margin + (drawingWidth-margin)*min(1, at.Seconds()/max(r.Virtual.Seconds(), 1e-9))
 }

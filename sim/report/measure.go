@@ -10,7 +10,7 @@ import (
 	"hawser/sim/scenario"
 )
 
-// window is the period over which disconnect rates are expressed.
+// window is the unit of time for disconnect rates.
 const window = 5 * time.Minute
 
 // computeFigures computes the value of every metric in [Figures].
@@ -26,7 +26,7 @@ func (c *Collector) computeFigures(r *Result) map[string]float64 {
 		"ring.converged": c.converged.Seconds(), "ready.red": c.red.Seconds(),
 		"online.mean": c.online / max(r.Virtual.Seconds(), 1e-9),
 	}
-	windows := max(c.online/window.Seconds(), 1e-9) // mean connected clients × number of windows
+	windows := max(c.online/window.Seconds(), 1e-9) // mean number of connected clients, multiplied by the number of five-minute windows
 	for _, who := range []string{Fabric, Operator, Path, Client, Unknown} {
 		f["disconnect."+who] = 0
 	}
@@ -52,8 +52,8 @@ func (r *Result) violationCount(id string) float64 {
 	return 0
 }
 
-// missedProofs returns a missed budget for each invariant that is listed in the scenario's
-// "proves" statement but was never evaluated.
+// missedProofs finds the invariants that are listed in the scenario's "proves" statement
+// but were never evaluated. It reports each of them as a budget that was not met.
 func missedProofs(ids []string, checks []Check) (missed []Budget) {
 	for _, id := range ids {
 		if !slices.ContainsFunc(checks, func(c Check) bool { return c.ID == id && c.Judged+c.Count > 0 }) {
@@ -63,8 +63,8 @@ func missedProofs(ids []string, checks []Check) (missed []Budget) {
 	return missed
 }
 
-// evaluateBudgets compares each limit with its measured value. A budget for an unknown
-// metric is reported as missed.
+// evaluateBudgets compares each of the scenario's metric limits with the measured value. A
+// limit on an unknown metric is reported as not met.
 func evaluateBudgets(limits []scenario.Budget, figures map[string]float64) (all []Budget) {
 	for _, b := range limits {
 		value, ok := figures[b.Figure]

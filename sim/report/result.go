@@ -23,16 +23,16 @@ type Result struct {
 	Checks  []Check            `json:"checks"`
 	Figures map[string]float64 `json:"figures"` // metric values by name; durations are in seconds
 	Closes  []Close            `json:"closes"`  // disconnect counts by cause
-	Faults  []Injected         `json:"faults"`  // fault counts by fault ID
+	Faults  []Injected         `json:"faults"`  // number of injected faults of each type
 	Skipped []Skipped          `json:"skipped,omitempty"`
 	Budgets []Budget           `json:"budgets"`
-	Void    string             `json:"void,omitempty"` // why the run is inconclusive, if it is
+	Void    string             `json:"void,omitempty"` // why the run is inconclusive; empty for a conclusive run
 
 	Timeline Timeline `json:"timeline"`
 	Last     []Line   `json:"last,omitempty"` // events around the first violation, or the final events if there was no violation
 }
 
-// Check is the result for one invariant.
+// Check is the result of checking one invariant during a run.
 type Check struct {
 	ID     string   `json:"id"` // for example "I2"
 	Title  string   `json:"title"`
@@ -44,31 +44,33 @@ type Check struct {
 // Broken describes one violation of an invariant.
 type Broken struct {
 	At   time.Duration `json:"at_ns"`
-	Step uint64        `json:"step"` // number of the event that revealed the violation
+	Step uint64        `json:"step"` // position in the log of the event that revealed the violation
 	Text string        `json:"text"`
 }
 
-// Close counts the disconnects with one cause.
+// Close holds the number of disconnects that had a particular cause.
 type Close struct {
 	Cause string `json:"cause"`
 	Who   string `json:"who"` // responsible party: fabric, network, client, operator or unknown
 	Count uint64 `json:"count"`
 }
 
-// Injected counts the injected faults that share a fault ID and verb.
+// Injected holds the number of injected faults that have the same fault ID and scenario
+// verb.
 type Injected struct {
 	Code  string `json:"code"`
 	Verb  string `json:"verb"`
 	Count uint64 `json:"count"`
 }
 
-// Skipped counts how often a step was skipped because no target was available.
+// Skipped records how often a scenario step was skipped because no target was available.
 type Skipped struct {
-	Text  string `json:"text"` // the step and the reason
+	Text  string `json:"text"` // the step and the reason that it was skipped
 	Count uint64 `json:"count"`
 }
 
-// Budget records a limit, the measured value and whether the limit was met.
+// Budget records a limit on a metric, the metric's measured value, and whether the limit
+// was met.
 type Budget struct {
 	Text  string  `json:"text"`
 	Value float64 `json:"value"`

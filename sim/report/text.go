@@ -38,12 +38,12 @@ func (r *Result) headline() string {
 	return "ok"
 }
 
-// maxLines is the maximum number of violations, missed budgets or skipped steps that the
-// text report lists.
+// maxLines is the maximum number of entries in each of the text report's lists of
+// violations, missed budgets and skipped steps.
 const maxLines = 3
 
-// writeProblems writes the reason for an inconclusive run, the violations and the missed
-// budgets.
+// writeProblems writes the invariant violations and the budgets that were not met. For an
+// inconclusive run, it writes why the run is inconclusive.
 func (r *Result) writeProblems(w io.Writer) {
 	if r.Void != "" {
 		fmt.Fprintf(w, "inconclusive: %s\n", r.Void)
@@ -142,7 +142,7 @@ func (r *Result) formatSpeed() string {
 	return fmt.Sprintf("%.3g× real time", r.Virtual.Seconds()/max(r.Real.Seconds(), 1e-9))
 }
 
-// Format formats a value with the metric's unit.
+// Format returns the value as text, including the metric's unit.
 func (f Figure) Format(value float64) string {
 	switch f.Unit {
 	case "s":

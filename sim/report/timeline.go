@@ -9,7 +9,7 @@ import (
 
 // Timeline shows how the clients, nodes and faults changed during a run.
 type Timeline struct {
-	Part   time.Duration `json:"part_ns"` // length of each interval in the Online field
+	Part   time.Duration `json:"part_ns"` // length of the time interval that each element of Online covers
 	Online []float64     `json:"online"`  // mean number of connected clients per interval
 	Spans  []Span        `json:"spans"`
 }
@@ -17,7 +17,7 @@ type Timeline struct {
 // Span is a period during which the state of a timeline row did not change.
 type Span struct {
 	Row   string        `json:"row"`   // a node, "leader", or a fault such as "F20 crash"
-	State string        `json:"state"` // for a node, "up", "red" (not ready) or "paused"; otherwise the leader's ID or the fault's step
+	State string        `json:"state"` // "up", "red" (not ready) or "paused" in a node's row; the leader's ID or the fault's scenario step in other rows
 	From  time.Duration `json:"from_ns"`
 	To    time.Duration `json:"to_ns"`
 	Fault bool          `json:"fault,omitempty"`
@@ -26,14 +26,14 @@ type Span struct {
 // Size limits of a Timeline.
 const (
 	maxParts = 512  // above this number of intervals, adjacent intervals are merged
-	maxSpans = 4096 // later spans are dropped
+	maxSpans = 4096 // once a timeline has this many spans, later spans are dropped
 )
 
 // timeline builds a [Timeline] from events.
 type timeline struct {
 	part  time.Duration
 	parts []float64      // total connected time of all clients in each interval, in seconds
-	open  map[string]int // index of the open span for each row or fault
+	open  map[string]int // for each row or fault, the index of the span that has not ended yet
 	spans []Span
 }
 
@@ -79,7 +79,7 @@ func (t *timeline) observe(e *event.Event, s *event.State) {
 		t.enterState("leader", "leader", s.Leader, e.At)
 	case event.FaultBegan:
 		if strings.Contains(e.ID, ".") {
-			return // part of a composite fault
+			return // skip the individual parts of a composite fault
 		}
 		t.enterState("fault "+e.ID, strings.TrimSpace(e.Fault+" "+faultVerb(e)), e.Text, e.At)
 	case event.FaultEnded:
@@ -105,8 +105,8 @@ func nodeState(n *event.Node) string {
 	return "up"
 }
 
-// enterState ends the current span for the given key. It then starts a new span unless the
-// state argument is empty.
+// enterState ends the current timeline span for the given key. It then starts a new span
+// unless the state argument is empty.
 func (t *timeline) enterState(key, row, state string, at time.Duration) {
 	if t.open == nil {
 		t.open = make(map[string]int)

@@ -105,15 +105,15 @@ func (t *Trace) Flush() error {
 // Limits on the number of events that the tail type retains.
 const (
 	tailLen   = 200
-	tailAfter = 50 // events retained after the violation
+	tailAfter = 50 // number of events retained after the first violation
 )
 
 // tail retains the most recent events, or the events around the first violation.
 type tail struct {
-	broken func() bool // may be nil
+	broken func() bool // reports whether a violation has occurred; may be nil
 	ring   [tailLen]event.Event
 	next   int
-	left   int // number of events still to retain, plus one; 0 before a violation
+	left   int // one more than the number of events still to be retained; 0 until a violation occurs
 }
 
 func (t *tail) observe(e *event.Event) {

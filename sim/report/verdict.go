@@ -3,14 +3,14 @@ package report
 // Exit is the exit code of a command that runs scenarios.
 type Exit int
 
-// Exit codes. If a run both violates an invariant and misses a budget, the code is
+// Exit codes. If a run both violates an invariant and fails to meet a budget, the code is
 // ExitBroken.
 const (
 	ExitOK           Exit = 0
 	ExitBroken       Exit = 1 // an invariant was violated
 	ExitUsage        Exit = 2 // no scenario was run, or the run was inconclusive
-	ExitMissed       Exit = 3 // a budget was missed
-	ExitIrreplicable Exit = 4 // the same seed produced different events
+	ExitMissed       Exit = 3 // a metric did not meet the limit set by the scenario
+	ExitIrreplicable Exit = 4 // two runs with the same seed produced different events
 )
 
 // Verdict reports whether an invariant was violated and whether a budget was missed. Both

@@ -26,8 +26,9 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("%s:%d:%d: %s\n%s\n%s", e.File, e.Line, e.Column, e.Text, e.source, e.underline())
 }
 
-// underline returns the line that underlines the offending word with "^~~". It preserves
-// tabs so that the alignment does not depend on the tab width.
+// underline returns a line of the form "^~~" that marks the offending word when printed
+// below the source line. It preserves tabs so that the alignment does not depend on the tab
+// width.
 func (e *Error) underline() string {
 	var b strings.Builder
 	for _, r := range []rune(e.source)[:e.Column-1] {
@@ -39,7 +40,8 @@ func (e *Error) underline() string {
 	return b.String() + "^" + strings.Repeat("~", max(len([]rune(e.Word))-1, 0))
 }
 
-// Errors lists the errors in a scenario file, sorted by position.
+// Errors holds everything that is wrong with a scenario file, sorted by position in the
+// file.
 type Errors []*Error
 
 // Error returns the messages of all errors, separated by newlines.

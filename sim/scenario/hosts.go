@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Joins reports whether l applies to the traffic between the two given hosts, in either
-// direction.
+// Joins reports whether the link settings in l apply to traffic between the two given
+// hosts, in either direction.
 func (l Link) Joins(a, b string) bool {
 	return MatchesHost(l.From, a) && MatchesHost(l.To, b) || MatchesHost(l.From, b) && MatchesHost(l.To, a)
 }

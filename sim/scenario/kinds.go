@@ -5,13 +5,13 @@ import "slices"
 // Kind describes the behavior of a simulated client.
 type Kind struct {
 	Name    string
-	Code    string // fault ID of the misbehavior; empty for well-behaved clients
+	Code    string // the fault ID that reports use for this client's misbehavior; empty for well-behaved clients
 	Tiers   []Tier
 	Hostile bool // disconnects and lost messages are not treated as violations for this kind of client
 	Doc     string
 }
 
-// Kinds lists the kinds of clients in documentation order.
+// Kinds describes every type of simulated client, in the order used in the documentation.
 var Kinds = []Kind{
 	{Name: "sdk", Tiers: allTiers, Doc: "Uses the Go SDK as a normal application would."},
 	{Name: "json", Tiers: socketTiers, Doc: "Uses the Go SDK with the JSON codec."},

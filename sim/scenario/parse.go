@@ -82,7 +82,7 @@ type parser struct {
 	errors     Errors
 	first      map[string]int // line number of each statement seen so far
 	atEnd      []func()       // checks that run after the whole file is parsed
-	misspelled []string       // statements that were suggested as corrections for misspelled words
+	misspelled []string       // statement names that the parser has suggested as corrections for unknown words
 	line       *line
 	words      []word // unread words of the current line
 }
@@ -97,8 +97,9 @@ type statement struct {
 	args       []Arg
 }
 
-// statements is assigned in init to avoid an initialization cycle. The cycle arises because
-// the parse functions refer to this variable when they suggest corrections.
+// The statements variable is assigned in init to avoid an initialization cycle. The cycle
+// would arise because the parse functions refer to this variable when they suggest
+// corrections.
 var statements []statement
 
 func init() {
@@ -184,7 +185,7 @@ func (p *parser) read(l *line) {
 // are rejected because they cause errors that are hard to see.
 func isInvisible(r rune) bool { return unicode.IsControl(r) && r != '\t' }
 
-// split splits a line into words at spaces and tabs. A word that starts with "#" begins a
+// split divides a line into words at spaces and tabs. A word that starts with "#" begins a
 // comment.
 func split(l *line) []word {
 	var words []word
@@ -214,8 +215,8 @@ func (p *parser) fail(w word, format string, args ...any) {
 }
 
 // maybeMisspelled reports whether the file contains an unknown word that may be a
-// misspelling of one of the given statements. The parser uses the result to suppress
-// follow-on errors.
+// misspelling of one of the given statements. The parser uses the result to suppress errors
+// that are only a consequence of the misspelling.
 func (p *parser) maybeMisspelled(statements ...string) bool {
 	return slices.ContainsFunc(statements, func(name string) bool { return slices.Contains(p.misspelled, name) })
 }
@@ -271,8 +272,8 @@ func (p *parser) restOfLine(what string) string {
 	return text
 }
 
-// parseDuration consumes a duration and checks that it is in range. It returns 0 if the
-// duration is missing or invalid.
+// parseDuration consumes a duration and checks that the value is in range. It returns 0 if
+// the duration is missing or invalid.
 func (p *parser) parseDuration(what string, least time.Duration) time.Duration {
 	w, ok := p.next(what)
 	if !ok {

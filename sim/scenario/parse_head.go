@@ -143,8 +143,8 @@ func (p *parser) parseTiers() {
 	}
 }
 
-// knownTiers returns the tiers that must support the scenario. It returns nil if the "tier"
-// statement might have been misspelled.
+// knownTiers returns the simulator tiers that must support the scenario. It returns nil if
+// the "tier" statement might have been misspelled.
 func (p *parser) knownTiers() []Tier {
 	if p.maybeMisspelled("tier") {
 		return nil
@@ -152,7 +152,7 @@ func (p *parser) knownTiers() []Tier {
 	return p.s.Tiers
 }
 
-// parseCount consumes an integer and checks that it is in range. It returns 0 if the
+// parseCount consumes an integer and checks that the value is in range. It returns 0 if the
 // integer is missing or invalid.
 func (p *parser) parseCount(what string, least, most int) int {
 	w, ok := p.next(what)
@@ -224,7 +224,8 @@ func (p *parser) parseApp() {
 	p.s.Apps = append(p.s.Apps, app)
 }
 
-// linkEnd matches a link endpoint: all hosts, all hosts of one type, or one node.
+// linkEnd matches one side of a "link" statement: all hosts, all hosts of one type, or one
+// node.
 var linkEnd = regexp.MustCompile(`^(\*|client\*|node\*|nats|n[1-9][0-9]?)$`)
 
 func (p *parser) parseLink() {
@@ -301,8 +302,8 @@ func (p *parser) parseBudget() {
 	p.s.Budgets = append(p.s.Budgets, Budget{Line: p.line.number, Figure: figure, Limit: value, Text: figure + " " + sign + " " + canonical})
 }
 
-// parseLimit parses a budget limit and returns its unit: "", "%" or "s". A percentage is
-// not converted to a fraction.
+// parseLimit parses the limit in a "budget" statement and also returns the limit's unit:
+// "", "%" or "s". A percentage is not converted to a fraction.
 func parseLimit(text string) (value float64, canonical, unit string, ok bool) {
 	digits, percent := strings.CutSuffix(text, "%")
 	if n, ok := parseNumber(digits); ok {

@@ -118,7 +118,7 @@ func (p *parser) parseEffect(verb *Verb, step *Step) {
 	}
 }
 
-// targets defines the valid target syntax for one [Scope].
+// targets defines how the targets of a step may be written for one [Scope].
 type targets struct {
 	match *regexp.Regexp // nil if the verb does not take a target
 	words string

@@ -45,8 +45,8 @@ func appendArgDocs(doc string, args []Arg) string {
 	return doc
 }
 
-// maxListedWords is the largest number of allowed values that appendArgDocs lists. The
-// client kinds exceed this limit and have their own table.
+// maxListedWords is the largest number of allowed values that appendArgDocs lists for one
+// argument. There are more client kinds than this, so they have their own table.
 const maxListedWords = 4
 
 // describeTarget returns the verb's target type, followed by "`for`" if the verb accepts a
@@ -59,8 +59,8 @@ func (v *Verb) describeTarget() string {
 	return scope
 }
 
-// formatFaultIDs lists the verb's fault IDs. Each alternative ID is followed by the syntax
-// that selects it, in parentheses.
+// formatFaultIDs lists the fault IDs that the verb can produce. Each ID other than the
+// default is followed, in parentheses, by the scenario syntax that selects that ID.
 func (v *Verb) formatFaultIDs() string {
 	codes := []string{v.Code}
 	for syntax, code := range v.Codes {

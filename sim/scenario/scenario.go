@@ -2,7 +2,8 @@ package scenario
 
 import "time"
 
-// Tier identifies a simulator implementation. See deploy/manual/operate/simulator.md.
+// Tier identifies one of the simulators, which differ in how much of the system is real.
+// See deploy/manual/operate/simulator.md.
 type Tier string
 
 // Tiers that can run scenarios. Tier S2, the fleet model, is configured with parameters
@@ -20,11 +21,12 @@ type Scenario struct {
 	File    string
 	Promise string   // the guarantee under test, such as "P4 a drain is invisible"
 	Proves  []string // IDs of the invariants that must be evaluated at least once
-	Tiers   []Tier   // supported tiers; the first is the default
+	Tiers   []Tier   // simulator tiers that can run the scenario; the first is the default
 	Nodes   int      // initial number of nodes
 	Zones   []string // assigned to the nodes in round-robin order; may be empty
-	Voters  int      // number of voters; if 0, defaults to 3, or to all nodes in a smaller cluster
-	// Embedded runs a NATS server inside each node. Only tier S3 supports it.
+	Voters  int      // number of Raft voters; 0 means 3, or all nodes if there are fewer than 3
+	// Embedded indicates that a NATS server runs inside each node. Only tier S3 supports
+	// this option.
 	Embedded bool
 
 	Clients []ClientGroup
@@ -36,16 +38,16 @@ type Scenario struct {
 
 	Steps   []Step
 	Random  *Swarm        // random faults in addition to Steps; may be nil
-	Heal    time.Duration // when all faults end; if 0, Length is used
+	Heal    time.Duration // when all faults end; if 0, they end with the run
 	Length  time.Duration // length of the run, measured from when all clients are connected
-	Settle  time.Duration // minimum recovery time after Heal
+	Settle  time.Duration // minimum time that the cluster is given to recover after all faults end
 	Budgets []Budget
 }
 
 // ClientGroup is a group of clients with the same behavior.
 type ClientGroup struct {
 	Count    int
-	Kind     string        // a name from Kinds
+	Kind     string        // the name of an entry in Kinds
 	Channels int           // number of channels that the group uses
 	Each     int           // subscriptions per client
 	History  bool          // whether the channels have history
@@ -61,13 +63,13 @@ type App struct {
 	Channels string  // "history", "fire" (no history), or "" for both
 }
 
-// Link configures the network between two groups of hosts. If several links match, the last
-// one applies.
+// Link configures the network between two groups of hosts. If several Links match a pair of
+// hosts, the last one applies.
 type Link struct {
 	From, To  string // "*", "client*", "node*", "nats", "n1"
 	Latency   time.Duration
 	Jitter    time.Duration // upper bound of a uniformly distributed extra delay
-	Loss      float64       // fraction of segments that are lost and retransmitted
+	Loss      float64       // fraction of TCP segments that are lost and retransmitted
 	Bandwidth int           // bytes per second; 0 means unlimited
 }
 
@@ -77,17 +79,17 @@ type Step struct {
 	At     time.Duration // measured from when all clients are connected
 	Jitter time.Duration // the actual time is drawn from At ± Jitter
 	Every  time.Duration // repeat interval; 0 if the step occurs once
-	Verb   string        // a name from Verbs
+	Verb   string        // the name of an entry in Verbs
 	Target []string      // as written: "n2", "leader", "random", "2", "30%"
-	Other  []string      // the other side of a network fault
+	Other  []string      // the hosts on the other side of a network fault
 	OneWay bool          // only traffic from Target to Other is affected
-	For    time.Duration // duration; if 0, the step lasts until the heal time or until its operation completes
-	Chance float64       // probability of each occurrence; defaults to 1
+	For    time.Duration // how long the step lasts; if 0, until all faults end or the step's operation completes
+	Chance float64       // probability that the step runs each time it is due; defaults to 1
 	Args   map[string]string
 }
 
-// Swarm configures random faults. Each seed enables a random subset of the verbs, so that a
-// run injects many faults of a few types. See package fault.
+// Swarm configures random faults. Each seed enables a random subset of the fault types, so
+// that a run injects many faults of a few types. See package fault.
 type Swarm struct {
 	Line  int
 	Verbs []string // verbs to choose from; if empty, every verb that the tier supports as a random fault

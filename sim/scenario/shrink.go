@@ -15,9 +15,9 @@ type Trial func(s *Scenario) (fails bool, err error)
 // number of trials is used up. If a trial returns an error, Shrink returns that error along
 // with the smallest failing scenario found so far.
 //
-// The scenario should be frozen (see fault.Freeze), so that removing a step does not change
-// the other steps. Trials run sequentially. The result is a local minimum, not necessarily
-// the smallest failing scenario.
+// The scenario should not contain random choices (see fault.Freeze), so that removing a
+// step does not change the other steps. Trials run sequentially. The result is a local
+// minimum, not necessarily the smallest failing scenario.
 func Shrink(s *Scenario, trials int, trial Trial) (*Scenario, error) {
 	search := &shrinker{best: s, left: trials, trial: trial}
 	for round := -1; round != search.found && search.canContinue(); {
@@ -59,8 +59,8 @@ func (s *shrinker) try(change func(*Scenario)) bool {
 	return true
 }
 
-// removeSteps applies delta debugging (Zeller and Hildebrandt, 2002) to the steps. It tries
-// to remove chunks of decreasing size, down to single steps.
+// removeSteps minimizes the list of steps by delta debugging (Zeller and Hildebrandt,
+// 2002). It tries to remove smaller and smaller groups of steps, down to single steps.
 func (s *shrinker) removeSteps() {
 	for size := len(s.best.Steps); size >= 1 && s.canContinue(); size /= 2 {
 		for from := 0; from < len(s.best.Steps); {
@@ -79,8 +79,8 @@ func withoutRange[T any](all []T, from, to int) []T {
 	return slices.Delete(slices.Clone(all), from, to)
 }
 
-// removeClients tries to remove applications and client groups, and to halve the remaining
-// groups.
+// removeClients tries to remove applications and client groups, and to halve the size of
+// each remaining group.
 func (s *shrinker) removeClients() {
 	for i := len(s.best.Apps) - 1; i >= 0; i-- {
 		s.try(func(c *Scenario) { c.Apps = withoutRange(c.Apps, i, i+1) })
@@ -98,8 +98,8 @@ func (s *shrinker) removeClients() {
 	}
 }
 
-// shortenTimes tries to end the run soon after the last fault. It also tries to shorten the
-// settle period and each fault.
+// shortenTimes tries to end the run soon after the last fault. It also tries to shorten
+// each fault and the recovery period that follows the faults.
 func (s *shrinker) shortenTimes() {
 	last := time.Duration(0)
 	for _, step := range s.best.Steps {

@@ -37,8 +37,8 @@ func (s *Scenario) On(t Tier) (*Scenario, error) {
 	return &only, nil
 }
 
-// checkEmbedded returns an error if the scenario uses embedded NATS with a tier or fault
-// that does not support it.
+// checkEmbedded returns an error if the scenario combines embedded NATS servers with a tier
+// or fault that does not support embedded servers.
 func (s *Scenario) checkEmbedded(t Tier) error {
 	if !s.Embedded {
 		return nil

@@ -40,13 +40,13 @@ type Arg struct {
 
 var plainList = regexp.MustCompile(`^[a-z0-9-]+(,[a-z0-9-]+)*$`)
 
-// sizes lists the size units in the order that formatBytes tries them.
+// sizes lists the units for byte counts in the order that formatBytes tries them.
 var sizes = []struct {
 	name  string
 	bytes int
 }{{"GiB", 1 << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}}
 
-// rates lists the rate units in the order that formatRate tries them.
+// rates lists the units for frequencies in the order that formatRate tries them.
 var rates = []struct {
 	name    string
 	seconds float64

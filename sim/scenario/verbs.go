@@ -6,17 +6,17 @@ import (
 	"time"
 )
 
-// Scope identifies the targets that a verb accepts.
+// Scope identifies which kinds of targets a scenario verb accepts.
 type Scope uint8
 
 // Scopes, with examples of their targets.
 const (
 	Nothing   Scope = iota // no target
 	Nodes                  // n2, leader, random, others, all, 2, 30%
-	NewNode                // the file does not specify a target; the Fault identifies the new node
+	NewNode                // no target in the scenario file; the simulator names the new node at run time
 	Clients                // c5, c10-c19, all, 20, 30%
 	Ends                   // like Nodes, plus nats and clients
-	Neighbour              // like Ends, optionally followed by "<->" or "->" and the other side
+	Neighbour              // like Ends, optionally followed by "<->" or "->" and the hosts on the other side of the link
 )
 
 // Verb describes a fault or planned operation that a step can perform.
@@ -29,8 +29,8 @@ type Verb struct {
 	Tiers []Tier
 
 	// Lasts indicates that the fault stays active until World.End is called, which happens
-	// after the "for" duration or at the heal time. If Lasts is false, the step is complete
-	// when World.Begin returns, so the verb does not accept "for".
+	// after the step's "for" duration or when all faults end. If Lasts is false, the step
+	// is complete when World.Begin returns, so the verb does not accept "for".
 	Lasts bool
 	// Slow indicates that World.Begin may block while nodes stop or sessions move. Slow and
 	// Lasts cannot both be set.
@@ -43,8 +43,8 @@ type Verb struct {
 	// As names the simpler verb that package fault uses to implement this verb. The field
 	// is empty if a World implements the verb directly.
 	As string
-	// Swarm is the step template used for random faults. If it is empty, the verb is never
-	// chosen at random.
+	// Swarm is a template for the step that is generated when this verb is chosen as a
+	// random fault. If the field is empty, the verb is never chosen at random.
 	Swarm string
 	Doc   string
 }
@@ -54,7 +54,8 @@ var (
 	socketTiers = []Tier{S1, S3}
 )
 
-// Verbs lists all verbs in documentation order.
+// Verbs describes every fault and planned operation that a scenario can use, in the order
+// used in the documentation.
 var Verbs = []Verb{
 	{Name: "crash", Code: "F20", Codes: map[string]string{"disk=unsynced-lost": "F21", "disk=empty": "F28", "disk=old": "F29"},
 		Scope: Nodes, Tiers: allTiers, Lasts: true, DisablesNode: true, Swarm: "crash random for 20s",
@@ -158,10 +159,10 @@ func VerbNamed(name string) *Verb {
 	return nil
 }
 
-// Value returns the numeric value of the named argument, or its default. The value is a
-// number of seconds, a number of bytes, or a fraction from 0 to 1. The value of a flag is 1
-// if the flag is present and 0 otherwise. Value panics if the verb does not accept the
-// argument.
+// Value returns the numeric value of the named argument, or the argument's default. The
+// result is a number of seconds, a number of bytes, or a fraction from 0 to 1. For a flag,
+// the result is 1 if the flag is present and 0 otherwise. Value panics if the verb does not
+// accept the argument.
 func (v *Verb) Value(args map[string]string, name string) float64 {
 	arg := v.Arg(name)
 	if arg == nil {
