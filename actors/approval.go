@@ -20,7 +20,7 @@ var errApprovalOutdated = status.Temporary(status.Unavailable, "the user's permi
 type invalidations struct {
 	mu              sync.Mutex        // guards all other fields
 	count           uint64            // total number of changes
-	recent, earlier map[uint64]uint64 // maps a hashSubject result to the value of count after its latest change
+	recent, earlier map[uint64]uint64 // maps a hashSubject result to the value of count after that subject's latest change
 	rotated         uint64            // value of count when the recent map was created
 	dropped         uint64            // records of changes up to this value of count have been discarded
 }
@@ -77,8 +77,8 @@ func (s *System) InvalidateApprovals(tenant, user, sessionID string) {
 // route that authenticates clients.
 func (s *System) AuthenticatesByRPC() bool { return s.router != nil && s.router.Authenticates() }
 
-// isApprovalOutdated reports whether c's approval has been invalidated since the given
-// epoch. Pass the epoch of the approval request.
+// isApprovalOutdated reports whether the backend's approval of c's login has been
+// invalidated since the given epoch. Pass the epoch in which the approval was requested.
 func (c *Conn) isApprovalOutdated(epoch uint64) bool {
 	return c.system.logins.invalidations.isOutdated(hashSubject(c.tenant, c.user, c.sessionID), epoch)
 }

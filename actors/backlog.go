@@ -13,7 +13,7 @@ import (
 // backlogLimiter holds the state for enforcing Config.OutboxTotalBytes.
 type backlogLimiter struct {
 	running atomic.Bool
-	backoff atomic.Bool // set if the last attempt freed too few bytes; delays the next attempt until Tick
+	backoff atomic.Bool // set if the last attempt to shrink backlogs freed too few bytes; cleared by Tick
 }
 
 // outboxBounds returns the per-connection outbox limit, along with the node-wide counter of
@@ -50,7 +50,7 @@ func (s *System) enforceBacklogLimit() {
 	}
 	s.backlogLimiter.backoff.Store(over > 0)
 	if shrunk == 0 {
-		return // the clients have caught up in the meantime
+		return // the slow clients have caught up in the meantime
 	}
 	s.log.Warn("the clients' send queues exceed the total outbox limit; dropping messages or disconnecting the slowest clients", "node", s.config.Node, "limit_bytes", limit, "connections", shrunk)
 }

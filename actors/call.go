@@ -35,8 +35,8 @@ func (c *Conn) forwardResponse(id uint32, a ports.Response) {
 	}
 }
 
-// These errors do not use code 409. SDKs retry a command after a temporary 409, and a
-// retried streaming RPC would deliver its first messages twice.
+// These two errors avoid status code 409, because SDKs retry a command after a temporary
+// 409. A retried streaming RPC would deliver its first messages twice.
 var (
 	errStreamMoved    = status.Temporary(status.Unavailable, "the stream ended because the session moved to another connection; call the method again")
 	errStreamShutdown = status.Temporary(status.Unavailable, "the stream ended because the node is shutting down; reconnect and call the method again")
@@ -68,8 +68,8 @@ func (c *Conn) failStreams(code cause.Code) {
 	}
 }
 
-// hasRoom reports whether a streaming RPC may queue more bytes. It reserves three quarters
-// of the outbox for publications.
+// hasRoom reports whether a streaming RPC may queue more bytes in the connection's outbox.
+// Three quarters of the outbox are reserved for publications.
 func (c *Conn) hasRoom(bytes int) bool {
 	queued := c.out.Queued()
 	return queued == 0 || queued+bytes <= c.system.config.OutboxBytes/4

@@ -13,7 +13,7 @@ import (
 // Change is a backend request to modify one session or all sessions of a user.
 type Change struct {
 	Tenant, User string
-	Session      string // if set, User is ignored
+	Session      string // session id; if set, the User field is ignored
 	// Exactly one of Subscribe, Unsubscribe and Renew is set.
 	Subscribe, Unsubscribe []string // channel names
 	Renew                  *Renewal
@@ -21,7 +21,7 @@ type Change struct {
 
 // Renewal overrides a token's expiry time and claims until the client sends a new token.
 type Renewal struct {
-	Expires time.Duration // time until expiry; 0 keeps the current expiry time
+	Expires time.Duration // time until the token expires; 0 keeps the current expiry time
 	Claims  []byte        // new public claims; nil keeps the current claims
 }
 
@@ -34,11 +34,11 @@ type ChangeFailure struct {
 // maxChangeFailures limits the number of failures that Change returns.
 const maxChangeFailures = 100
 
-// Change applies c to the matching sessions on this node and waits until they finish or ctx
-// is done. It returns the number of sessions that applied the whole change. For
-// Unsubscribe, a session is included in that number if it left at least one of the
-// channels. After a successful Subscribe, the session receives everything that is published
-// to the channel after Change returns.
+// Change applies c to the matching sessions on this node and waits until they have
+// processed it or ctx is done. It returns the number of sessions that applied all of c.
+// When unsubscribing, a session counts if it left at least one of the channels. After
+// subscribing successfully, a session receives everything that is published to the channel
+// after this method returns.
 func (s *System) Change(ctx context.Context, c Change) (sessions int, failures []ChangeFailure) {
 	conns := s.directory.userConns(c.Tenant, c.User)
 	if c.Session != "" {
@@ -117,13 +117,13 @@ func (c Change) event(ticket uint32, channel string, now time.Time) session.Even
 	return renew
 }
 
-// pendingChanges tracks the changes that the backend has requested and that are still in
-// progress. Each change is completed exactly once, either by its session or by the waiting
-// caller.
+// pendingChanges tracks the session changes that the backend has requested and that are
+// still in progress. Each change is completed exactly once, either by its session or by the
+// caller that is waiting for the result.
 type pendingChanges struct {
 	mu      sync.Mutex
 	last    uint32                               // guarded by mu
-	waiting map[uint32]chan<- session.ChangeDone // guarded by mu; keyed by ticket; each channel has buffer space for the result
+	waiting map[uint32]chan<- session.ChangeDone // guarded by mu; keyed by ticket; each Go channel has buffer space for the result
 }
 
 func (c *pendingChanges) begin(results chan<- session.ChangeDone) (ticket uint32) {

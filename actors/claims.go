@@ -13,10 +13,9 @@ type ClaimFilter interface {
 	// FiltersClaims reports whether auth.public_claims or auth.app_claims is configured. If
 	// neither is configured, all claims from the backend are public.
 	FiltersClaims() bool
-	// SplitClaims splits the JSON object in the claims argument. The first result contains
-	// the claims that other clients may see. The second result is the private argument
-	// merged with the claims that are passed to the backend. An empty result is returned as
-	// nil.
+	// SplitClaims splits a JSON object of claims in two. The first result contains the
+	// claims that other clients may see. The second result contains the claims to pass to
+	// the backend, merged with the "private" argument. An empty result is returned as nil.
 	SplitClaims(claims, private []byte) (public, updated []byte)
 }
 
@@ -44,8 +43,8 @@ type privateClaims struct {
 }
 
 // storePrivateClaims saves the private claims from a newly verified token. It runs before
-// the session handles e, so it cannot rely on the session to reject a token for a different
-// user.
+// the session handles e, so a token that belongs to a different user has not been rejected
+// yet.
 func (c *Conn) storePrivateClaims(e session.Verified) {
 	if e.Err != nil || e.Refresh && e.Identity.User != c.user {
 		return

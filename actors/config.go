@@ -26,8 +26,8 @@ const (
 	DefaultLinger           = 10 * time.Second
 )
 
-// The types for channel rules are declared in package session. They are repeated here so
-// that callers can fill in a Config without importing that package.
+// The types for channel rules are declared in package session. These aliases let callers
+// fill in a Config without importing that package.
 type (
 	// Rule defines the permissions and features of the channels that match a pattern.
 	Rule        = session.Rule
@@ -35,7 +35,7 @@ type (
 	Destination = session.Destination
 	SlowPolicy  = session.SlowPolicy
 	Degraded    = session.Degraded
-	// Path restricts clients that connect to a URL with a suffix after /ws/TENANT/.
+	// Path holds the restrictions for clients whose URL has a suffix after /ws/TENANT/.
 	Path = session.Path
 )
 
@@ -74,9 +74,10 @@ type Config struct {
 	// the clients with the largest backlogs are treated as if they had exceeded
 	// OutboxBytes. The limit must be at least OutboxBytes. The default is 256 MiB.
 	OutboxTotalBytes int
-	// RecoveryBytes is the space that a client may use in addition to OutboxBytes while it
-	// receives missed publications. If a recovery requires more space, the client receives
-	// recovered:false. The default is 1 MiB. A value of 0 disables the additional space.
+	// RecoveryBytes is the outbox space that a client may use in addition to OutboxBytes
+	// while it receives missed publications. If the missed publications need more space,
+	// the client receives recovered:false. The default is 1 MiB. A value of 0 disables the
+	// additional space.
 	RecoveryBytes int
 	// HotMessages, HotAge and HotBytes limit each hot buffer, which caches the recent
 	// publications of a channel that has history and local subscribers. HotBytes includes
@@ -94,12 +95,13 @@ type Config struct {
 	// clients recover from the hot buffer. The default is 10s. If Linger is 0, the node
 	// unsubscribes immediately. At most maxLingering channels can linger at a time.
 	Linger time.Duration
-	// Rules lists the channel rules. The first matching rule applies.
+	// Rules sets the permissions and features of channels. The first rule that matches a
+	// channel's name applies.
 	Rules []Rule
 }
 
 // DefaultConfig returns the default settings, with no channel rules. The caller must set
-// Node.
+// the Node field.
 func DefaultConfig() Config {
 	return Config{
 		Config:           session.DefaultConfig(),
@@ -160,12 +162,13 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// settings holds a Config together with the values that can change at run time.
+// settings holds a Config together with the state that can change at run time, such as the
+// channel rules.
 type settings struct {
 	Config   // immutable; read the rules field instead of Config.Rules
 	sessions *session.Settings
 	rules    atomic.Pointer[[]Rule]
-	binary   atomic.Bool // true if any rule sets Bytes; otherwise encoding skips the rule lookup
+	binary   atomic.Bool // true if any channel rule sets Rule.Bytes; if false, the encoder skips the rule lookup
 	// degraded describes why the node cannot deliver messages. It is nil while the node is
 	// healthy.
 	degraded atomic.Pointer[degradation]
@@ -183,13 +186,13 @@ func (s *settings) setRules(rules []Rule) {
 	s.binary.Store(slices.ContainsFunc(rules, func(r Rule) bool { return r.Bytes }))
 }
 
-// isBinary reports whether the channel's rule sets Bytes.
+// isBinary reports whether Rule.Bytes is set for the given channel.
 func (s *settings) isBinary(channel string) bool {
 	rule, _ := s.rule(channel)
 	return rule.Bytes
 }
 
-// rule returns the rule for the given channel.
+// rule returns the first channel rule that matches the given channel name.
 func (s *settings) rule(channel string) (Rule, bool) {
 	return session.FindRule(*s.rules.Load(), channel)
 }

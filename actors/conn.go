@@ -22,10 +22,10 @@ import (
 // and SocketEnded from the goroutine that reads the socket. Other components interact with
 // the actor by sending it events.
 type Conn struct {
-	// mailbox runs the actor on the sender's goroutine. The queue is unbounded, so the
-	// senders are responsible for keeping it short. The socket's reader waits while
-	// maxInbox frames are queued. The broker, the timeout sweep and the shard each send at
-	// most one event per command in flight.
+	// mailbox runs the actor on the goroutine that sends it an event. The event queue is
+	// unbounded, so the senders are responsible for keeping it short. The socket's reader
+	// waits while maxInbox frames are queued. The broker, the timeout sweep and the shard
+	// each send at most one event per command in flight.
 	mailbox mailbox.Mailbox[session.Event]
 
 	// Immutable after Attach.
@@ -36,8 +36,8 @@ type Conn struct {
 	opened    int64  // when the connection opened, as returned by System.clockMillis
 	wire      ports.Wire
 
-	// These fields fill the padding after the wire field, which keeps Conn within its
-	// allocation size class.
+	// These fields fit in the struct padding after the "wire" field, so Conn stays within
+	// its allocation size class.
 	keepsURL bool  // see AttachParams; immutable
 	slot     int32 // index in shard.table; guarded by shard.mu
 
@@ -47,12 +47,12 @@ type Conn struct {
 	expires     atomic.Uint32 // token expiry in seconds since System.start; 0 if it never expires
 	frames      atomic.Int32  // number of client frames waiting in the mailbox
 	established atomic.Bool   // the session is open and the "connected" message is queued
-	stopped     atomic.Bool   // the actor has stopped and discards further events
+	stopped     atomic.Bool   // the actor has stopped, so further events are discarded
 	dropped     atomic.Uint32 // number of publications dropped; see ConnState
 
 	// Owned by the actor.
 	session       session.Session
-	held          []*topic            // topics that were acquired and not yet released
+	held          []*topic            // topics that this connection has acquired and not yet released
 	journalHandle ports.JournalHandle // nil if the connection has no journal record
 
 	// The actor writes these fields before calling directory.reserve or directory.claim.
@@ -64,17 +64,17 @@ type Conn struct {
 
 	// Owned by the shard actor.
 	slots         []topicSlot
-	pinged        atomic.Uint32 // c.seen at the last ping; the two stay equal until the client responds; readable from any goroutine
-	degradationID uint16        // id of the last degraded period that was reported to the client, or 0
-	dirty         bool          // true if the connection is on the shard's flush list
+	pinged        atomic.Uint32 // value of c.seen at the last ping (equal to c.seen until the client responds); readable from any goroutine
+	degradationID uint16        // id of the node's last degraded period that was reported to the client, or 0
+	dirty         bool          // true if the connection is on the shard's list of connections to flush
 }
 
 // topicSlot records a connection's position in a topic's subscriber list.
 type topicSlot struct {
 	topic *topic
 	index int32 // index in topic.shards[shard].conns, or notListed
-	// watching is the 1-based index in shard.watchers[topic], or 0 if the connection is not
-	// watching presence.
+	// watching is the connection's 1-based index in shard.watchers[topic]. It is 0 if the
+	// connection does not receive the channel's presence events.
 	watching int32
 }
 
@@ -93,9 +93,9 @@ func (c *Conn) setSlotIndex(t *topic, index int32) {
 // At the limit, the socket's reader waits, which applies TCP backpressure to the client.
 const maxInbox = 64
 
-// Message decodes a data message and passes its commands to the actor. It may wait for the
-// actor, but never for the network. It does not retain payload. Only the socket's reader
-// may call it.
+// Message decodes a WebSocket data message and passes its commands to the connection's
+// actor. It may wait for the actor, but never for the network. It does not retain payload.
+// Only the socket's reader may call it.
 func (c *Conn) Message(text bool, payload []byte) {
 	if text != c.wire.Protocol.Text() {
 		c.Fail(cause.WrongDataType)
@@ -141,7 +141,7 @@ func (c *Conn) Ping(payload []byte) {
 // Pong records a pong frame. If the pong is the client's first frame in the current clock
 // tick, it is handled without involving the actor. This is the common case, because idle
 // clients send little other than pongs. Further pongs in the same tick count against the
-// rate limit.
+// client's rate limit.
 func (c *Conn) Pong(payload []byte) {
 	now := c.system.millis.Load()
 	before := c.seen.Swap(now)
@@ -168,8 +168,8 @@ func (c *Conn) Kick(code cause.Code, retryAfter time.Duration) {
 }
 
 // SocketClosed records that the socket has closed and discards the contents of the outbox.
-// It must be the I/O engine's last call. code is the client's close code or cause.PeerLost.
-// The code is ignored if the server initiated the close.
+// It must be the I/O engine's last call on c. The argument is the client's close code or
+// cause.PeerLost, and is ignored if the server initiated the close.
 func (c *Conn) SocketClosed(code cause.Code) { c.SocketEnded(code, cause.EndUnknown, 0) }
 
 // SocketEnded is like SocketClosed but takes two more arguments. If the client did not send
@@ -182,10 +182,10 @@ func (c *Conn) SocketEnded(code cause.Code, end cause.End, socket uint64) {
 	c.send(session.SocketClosed{Code: code, End: end, Socket: socket})
 }
 
-// Outbox returns the queue of frames that the engine must write to the socket.
+// Outbox returns the queue of frames that the I/O engine must write to the socket.
 func (c *Conn) Outbox() *outbox.Outbox { return &c.out }
 
-// Tenant returns the tenant from the request path.
+// Tenant returns the name of the tenant in the connection's URL path.
 func (c *Conn) Tenant() string { return c.tenant }
 
 // send posts an event to the actor.
@@ -195,7 +195,8 @@ func (c *Conn) send(e session.Event) {
 	}
 }
 
-// connActor adapts Conn to mailbox.Actor without exporting the methods on Conn.
+// connActor adapts Conn to mailbox.Actor, so that Conn does not have to export that
+// interface's methods.
 type connActor Conn
 
 // Handle implements mailbox.Actor.
@@ -204,8 +205,8 @@ func (a *connActor) Handle(e session.Event) { (*Conn)(a).handle(e) }
 // Fail implements mailbox.Actor.
 func (a *connActor) Fail(reason any, e session.Event) { (*Conn)(a).handlePanic(reason, e) }
 
-// handle processes one event. It updates counters, handles the events that are internal to
-// Conn, and passes the others to the session.
+// handle processes one event. It updates counters, handles events that are internal to
+// Conn, and passes all other events to the session.
 func (c *Conn) handle(e session.Event) {
 	if c.stopped.Load() {
 		c.system.changes.failIfChange(e)
@@ -252,14 +253,14 @@ func (c *Conn) handle(e session.Event) {
 // handlePanic stops an actor that has panicked. The actor is not restarted, because its
 // socket cannot be reopened.
 func (c *Conn) handlePanic(reason any, e session.Event) {
-	defer c.recoverPanic() // the cleanup may hit the same bug
+	defer c.recoverPanic() // the cleanup may panic again because of the same bug
 	c.system.logPanic(reason, e)
 	c.abort()
 }
 
-// step passes an event to the session and performs the resulting effects. An effect that
-// completes synchronously posts its result to the end of the mailbox, which preserves the
-// order of events.
+// step passes an event to the session's state machine and performs the effects that the
+// state machine returns. If an effect completes synchronously, its result is posted to the
+// end of the mailbox, which preserves the order of events.
 func (c *Conn) step(e session.Event) {
 	source := c.commandSource(e)
 	scratch := effectPool.Get().(*effects)
@@ -289,7 +290,8 @@ func (c *Conn) recordStateChange(before session.State) {
 	}
 }
 
-// performEffect performs one effect and reports whether the caller must flush the socket.
+// performEffect carries out one action that the session requested. It reports whether the
+// caller must flush the socket.
 func (c *Conn) performEffect(effect session.Effect) (flush bool) {
 	switch e := effect.(type) {
 	case session.Reply:
@@ -372,8 +374,8 @@ func (c *Conn) put(f *outbox.Frame) (first bool, err error) {
 	return first, err
 }
 
-// flush flushes the transport. It is for callers outside the connection's actor. If the
-// transport panics, only this connection is closed.
+// flush writes the connection's queued frames to its transport. It is for callers outside
+// the connection's actor. If the transport panics, only this connection is closed.
 func (c *Conn) flush() {
 	defer func() {
 		if reason := recover(); reason != nil {
@@ -395,8 +397,8 @@ func (c *Conn) reply(m *clientv1.ServerMessage) (flush bool) {
 	return flush
 }
 
-// markEstablished allows the node to send direct messages and degraded notices to the
-// client.
+// markEstablished allows the node to start sending the client direct messages and notices
+// that the node is degraded.
 func (c *Conn) markEstablished() {
 	c.established.Store(true)
 	if c.system.Degraded() != "" {
@@ -405,7 +407,7 @@ func (c *Conn) markEstablished() {
 }
 
 // acquireTopic takes a reference to a channel's topic. It records the reference before
-// calling the broker, so that abort can release it if the broker panics.
+// calling the broker, so that Conn.abort can release the reference if the broker panics.
 func (c *Conn) acquireTopic(e session.Acquire) {
 	t, fresh := c.system.topics.acquire(channelKey{c.tenant, e.Channel}, c, e)
 	c.held = append(c.held, t)
@@ -430,7 +432,7 @@ func (c *Conn) join(e session.Join) {
 	t.adjustCount(c, 1)
 	since := e.Since
 	if tail := t.tail.Load(); e.ByServer && tail != nil {
-		since = tail.SnapshotSince(nil).Position // record the position now, because the backend's request guarantees delivery of all later publications
+		since = tail.SnapshotSince(nil).Position // record the channel's position now, because the backend was guaranteed that all later publications are delivered
 	}
 	c.shard.send(join{conn: c, topic: t, id: e.ID, attempt: e.Attempt, since: since, watch: e.Watch, grant: c.issueGrant(e)})
 }
@@ -455,14 +457,14 @@ func (c *Conn) publish(e session.Publish) {
 		c.system.broker.PublishChannel(c.tenant, p, done)
 	case ToApp:
 		c.system.broker.PublishApp(c.tenant, p, c.sessionID, done)
-	case ToHook: // the hook has already received the publication
+	case ToHook: // the publish hook has already received the publication
 		done(nil)
 	}
 }
 
 // close sends a disconnect message followed by a close frame. The message carries the
-// details that do not fit in a close frame. The backlog of a slow or unresponsive client is
-// discarded, because the client would not read it before the close deadline.
+// details that do not fit in a close frame. If the client is slow or unresponsive, its
+// queued frames are discarded, because it would not read them before the close deadline.
 func (c *Conn) close(e session.Close) {
 	defer c.transport.Finish() // close the socket even if the encoder panics
 	if e.Code == cause.Kicked {
@@ -525,7 +527,7 @@ func (c *Conn) abort() {
 	code := c.session.Abort()
 	c.recordStateChange(before)
 	defer c.end(session.Ended{Code: code, End: cause.EndNode, Channels: held, Present: held})
-	defer c.recoverPanic() // sending the close frame may hit the same bug
+	defer c.recoverPanic() // sending the close frame may panic again because of the same bug
 	c.close(session.Close{Code: cause.Internal, RetryAfter: c.system.config.RetryAfter})
 }
 
@@ -543,7 +545,7 @@ func (c *Conn) recoverPanic() {
 	}
 }
 
-// effects is a reusable effect list.
+// effects is a reusable buffer for the effects that a session returns.
 type effects struct{ list []session.Effect }
 
 var effectPool = sync.Pool{New: func() any { return &effects{make([]session.Effect, 0, 8)} }}

@@ -10,8 +10,9 @@ import (
 	"hawser/proto/cause"
 )
 
-// These events are intermediate results between session.Open and session.Opened. The
-// session never sees them. They embed a nil Event only so that the mailbox accepts them.
+// These events carry intermediate results while a session is opening, between session.Open
+// and session.Opened. They are never passed to the session. They embed a nil Event only so
+// that the mailbox accepts them.
 type (
 	// sessionChecked is the result of Fence.CheckSession. It reports whether the node that
 	// issued a resume token still has a record of the session.
@@ -28,7 +29,7 @@ type (
 		expires time.Time
 		epoch   uint64 // copied from session.Open
 		resumed bool
-		from    string // if resumed, the node that issued the resume token; empty if unknown
+		from    string // for a resumed session, the node that issued the resume token; empty if unknown
 		err     error
 	}
 )
@@ -107,9 +108,9 @@ func (c *Conn) parseResumeToken(token string) ports.ResumeState {
 	return state
 }
 
-// assignSession reserves the session identified by the state argument. If that argument is
-// empty or no longer valid, assignSession creates a new session instead. It then registers
-// the connection, unless the client must first log in by RPC.
+// assignSession reserves the session that the "state" argument identifies. If that argument
+// is empty or no longer valid, assignSession creates a new session instead. It then records
+// the connection in the journal, unless the client must first log in by RPC.
 func (c *Conn) assignSession(e session.Open, state ports.ResumeState) {
 	s := c.system
 	c.since = s.clock.Now().UnixMilli()
@@ -150,7 +151,8 @@ func (c *Conn) register(e session.Open, resumed bool, from string) {
 	})
 }
 
-// handleSessionChecked continues opening the session after the issuing node has responded.
+// handleSessionChecked continues opening the session after the node that issued the resume
+// token has responded.
 func (c *Conn) handleSessionChecked(e sessionChecked) {
 	if c.session.IsOpening() { // false if the connection has closed in the meantime
 		e.state.Stale = !e.known
@@ -182,7 +184,7 @@ func (c *Conn) handleJournalOpened(e journalOpened) {
 		c.step(session.Disconnect{Code: cause.Forbidden})
 		return
 	}
-	if c.isApprovalOutdated(e.epoch) { // the client must reconnect to be approved again; any later change finds c in the directory
+	if c.isApprovalOutdated(e.epoch) { // the client must reconnect for a new approval; any later permission change finds c in the directory
 		c.step(session.Opened{ID: e.id, Err: errApprovalOutdated})
 		return
 	}
@@ -222,7 +224,7 @@ func (c *Conn) scheduleExpiry(t time.Time) {
 	}
 	now := c.system.clock.Now()
 	at := math.Ceil(now.Sub(c.system.start).Seconds() + t.Sub(now).Seconds())
-	c.expires.Store(uint32(min(max(at, 1), math.MaxUint32))) // some issuers set the expiry to the year 9999
+	c.expires.Store(uint32(min(max(at, 1), math.MaxUint32))) // clamped, because some token issuers set the expiry to the year 9999
 }
 
 // restoreJournalEntry asks the actor to record its connection in the journal again. The
@@ -237,8 +239,8 @@ func (s *System) RestoreJournal() {
 	}
 }
 
-// restoreJournalEntry records the connection in the journal again. It runs in the actor, so
-// it can never run after the call to Journal.Closed.
+// restoreJournalEntry records the connection in the journal again. It runs in the
+// connection's actor, so it can never run after the call to Journal.Closed.
 func (c *Conn) restoreJournalEntry() {
 	if c.journalHandle == nil || !c.session.IsOpen() {
 		return

@@ -13,7 +13,7 @@ import (
 type degradation struct {
 	reason string
 	id     uint16                         // distinguishes successive degraded periods; never 0
-	frames [ports.WireCount]*outbox.Frame // the encoded notice for clients
+	frames [ports.WireCount]*outbox.Frame // encoded notice that tells clients the node is degraded
 }
 
 // degradeNotices holds the state for notifying clients that the node is degraded or has
@@ -73,16 +73,18 @@ func degradedFrames(e ports.Encoder, m *clientv1.Degraded) (frames [ports.WireCo
 
 // Shard messages for notifying clients that the node is degraded or has recovered.
 type (
-	// notifyAll notifies the connections with a table index less than notifyAll.below. The
-	// table is processed from the end. When a connection is removed, the last connection
-	// moves into its slot, so processing in this order never skips a connection.
+	// notifyAll asks the shard to notify the connections whose table index is less than the
+	// "below" field. The shard processes the table from the end. When a connection is
+	// removed, the last connection moves into its slot, so processing in this order never
+	// skips a connection.
 	notifyAll struct{ below int }
-	// notifyOne notifies a connection that opened while the node was degraded.
+	// notifyOne asks the shard to notify a connection that opened while the node was
+	// degraded.
 	notifyOne struct{ conn *Conn }
 )
 
-// notifyAll notifies one group of connections and schedules the next group. Connections
-// that open later are handled by Conn.markEstablished.
+// notifyAll sends the node's degraded status to one group of connections and schedules the
+// next group. Connections that open later are handled by Conn.markEstablished.
 func (s *shard) notifyAll(m notifyAll) {
 	s.mu.Lock()
 	end := min(m.below, len(s.table))
@@ -97,8 +99,9 @@ func (s *shard) notifyAll(m notifyAll) {
 	}
 }
 
-// notifyDegraded sends c the node's current degraded status, unless c has already received
-// it. Only the shard actor sends these notices, so a client receives them in order.
+// notifyDegraded notifies c of whether the node is degraded, unless c already has the
+// current status. Only the shard actor sends these notices, so a client receives them in
+// order.
 func (s *shard) notifyDegraded(c *Conn) {
 	if !c.established.Load() {
 		return // the notice must not precede the "connected" message
@@ -111,8 +114,8 @@ func (s *shard) notifyDegraded(c *Conn) {
 		return
 	}
 	c.degradationID = currentID
-	// Like a ping, the notice may exceed the outbox limit. The notice is small, and
-	// outboxes are often full when a node is unhealthy.
+	// Like a ping, the notice is queued even if it exceeds the outbox limit. The notice is
+	// small, and outboxes are often full when a node is unhealthy.
 	if first, err := c.out.Put(frames[c.wire.Index()], math.MaxInt); err == nil && first {
 		s.scheduleFlush(c)
 	}

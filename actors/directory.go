@@ -17,17 +17,18 @@ type (
 func (c *Conn) key() sessionKey { return sessionKey{c.tenant, c.sessionID} }
 
 // directory indexes the node's connections by session and by user. A single mutex is
-// sufficient, because the directory's main uses are limited to connects, disconnects and
+// sufficient, because the directory is mostly used only for connects, disconnects and
 // direct messages.
 type directory struct {
 	mu       sync.Mutex
 	sessions map[string]*Conn  // guarded by mu; by session id, which is unique across tenants
 	users    map[userKey]*Conn // guarded by mu; head of a list linked by Conn.nextOfUser
-	// reserved maps each session id to the connections that will claim the session once the
-	// journal accepts them. It is guarded by mu.
+	// reserved maps each session id to the connections that are waiting to claim that
+	// session. A connection claims its session once the journal has accepted the
+	// connection. The map is guarded by mu.
 	reserved map[string][]*Conn
 
-	blocked map[userKey]int64 // guarded by mu; when each user's block expires, in Unix nanoseconds
+	blocked map[userKey]int64 // guarded by mu; when each blocked user may connect again, in Unix nanoseconds
 
 	// Disconnected sessions are retained until the resume window has passed. The departures
 	// field lists these sessions in order of disconnection. Both fields are guarded by mu.
@@ -38,7 +39,7 @@ type directory struct {
 // absence describes a session that has no connection on this node.
 type absence struct {
 	at     int64         // time of disconnection, in Unix nanoseconds
-	holder *takeoverRank // the connection that now owns the session; nil if unknown; may be the kicked sentinel
+	holder *takeoverRank // rank of the connection that now owns the session; nil if unknown; may be the "kicked" sentinel
 	user   string        // empty if the session is anonymous or was never connected to this node
 }
 
@@ -53,8 +54,8 @@ type departure struct {
 }
 
 // maxResumable limits the number of disconnected sessions in the directory. On overflow,
-// the oldest entry is evicted. If the evicted session's client then reconnects with a token
-// older than the resume window, it gets a new session.
+// the oldest session is evicted. If that session's client then reconnects with a token
+// older than the resume window, the client gets a new session.
 const maxResumable = 1 << 17
 
 func newDirectory() *directory {
@@ -110,7 +111,8 @@ func (c *Conn) raiseRankAbove(generation uint64, since int64) {
 	c.generation, c.since = max(c.generation, generation+1), max(c.since, since+1)
 }
 
-// cancelReservation removes c's reservation, if any. The caller must hold d.mu.
+// cancelReservation removes c's reservation of its session, if there is one. The caller
+// must hold d.mu.
 func (d *directory) cancelReservation(c *Conn) {
 	all := d.reserved[c.sessionID]
 	i := slices.Index(all, c)
@@ -183,8 +185,8 @@ func (d *directory) removeConn(c *Conn, now time.Time) {
 	}
 }
 
-// markKicked invalidates the resume tokens of c's session, provided that c still owns it.
-// It is called before c closes, because the client may reconnect immediately.
+// markKicked invalidates the resume tokens of c's session, provided that c still owns the
+// session. It is called before c closes, because the client may reconnect immediately.
 func (d *directory) markKicked(c *Conn, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -202,8 +204,8 @@ func (d *directory) userOf(key sessionKey) string {
 	return d.absent[key].user
 }
 
-// markAbsent records that a session has no connection on this node. Call it before unlink,
-// so that the user can still be looked up.
+// markAbsent records that a session has no connection on this node. Call it before
+// directory.unlink, while the session's user can still be looked up.
 func (d *directory) markAbsent(key sessionKey, holder *takeoverRank, now time.Time) {
 	at := now.UnixNano()
 	d.absent[key] = absence{at, holder, d.userOf(key)}

@@ -6,8 +6,8 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// ruleEncoder wraps the System's Encoder and applies Rule.Bytes. Live publications,
-// recovered publications and history pages all pass through it.
+// ruleEncoder wraps the System's Encoder and applies each channel's Rule.Bytes setting. It
+// encodes live publications, recovered publications and history pages.
 type ruleEncoder struct {
 	ports.Encoder
 	config *settings

@@ -23,9 +23,9 @@ type fanout struct {
 	shard *shard
 
 	// Owned by the shard actor.
-	batch   []tally      // publications of the current round
-	waiting []tally      // publications for later rounds; this slice and batch are never both empty
-	next    int32        // subscribers before this index have received the batch
+	batch   []tally      // publications that are being delivered in the current round
+	waiting []tally      // publications for later rounds; f.waiting and f.batch are never both empty
+	next    int32        // subscribers before this index have received the current batch
 	late    []lateJoiner // subscribers that joined during the fan-out, oldest first
 }
 
@@ -36,11 +36,13 @@ type lateJoiner struct {
 	skip int // number of publications queued before the subscriber joined, counted from batch[0]
 }
 
-// notListed is the topicSlot.index of a late joiner.
+// notListed is the topicSlot.index of a subscriber that joined during a fan-out and is not
+// in the subscriber list yet.
 const notListed = -1
 
-// startDelivery delivers d immediately if the subscribers fit in one slice. Otherwise it
-// queues d for a sliced fan-out.
+// startDelivery delivers d immediately if the shard can serve all subscribers in one step
+// (see sliceConns). Otherwise it queues d to be delivered to one group of subscribers at a
+// time.
 func (s *shard) startDelivery(d *delivery) {
 	f := s.fanouts[d.topic]
 	if f == nil && len(d.topic.shards[s.number].conns) <= s.slice {
@@ -53,11 +55,11 @@ func (s *shard) startDelivery(d *delivery) {
 		s.fanouts[d.topic] = f
 		s.send(f)
 	}
-	f.waiting = append(f.waiting, tally{delivery: d}) // d still counts against maxBacklog, which bounds this list
+	f.waiting = append(f.waiting, tally{delivery: d}) // d still counts against maxBacklog, so this list is bounded
 }
 
-// serveSlice delivers the current batch to one slice of subscribers and schedules the next
-// slice.
+// serveSlice delivers the current batch of publications to one group (slice) of subscribers
+// and schedules the next group.
 func (s *shard) serveSlice(f *fanout) {
 	defer s.continueFanout(f) // continue even after a panic, or the channel would stall forever
 	if len(f.batch) == 0 {
@@ -101,8 +103,8 @@ func (s *shard) finishPending() {
 
 // nextBatch splits the waiting publications into the next batch and the remainder. A batch
 // must fit in one write and in about a quarter of an outbox (see shard.countBurst). If
-// there are late joiners, the batch contains only publications that were queued before the
-// oldest of them subscribed.
+// subscribers joined during the fan-out, the batch contains only publications that were
+// queued before the first of those joins.
 func (f *fanout) nextBatch() (batch, rest []tally) {
 	limit := min(len(f.waiting), outbox.MaxBatch)
 	if len(f.late) > 0 {
@@ -116,7 +118,7 @@ func (f *fanout) nextBatch() (batch, rest []tally) {
 	return f.waiting[:n:n], f.waiting[n:]
 }
 
-// size returns the size of the largest encoding in bytes.
+// size returns the size in bytes of d's largest encoded frame.
 func (d *delivery) size() (bytes int) {
 	for _, f := range d.frames {
 		if f != nil {
@@ -127,8 +129,8 @@ func (d *delivery) size() (bytes int) {
 }
 
 // endRound records the batch's deliveries and releases their slots in the shard's backlog.
-// It then adds late joiners to the subscriber list if they have no more publications to
-// skip.
+// It then adds each late joiner to the subscriber list if that joiner has no more
+// publications to skip.
 func (f *fanout) endRound() {
 	for i := range f.batch {
 		f.shard.finishDelivery(&f.batch[i])
@@ -146,21 +148,22 @@ func (f *fanout) endRound() {
 	f.batch, f.next = nil, 0
 }
 
-// addLateJoiner adds a subscriber that must skip all publications queued so far.
+// addLateJoiner adds a subscriber that joined during the fan-out and must skip all
+// publications queued so far.
 func (f *fanout) addLateJoiner(c *Conn) {
 	c.slots = append(c.slots, topicSlot{topic: f.topic, index: notListed})
 	f.late = append(f.late, lateJoiner{c, len(f.batch) + len(f.waiting)})
 }
 
-// listLateJoiner adds a late joiner to the topic's subscriber list.
+// listLateJoiner adds c, which joined during the fan-out, to the topic's subscriber list.
 func (f *fanout) listLateJoiner(c *Conn) {
 	here := &f.topic.shards[f.shard.number]
 	c.setSlotIndex(f.topic, int32(len(here.conns)))
 	here.conns = append(here.conns, c)
 }
 
-// remove removes c from the subscribers. It keeps the list partitioned at f.next, so that
-// the subscribers before that index have received the batch and the others have not.
+// remove removes c from the subscriber list. It keeps the list partitioned at f.next, so
+// that only the subscribers before that index have received the current batch.
 func (f *fanout) remove(c *Conn, index int32) {
 	if index == notListed {
 		f.late = slices.DeleteFunc(f.late, func(l lateJoiner) bool { return l.conn == c })

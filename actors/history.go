@@ -39,7 +39,7 @@ func (c *Conn) replyLarge(m *clientv1.ServerMessage) (flush bool) {
 	frames := []*outbox.Frame{c.system.encoder.Message(c.wire, m)}
 	first, err := c.out.PutExtra(frames, c.system.outboxBounds(), c.system.config.RecoveryBytes)
 	if err == outbox.ErrOverflow {
-		c.flush() // flushing may free enough space
+		c.flush() // flushing may free enough space in the outbox
 		first, err = c.out.PutExtra(frames, c.system.outboxBounds(), c.system.config.RecoveryBytes)
 	}
 	if err == outbox.ErrOverflow {

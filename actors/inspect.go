@@ -13,13 +13,13 @@ import (
 // ConnState is a snapshot of a connection. It helps to diagnose why a client is not
 // receiving messages.
 type ConnState struct {
-	Channels    []string // channels with live delivery, sorted
-	CatchingUp  []string // channels that are still recovering from history, sorted
+	Channels    []string // channels on which the client receives live publications, sorted
+	CatchingUp  []string // channels on which the client is still receiving missed publications, sorted
 	OutboxBytes int      // bytes queued for the client
-	Dropped     int      // publications dropped under a rule's SlowPolicy
+	Dropped     int      // number of publications dropped because the client was slow (see SlowPolicy)
 }
 
-// stateQuery requests a connection's channels from its shard.
+// stateQuery asks a shard for the channels that one of its connections is subscribed to.
 type stateQuery struct {
 	conn   *Conn
 	result chan<- ConnState // has capacity 1
@@ -101,9 +101,9 @@ type ChannelCount struct {
 	Subscribers int
 }
 
-// Channels returns the tenant's channels that match pattern and have local subscribers,
-// sorted by name. It returns up to limit channels, starting after the given name. The
-// boolean result reports whether the list was truncated. Channels scans every channel on
+// Channels lists the tenant's channels that match pattern and have local subscribers,
+// sorted by name. It returns up to limit entries, starting after the given name. The
+// boolean result reports whether the list was truncated. Each call scans every channel on
 // the node, which takes about 10 ms per 100,000 channels.
 func (s *System) Channels(tenant, pattern, after string, limit int) (found []ChannelCount, more bool) {
 	s.topics.mu.RLock()
@@ -120,8 +120,8 @@ func (s *System) Channels(tenant, pattern, after string, limit int) (found []Cha
 	return found[:min(len(found), limit)], len(found) > limit
 }
 
-// subscriberCount returns the number of subscribed connections, including those that are still
-// recovering.
+// subscriberCount returns the number of subscribed connections, including those that are
+// still receiving missed publications.
 func (t *topic) subscriberCount() (n int) {
 	for i := range t.shards {
 		n += t.subscribersIn(i)
@@ -158,7 +158,7 @@ func (s *System) Busiest(tenant string, limit int) (found []BusyChannel) {
 	return topChannels(found, limit)
 }
 
-// topChannels sorts the channels by activity and returns the first n.
+// topChannels sorts the given channels by activity and returns the n busiest.
 func topChannels(all []BusyChannel, n int) []BusyChannel {
 	slices.SortFunc(all, func(a, b BusyChannel) int {
 		return cmp.Or(cmp.Compare(b.Rate, a.Rate), cmp.Compare(b.Subscribers, a.Subscribers), cmp.Compare(a.Tenant, b.Tenant), cmp.Compare(a.Channel, b.Channel))

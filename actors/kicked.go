@@ -7,8 +7,8 @@ import (
 )
 
 // Block rejects new connections from the user until the given time. It closes the user's
-// existing connections on this node with cause.Forbidden and returns how many it closed. A
-// time in the past lifts the block.
+// existing connections on this node with cause.Forbidden and returns how many it closed.
+// Passing a time in the past unblocks the user.
 func (s *System) Block(tenant, user string, until time.Time) (sessions int) {
 	for _, c := range s.directory.setUserBlock(userKey{tenant, user}, until, s.clock.Now()) {
 		c.Kick(cause.Forbidden, 0)
@@ -17,9 +17,9 @@ func (s *System) Block(tenant, user string, until time.Time) (sessions int) {
 	return sessions
 }
 
-// setUserBlock adds or removes a block on the user and returns the connections to close. It
-// cannot miss a connection that is opening concurrently, because each connection calls
-// isBlocked after claiming its session.
+// setUserBlock blocks or unblocks the user and returns the connections to close. A
+// connection that is opening concurrently cannot escape the block, because each connection
+// calls isBlocked after claiming its session.
 func (d *directory) setUserBlock(user userKey, until, now time.Time) (conns []*Conn) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -11,15 +11,15 @@ const maxLingering = 1 << 17
 // clients disconnect at the same time, the hot buffers are therefore still available when
 // the clients reconnect. The queue is guarded by topics.mu.
 type lingerQueue struct {
-	wait  uint32 // how long a topic is kept, in milliseconds; 0 disables lingering
-	limit int    // maximum number of topics
+	wait  uint32 // how long an unused topic is kept, in milliseconds; 0 disables lingering
+	limit int    // maximum number of topics in the queue
 	queue []idleTopic
 }
 
-// idleTopic is an entry in the linger queue. It stays in the queue even if the topic gains
-// a subscriber. When the entry expires, it is discarded if the topic is in use. If the
-// topic is idle but has not been idle long enough, the entry is requeued. A topic thus has
-// at most one entry and lingers for at most twice the configured time.
+// idleTopic is an entry in the linger queue. The entry stays in the queue even if its topic
+// gains a subscriber. An expired entry is discarded if its topic is in use, and requeued if
+// its topic has been idle for too short a time. A topic thus has at most one entry and
+// lingers for at most twice the configured time.
 type idleTopic struct {
 	topic *topic
 	since uint32 // value of System.millis when the entry was queued
@@ -74,7 +74,7 @@ func (l *lingerQueue) push(t *topic, now uint32) {
 func (l *lingerQueue) pop() *topic {
 	t := l.queue[0].topic
 	t.queued = false
-	l.queue[0].topic = nil // the backing array stays alive until append replaces it
+	l.queue[0].topic = nil // release the topic, because the backing array stays alive until append replaces it
 	l.queue = l.queue[1:]
 	return t
 }

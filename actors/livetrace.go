@@ -9,8 +9,8 @@ import (
 	"hawser/actors/session"
 )
 
-// SetLiveTraces replaces the set of live traces. While the set is empty, tracing costs one pointer
-// load per event.
+// SetLiveTraces replaces the set of active traces. While the set is empty, tracing costs
+// one pointer load per event.
 func (s *System) SetLiveTraces(all []ports.LiveTrace) {
 	if len(all) == 0 {
 		s.traces.Store(nil)
@@ -74,9 +74,9 @@ func (s *shard) traceMembership(c *Conn, t *topic, what string) {
 	s.system.emitTrace(ports.TraceEvent{SessionRef: speaker, Channel: t.key.channel, Kind: what})
 }
 
-// traceDelivery emits trace events for a publication that this shard has delivered. A trace
-// of a channel receives one event with the totals. A trace of a user or session receives
-// one event for each subscribed connection.
+// traceDelivery emits trace events for a publication that this shard has delivered. If a
+// channel is being traced, it emits one event with the delivery totals. If a user or
+// session is being traced, it emits one event for each subscribed connection.
 func (s *shard) traceDelivery(t *tally) {
 	h := ports.TraceEvent{SessionRef: ports.SessionRef{Tenant: t.topic.key.tenant}, Channel: t.topic.key.channel, Kind: "delivered", Reached: t.delivered, Missed: t.missed}
 	if t.item != nil {
@@ -110,7 +110,7 @@ func (s *shard) deliveryEventFor(c *Conn, h ports.TraceEvent) ports.TraceEvent {
 	return h
 }
 
-// connsOf returns the connections of the user or session that t selects.
+// connsOf returns the connections of the user or session that is being traced.
 func (d *directory) connsOf(t ports.TraceTarget) []*Conn {
 	if t.User != "" {
 		return d.userConns(t.Tenant, t.User)
@@ -123,15 +123,15 @@ func (d *directory) connsOf(t ports.TraceTarget) []*Conn {
 
 // DeliveryStats describes how one publication was delivered on this node.
 type DeliveryStats struct {
-	// Known is true if the publication is still in the hot buffer. If Known is false, the
-	// counts are not valid.
+	// Known is true if the publication is still in the channel's hot buffer. Otherwise, the
+	// subscriber counts below are not valid.
 	Known           bool
 	Reached, Missed int // numbers of subscribers that did and did not receive the live publication
-	Filtered        int // number of subscribers whose filter excluded it
+	Filtered        int // number of subscribers whose filter excluded the publication
 }
 
 // DeliveryStatsOf returns this node's delivery counts for the publication with the given
-// seq. The channel must have history.
+// sequence number. The channel must have history.
 func (s *System) DeliveryStatsOf(tenant, channel string, seq uint64) (f DeliveryStats) {
 	t := s.topics.find(channelKey{tenant, channel})
 	if t == nil {

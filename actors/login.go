@@ -16,14 +16,15 @@ const (
 	// A login is renewed in the last quarter of its lifetime, but no earlier than
 	// maxRenewalLead before it expires.
 	maxRenewalLead = 10 * time.Second
-	// minRenewalTime is the minimum time allowed for a renewal, even if the login expires
-	// sooner.
+	// minRenewalTime is the minimum time allowed for renewing a login, even if the login
+	// expires sooner.
 	minRenewalTime = time.Second
 )
 
-// logins stores the handshakes of clients that connected without a token and were accepted
-// by the connect hook for a limited time. Such a client cannot send a refresh command, so
-// the node repeats the hook request on its behalf. Other connections are not stored here.
+// logins stores the HTTP handshakes of clients that connected without a token and that the
+// connect hook accepted for a limited time. Such a client cannot send a refresh command, so
+// the node repeats the hook request on the client's behalf. Other connections are not
+// stored here.
 type logins struct {
 	count  atomic.Int64 // len(byConn)
 	mu     sync.Mutex
@@ -32,12 +33,13 @@ type logins struct {
 	invalidations invalidations // applies to all logins in progress, including logins by token or RPC
 }
 
-// login is the state of a renewable login. It is owned by the connection's actor.
+// login holds the state that the node needs to renew a client's authentication. It is owned
+// by the connection's actor.
 type login struct {
 	request  ports.LoginRequest
 	identity ports.Identity
-	renewing bool   // remains set if the renewal fails
-	epoch    uint64 // invalidation epoch at the start of the latest renewal attempt
+	renewing bool   // a renewal has started; remains set if the renewal fails
+	epoch    uint64 // value of invalidations.epoch at the start of the latest renewal attempt
 	attempts int    // number of attempts in the current renewal
 }
 
@@ -87,8 +89,8 @@ func (l *logins) remove(c *Conn) {
 	l.count.Store(int64(len(l.byConn)))
 }
 
-// beginLogin passes the hook's response to the session. If the login has an expiry time,
-// beginLogin also saves the hook request so that the login can be renewed.
+// beginLogin passes the connect hook's response to the session. If the login has an expiry
+// time, beginLogin also saves the hook request so that the login can be renewed.
 func (c *Conn) beginLogin(e loggedIn) {
 	if e.Err == nil && !e.Identity.Expires.IsZero() {
 		e.request.Trace, e.request.Renewal = "", true
@@ -97,8 +99,8 @@ func (c *Conn) beginLogin(e loggedIn) {
 	c.handle(e.Verified)
 }
 
-// extendLogin applies a renewal, unless a token or the backend API has changed the expiry
-// time in the meantime.
+// extendLogin applies a successful login renewal. It does nothing if a token or the backend
+// API has changed the expiry time in the meantime.
 func (c *Conn) extendLogin(id ports.Identity) {
 	switch l := c.system.logins.find(c); {
 	case l == nil:
@@ -106,14 +108,14 @@ func (c *Conn) extendLogin(id ports.Identity) {
 		c.renewLogin(l)
 	default:
 		l.identity, l.renewing, l.attempts = id, false, 0
-		id.User = c.user // an authenticating route may have assigned a user to an anonymous client
+		id.User = c.user // an RPC login may have assigned a user to a client that connected anonymously
 		c.handle(session.Verified{Refresh: true, Identity: id, Now: c.system.clock.Now()})
 	}
 }
 
-// setExpiry sets the connection's expiry time. The time can come from the connect hook, a
-// token or the backend API. Automatic renewal continues only if the time comes from the
-// connect hook.
+// setExpiry sets the time when the connection's authentication expires. The time can come
+// from the connect hook, a token or the backend API. The node keeps renewing the login
+// automatically only if the time comes from the connect hook.
 func (c *Conn) setExpiry(t time.Time) {
 	switch l := c.system.logins.find(c); {
 	case l == nil:
@@ -125,11 +127,12 @@ func (c *Conn) setExpiry(t time.Time) {
 	c.scheduleExpiry(t)
 }
 
-// handleExpiry starts renewing the login if possible, and otherwise closes the connection.
+// handleExpiry starts renewing the client's login if possible, and otherwise closes the
+// connection.
 func (c *Conn) handleExpiry() {
 	s := c.system
 	if due := c.expires.Load(); due == 0 || s.clockMillis() < int64(due)*1000 {
-		return // the expiry time has changed since the sweep
+		return // the expiry time has changed since the timeout sweep checked it
 	}
 	l := s.logins.find(c)
 	if l == nil || l.renewing {

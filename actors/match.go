@@ -10,9 +10,9 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Limits for one search of the broker's history. The first page is small because the
-// matching publication is usually recent. If the search reaches the maximum number of
-// pages, the client receives recovered:false.
+// These constants limit a search of the broker's history for a publication that matches a
+// filter. The first page is small because the matching publication is usually recent. If
+// the search reaches the maximum number of pages, the client receives recovered:false.
 const (
 	firstSearchPage = 32   // number of publications
 	lastSearchPage  = 1000 // number of publications; the broker's maximum page size
@@ -21,21 +21,23 @@ const (
 
 var errSearchIncomplete = errors.New("the search for a matching publication stopped before reaching the start of the history")
 
-// search reads a channel's history backward until it finds a publication that matches a
-// view's filter. It is used for subscriptions that combine a filter with recover:latest.
-// Only one page is requested at a time, so the broker's callbacks do not require locking.
+// search reads a channel's history backward to find the newest publication that matches a
+// subscription's filter. It is used for subscriptions that combine a filter with
+// recover:latest. Only one page is requested at a time, so the broker's callbacks do not
+// require locking.
 type search struct {
 	broker ports.Broker
 	view   *topic
-	after  uint64 // only publications with a higher seq can match
-	// done is called once, on any goroutine. The publication is nil if there is no match.
+	after  uint64 // only publications with a higher sequence number can match
+	// done is called once, on any goroutine, when the search ends. Its publication argument
+	// is nil if nothing matched.
 	done func(*clientv1.Publication, error)
 
 	pages   int // number of pages read so far
 	retries int // number of retries for the first page
 }
 
-// readBefore requests the page that ends just before the given position.
+// readBefore requests the page of history that ends just before the given position.
 func (s *search) readBefore(before *clientv1.Position, limit uint32) {
 	query := &clientv1.GetHistory{Channel: s.view.key.channel, Newest: true, Before: before, Limit: limit}
 	s.broker.History(s.view.key.tenant, query, func(h *clientv1.History, err error) {
@@ -77,16 +79,17 @@ func (s *System) findMatch(v *topic, after uint64, end *clientv1.Position, done 
 	(&search{broker: s.broker, view: v, after: after, done: done}).readBefore(before, firstSearchPage)
 }
 
-// matchSearched carries the result of a search to the shard.
+// matchSearched carries the result of a history search to the shard.
 type matchSearched struct {
 	recovery *recovery
-	match    *clientv1.Publication // nil if there is no match
+	match    *clientv1.Publication // nil if no publication matches the filter
 	err      error
 }
 
-// joinAtMatch starts a subscription at the newest publication that matches its filter. It
-// checks the hot buffer first and searches the broker's history if necessary. The history
-// has already been searched up to r.fetchedTo, and r.match is the best match so far.
+// joinAtMatch starts a subscription at the newest publication that matches the
+// subscription's filter. It checks the hot buffer first and searches the broker's history
+// if necessary. The history has already been searched up to r.fetchedTo, and r.match is the
+// newest match so far.
 func (s *shard) joinAtMatch(r *recovery) {
 	now, buffered := r.tail.SnapshotNewestMatch(r.since, r.topic.filter())
 	epoch, after := now.Position.GetIncarnation(), uint64(0)
@@ -121,13 +124,14 @@ func (s *shard) joinAtMatch(r *recovery) {
 	if frame != nil {
 		frames = append(frames, frame)
 	}
-	if begin.GetSeq()+1 < now.Position.GetSeq() { // advance the position so that a reconnect does not repeat the search
+	if begin.GetSeq()+1 < now.Position.GetSeq() { // advance the client's position so that a reconnect does not repeat the search
 		frames = append(frames, s.system.positionFrame(r.topic, r.conn.wire, now.Position, true))
 	}
 	s.listRecovered(r, now, frames)
 }
 
-// resumeAfterSearch continues a join after a search, unless the join has been canceled.
+// resumeAfterSearch continues subscribing a client after a history search, unless the
+// subscription has been canceled.
 func (s *shard) resumeAfterSearch(m matchSearched) {
 	r := m.recovery
 	if !slices.Contains(s.recoveries[r.conn], r) {
@@ -147,8 +151,8 @@ func (s *shard) resumeAfterSearch(m matchSearched) {
 	}
 }
 
-// resyncMatch implements resyncLatest for a view with a filter. Of the publications that
-// this node missed, it delivers the newest one that matches the filter.
+// resyncMatch implements resyncLatest for subscribers that use a filter. It searches the
+// publications that this node missed and delivers the newest one that matches the filter.
 func (s *System) resyncMatch(v *topic, loss *recent.Item) {
 	if v.view.resyncing.Load() == 0 {
 		v.view.completeTo = loss.LostAfter

@@ -11,7 +11,7 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// pendingMove is the state of a connection that was asked to move.
+// pendingMove is the state of a connection whose client was asked to move to another node.
 type pendingMove struct {
 	deadline int64 // when to close the connection, in System.clockMillis
 	url      string
@@ -20,9 +20,9 @@ type pendingMove struct {
 	interval int64          // current resend interval in milliseconds
 }
 
-// moveResendInterval is the delay before a move request is first resent. It doubles after
-// each resend. Requests are resent because the client may still have been connecting, or
-// its attempt may have failed.
+// moveResendInterval is the delay before a move request is first resent. The delay doubles
+// after each resend. Requests are resent because the client may still have been connecting,
+// or its attempt to move may have failed.
 const moveResendInterval = 2 * time.Second
 
 // Move asks the client to reconnect to another node. The connection works normally until a
@@ -42,9 +42,9 @@ func (c *Conn) Invite(m *clientv1.Move) { c.send(session.Move{Move: c.adaptMove(
 // KeepsURL reports whether the client must move by reconnecting to its original URL.
 func (c *Conn) KeepsURL() bool { return c.keepsURL }
 
-// adaptMove returns a copy of m without its URL if the client must reconnect to its
-// original URL. Otherwise it returns m. It never modifies m, which other connections may
-// share.
+// adaptMove returns m unchanged unless the client must reconnect to its original URL. In
+// that case, it returns a copy of m with the URL removed. It never modifies m, which other
+// connections may share.
 func (c *Conn) adaptMove(m *clientv1.Move) *clientv1.Move {
 	if !c.keepsURL {
 		return m
@@ -60,8 +60,9 @@ func (c *Conn) Moving() bool {
 	return moving
 }
 
-// awaitMove records the deadline for c's move. It is called by the connection's actor, so
-// it always runs before the shard removes the entry in response to a detach message.
+// awaitMove records the deadline for c's client to move to another node. The connection's
+// actor calls it, so it always runs before the shard handles c's detach message and removes
+// the deadline.
 func (s *shard) awaitMove(c *Conn, e session.AwaitMove) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -72,7 +73,7 @@ func (s *shard) awaitMove(c *Conn, e session.AwaitMove) {
 	s.moves[c] = pendingMove{now + e.Within.Milliseconds(), e.URL, e.Move, now + pause, pause}
 }
 
-// endMove removes c's pending move, if any. The caller must hold s.mu.
+// endMove removes c's pending move request, if any. The caller must hold s.mu.
 func (s *shard) endMove(c *Conn) {
 	if _, moving := s.moves[c]; moving {
 		delete(s.moves, c)
@@ -80,8 +81,8 @@ func (s *shard) endMove(c *Conn) {
 	}
 }
 
-// findOverdue adds a sweep action for each move that has passed its deadline or is due to
-// be resent. The caller must hold s.mu.
+// findOverdue adds a sweepAction for each move request that has passed its deadline or is
+// due to be resent. The caller must hold s.mu.
 func (s *shard) findOverdue(millis int64) {
 	begin := len(s.actions)
 	for c, d := range s.moves {
@@ -99,14 +100,14 @@ func (s *shard) findOverdue(millis int64) {
 }
 
 // Disconnect is like Kick, but also sends the client a URL. The client uses that URL only
-// for its next connection attempt. A drain calls Disconnect for clients that ignored their
-// move requests.
+// for its next connection attempt. A draining node calls Disconnect for clients that
+// ignored their move requests.
 func (c *Conn) Disconnect(code cause.Code, retryAfter time.Duration, url string) {
 	c.send(session.Disconnect{Code: code, RetryAfter: retryAfter, URL: url})
 }
 
-// Cause returns the reason why the connection ended. ended is false while the connection is
-// open. It may be called from any goroutine.
+// Cause returns the reason why the connection ended. The second result is false while the
+// connection is open. Cause may be called from any goroutine.
 func (c *Conn) Cause() (code cause.Code, ended bool) {
 	if !c.stopped.Load() {
 		return 0, false
@@ -114,9 +115,9 @@ func (c *Conn) Cause() (code cause.Code, ended bool) {
 	return c.session.Cause(), true // the session is immutable once the actor has stopped
 }
 
-// rejectResume closes c and returns true if Deps.RejectsResume rejects the session
-// identified by the state argument. The session is left unchanged, so a client that is
-// moving keeps its previous connection.
+// rejectResume checks whether Deps.RejectsResume forbids resuming the given session. If so,
+// it closes c and returns true. The session is left unchanged, so a client that is moving
+// between nodes keeps its previous connection.
 func (c *Conn) rejectResume(state ports.ResumeState) bool {
 	s := c.system
 	if state.Session == "" || s.rejectsResume == nil ||

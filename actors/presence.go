@@ -8,14 +8,14 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Shard messages for presence.
+// These messages carry presence events and member lists to a shard.
 type (
 	// presenceChange carries the encoded join and leave events of a channel.
 	presenceChange struct {
 		topic  *topic
 		frames [ports.WireCount][]*outbox.Frame // indexed by Wire.Index
 	}
-	// membersRead is the result of readPresence.
+	// membersRead carries the member list that readPresence requested.
 	membersRead struct {
 		conn    *Conn
 		id      uint32
@@ -80,16 +80,16 @@ func (s *shard) pushPresence(r *presenceChange) {
 	}
 }
 
-// watchIfRequested starts sending join and leave events to a new subscriber if it requested
-// them.
+// watchIfRequested starts sending presence join and leave events to a new subscriber if the
+// subscriber requested them.
 func (s *shard) watchIfRequested(m join) {
 	if m.watch && s.system.presence != nil {
 		s.watchPresence(m.conn, m.topic)
 	}
 }
 
-// watchPresence adds c to the subscribers that receive join and leave events. It must be
-// called after the "subscribed" message has been queued.
+// watchPresence adds c to the subscribers that receive presence join and leave events. It
+// must be called after the "subscribed" message has been queued.
 func (s *shard) watchPresence(c *Conn, t *topic) {
 	h := c.slotOf(t)
 	t = t.mainTopic()
@@ -102,8 +102,9 @@ func (s *shard) watchPresence(c *Conn, t *topic) {
 	}
 }
 
-// unwatchPresence removes a subscriber from the topic's watchers, if it is one of them. The
-// last watcher in the list takes its place.
+// unwatchPresence removes a subscriber from the list of connections that receive the
+// topic's presence events, if the subscriber is in that list. The last entry in the list
+// takes its place.
 func (s *shard) unwatchPresence(h topicSlot) {
 	if h.watching == 0 {
 		return
@@ -122,7 +123,8 @@ func (s *shard) unwatchPresence(h topicSlot) {
 	}
 }
 
-// slotOf returns c's slot for t or for a view of t, or nil. Only the shard actor calls it.
+// slotOf returns c's topicSlot for t or for a view of t. It returns nil if c is not
+// subscribed to either. Only the shard actor calls it.
 func (c *Conn) slotOf(t *topic) *topicSlot {
 	for i := range c.slots {
 		if own := c.slots[i].topic; own == t || own.mainTopic() == t {
@@ -132,8 +134,8 @@ func (c *Conn) slotOf(t *topic) *topicSlot {
 	return nil
 }
 
-// replyPresence sends the reply to a presence command, preserving its order relative to the
-// join and leave events.
+// replyPresence sends the reply to a presence command. The reply stays in order with the
+// channel's join and leave events.
 func (s *shard) replyPresence(m membersRead) {
 	m.conn.send(session.PresenceRead{})
 	if m.err != nil {
@@ -174,7 +176,8 @@ func (c *Conn) readPresence(e session.ReadPresence) {
 	done(nil, 0, errNoPresence)
 }
 
-// isFinalCause reports whether a session that closed with this cause will not be resumed.
+// isFinalCause reports whether the given close cause means that the session will not be
+// resumed.
 func isFinalCause(code cause.Code) bool { return code == cause.ClientClosed || code == cause.Kicked }
 
 // Evict closes the given session's connection with cause.SessionLimit. It is called when

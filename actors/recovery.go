@@ -11,9 +11,10 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// maxFetches limits the number of broker requests for one join. On a very busy channel, the
-// hot buffer may have advanced past the fetched range by the time each response arrives.
-// When the limit is reached, the client receives recovered:false.
+// maxFetches limits the number of broker requests for one client's recovery of missed
+// publications. On a very busy channel, the hot buffer may have advanced past the fetched
+// range by the time each response arrives. When the limit is reached, the client receives
+// recovered:false.
 const maxFetches = 3
 
 // recovery is the state of a client that is joining a channel with history. While the
@@ -26,13 +27,13 @@ type recovery struct {
 	tail *recent.Tail
 
 	// Owned by the shard actor.
-	at            *clientv1.Position // the position after the last publication in the frames field
+	at            *clientv1.Position // the channel position after the last publication in r.frames
 	frames        []*outbox.Frame
 	bytes         int
 	fetches       int
 	fetchedTo     *clientv1.Position    // the channel's position when the last fetch began; the fetched publications extend at least this far
-	match         *clientv1.Publication // newest matching publication found so far; see joinAtMatch
-	unrecoverable bool                  // the broker could not recover from the client's position
+	match         *clientv1.Publication // newest publication found so far that matches the filter; see joinAtMatch
+	unrecoverable bool                  // the broker could not supply the publications after the client's position
 }
 
 // fetchResult carries the result of Broker.Fetch to the shard.
@@ -73,7 +74,8 @@ func (s *shard) fetch(r *recovery) {
 	})
 }
 
-// handleFetchResult continues a recovery after a fetch, unless the join has been canceled.
+// handleFetchResult continues a recovery after Broker.Fetch has completed, unless the
+// subscription has been canceled.
 func (s *shard) handleFetchResult(m fetchResult) {
 	r := m.recovery
 	if !slices.Contains(s.recoveries[r.conn], r) {
@@ -85,7 +87,7 @@ func (s *shard) handleFetchResult(m fetchResult) {
 			s.fetch(r)
 			return
 		}
-		if s.removeRecovery(r); now.Coverage == recent.Buffered || now.Coverage == recent.Ahead { // Ahead is fine here, because the broker has confirmed the position
+		if s.removeRecovery(r); now.Coverage == recent.Buffered || now.Coverage == recent.Ahead { // recent.Ahead is acceptable here, because the broker has confirmed the client's position
 			s.completeRecovery(r, now)
 		} else {
 			s.joinWithoutRecovery(r, now)
@@ -105,7 +107,7 @@ func (s *shard) handleFetchResult(m fetchResult) {
 	s.failRecovery(r, m.err)
 }
 
-// failRecovery fails a join because of a broker error.
+// failRecovery rejects a subscription because the broker returned an error during recovery.
 func (s *shard) failRecovery(r *recovery, err error) {
 	r.topic.adjustCount(r.conn, -1)
 	s.system.recorder.Recovered(ports.RecoveryRefused)
@@ -120,8 +122,8 @@ func (s *shard) removeRecovery(r *recovery) {
 	}
 }
 
-// cancelRecovery cancels c's pending recovery for a channel and returns it. It returns nil
-// if there is none.
+// cancelRecovery cancels and returns c's pending recovery for the given channel. It returns
+// nil if no recovery is pending.
 func (s *shard) cancelRecovery(c *Conn, channel string) *recovery {
 	for _, r := range s.recoveries[c] {
 		if r.topic.key.channel == channel {
@@ -134,7 +136,7 @@ func (s *shard) cancelRecovery(c *Conn, channel string) *recovery {
 }
 
 // encodeFetched encodes the fetched publications and appends them to r.frames. It returns
-// false if they are too large for an outbox.
+// false if the publications are too large for an outbox.
 func (s *shard) encodeFetched(r *recovery, pubs []*clientv1.Publication) bool {
 	for _, p := range pubs {
 		if p.Seq <= r.at.Seq {
@@ -151,7 +153,7 @@ func (s *shard) encodeFetched(r *recovery, pubs []*clientv1.Publication) bool {
 		}
 	}
 	if r.fetchedTo.Incarnation == r.at.Incarnation && r.fetchedTo.Seq > r.at.Seq {
-		r.at = r.fetchedTo // the position may be past the last publication, as in an empty channel
+		r.at = r.fetchedTo // the channel's position may be past its last publication, for example if its history is empty
 	}
 	return true
 }
@@ -169,7 +171,7 @@ func (s *shard) completeRecovery(r *recovery, now recent.Snapshot) {
 		}
 	}
 	if r.topic.filter() != nil && now.Coverage == recent.Buffered && now.Position.GetSeq() > r.since.GetSeq() {
-		frames = append(frames, s.system.positionFrame(r.topic, r.conn.wire, now.Position, true)) // advance past the filtered publications so that they are not read again
+		frames = append(frames, s.system.positionFrame(r.topic, r.conn.wire, now.Position, true)) // advance the client past the publications that its filter excluded, so that they are not read again
 	}
 	if !s.putExtra(r.conn, frames) {
 		s.joinWithoutRecovery(r, now)
@@ -194,8 +196,8 @@ func (s *shard) countRecovered(r *recovery) {
 }
 
 // joinWithoutRecovery adds a subscriber at the channel's current position. It reports a gap
-// if the client requested recovery. A client that is ahead of this node keeps its own
-// position, because it will receive the later publications through live delivery.
+// if the client requested recovery. If the client's position is ahead of this node's, the
+// client keeps its own position, because it will receive the later publications live.
 func (s *shard) joinWithoutRecovery(r *recovery, now recent.Snapshot) {
 	position, m := now.Position, recent.Mark{Serial: now.Serial}
 	ahead := !r.unrecoverable && r.since.GetIncarnation() == position.Incarnation && r.since.GetSeq() > position.Seq
@@ -206,26 +208,28 @@ func (s *shard) joinWithoutRecovery(r *recovery, now recent.Snapshot) {
 	case r.since != nil:
 		s.system.recorder.Recovered(ports.Unrecovered)
 	}
-	_ = s.put(r.conn, s.subscribedFrame(r, position, ahead)) // an overflow closes the connection
+	_ = s.put(r.conn, s.subscribedFrame(r, position, ahead)) // if the outbox overflows, put closes the connection
 	s.listWithMark(r, m)
 }
 
-// progress tracks which of a topic's items one shard has received and processed.
+// progress tracks which of a topic's history items (see recent.Item) one shard has received
+// and processed.
 type progress struct {
 	sent  atomic.Uint64         // serial number of the last item sent to the shard; written by Deliver
 	done  uint64                // serial number of the last item processed; owned by the shard actor
 	marks map[*Conn]recent.Mark // items that new subscribers received while joining; owned by the shard actor; nil if empty
 }
 
-// inFlight reports whether the shard may still receive items up to the given serial number.
+// inFlight reports whether the shard may still receive history items up to the given serial
+// number.
 func (t *topic) inFlight(shard int, serial uint64) bool {
 	p := &t.progress[shard]
 	return !t.tail.Load().IsSent(serial) || p.sent.Load() > p.done
 }
 
-// listWithMark adds the client to the topic's subscribers. The mark m identifies the items
-// that the client has already received. If any of those items may still reach this shard, m
-// is stored so that the shard does not send them again.
+// listWithMark adds the client to the topic's subscribers. The mark m identifies the
+// history items that the client has already received. If any of those items may still reach
+// this shard, m is stored so that the shard does not send them again.
 func (s *shard) listWithMark(r *recovery, m recent.Mark) {
 	if r.topic.inFlight(s.number, m.Serial) || m.Seq > 0 || r.topic.isLatest() && r.topic.view.resyncing.Load() > 0 {
 		p := &r.topic.progress[s.number]
@@ -238,8 +242,9 @@ func (s *shard) listWithMark(r *recovery, m recent.Mark) {
 	s.watchIfRequested(r.join)
 }
 
-// alreadyReceived reports whether c received the given item when it joined. Once an item
-// arrives that c has not received, c's mark is no longer needed and is removed.
+// alreadyReceived reports whether c received the given history item while it was joining
+// the channel. When the first newer item arrives, c's mark is no longer needed and is
+// removed.
 func (s *shard) alreadyReceived(c *Conn, t *topic, it *recent.Item) bool {
 	p := &t.progress[s.number]
 	m, marked := p.marks[c]
@@ -266,17 +271,17 @@ func (s *shard) subscribedFrame(r *recovery, at *clientv1.Position, recovered bo
 func (s *shard) putExtra(c *Conn, frames []*outbox.Frame) (fits bool) {
 	first, err := c.out.PutExtra(frames, s.system.outboxBounds(), s.system.config.RecoveryBytes)
 	if err == outbox.ErrOverflow {
-		c.flush() // flushing may free enough space
+		c.flush() // flushing may free enough space in the outbox
 		first, err = c.out.PutExtra(frames, s.system.outboxBounds(), s.system.config.RecoveryBytes)
 	}
 	if first {
 		s.scheduleFlush(c)
 	}
-	return err != outbox.ErrOverflow // not an overflow if the outbox is sealed, because it then discards all frames
+	return err != outbox.ErrOverflow // a sealed outbox discards all frames, which does not count as an overflow
 }
 
-// frameOf returns a buffered publication encoded in the format w. The encoding is cached
-// for other clients.
+// frameOf returns a buffered publication encoded in the wire format w. The encoded frame is
+// cached for other clients.
 func (s *System) frameOf(t *topic, it *recent.Item, w ports.Wire) *outbox.Frame {
 	if f := it.Frame(w); f != nil {
 		return f
@@ -298,7 +303,7 @@ func (s *System) updateHotCache(t *recent.Tail, fresh bool) {
 }
 
 // publicationMessage wraps a publication in a server message. It omits the sender unless
-// the channel's rule exposes it.
+// the channel's rule lets subscribers see senders.
 func (t *topic) publicationMessage(p *clientv1.Publication) *clientv1.ServerMessage {
 	if p.Sender != nil && !t.sender.Load() {
 		p = &clientv1.Publication{Channel: p.Channel, Seq: p.Seq, Tags: p.Tags, Traceparent: p.Traceparent, Tracestate: p.Tracestate, Data: p.Data}

@@ -5,8 +5,8 @@ import (
 	"hawser/proto/cause"
 )
 
-// needsLogin reports whether a service must authenticate c before its session opens. An
-// unauthenticated connection does not appear in the journal, the directory or presence
+// needsLogin reports whether a gRPC service must authenticate c before c's session opens.
+// An unauthenticated connection does not appear in the journal, the directory or presence
 // lists. Nor does it replace an older connection of its session. Config.ConnectTimeout
 // continues to apply.
 func (c *Conn) needsLogin() bool {
@@ -19,7 +19,7 @@ func (c *Conn) sendChallenge(e session.Challenge) (flush bool) {
 	return flush
 }
 
-// registerLogin opens c's session after a service has authenticated c.
+// registerLogin opens c's session after a gRPC service has authenticated c.
 func (c *Conn) registerLogin(e session.Register) {
 	s := c.system
 	s.directory.mu.Lock()

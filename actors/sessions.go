@@ -23,7 +23,7 @@ type SessionInfo struct {
 	ports.SessionRef
 	Opened   time.Time // when the current connection was opened
 	Protocol string    // "json", "proto" or "typed"
-	Moving   bool      // the client was asked to move
+	Moving   bool      // the client was asked to move to another node
 }
 
 // Sessions returns the matching sessions on this node, sorted by key, and reports whether
@@ -68,7 +68,7 @@ func (s *System) candidateConns(q SessionQuery) []*Conn {
 	return s.directory.connsOf(ports.TraceTarget{Tenant: q.Tenant, User: q.User, Session: q.Session})
 }
 
-// firstSessions sorts the sessions by key and returns the first n.
+// firstSessions sorts the given sessions by key and returns the first n of them.
 func firstSessions(all []SessionInfo, n int) []SessionInfo {
 	slices.SortFunc(all, func(a, b SessionInfo) int {
 		return cmp.Or(strings.Compare(a.Key(), b.Key()), cmp.Compare(a.Generation, b.Generation))
@@ -118,8 +118,8 @@ func (d *directory) sessionRef(c *Conn) (s ports.SessionRef, ok bool) {
 	return c.sessionRef(), d.sessions[c.sessionID] == c
 }
 
-// invalidateSession invalidates a session's resume tokens. It returns the session's local
-// connection, or nil.
+// invalidateSession invalidates a session's resume tokens. It returns the session's
+// connection on this node, or nil if there is none.
 func (d *directory) invalidateSession(key sessionKey, now time.Time) *Conn {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -29,41 +29,42 @@ type (
 		topic   *topic
 		id      uint32 // id of the client's command
 		attempt uint32
-		since   *clientv1.Position // position to recover from; may be nil
+		since   *clientv1.Position // channel position after which to recover missed publications; may be nil
 		watch   bool               // also send presence join and leave events
-		grant   string             // sent to the client; empty unless this is a server-side subscription
+		grant   string             // grant to send to the client; empty unless this is a server-side subscription
 	}
 	leave struct {
 		conn    *Conn
 		channel string
 		id      uint32
-		reason  *clientv1.Error // nil if the client unsubscribed
-		quiet   bool            // do not notify the client
+		reason  *clientv1.Error // why the server ended the subscription; nil if the client unsubscribed
+		quiet   bool            // do not notify the client that the subscription has ended
 	}
 	detach       struct{ conn *Conn }
-	flushRequest struct{ conn *Conn } // the connection's outbox has become non-empty
-	sweep        struct{ now uint32 } // sweep.now is the value of System.millis
+	flushRequest struct{ conn *Conn } // sent when the connection's outbox becomes non-empty
+	sweep        struct{ now uint32 } // starts a scan for timeouts; "now" is the value of System.millis
 	flush        struct{}
 )
 
-// sliceConns is the size of a slice, which is the group of connections that a shard
-// processes before it handles its next message. Processing a slice takes a few milliseconds
-// if each connection requires a system call. Joins, replies, pings and other channels are
-// handled between slices.
+// sliceConns is the number of connections that a shard processes before it handles its next
+// message. Such a group of connections is called a slice. Processing a slice takes a few
+// milliseconds if each connection requires a system call. Joins, replies, pings and other
+// channels are handled between slices.
 const sliceConns = 1024
 
 // Ping frames contain a timestamp, so one frame is reused for at most pingsPerFrame pings.
 // probeRate limits the number of extra pings per second that a node sends to measure
 // round-trip times. The rate is well above the 25 samples per second that are required to
-// compare the latency of two releases.
+// compare the latency of two hawser releases.
 const pingsPerFrame, probeRate = 64, 128
 
-// delivery carries a publication or a position notice to the subscribers in a shard.
+// delivery carries a publication, or a notice of the channel's position, to the subscribers
+// in a shard.
 type delivery struct {
 	topic  *topic
 	item   *recent.Item                   // nil if the channel has no history
 	frames [ports.WireCount]*outbox.Frame // indexed by Wire.Index; nil for formats that no subscriber uses
-	notice bool                           // true for a position notice, false for a publication
+	notice bool                           // true for a notice of the channel's position, false for a publication
 }
 
 // shard is the actor that owns the subscriber lists for a subset of the node's connections.
@@ -73,7 +74,7 @@ type delivery struct {
 type shard struct {
 	// Immutable after newShard.
 	number  int
-	slice   int // sliceConns, except in tests
+	slice   int // connections to process per message; equals sliceConns except in tests
 	system  *System
 	pid     *actor.PID
 	credits chan struct{} // semaphore with one element per unfinished delivery; never closed
@@ -84,21 +85,21 @@ type shard struct {
 	flushScheduled          bool    // a flush message is in the mailbox
 	actions                 []sweepAction
 	pingFrame               *outbox.Frame                // shared by up to pingsPerFrame pings
-	pings                   int                          // number of pings sent in the current sweep
-	lastSweep               uint32                       // value of System.millis at the last sweep
+	pings                   int                          // number of pings sent in the current timeout sweep
+	lastSweep               uint32                       // value of System.millis at the last timeout sweep
 	probeCredit, lastProbed int                          // used by probeRTT: accumulated budget for sending probes, and the table slot probed last
-	burst, burstBytes       int                          // number and size of the publications since the last flush
-	fanouts                 map[*topic]*fanout           // sliced fan-outs in progress
-	recoveries              map[*Conn][]*recovery        // joins that are waiting for the broker
+	burst, burstBytes       int                          // number and total size of the publications queued since the last flush
+	fanouts                 map[*topic]*fanout           // unfinished fan-outs that serve their subscribers in groups
+	recoveries              map[*Conn][]*recovery        // subscriptions that are waiting for history from the broker
 	newestWaiters           map[*recent.Tail][]*recovery // the recoveries that are waiting for a channel's newest publication
 	watchers                map[*topic][]*Conn           // subscribers that receive presence join and leave events
 	stopping                bool
 
-	sweeping atomic.Bool // a sweep message is in the mailbox
+	sweeping atomic.Bool // a message that starts a timeout sweep is in the mailbox
 
 	mu    sync.Mutex
-	table []*Conn               // guarded by mu; connections by slot
-	moves map[*Conn]pendingMove // guarded by mu; connections that were asked to move
+	table []*Conn               // guarded by mu; the shard's connections, indexed by Conn.slot
+	moves map[*Conn]pendingMove // guarded by mu; connections that were asked to move to another node
 }
 
 // sweepAction is an action that a timeout sweep has selected for a connection.
@@ -198,8 +199,8 @@ func (s *shard) fanOut(d *delivery) {
 	s.countBurst(t.largest)
 }
 
-// finishDelivery records a delivery after it has been offered to every subscriber in the
-// shard.
+// finishDelivery records the statistics of a delivery after the shard has offered it to
+// every subscriber.
 func (s *shard) finishDelivery(t *tally) {
 	s.markDone(t.delivery)
 	s.system.recorder.Delivered(t.delivered, t.bytes)
@@ -215,14 +216,15 @@ func (s *shard) finishDelivery(t *tally) {
 	}
 }
 
-// markDone records that the shard has finished processing the delivery's item.
+// markDone records that the shard has finished processing d's history item.
 func (s *shard) markDone(d *delivery) {
 	if d.item != nil {
 		d.topic.progress[s.number].done = d.item.Serial
 	}
 }
 
-// tally is a delivery together with its counters for this shard.
+// tally pairs a delivery with counts of the subscribers in this shard that it did and did
+// not reach.
 type tally struct {
 	*delivery
 	delivered, missed, bytes, largest int
@@ -252,10 +254,10 @@ func (s *shard) put(c *Conn, f *outbox.Frame) error {
 	return err
 }
 
-// countBurst adds a publication to the current burst. Once the burst fills one write or a
-// quarter of an outbox, countBurst flushes early. The early flush gives a transport with
-// blocking writes time to empty the outbox. It handles only one slice of connections and
-// leaves the rest to the scheduled flush.
+// countBurst adds a publication to the count of unflushed publications. Once these fill one
+// write or a quarter of an outbox, countBurst flushes early. The early flush gives a
+// transport with blocking writes time to empty the outbox. The early flush covers only one
+// slice of connections, and the scheduled flush covers the rest.
 func (s *shard) countBurst(bytes int) {
 	s.burst++
 	s.burstBytes += bytes
@@ -264,8 +266,8 @@ func (s *shard) countBurst(bytes int) {
 	}
 }
 
-// scheduleFlush adds c to the flush list. The flush runs after the messages that are
-// already in the mailbox.
+// scheduleFlush adds c to the list of connections to flush. The flush runs after the shard
+// has handled the messages that are already in its mailbox.
 func (s *shard) scheduleFlush(c *Conn) {
 	if c.dirty {
 		return
@@ -278,7 +280,7 @@ func (s *shard) scheduleFlush(c *Conn) {
 	}
 }
 
-// flushSlice flushes the outboxes of one slice of connections, starting with the
+// flushSlice flushes the outboxes of up to s.slice connections, starting with the
 // connections that have waited the longest.
 func (s *shard) flushSlice() {
 	s.burst, s.burstBytes = 0, 0
@@ -299,7 +301,7 @@ func (s *shard) reply(c *Conn, m *clientv1.ServerMessage) {
 	if failed := m.GetError(); failed != nil {
 		s.system.recorder.CommandError(failed.Code)
 	}
-	_ = s.put(c, s.system.encoder.Message(c.wire, m)) // an overflow closes the connection
+	_ = s.put(c, s.system.encoder.Message(c.wire, m)) // if the outbox overflows, put closes the connection
 }
 
 func (s *shard) join(m join) {
@@ -406,8 +408,8 @@ func (s *shard) snapshot(dst []*Conn) []*Conn {
 
 // sweep scans the shard's connections for timeouts and sends pings. It leaves the handling
 // of each timeout to the connection's actor. A scan costs 20 to 60 ns per connection (see
-// BenchmarkSweep). By comparison, a timer would cost 155 bytes per connection and start a
-// goroutine each time it fired.
+// BenchmarkSweep). By comparison, per-connection timers would cost 155 bytes each and start
+// a goroutine whenever one fired.
 func (s *shard) sweep(now uint32) {
 	defer s.sweeping.Store(false)
 	s.scanConns(now)
@@ -455,15 +457,16 @@ func (s *shard) checkTimeouts(c *Conn, now uint32, millis int64) {
 	}
 }
 
-// ping sends a ping to c. The "seen" argument is the time of the client's last activity.
+// ping sends a WebSocket ping frame to c. The "seen" argument is the time of the client's
+// last activity.
 func (s *shard) ping(c *Conn, seen uint32) {
 	if s.pings%pingsPerFrame == 0 && s.system.rtt != nil {
 		s.pingFrame = s.system.rtt.Ping()
 	}
 	s.pings++
 	c.pinged.Store(seen)
-	// The 10-byte ping may exceed the outbox limit. A full outbox is normal for a slow
-	// client whose channels allow publications to be dropped.
+	// The 10-byte ping frame is queued even if it exceeds the outbox limit. A full outbox
+	// is normal for a slow client whose channels allow publications to be dropped.
 	if first, err := c.out.Put(s.pingFrame, math.MaxInt); err == nil && first {
 		s.scheduleFlush(c)
 	}

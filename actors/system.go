@@ -37,7 +37,8 @@ type Deps struct {
 	Random        io.Reader // source of session ids: crypto/rand.Reader, or a seeded reader in tests
 	Jitter        *rand.Rand
 	Logger        *slog.Logger
-	// Fence notifies other nodes of takeovers. It is nil if there are no other nodes.
+	// Fence notifies other nodes when a new connection takes over a session. It is nil if
+	// there are no other nodes.
 	Fence ports.Fence
 	// Journal records when connections open and close. If it is nil, nothing is recorded.
 	Journal ports.Journal
@@ -60,20 +61,21 @@ type Deps struct {
 	// Router handles RPCs whose method matches a route. If Router is nil, all RPCs are sent
 	// to the Broker.
 	Router ports.Router
-	// Grants lets server-side subscriptions survive reconnects. If Grants is nil, these
-	// subscriptions end when the connection closes.
+	// Grants issues and verifies the tokens that let server-side subscriptions survive
+	// reconnects. If it is nil, these subscriptions end when the connection closes.
 	Grants ports.Grants
 	// RTT measures the round-trip time of pings. If RTT is nil, round-trip times are not
 	// measured.
 	RTT ports.RTTMeter
 	// Dispatch schedules a shard's actor when the actor has messages. It must arrange for
-	// the turn function to be called exactly once, after Dispatch has returned. The
-	// simulator uses Dispatch to control the order of execution. If it is nil, each turn
-	// runs on a new goroutine.
+	// its "turn" argument to be called exactly once, after Dispatch has returned. The
+	// simulator uses Dispatch to control the order of execution. If Dispatch is nil, each
+	// turn runs on a new goroutine.
 	Dispatch func(turn func())
-	// ShareWith is an existing System whose protoactor system is reused. This saves 3 MB
-	// and 66,000 allocations for each simulated node. Both Systems must then run on the
-	// same goroutine. If ShareWith is nil, a new protoactor system is created.
+	// ShareWith is an existing System whose protoactor runtime the new System reuses.
+	// Sharing saves 3 MB and 66,000 allocations for each simulated node. Both Systems must
+	// then run on the same goroutine. If ShareWith is nil, a new protoactor runtime is
+	// created.
 	ShareWith *System
 }
 
@@ -91,7 +93,7 @@ type System struct {
 	clock          ports.Clock
 	log            *slog.Logger
 	start          time.Time
-	shutdown       func() // stops the protoactor system; idempotent
+	shutdown       func() // stops the protoactor runtime; idempotent
 	actors         *actor.ActorSystem
 	root           *actor.RootContext
 	shards         []*shard
@@ -99,7 +101,7 @@ type System struct {
 	hot            *recent.Cache
 	directory      *directory
 	fence          ports.Fence                                           // nil if there are no other nodes
-	unconfirmed    unconfirmedTakeovers                                  // takeovers that other nodes have not confirmed
+	unconfirmed    unconfirmedTakeovers                                  // session takeovers that other nodes have not yet confirmed
 	isHome         func(tenant, session string) bool                     // if nil, every session id is accepted
 	rejectsResume  func(session string, issuedHere, connected bool) bool // if nil, all clients may resume
 	presence       ports.Presence                                        // may be nil
@@ -111,7 +113,7 @@ type System struct {
 	changes        pendingChanges
 	private        privateClaims
 	logins         logins
-	ping           *outbox.Frame // shared by all connections
+	ping           *outbox.Frame // ping frame shared by all connections
 	degradeNotices degradeNotices
 
 	traces         atomic.Pointer[[]ports.LiveTrace] // nil if there are no live traces
@@ -119,23 +121,23 @@ type System struct {
 	alive          atomic.Int64  // number of connection actors that have not stopped
 	millis         atomic.Uint32 // the node's running time at the last Tick; wraps around after 49 days
 	next           atomic.Uint32 // round-robin counter for assigning connections to shards
-	lastPanic      atomic.Int64  // Unix second of the last logged panic
-	moving         atomic.Int64  // number of connections that were asked to move
+	lastPanic      atomic.Int64  // time of the last logged panic, in Unix seconds
+	moving         atomic.Int64  // number of connections that were asked to move to another node
 	stuck          atomic.Int64  // total bytes queued in all outboxes because their sockets are full
 	backlogLimiter backlogLimiter
 	closing        sync.Once
 
 	// Owned by the caller of Tick.
-	runTime time.Duration // time between startup and the last Tick, excluding pauses
-	paused  time.Duration // total duration of the pauses excluded from runTime
+	runTime time.Duration // time between startup and the last Tick, excluding time while the process was paused
+	paused  time.Duration // total duration of the process pauses that are excluded from runTime
 
 	mu     sync.Mutex
 	random io.Reader  // guarded by mu
 	jitter *rand.Rand // guarded by mu
 }
 
-// timeouts holds the intervals that the sweep checks. The integer fields are in
-// milliseconds.
+// timeouts holds the time limits that each shard checks its connections against. The
+// integer fields are in milliseconds.
 type timeouts struct {
 	connect    int64
 	ping, pong int32
@@ -168,8 +170,8 @@ func NewSystem(config Config, deps Deps) (*System, error) {
 	if deps.ShareWith != nil {
 		s.actors, s.shutdown = deps.ShareWith.actors, func() {}
 	} else {
-		// Discard protoactor's log, which would report each panic at Info level before the
-		// shards' supervisor handles it.
+		// Discard protoactor's log output. Otherwise, protoactor would log each panic at
+		// Info level before the shards' supervisor handled it.
 		s.actors = actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger {
 			return slog.New(slog.DiscardHandler)
 		}))
@@ -184,8 +186,8 @@ func NewSystem(config Config, deps Deps) (*System, error) {
 	return s, nil
 }
 
-// dispatcherOptions returns the protoactor options that install Deps.Dispatch, or nil if it
-// is not set.
+// dispatcherOptions returns the protoactor options that install Deps.Dispatch. It returns
+// nil if Deps.Dispatch is not set.
 func dispatcherOptions(dispatch func(turn func())) []actor.PropsOption {
 	if dispatch == nil {
 		return nil
@@ -207,11 +209,11 @@ func (dispatcher) Throughput() int { return math.MaxInt }
 // AttachParams describes a connection that has completed its WebSocket handshake.
 type AttachParams struct {
 	Transport ports.Transport
-	Wire      ports.Wire // the format negotiated in the handshake
+	Wire      ports.Wire // the message format negotiated in the handshake
 	Tenant    string     // must have passed names.CheckTenant
 	Handshake ports.Handshake
-	// KeepsURL, if true, removes the URL from move requests, so that the client reconnects
-	// to its original URL.
+	// KeepsURL, if true, makes the client reconnect to its original URL when it is asked to
+	// move. The node then omits the target URL from move requests.
 	KeepsURL bool
 	// Age is the time that has passed since the handshake. It counts toward ConnectTimeout.
 	Age time.Duration
@@ -220,8 +222,8 @@ type AttachParams struct {
 	Bind func(*Conn)
 }
 
-// Attach creates a connection and starts its actor. The engine must call it before reading
-// the first frame, and must eventually call SocketEnded exactly once.
+// Attach creates a connection and starts its actor. The I/O engine must call Attach before
+// reading the first frame, and must eventually call SocketEnded exactly once.
 func (s *System) Attach(p AttachParams) *Conn {
 	sh := s.shards[int(s.next.Add(1))%len(s.shards)]
 	if s.rtt != nil {
@@ -231,10 +233,10 @@ func (s *System) Attach(p AttachParams) *Conn {
 		opened: s.clockMillis() - p.Age.Milliseconds(), session: session.New(s.config.sessions, p.Handshake)}
 	c.session.SwapStateTime(uint32(c.opened))
 	c.seen.Store(s.millis.Load())
-	c.pinged.Store(c.seen.Load() - 1) // differs from c.seen, which indicates that no ping is outstanding
+	c.pinged.Store(c.seen.Load() - 1) // any value other than c.seen means that no ping is outstanding
 	s.alive.Add(1)
 	p.Bind(c)
-	s.recorder.Opened() // must come before attach, because a sweep or a drain can close c once it is attached
+	s.recorder.Opened() // must precede shard.attach, after which a timeout sweep or a drain can close c
 	s.conns.Add(1)
 	sh.attach(c)
 	return c
@@ -269,8 +271,8 @@ func (s *System) logPanic(reason, message any) {
 	s.log.Error("actor failed", "node", s.config.Node, "err", reason, "event", fmt.Sprintf("%T", message), "stack", mailbox.PanicStack())
 }
 
-// Tick advances the coarse clock, expires old state and starts a sweep in each shard. The
-// node calls it every TickInterval.
+// Tick advances the coarse clock, expires old state and starts a timeout sweep in each
+// shard. The node calls it every TickInterval.
 func (s *System) Tick() {
 	t := s.clock.Now()
 	now := s.advanceClock(t.Sub(s.start))
@@ -281,7 +283,7 @@ func (s *System) Tick() {
 	s.hot.Expire(now - uint32(s.config.HotAge.Milliseconds()))
 	s.topics.expire(now)
 	for _, sh := range s.shards {
-		if !sh.sweeping.Swap(true) { // skip the shard if its previous sweep is still queued
+		if !sh.sweeping.Swap(true) { // skip the shard if its previous timeout sweep is still queued
 			sh.send(sweep{now})
 		}
 	}
@@ -339,9 +341,9 @@ func (s *System) DeliverPublication(tenant string, p *clientv1.Publication) {
 }
 
 // Lost records that this node missed publications on a channel with history. Delivery
-// continues after the position p. Each subscriber is notified of the gap at the point in
-// the sequence where it occurred. Lost must be called from the goroutine that calls Deliver
-// for the channel.
+// continues after the position p. Each subscriber is notified of the gap at the point where
+// the missing publications would have arrived. Lost must be called from the goroutine that
+// calls Deliver for the channel.
 func (s *System) Lost(tenant, channel string, p *clientv1.Position) {
 	t := s.topics.find(channelKey{tenant, channel})
 	if t == nil {
@@ -388,7 +390,7 @@ func (s *System) fanOut(d *delivery, m *clientv1.ServerMessage, slow SlowPolicy)
 	}
 }
 
-// sendToShards sends a delivery to each shard that has subscribers of its topic.
+// sendToShards sends d to each shard that has subscribers to d's topic.
 func (s *System) sendToShards(d *delivery) {
 	t := d.topic
 	for i := range t.shards {
@@ -424,9 +426,9 @@ func directMessage(data []byte) *clientv1.ServerMessage {
 	return &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Direct{Direct: &clientv1.Direct{Data: data}}}
 }
 
-// sendDirect queues a direct message and reports whether it succeeded. It fails if the
-// "connected" message has not been sent yet. Flushing is left to the shard, so that a burst
-// of messages requires only one write.
+// sendDirect queues a direct message for c and reports whether the message was queued. It
+// returns false if the "connected" message has not been sent yet. The shard flushes the
+// connection later, so that a burst of messages requires only one write.
 func (s *System) sendDirect(c *Conn, m *clientv1.ServerMessage) bool {
 	if !c.established.Load() || c.out.Sealed() {
 		return false
@@ -456,11 +458,11 @@ func (s *System) Conns() int { return int(s.conns.Load()) }
 // Stats holds the current counts and queue sizes of a System.
 type Stats struct {
 	Conns, Sessions, Users, Channels int
-	Actors                           int // connection actors; exceeds Conns only while some are stopping
-	Backlog                          int // publications waiting for shards
+	Actors                           int // number of connection actors; exceeds Conns only while some actors are stopping
+	Backlog                          int // number of publications waiting in the shards' queues
 	StuckBytes                       int // bytes queued because sockets are full; see Config.OutboxTotalBytes
 	HotBytes                         int // size of all hot buffers; see Config.HotTotalBytes
-	Moving                           int // connections that were asked to move
+	Moving                           int // number of connections that were asked to move to another node
 }
 
 // Stats returns the current statistics. It may be called at any time.
@@ -505,8 +507,8 @@ func (s *System) Close(ctx context.Context) error {
 }
 
 // maxIDAttempts limits the attempts to generate a session id that the placement ring
-// assigns to this node. The limit is high enough for any node that owns at least 1/700 of
-// the ring's keys.
+// assigns to this node. This many attempts are enough for any node that owns at least 1/700
+// of the ring's keys.
 const maxIDAttempts = 4096
 
 // newSessionID generates a session id. If possible, it chooses an id that the placement
@@ -520,10 +522,9 @@ func (s *System) newSessionID(tenant string) (id string) {
 	return id
 }
 
-// randomID returns 128 random bits, encoded as a valid NATS subject token. A leading '-'
-// would cause the id to be parsed as a command-line flag, so it is replaced with a letter.
-// Generating another id instead would change the ids that the simulator produces for a
-// given seed.
+// randomID returns 128 random bits, encoded as a valid NATS subject token. A leading '-' is
+// replaced with a letter, so that the id is not parsed as a command-line flag. Generating
+// another id instead would change the ids that the simulator produces for a given seed.
 func (s *System) randomID() string {
 	var id [16]byte
 	s.mu.Lock()

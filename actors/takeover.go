@@ -29,12 +29,12 @@ func (s *System) HandleTakeover(t ports.Takeover) {
 	s.sendTakeover(to, key, owner)
 }
 
-// ConfirmTakeover records that another node has acknowledged a takeover, which stops the retries. It
-// may be called from any goroutine.
+// ConfirmTakeover records that another node has acknowledged a session takeover, so that
+// the notification is no longer resent. It may be called from any goroutine.
 func (s *System) ConfirmTakeover(by string, t ports.Takeover) { s.unconfirmed.confirm(by, t) }
 
-// sendTakeover notifies the given node of a session's new owner. It does nothing if the
-// node name is empty or refers to this node.
+// sendTakeover notifies the given node that a new connection owns a session. It does
+// nothing if the node name is empty or is the local node's own name.
 func (s *System) sendTakeover(to string, key sessionKey, owner takeoverRank) {
 	if to == "" || to == s.config.Node || s.fence == nil {
 		return
@@ -44,7 +44,7 @@ func (s *System) sendTakeover(to string, key sessionKey, owner takeoverRank) {
 	s.fence.Takeover(to, t)
 }
 
-// resendTakeovers retries the takeovers that other nodes have not confirmed.
+// resendTakeovers resends the takeover notifications that other nodes have not confirmed.
 func (s *System) resendTakeovers(now time.Time) {
 	for _, t := range s.unconfirmed.dueRetries(now) {
 		s.fence.Takeover(t.to, t.Takeover)
@@ -67,7 +67,7 @@ func (d *directory) resolveTakeover(key sessionKey, theirs takeoverRank, self st
 		d.unlink(c)
 		return c, "", takeoverRank{}
 	}
-	absent := d.absent[key] // may be zero after a restart; record the takeover anyway, because a resume token from this node may be used twice
+	absent := d.absent[key] // may be zero after a restart; record the takeover anyway, because a client may use this node's resume token twice
 	switch {
 	case absent.holder == kicked:
 		return nil, "", takeoverRank{}
@@ -87,13 +87,13 @@ func (d *directory) resolveTakeover(key sessionKey, theirs takeoverRank, self st
 	return nil, theirs.Node, *absent.holder
 }
 
-// rank returns the takeover rank of a local connection. The caller must be the connection's
-// actor or hold directory.mu.
+// rank returns the value that orders c among the connections of its session. The caller
+// must be the connection's actor or hold directory.mu.
 func (c *Conn) rank(node string) takeoverRank {
 	return takeoverRank{Generation: c.generation, Since: c.since, Node: node}
 }
 
-// announceTakeover notifies the given node that c now owns its session.
+// announceTakeover notifies the given node that c is now the owner of c's session.
 func (s *System) announceTakeover(c *Conn, node string) {
 	s.sendTakeover(node, c.key(), c.rank(s.config.Node))
 }
@@ -133,9 +133,9 @@ func (s *System) HasRecentSession(tenant, session string) bool {
 	return s.directory.hasRecent(tenant, session)
 }
 
-// Session returns the connection's tenant, session id and user. ok is false before the
-// session opens and after a newer connection has taken it over. It may be called from any
-// goroutine.
+// Session returns the connection's tenant, session id and user. The last result is false
+// before the session opens and after a newer connection has taken the session over. This
+// method may be called from any goroutine.
 func (c *Conn) Session() (tenant, session, user string, ok bool) {
 	if !c.established.Load() {
 		return c.tenant, "", "", false
@@ -155,11 +155,11 @@ func (c *Conn) Session() (tenant, session, user string, ok bool) {
 // same token.
 type takeoverRank struct {
 	Generation uint64
-	Since      int64 // Unix milliseconds
+	Since      int64 // connect time, in Unix milliseconds
 	Node       string
 }
 
-// takeoverRankOf returns the rank of the connection that t announces.
+// takeoverRankOf returns the rank of the connection that took over the session in t.
 func takeoverRankOf(t ports.Takeover) takeoverRank {
 	return takeoverRank{t.Generation, t.Since, t.Node}
 }

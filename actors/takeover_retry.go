@@ -9,15 +9,17 @@ import (
 )
 
 const (
-	// takeoverRetryInterval is the delay before an unconfirmed takeover is sent again.
+	// takeoverRetryInterval is the delay before an unconfirmed takeover notification is
+	// sent again.
 	takeoverRetryInterval = 5 * time.Second
-	// maxRetriesPerTick limits the takeovers that are resent to one node in one Tick.
+	// maxRetriesPerTick limits the number of takeover notifications that are resent to one
+	// node in one Tick.
 	maxRetriesPerTick = 4096
-	// maxUnconfirmed limits the number of unconfirmed takeovers for one node. When the
-	// limit is exceeded, the oldest takeover is discarded. The old connection of that
-	// takeover's session then stays open until something else closes it.
+	// maxUnconfirmed limits the number of unconfirmed takeover notifications for one node.
+	// When the limit is exceeded, the oldest notification is discarded. The connection that
+	// it should have closed then stays open until something else closes it.
 	maxUnconfirmed = 1 << 16
-	// takeoverRetryTimeout is the time after which the node stops retrying a takeover.
+	// takeoverRetryTimeout is how long the node keeps resending a takeover notification.
 	takeoverRetryTimeout = time.Hour
 )
 
@@ -32,23 +34,23 @@ type unconfirmedTakeovers struct {
 
 func takeoverKey(t ports.Takeover) sessionKey { return sessionKey{t.Tenant, t.Session} }
 
-// nodeQueue holds the unconfirmed takeovers that were sent to a single node.
+// nodeQueue holds the takeover notifications that one node has not yet confirmed.
 type nodeQueue struct {
 	node       string
 	bySession  map[sessionKey]*sentTakeover
 	order      []*sentTakeover // oldest first; entries that are no longer in bySession are obsolete
-	responsive bool            // the node has confirmed a takeover since the last retry
-	nextRetry  time.Time       // time of the next retry while the node is unresponsive
+	responsive bool            // the receiving node has confirmed a takeover since the last retry
+	nextRetry  time.Time       // time of the next retry while the receiving node is unresponsive
 }
 
-// sentTakeover is a takeover that has been sent to a node.
+// sentTakeover is a session takeover notification that has been sent to another node.
 type sentTakeover struct {
 	ports.Takeover
 	to          string
-	first, last time.Time // when it was first and last sent
+	first, last time.Time // when the notification was first and last sent
 }
 
-// count returns the number of unconfirmed takeovers.
+// count returns the number of takeover notifications that have not been confirmed.
 func (u *unconfirmedTakeovers) count() (n int) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -66,7 +68,7 @@ func (u *unconfirmedTakeovers) find(node string) *nodeQueue {
 	return u.nodes[i]
 }
 
-// add records that a takeover is being sent to a node.
+// add records that a takeover notification is being sent to the given node.
 func (u *unconfirmedTakeovers) add(to string, t ports.Takeover, now time.Time) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -83,7 +85,8 @@ func (u *unconfirmedTakeovers) add(to string, t ports.Takeover, now time.Time) {
 	}
 }
 
-// dropOldest removes the oldest entry, which may already be obsolete.
+// dropOldest removes the oldest notification from the queue. That notification may already
+// be obsolete.
 func (q *nodeQueue) dropOldest() {
 	oldest := q.order[0]
 	q.order = q.order[1:]
@@ -92,7 +95,7 @@ func (q *nodeQueue) dropOldest() {
 	}
 }
 
-// confirm records that a node has acknowledged a takeover.
+// confirm records that the given node has acknowledged a takeover notification.
 func (u *unconfirmedTakeovers) confirm(by string, t ports.Takeover) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -106,9 +109,9 @@ func (u *unconfirmedTakeovers) confirm(by string, t ports.Takeover) {
 	}
 }
 
-// dueRetries returns the takeovers to resend now. An unresponsive node is sent one takeover
-// per retry interval. Once the node responds, it is sent all takeovers that are due, up to
-// maxRetriesPerTick.
+// dueRetries returns the takeover notifications to resend now. An unresponsive node is sent
+// one notification per retry interval. Once the node responds, it is sent all notifications
+// that are due, up to maxRetriesPerTick.
 func (u *unconfirmedTakeovers) dueRetries(now time.Time) (all []sentTakeover) {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -19,20 +19,23 @@ type topic struct {
 	key    channelKey
 	shards []subscriberList // indexed by shard number; each shard owns its own conns list
 
-	// Copied from the channel's rule. Written under topics.mu and read by Deliver.
+	// These fields are copied from the channel's rule. They are written while holding
+	// topics.mu and read by Deliver.
 	slow   atomic.Uint32 // SlowPolicy
 	sender atomic.Bool   // subscribers see the sender of each publication
 
-	// tail is nil if the channel does not have history. Every topic starts with a tail. If
-	// the broker reports that the channel does not have history, finishSubscribe removes
-	// the tail before the first subscriber joins.
+	// tail holds the channel's position and recent publications. It is nil if the channel
+	// does not have history. Every topic starts with a non-nil tail. If the broker reports
+	// that the channel does not have history, finishSubscribe clears this field before the
+	// first subscriber joins.
 	tail atomic.Pointer[recent.Tail]
-	// progress is indexed by shard number. For a channel with history, it is allocated
-	// before the first join.
+	// progress records how far each shard has processed the channel's publications, indexed
+	// by shard number. For a channel with history, it is allocated before the first
+	// subscriber joins.
 	progress []progress
 
 	view  *view                    // nil for the channel's main topic
-	views atomic.Pointer[[]*topic] // the views of a main topic; written under topics.mu
+	views atomic.Pointer[[]*topic] // the channel's additional topics (see view); set only on the main topic; written under topics.mu
 
 	// wires counts the subscribers that use each wire format, so that a publication is
 	// encoded only in the formats in use. It is written by adjustCount and read by Deliver.
@@ -49,8 +52,8 @@ type topic struct {
 }
 
 // subscriberList holds a topic's subscribers in one shard. The "live" field is len(conns)
-// plus the number of joins in progress. It is written by topic.adjustCount and read by
-// Deliver.
+// plus the number of connections that are still joining. That field is written by
+// topic.adjustCount and read by Deliver.
 type subscriberList struct {
 	conns []*Conn
 	live  atomic.Int32
@@ -125,9 +128,9 @@ func newTopics(broker ports.Broker, hot *recent.Cache, config *settings) *topics
 		lingering: lingerQueue{wait: uint32(config.Linger.Milliseconds()), limit: maxLingering}}
 }
 
-// acquire takes a reference to a channel's topic on behalf of c. The connection receives an
-// Acquired event, possibly before acquire returns. If the topic is new, acquire returns
-// fresh == true. The caller must then record its reference and call ts.subscribe.
+// acquire takes a reference to a channel's topic on behalf of c. The connection receives a
+// session.Acquired event, possibly before this method returns. If the topic is new, the
+// second result is true. The caller must then record its reference and call ts.subscribe.
 func (ts *topics) acquire(key channelKey, c *Conn, e session.Acquire) (t *topic, fresh bool) {
 	ts.mu.Lock()
 	t = ts.byKey[key]
@@ -171,7 +174,7 @@ func (ts *topics) finishSubscribe(t *topic, p *clientv1.Position, err error) {
 	if tail := t.tail.Load(); err == nil && p != nil {
 		tail.SetStart(p)
 		t.progress = make([]progress, len(t.shards))
-		defer ts.hot.Update(tail, false, 0) // the tail may have shrunk
+		defer ts.hot.Update(tail, false, 0) // the channel's hot buffer may have shrunk
 	} else {
 		t.tail.Store(nil)
 		ts.hot.Remove(tail)
@@ -203,14 +206,14 @@ func (ts *topics) unsubscribe(t *topic) {
 
 // release drops c's reference to t. Dropping the last reference ends the broker
 // subscription, after a delay of Config.Linger if the channel has history. If the
-// subscription is still pending, finishSubscribe ends it.
+// subscription is still pending, finishSubscribe ends it later.
 func (ts *topics) release(t *topic, c *Conn, now uint32) {
 	ts.mu.Lock()
 	t.waiters = slices.DeleteFunc(t.waiters, func(w waiter) bool { return w.conn == c })
 	t.refs--
 	var gone []*topic
 	switch {
-	case t.refs > 0 || !t.ready: // a failed topic is not ready and has already been removed
+	case t.refs > 0 || !t.ready: // a topic whose broker subscription failed is not ready and has already been removed
 	case t.tail.Load() == nil || ts.lingering.wait == 0:
 		gone = []*topic{t}
 	default:
@@ -219,14 +222,15 @@ func (ts *topics) release(t *topic, c *Conn, now uint32) {
 	ts.removeAndUnlock(gone)
 }
 
-// expire releases the topics that have lingered long enough. Tick calls it.
+// expire releases the topics that have had no subscribers for Config.Linger. Tick calls it.
 func (ts *topics) expire(now uint32) {
 	ts.mu.Lock()
 	gone := ts.lingering.popExpired(now)
 	ts.removeAndUnlock(gone)
 }
 
-// close releases all lingering topics and disables lingering.
+// close releases all topics that are being retained without subscribers, and stops
+// retaining such topics.
 func (ts *topics) close() {
 	ts.mu.Lock()
 	ts.lingering.wait = 0
