@@ -13,7 +13,7 @@ import (
 // backlogLimiter holds the state for enforcing Config.OutboxTotalBytes.
 type backlogLimiter struct {
 	running atomic.Bool
-	backoff atomic.Bool // set if the last attempt to shrink backlogs freed too few bytes; cleared by Tick
+	backoff atomic.Bool // set if the last attempt to shrink backlogs freed too few bytes; prevents further attempts until the next Tick
 }
 
 // outboxBounds returns the per-connection outbox limit, along with the node-wide counter of

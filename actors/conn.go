@@ -374,8 +374,8 @@ func (c *Conn) put(f *outbox.Frame) (first bool, err error) {
 	return first, err
 }
 
-// flush writes the connection's queued frames to its transport. It is for callers outside
-// the connection's actor. If the transport panics, only this connection is closed.
+// flush starts writing the connection's queued frames to its transport. It is for callers
+// outside the connection's actor. If the transport panics, only this connection is closed.
 func (c *Conn) flush() {
 	defer func() {
 		if reason := recover(); reason != nil {

@@ -249,15 +249,15 @@ func (ts *topics) removeAndUnlock(gone []*topic) {
 	}
 }
 
-// applyRule copies the settings from the channel's current rule. The caller must hold
-// topics.mu.
+// applyRule copies the settings from the channel's current rule into t. The caller must
+// hold topics.mu.
 func (t *topic) applyRule(config *settings) {
-	rule, _ := config.rule(t.key.channel) // the zero Rule applies if no rule matches anymore
+	rule, _ := config.rule(t.key.channel) // if no rule matches the channel anymore, the zero Rule applies
 	t.slow.Store(uint32(rule.Slow))
 	t.sender.Store(rule.Sender)
 }
 
-// applyRules updates every topic after the rules have changed.
+// applyRules updates every topic after the channel rules have changed.
 func (ts *topics) applyRules() {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
@@ -273,7 +273,8 @@ func (ts *topics) find(key channelKey) *topic {
 	return ts.byKey[key]
 }
 
-// count returns the number of topics, including lingering topics.
+// count returns the number of topics, including those that are being retained without
+// subscribers.
 func (ts *topics) count() int {
 	ts.mu.RLock()
 	defer ts.mu.RUnlock()

@@ -11,8 +11,8 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// isTracing reports whether debug logging or a live trace is enabled. Callers check it
-// first, so tracing costs almost nothing while it is off.
+// isTracing reports whether debug logging or a live trace is enabled. Callers check this
+// before building a trace event, so tracing costs almost nothing while it is off.
 func (s *System) isTracing() bool {
 	return s.traces.Load() != nil || s.log.Enabled(context.Background(), slog.LevelDebug)
 }
@@ -47,8 +47,9 @@ func (c *Conn) traceToken(e session.Verified) {
 }
 
 // commandSource returns an event that identifies the commands that may receive a reply when
-// e is handled. Opened and Decided events complete queued commands. The session discards
-// those commands as it handles the event, so they must be captured in advance.
+// e is handled. Opened and Decided events complete commands that the session has queued.
+// The session discards those commands while it handles e, so they must be captured in
+// advance.
 func (c *Conn) commandSource(e session.Event) session.Event {
 	switch e := e.(type) {
 	case session.Opened:

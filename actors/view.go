@@ -25,26 +25,26 @@ const (
 	maxSkipTime = 10_000
 )
 
-// view holds the state of a topic whose subscribers use a filter or start at the newest
-// publication. Such a topic shares the broker subscription and the tail of the channel's
-// main topic, which is stored in topics.byKey. A filter is evaluated once for all
-// subscribers that share it, and unfiltered subscribers are not slowed down.
+// view holds the state of an additional topic for subscribers that use a filter or start at
+// the newest publication. Such a topic shares the broker subscription and the recent.Tail
+// of the channel's main topic, which is stored in topics.byKey. A filter is evaluated once
+// for all subscribers that share it, and unfiltered subscribers are not slowed down.
 type view struct {
 	// Immutable.
 	main      *topic // the channel's main topic
 	selection session.Selection
 
 	// Owned by the goroutine that calls Deliver.
-	skipped    int    // publications excluded since the last message to the subscribers
+	skipped    int    // number of publications that the filter has excluded since the last message to the subscribers
 	lastSent   uint32 // value of System.millis when the last message was sent to the subscribers
-	completeTo uint64 // during a resync, the subscribers have received all matching publications up to this seq
+	completeTo uint64 // while resyncing after lost publications, the subscribers have all matching publications up to this seq
 
-	resyncing atomic.Int32 // number of shards that have not yet processed a resync
+	resyncing atomic.Int32 // number of shards that have not yet processed a resyncResult message
 }
 
-// acquireView returns the topic for a subscriber with the given selection and takes a
-// reference to that topic. If the selection includes every publication, the result is t
-// itself. Calling adjustCount with -1 releases the reference.
+// acquireView returns the topic that serves subscribers with the given filter and recovery
+// mode, and takes a reference to that topic. If the selection includes every publication,
+// the result is t itself. Calling adjustCount with -1 releases the reference.
 func (ts *topics) acquireView(t *topic, selection session.Selection, now uint32) (*topic, error) {
 	tail := t.tail.Load()
 	selection.Latest = selection.Latest && tail != nil
@@ -89,7 +89,7 @@ func (ts *topics) releaseView(v *topic) {
 	t.views.Store(&views)
 }
 
-// viewList returns the views of a channel's main topic.
+// viewList returns the additional topics (views) that belong to the channel's main topic t.
 func (t *topic) viewList() []*topic {
 	if views := t.views.Load(); views != nil {
 		return *views
@@ -132,9 +132,9 @@ func (t *topic) subscribersIn(shard int) int {
 }
 
 // viewsFor returns the views that should receive d. A publication is sent to the views
-// whose filters match its tags. A notice of lost publications is sent to all views except
-// those that use recover:latest. Those views receive the newest publication instead (see
-// resyncLatest).
+// whose filters match its tags. A notice of lost publications is sent to every view that
+// does not use recover:latest. Views that do use recover:latest receive the newest
+// publication instead (see resyncLatest).
 func (s *System) viewsFor(d *delivery, m *clientv1.ServerMessage) (views []*topic) {
 	if m.GetPublication() != nil {
 		return s.matchingViews(d.topic, d.item, m.GetPublication().GetTags())
@@ -149,8 +149,8 @@ func (s *System) viewsFor(d *delivery, m *clientv1.ServerMessage) (views []*topi
 	return views
 }
 
-// matchingViews returns the views whose filters match a publication's tags. It also sends
-// any position updates that are due to the remaining views.
+// matchingViews returns the views whose filters match a publication's tags. It also sends a
+// position update to each of the other views if an update is due.
 func (s *System) matchingViews(t *topic, it *recent.Item, all map[string]string) (fit []*topic) {
 	now := s.millis.Load()
 	for _, v := range t.viewList() {
@@ -165,8 +165,8 @@ func (s *System) matchingViews(t *topic, it *recent.Item, all map[string]string)
 		if it != nil {
 			it.Filtered.Add(uint32(v.subscriberCount()))
 		}
-		// A position update must not be sent ahead of the publication that a resync is
-		// still searching for.
+		// Do not send a position update while a resync is still searching for a missed
+		// publication, because the update must not arrive before that publication.
 		if v.view.skipped++; it != nil && v.view.resyncing.Load() == 0 && (v.view.skipped >= maxSkipped || now-v.view.lastSent >= maxSkipTime) {
 			v.view.skipped, v.view.lastSent = 0, now
 			s.sendPosition(v, it, &clientv1.Position{Incarnation: it.Tail.SnapshotSince(nil).Position.GetIncarnation(), Seq: it.Seq})
@@ -175,14 +175,14 @@ func (s *System) matchingViews(t *topic, it *recent.Item, all map[string]string)
 	return fit
 }
 
-// sendPosition sends the position p to v's subscribers. The update takes the place of the
-// given item in the delivery order.
+// sendPosition sends the channel position p to v's subscribers. This update takes the place
+// of the given history item in the delivery order.
 func (s *System) sendPosition(v *topic, it *recent.Item, p *clientv1.Position) {
 	s.sendToShards(&delivery{topic: v, item: it, frames: s.positionFrames(v, p, true), notice: true})
 }
 
-// positionFrames encodes a position update in each wire format that the view's subscribers
-// use. recovered is false if the subscribers have lost publications.
+// positionFrames encodes a position update in each wire format that v's subscribers use.
+// The "recovered" argument is false if the subscribers have lost publications.
 func (s *System) positionFrames(v *topic, p *clientv1.Position, recovered bool) (frames [ports.WireCount]*outbox.Frame) {
 	for i := range frames {
 		if v.wires[i].Load() > 0 {
@@ -221,8 +221,8 @@ func (s *shard) joinAtLatest(r *recovery) {
 	s.completeLatest(r, now)
 }
 
-// fetchNewest requests the channel's newest publication from the broker. Concurrent joins
-// in the shard share one request.
+// fetchNewest requests the channel's newest publication from the broker. Clients in the
+// same shard that subscribe concurrently share one request.
 func (s *shard) fetchNewest(r *recovery) {
 	r.fetches++
 	waiting := s.newestWaiters[r.tail]
@@ -286,7 +286,7 @@ func (s *shard) completeLatest(r *recovery, now recent.Snapshot) {
 }
 
 // listRecovered queues the first frames of a subscription and adds the client to the
-// subscribers at the snapshot's position.
+// subscriber list. Live delivery starts at the snapshot's position.
 func (s *shard) listRecovered(r *recovery, now recent.Snapshot, frames []*outbox.Frame) {
 	if !s.putExtra(r.conn, frames) {
 		s.joinWithoutRecovery(r, now)
@@ -313,7 +313,7 @@ func (s *System) resyncLatest(v *topic, loss *recent.Item) {
 	v.view.resyncing.Add(int32(len(s.shards)))
 	s.broker.History(v.key.tenant, newestQuery(v.key), func(h *clientv1.History, err error) {
 		d := &delivery{topic: v, item: loss, notice: true}
-		if err != nil { // report the gap now, because the next publication may be a long time away
+		if err != nil { // report the gap now, because the next publication may not arrive for a long time
 			d.frames = s.positionFrames(v, loss.Position, false)
 		} else if it, _ := loss.Tail.SeedNewest(h, s.millis.Load(), true); it != nil { // nil if the channel is empty or a newer publication exists
 			d.item, d.notice = it, false
@@ -327,11 +327,11 @@ func (s *System) resyncLatest(v *topic, loss *recent.Item) {
 	})
 }
 
-// handleResync delivers the result of a resync, unless a newer item has already been sent
-// to the shard.
+// handleResync delivers the publication that was fetched after this node lost publications.
+// It does nothing if a newer history item has already been sent to the shard.
 func (s *shard) handleResync(m resyncResult) {
 	if s.fanouts[m.topic] != nil {
-		s.send(m) // retry after the fan-out in progress, to preserve the order
+		s.send(m) // retry after the current fan-out has finished, to keep the publications in order
 		return
 	}
 	if m.topic.progress[s.number].sent.Load() <= m.item.Serial {

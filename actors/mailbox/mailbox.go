@@ -40,7 +40,7 @@ func (s *stack[E]) popAll() (oldest *envelope[E]) {
 type Actor[E any] interface {
 	// Handle processes one event. It must not block.
 	Handle(e E)
-	// Fail is called if Handle panics while processing e, and must stop the actor. It can
+	// Fail is called if Handle panics while processing e. Fail must stop the actor, and may
 	// call PanicStack to locate the panic. The rest of the current batch of events is
 	// discarded.
 	Fail(reason any, e E)
@@ -53,7 +53,7 @@ type Actor[E any] interface {
 // The queue is unbounded, so senders must limit how many events they post.
 type Mailbox[E any] struct {
 	inbox   stack[E]
-	batch   *envelope[E] // events removed from inbox but not yet handled; owned by the running goroutine
+	batch   *envelope[E] // events removed from m.inbox but not yet handled; owned by the goroutine that is running the actor
 	running atomic.Bool
 }
 
@@ -76,7 +76,8 @@ func (m *Mailbox[E]) Post(e E, actor Actor[E]) {
 	}
 }
 
-// run handles all queued events. If hasFirst is true, it starts with the given event.
+// run handles all queued events. If hasFirst is true, it handles the event in the first
+// argument before the queued events.
 func (m *Mailbox[E]) run(first E, hasFirst bool, actor Actor[E]) {
 	current := first
 	defer func() {
@@ -88,7 +89,7 @@ func (m *Mailbox[E]) run(first E, hasFirst bool, actor Actor[E]) {
 	if hasFirst {
 		actor.Handle(first)
 	}
-	const yieldEvery = 300 // events between yields to other goroutines; protoactor's default throughput
+	const yieldEvery = 300 // number of events to handle before yielding to other goroutines; the same as protoactor's default
 	for i := 1; ; i++ {
 		if i%yieldEvery == 0 {
 			runtime.Gosched()

@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// maxFrames limits the length of a logged stack trace. The outer frames are the same for
-// every panic.
+// maxFrames limits the number of stack frames in a logged stack trace. The outer frames can
+// be omitted because they are the same for every panic.
 const maxFrames = 16
 
 // PanicStack returns the stack trace of the panic that was just recovered, as a single line
-// with the innermost frame first. The same bug always produces the same line. It must be
-// called before the deferred function that recovered the panic returns.
+// with the innermost frame first. The same bug always produces the same line. Call
+// PanicStack from the deferred function that recovered the panic.
 func PanicStack() string {
 	callers := make([]uintptr, 64)
 	frames := runtime.CallersFrames(callers[:runtime.Callers(1, callers)])

@@ -2,7 +2,7 @@ package outbox
 
 import "hawser/actors/session"
 
-// Losses counts the frames that an outbox dropped, by policy.
+// Losses counts the frames that an outbox dropped under each slow-client policy.
 type Losses struct{ Conflated, Oldest int }
 
 // PutDropping is like TryPut, but drops publications to make room for f. It first drops
@@ -34,8 +34,8 @@ func (o *Outbox) PutDropping(f *Frame, b Bounds) (first bool, lost Losses, err e
 	return false, lost, ErrOverflow
 }
 
-// DropLossy drops every frame whose policy allows dropping, except frames that are
-// currently being written. It returns the number of bytes freed and the number of bytes
+// DropLossy drops every frame whose slow-client policy allows dropping, except frames that
+// are currently being written. It returns the number of bytes freed and the number of bytes
 // still queued.
 func (o *Outbox) DropLossy() (lost Losses, freed, left int) {
 	o.mu.Lock()
@@ -53,7 +53,7 @@ func (o *Outbox) DropLossy() (lost Losses, freed, left int) {
 }
 
 // Stuck returns the number of bytes that are queued because the socket is full, as reported
-// to Bounds.Meter. It returns 0 for a sealed outbox, whose connection is already closing.
+// to Bounds.Meter. It returns 0 after Seal, because the connection is then already closing.
 func (o *Outbox) Stuck() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -110,8 +110,8 @@ func (o *Outbox) droppableBytes() (bytes int) {
 
 // dropFrames removes the frames that shouldDrop selects. It considers only unwritten frames
 // before the given end index and visits them from newest to oldest. The remaining frames
-// are shifted toward that index, so the cost does not depend on the number of frames after
-// the index.
+// are shifted toward that index, so the running time does not depend on the number of
+// frames after the index.
 func (o *Outbox) dropFrames(end int, shouldDrop func(*Frame) bool) (dropped int) {
 	q := o.queue
 	unstarted, to := q.firstUnstarted(), end

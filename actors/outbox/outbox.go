@@ -34,24 +34,24 @@ var (
 	ErrSealed   = errors.New("outbox: close frame already queued")
 )
 
-// errDropped is returned by PutDropping if the new frame itself was dropped under the
-// channel's policy.
+// errDropped is returned by PutDropping if the frame being added was itself dropped under
+// its channel's slow-client policy.
 var errDropped = errors.New("outbox: publication dropped for a slow client")
 
-// frameQueue holds the frames of a non-empty Outbox. The offset field is the number of
-// bytes of the first frame that have already been written. Queues are pooled, and an idle
-// Outbox does not have one.
+// frameQueue holds the frames of a non-empty Outbox. The offset field counts how many bytes
+// of the first frame have already been written. Queues are pooled, and an idle Outbox does
+// not hold a queue.
 type frameQueue struct {
 	frames  []*Frame
 	head    int // index of the first frame that is not fully written
 	offset  int
 	writing int  // number of frames that DrainUnlocked is currently writing
-	lossy   int  // number of queued frames whose policy allows dropping them
+	lossy   int  // number of queued frames that may be dropped if the client is slow
 	full    bool // a write was incomplete because the socket was full
 
 	meter      *atomic.Int64 // node-wide count of bytes queued for full sockets, or nil
-	metered    int32         // number of bytes that this queue has added to the meter field
-	extraBytes int32         // unwritten bytes from PutExtra, which are exempt from the limit
+	metered    int32         // number of bytes that this queue has added to q.meter
+	extraBytes int32         // unwritten bytes queued by PutExtra, which do not count against the outbox size limit
 }
 
 var queuePool = sync.Pool{New: func() any { return new(frameQueue) }}
@@ -66,13 +66,13 @@ type Outbox struct {
 	mu        sync.Mutex
 	sealed    bool        // guarded by mu; a close frame is queued and nothing may follow it
 	abandoned bool        // guarded by mu; the socket is closed
-	bytes     int32       // guarded by mu; bytes queued but not yet written
+	bytes     int32       // guarded by mu; total size of the data that is queued but not yet written
 	queue     *frameQueue // guarded by mu; nil when empty
 }
 
-// Put queues f. If the outbox was empty, Put returns first == true, and the caller must
-// flush the socket. If f would cause the outbox to exceed limitBytes, Put returns
-// ErrOverflow without queuing it. The caller must then handle the slow client. An empty
+// Put queues f. The first result is true if the outbox was empty, in which case the caller
+// must flush the socket. If f would cause the outbox to exceed limitBytes, Put returns
+// ErrOverflow without queuing f. The caller must then handle the slow client. An empty
 // outbox accepts a frame of any size.
 func (o *Outbox) Put(f *Frame, limitBytes int) (first bool, err error) {
 	return o.TryPut(f, Bounds{Bytes: limitBytes})
@@ -80,7 +80,7 @@ func (o *Outbox) Put(f *Frame, limitBytes int) (first bool, err error) {
 
 // Bounds holds the size limit of an outbox, along with a counter that all outboxes share.
 type Bounds struct {
-	Bytes int           // limit for one outbox
+	Bytes int           // size limit for one outbox
 	Meter *atomic.Int64 // total bytes queued in all outboxes because their sockets are full; may be nil
 }
 
@@ -102,8 +102,8 @@ func (o *Outbox) hasRoomFor(f *Frame, limitBytes int) bool {
 	return o.queue == nil || o.bytes == 0 || o.excessBytes(f, limitBytes) <= 0
 }
 
-// excessBytes returns how many bytes over the limit the outbox would be after queuing f. The
-// queue must not be empty.
+// excessBytes returns the number of bytes by which the outbox would exceed limitBytes after
+// queuing f. The queue must not be empty.
 func (o *Outbox) excessBytes(f *Frame, limitBytes int) int {
 	return int(o.bytes) + f.Len() - limitBytes - int(o.queue.extraBytes)
 }
@@ -167,11 +167,11 @@ func (q *frameQueue) append(f *Frame) {
 	q.frames = append(q.frames, f)
 }
 
-// Seal queues the final frames regardless of the limit and makes the outbox reject all
-// later frames. If discard is true, Seal first drops the queued frames, except those that
-// are being written. Dropping them is necessary because a slow client would otherwise never
-// receive the close frame. Seal returns the number of dropped frames. Subsequent calls have
-// no effect.
+// Seal queues the connection's final frames, ignoring the size limit, and makes the outbox
+// reject all later frames. If discard is true, Seal first drops the queued frames, except
+// those that are being written. Dropping them is necessary because a slow client would
+// otherwise never receive the close frame. Seal returns the number of dropped frames.
+// Subsequent calls have no effect.
 func (o *Outbox) Seal(discard bool, last ...*Frame) (dropped int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -201,7 +201,7 @@ func (o *Outbox) discard() (dropped int) {
 	return dropped
 }
 
-// firstUnstarted returns the index of the first frame that no write has touched yet.
+// firstUnstarted returns the index of the first frame that has not started to be written.
 // Earlier frames cannot be dropped.
 func (q *frameQueue) firstUnstarted() int {
 	if q.offset > 0 && q.writing == 0 {
@@ -210,7 +210,7 @@ func (q *frameQueue) firstUnstarted() int {
 	return q.head + q.writing
 }
 
-// subtractFrame updates the counters for a dropped frame.
+// subtractFrame updates the outbox's counters after f has been dropped.
 func (o *Outbox) subtractFrame(f *Frame) {
 	o.bytes -= int32(f.Len())
 	if f.Slow != session.SlowDisconnect {
@@ -218,8 +218,8 @@ func (o *Outbox) subtractFrame(f *Frame) {
 	}
 }
 
-// finishRemoval must be called after frames are dropped. It releases the queue if it is
-// empty, and otherwise updates the meter.
+// finishRemoval must be called after frames are dropped. It releases the queue if the queue
+// is empty, and otherwise updates the node-wide count of bytes queued for full sockets.
 func (o *Outbox) finishRemoval() {
 	q := o.queue
 	if q.head == len(q.frames) {
@@ -252,8 +252,8 @@ type batch struct{ bufs [MaxBatch][]byte }
 var batchPool = sync.Pool{New: func() any { return new(batch) }}
 
 // Writer writes batches of frames to a socket. WriteBatch returns the number of bytes
-// written, which is less than the total if the socket is full. It must not block when
-// called by Drain, which holds the outbox's lock.
+// written, which is less than the size of the batch if the socket is full. WriteBatch must
+// not block when called by Drain, which holds the outbox's lock.
 type Writer interface {
 	WriteBatch(bufs [][]byte) (n int, err error)
 }
@@ -307,8 +307,8 @@ func (o *Outbox) DrainUnlocked(w Writer) error {
 	}
 }
 
-// beginWrite returns the next batch and marks it as being written, so that its frames are
-// not dropped.
+// beginWrite returns the next batch of frames and marks those frames as being written, so
+// that they are not dropped.
 func (o *Outbox) beginWrite(bufs [][]byte) [][]byte {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -372,8 +372,8 @@ func (o *Outbox) advance(n int) {
 	}
 }
 
-// Abandon discards all frames and seals the outbox. It returns the number of unsent frames.
-// It is called when the socket has closed.
+// Abandon discards all frames and makes the outbox reject further frames. It returns the
+// number of unsent frames. It is called when the socket has closed.
 func (o *Outbox) Abandon() (dropped int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -399,8 +399,8 @@ func (o *Outbox) WhileOpen(f func()) {
 }
 
 // reportStuck updates the node-wide counter with the number of bytes that are in this queue
-// because the socket is full. The number is zero until a write stalls, so clients that keep
-// up do not incur any atomic operations.
+// because the socket is full. The number is zero until a write stalls, so clients that read
+// fast enough do not cause any atomic operations.
 func (q *frameQueue) reportStuck(bytes int32) {
 	if q.meter != nil && bytes != q.metered {
 		q.meter.Add(int64(bytes - q.metered))

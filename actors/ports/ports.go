@@ -25,16 +25,16 @@ type Broker interface {
 	// Unsubscribe releases a subscription. It is called exactly once for each Subscribe
 	// that succeeded.
 	Unsubscribe(tenant, channel string)
-	// Fetch reads the publications that follow the given position, in order. The result may
-	// not include the newest publication. However, it extends at least to the last
+	// Fetch reads the publications that follow the given position, in order. The result
+	// might not include the newest publication. However, it extends at least to the last
 	// publication that was passed to System.Deliver before the call. The done callback is
 	// called exactly once, on any goroutine, possibly before Fetch returns. The pubs slice
 	// may be shared with other callers.
 	//
 	// The recovered argument is false if the broker cannot prove that the result is
 	// complete. This happens if the position has been trimmed from the history, belongs to
-	// another epoch or lies past the end. Any error is a StatusError with code 503, which
-	// indicates that the request can be retried later.
+	// another epoch or lies past the end of the history. Any error is a StatusError with
+	// code 503, which indicates that the request can be retried later.
 	Fetch(tenant, channel string, since *clientv1.Position, done func(pubs []*clientv1.Publication, recovered bool, err error))
 	// History reads one page of a channel's history. The session has already validated q,
 	// whose limit is between 1 and 1000. The done callback is called exactly once, on any
@@ -77,7 +77,7 @@ type Fence interface {
 // Takeover announces that a connection now owns a session.
 type Takeover struct {
 	Tenant, Session string
-	Generation      uint64 // the connection's generation
+	Generation      uint64 // the connection's generation, which increases with each new connection of the session
 	Since           int64  // connect time in Unix milliseconds; the latest connection owns the session
 	Node            string // the node that hosts the connection
 }
@@ -90,8 +90,9 @@ type Journal interface {
 	// (see StatusError). Open returns the handle to pass to Closed, or nil if there is
 	// nothing to close.
 	Open(o OpenRecord, done func(err error)) JournalHandle
-	// Closed records the end of a connection. It is called once for each non-nil handle. It
-	// returns the traceparent of the connection's trace, or "" if there is none.
+	// Closed records the end of a connection. It is called once for each non-nil handle
+	// that Open returned. It returns the traceparent of the connection's trace, or "" if
+	// there is none.
 	Closed(a JournalHandle, c CloseRecord) (trace string)
 }
 
@@ -104,13 +105,13 @@ type SessionRef struct {
 	Generation            uint64
 }
 
-// Key returns "tenant/session", the sort key of session listings.
+// Key returns "tenant/session", which is used to sort lists of sessions.
 func (s SessionRef) Key() string { return s.Tenant + "/" + s.Session }
 
 // CloseRecord is the Journal's record of a closed connection.
 type CloseRecord struct {
 	SessionRef
-	Claims []byte // as in OpenRecord, but from the most recent token
+	Claims []byte // like OpenRecord.Claims, but taken from the client's most recent token
 	Code   cause.Code
 	End    cause.End
 	Socket uint64 // the kernel's id for the socket (SO_COOKIE), or 0 if unknown
@@ -123,17 +124,17 @@ type OpenRecord struct {
 	SessionRef
 	Claims                    []byte // JSON object with the user's claims to pass to the backend, or nil
 	Remote                    string // the client's address, from the handshake
-	ClientName, ClientVersion string // as reported by the client
+	ClientName, ClientVersion string // the name and version that the client reported
 	Trace                     string // the client's traceparent, if any
 	Resumed                   bool   // true if the session had an earlier connection
-	From                      string // if Resumed, the node that issued the resume token; empty if unknown
-	// Restores is set when an open connection is recorded again because other nodes may
-	// have recorded it as lost. It is the connection's existing handle, which remains
-	// valid. It is nil for a new connection.
+	From                      string // for a resumed session, the node that issued the resume token; empty if unknown
+	// Restores is the existing journal handle of an open connection that is being recorded
+	// again, because other nodes may have recorded the connection as lost. The handle
+	// remains valid. Restores is nil for a new connection.
 	Restores JournalHandle
 }
 
-// These types are part of the interfaces in this package. They are declared in package
+// These types are used by the interfaces in this package. They are declared in package
 // session, which cannot import package ports. An error returned by any of the interfaces
 // should implement StatusError. Any other error reaches the client as code 500.
 type (
@@ -156,8 +157,8 @@ type Authenticator interface {
 type Decider interface {
 	// Connect authorizes a client that is connecting or has sent a new token.
 	Connect(l LoginRequest, done func(Identity, error))
-	// Decide authorizes a subscribe or publish command. If data is not nil, it replaces the
-	// data that the client published.
+	// Decide authorizes a subscribe or publish command. If the callback receives non-nil
+	// data, that data replaces the data that the client published.
 	Decide(q DecisionRequest, done func(data []byte, err error))
 }
 
@@ -169,7 +170,7 @@ type LoginRequest struct {
 	ClientName, ClientVersion string
 	Trace                     string   // the client's traceparent, if any
 	Refresh                   bool     // true if a connected client has sent a new token
-	Renewal                   bool     // true if the node is repeating the request because the login is about to expire
+	Renewal                   bool     // true if the node is repeating an earlier connect hook request because the client's login is about to expire
 	Identity                  Identity // the identity from the token; zero if the client did not send a token
 }
 
@@ -182,7 +183,7 @@ type DecisionRequest struct {
 	Subscribe             bool   // true for subscribe, false for publish
 	Channel               string
 	Data                  []byte // the publication's data
-	Required              bool   // true if the hook is the publication's destination, so the command must fail if the hook is unavailable
+	Required              bool   // true if the publication is sent only to the hook, so the command must fail if the hook is unavailable
 }
 
 // Transport is the socket side of a connection. The I/O engine implements it. Its methods
@@ -191,7 +192,7 @@ type Transport interface {
 	// Flush starts writing the contents of the outbox.
 	Flush()
 	// Finish writes the rest of the outbox, which ends with a close frame. It closes the
-	// socket when the peer's close frame arrives or a deadline passes. The engine then
+	// socket when the peer's close frame arrives or a deadline passes. The I/O engine then
 	// calls Conn.SocketClosed. Finish is called a second time if the connection's actor
 	// panics while closing.
 	Finish()
@@ -200,8 +201,8 @@ type Transport interface {
 // RTTMeter measures the round-trip time of pings for groups of similar clients. Its methods
 // are cheap, never block and are safe for concurrent use. rtt.Meter implements it.
 type RTTMeter interface {
-	// Enter assigns a client to a group by its tenant and address. The caller must call
-	// Leave when the client disconnects.
+	// Enter assigns a client to a measurement group based on the client's tenant and
+	// address. The caller must call Leave when the client disconnects.
 	Enter(tenant, remote string) (group uint16)
 	Leave(group uint16)
 	// Ping returns a ping frame that contains the current time.
@@ -213,8 +214,8 @@ type RTTMeter interface {
 // Encoder builds WebSocket frames, so that the actors do not depend on the framing. Frames
 // are immutable and shared between connections.
 type Encoder interface {
-	// Message encodes a server message as a data frame in the format w. It must return a
-	// new frame on every call, because the caller stores the channel in the frame.
+	// Message encodes m as a WebSocket data frame in the wire format w. It must return a
+	// new Frame on every call, because the caller stores channel information in the Frame.
 	Message(w Wire, m *clientv1.ServerMessage) *outbox.Frame
 	// Ping, Pong and Close return control frames (RFC 6455 §5.5).
 	Ping() *outbox.Frame
@@ -234,11 +235,11 @@ type Resumer interface {
 // ResumeState is the content of a resume token.
 type ResumeState struct {
 	Session, Tenant, User string
-	Generation            uint64    // the session's next connection gets a higher generation
-	Node                  string    // the issuing node, which is notified of a takeover; empty if unknown
-	Issued                time.Time // connect time, to the millisecond; the next connection is ordered after it
-	Stale                 bool      // set by the Open method if the token is older than the resume window
-	CheckIssuer           bool      // set by the Open method if the token is stale but the issuing node may still have a record of the session
+	Generation            uint64    // generation of the connection that received the token; the session's next connection gets a higher one
+	Node                  string    // the node that issued the token, which is notified when the session is resumed; empty if unknown
+	Issued                time.Time // connect time, to the millisecond; the session's next connection ranks as later than this time
+	Stale                 bool      // set by Resumer.Open if the token is older than the resume window
+	CheckIssuer           bool      // set by Resumer.Open if the token is stale but the issuing node may still have a record of the session
 	MustConfirm           bool      // set along with CheckIssuer if the token must be rejected when the issuing node does not respond
 }
 
@@ -251,8 +252,9 @@ type Presence interface {
 	// connection. The claims argument is a JSON object with the user's public claims, or
 	// nil. Calling Enter again with the same generation updates the claims.
 	Enter(tenant, channel, session, user string, claims []byte, generation uint64)
-	// Leave undoes Enter. It does nothing if there was no matching Enter. forGood is true
-	// if the session left deliberately, and false if it lost its connection and may resume.
+	// Leave undoes Enter. It does nothing if there was no matching Enter. The forGood
+	// argument is true if the session left deliberately, and false if the session lost its
+	// connection and may resume.
 	Leave(tenant, channel, session, user string, generation uint64, forGood bool)
 	// Watch starts calling System.PresenceChanged for a channel. The calls stop when every
 	// Watch has been matched by an Unwatch.
@@ -277,11 +279,11 @@ type Grants interface {
 // GrantScope identifies the server-side subscription that a grant covers.
 type GrantScope struct {
 	Tenant, User, Session, Channel string
-	// ByLogin is true if the connect hook created the subscription. The hook lists its
-	// channels again whenever it approves a connection. Such a grant is therefore honored
-	// only if the current connection was accepted without the hook's approval, for example
-	// during a hook outage. In a call to IsGranted, ByLogin is true if the hook approved
-	// the current connection.
+	// ByLogin is true if the connect hook created the subscription. The hook returns its
+	// list of channels again whenever it approves a connection. A grant for such a
+	// subscription is therefore honored only if the current connection was accepted without
+	// the hook's approval, for example during a hook outage. In a call to IsGranted,
+	// ByLogin is true if the hook approved the current connection.
 	ByLogin bool
 }
 
@@ -297,8 +299,8 @@ type Recorder interface {
 	// Closed records the end of a connection. The trace argument is the traceparent that
 	// Journal.Closed returned.
 	Closed(c cause.Code, end cause.End, lived time.Duration, trace string)
-	// Entered records a state change and the time that the connection spent in the previous
-	// state.
+	// Entered records that a connection has changed state, along with the time that it
+	// spent in the previous state.
 	Entered(from, to session.State, after time.Duration)
 	Command(kind string)
 	CommandError(code uint32)
@@ -317,8 +319,8 @@ type Recovery string
 
 // Recovery outcomes, used as metric label values.
 const (
-	RecoveredHot     Recovery = "hot"     // served from the node's memory
-	RecoveredFetched Recovery = "fetched" // served by reading from the broker
+	RecoveredHot     Recovery = "hot"     // the missed publications were served from the node's memory
+	RecoveredFetched Recovery = "fetched" // the missed publications were read from the broker
 	Unrecovered      Recovery = "lost"    // the client received recovered:false
 	RecoveryRefused  Recovery = "refused" // the broker was unavailable; the client received error 503
 )
@@ -335,8 +337,8 @@ const (
 	DropClosed DropReason = "closed"        // the connection was already closing
 	DropPanic  DropReason = "panic"         // an actor panicked, which indicates a bug
 
-	DropOldest    DropReason = "drop_oldest" // dropped for a slow client under SlowDropOldest
-	DropConflated DropReason = "conflated"   // dropped for a slow client under SlowConflate
+	DropOldest    DropReason = "drop_oldest" // the publication was dropped for a slow client under SlowDropOldest
+	DropConflated DropReason = "conflated"   // the publication was dropped for a slow client under SlowConflate
 )
 
 // DropReasons lists every DropReason value.

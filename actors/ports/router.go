@@ -8,15 +8,15 @@ type Router interface {
 	// Call starts an RPC. If the method has no route, Call does nothing and returns false.
 	Call(c Call) bool
 	// ControlStream applies flow control to a connection's streaming RPC. It allows the
-	// service to send the given number of additional responses. If end == true,
-	// ControlStream cancels the RPC, and only the final response follows. The call has no
-	// effect if the RPC has already ended.
+	// service to send the given number of additional responses. If end is true,
+	// ControlStream cancels the RPC, and only the final response follows. ControlStream has
+	// no effect if the RPC has already ended.
 	ControlStream(conn any, id uint32, messages int, end bool)
 	// EndStreams ends all of a connection's streaming RPCs with the given StatusError and
 	// returns their ids. Unary calls continue.
 	EndStreams(conn any, why error) (ids []uint32)
-	// Authenticates reports whether a service must authenticate an anonymous connection
-	// before its session opens.
+	// Authenticates reports whether a gRPC service must authenticate an anonymous
+	// connection before the connection's session opens.
 	Authenticates() bool
 	// Leave cancels all RPCs of a connection that has closed.
 	Leave(conn any)
@@ -33,14 +33,14 @@ type Call struct {
 	Claims                []byte // the user's claims to pass to the backend, or nil
 	Data                  []byte
 	// Unauthenticated is true if no service has authenticated the connection yet. The
-	// Router must then reject every call except calls to a route that authenticates
-	// clients. This includes calls whose method does not match any route.
+	// Router must then accept only calls to a route that authenticates clients. It must
+	// reject all other calls, even if their method does not match any route.
 	Unauthenticated bool
-	// Stream is the initial number of responses that the client will accept, or 0 for a
-	// unary call.
+	// Stream is the number of responses that the client initially accepts from a streaming
+	// RPC. It is 0 for a unary call.
 	Stream int
-	// Respond delivers the responses. It is called on any goroutine, but never
-	// concurrently. Every call ends with a final response that has More == false.
+	// Respond delivers a response to the client. It may be called on any goroutine, but
+	// never concurrently. Every RPC ends with a final response that has More == false.
 	Respond func(Response)
 	// HasRoom reports whether the connection's outbox has room for the given number of bytes.
 	// A streaming RPC uses it to pause while the client is behind.
@@ -56,6 +56,7 @@ type Response struct {
 	// is the user id that the service returned, if any.
 	Authenticated bool
 	User          string
-	// Close, if not zero, closes the connection with this cause after the response is sent.
+	// Close, if not zero, is the cause with which to close the connection after the
+	// response is sent.
 	Close cause.Code
 }

@@ -4,18 +4,20 @@ package ports
 // User, Session and Channel is set.
 type TraceTarget struct{ Tenant, User, Session, Channel string }
 
-// LiveTrace is a live trace that an operator has started. Emit receives each event that
-// matches the target. Emit may be called from any goroutine and must not block.
+// LiveTrace is a real-time trace of a user, session or channel that an operator has
+// started. Emit receives each event that matches the target. Emit may be called from any
+// goroutine and must not block.
 type LiveTrace struct {
 	TraceTarget
 	Emit func(TraceEvent)
 }
 
-// TraceEvent is an event in a live trace of a client or a channel.
+// TraceEvent describes something that happened to a client or on a channel that is being
+// traced.
 type TraceEvent struct {
-	SessionRef        // the client; zero for an event about a whole channel
+	SessionRef        // identifies the client; zero for an event about a whole channel
 	Channel    string // empty if the event does not involve a channel
-	Kind       string // for example "subscribed"
+	Kind       string // type of event, for example "subscribed"
 	Detail     string // human-readable description
 	Seq        uint64 // sequence number of the publication, if the channel has history
 	// Reached counts the connections that received a publication. Missed counts the
@@ -24,7 +26,8 @@ type TraceEvent struct {
 	Reached, Missed int
 }
 
-// Matches reports whether the client event h belongs in a trace of t.
+// Matches reports whether the client event h concerns the user, session or channel that t
+// selects.
 func (t TraceTarget) Matches(h *TraceEvent) bool {
 	switch {
 	case t.Tenant != h.Tenant:

@@ -10,8 +10,8 @@ type Wire struct {
 	// because connections with their own compression contexts could not share frames.
 	Deflate bool
 	// Bytes makes the JSON protocol send publication data as base64 instead of as a JSON
-	// value. Package actors sets it from the channel's rule. It is not a property of the
-	// connection, so Index ignores it.
+	// value. Package actors sets this field from the channel's rule. The field is not a
+	// property of the connection, so Index ignores it.
 	Bytes bool
 }
 

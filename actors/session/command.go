@@ -29,9 +29,9 @@ func KindOf(m *clientv1.ClientMessage) string {
 	return "unknown"
 }
 
-// DescribeCommand returns the name and channel of a failed command, given its id and the
-// event e that caused the failure. The results are empty if the event does not identify
-// them.
+// DescribeCommand returns the name and channel of a failed command, given the command's id
+// and the event e that caused the failure. The results are empty if e does not identify the
+// command.
 func DescribeCommand(e Event, id uint32) (command, channel string) {
 	switch e := e.(type) {
 	case Received:
@@ -56,8 +56,8 @@ func DescribeCommand(e Event, id uint32) (command, channel string) {
 	return "", ""
 }
 
-// PendingDecisions returns the commands that are waiting for the backend's decision. Only
-// the id, the kind and the channel of each command are guaranteed to be set.
+// PendingDecisions returns the commands that are waiting for the backend to authorize them.
+// Only the id, the kind and the channel of each command are guaranteed to be set.
 func (s *Session) PendingDecisions() (commands []*clientv1.ClientMessage) {
 	if s.transient == nil {
 		return nil

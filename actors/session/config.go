@@ -23,7 +23,7 @@ const (
 // Config holds the protocol settings for all sessions of a node. It is embedded in
 // actors.Config. See Check for the valid ranges.
 type Config struct {
-	// Node is the node name shown to clients and in logs. It is required.
+	// Node is the name of this node, as shown to clients and in logs. It is required.
 	Node string
 	// PingInterval is how long a client may be idle before the node pings it. The default
 	// is 25s, because some mobile NATs drop a flow after 30s of inactivity.
@@ -80,7 +80,7 @@ func DefaultConfig() Config {
 
 // The valid range for intervals and timeouts.
 const (
-	MinInterval = 20 * time.Millisecond // the timeout scan is too coarse for shorter intervals
+	MinInterval = 20 * time.Millisecond // the periodic scan for timeouts is not precise enough for shorter intervals
 	MaxInterval = time.Hour
 )
 
@@ -123,9 +123,9 @@ type Settings struct {
 	paths    []pathSettings   // one entry for each of Config.Paths
 }
 
-// NewSettings combines c with two functions that return values that can change at run time.
-// The rule function looks up a channel's rule. The degraded function returns the reason why
-// the node is degraded, or "" if it is healthy.
+// NewSettings combines c with two functions that supply the settings that can change at run
+// time. The "rule" function looks up a channel's rule. The "degraded" function returns the
+// reason why the node is degraded, or "" if the node is healthy.
 func NewSettings(c Config, rule func(channel string) (r Rule, known bool), degraded func() (reason string)) *Settings {
 	s := &Settings{Config: c, rule: rule, degraded: degraded, limits: &clientv1.Limits{MessageBytes: uint64(c.MaxMessageBytes), Channels: uint32(c.MaxChannels)}}
 	if c.RateMessages > 0 {

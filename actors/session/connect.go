@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// maxClientName is the maximum length of a client's name and of its version, in bytes.
+	// maxClientName is the maximum length in bytes of the name that a client reports. The
+	// same limit applies to the client's version.
 	maxClientName = 64
 	// maxQueued limits the commands that are queued while the connect command is being
 	// processed. Further commands fail with error 429.
@@ -23,7 +24,7 @@ const (
 // transient holds state that a session uses only while it is connecting or waiting for the
 // backend to authorize commands.
 type transient struct {
-	// Used until the session is open.
+	// These fields are used only until the session is open.
 	handshake Handshake
 	connect   *clientv1.Connect
 	trace     string // traceparent from the connect command or the handshake
@@ -32,8 +33,8 @@ type transient struct {
 	opening   bool     // true once the Open effect has been emitted
 	channels  []string // channels to subscribe to when the session opens, regardless of channel rules
 
-	// Used while the session is open.
-	decisions []pendingDecision // in order of arrival
+	// This field is used while the session is open.
+	decisions []pendingDecision // commands that are waiting for the backend's authorization, in order of arrival
 }
 
 func (s *Session) connect(m *clientv1.ClientMessage, out []Effect) []Effect {
@@ -67,11 +68,11 @@ func (s *Session) handleVerified(e Verified, out []Effect) []Effect {
 		return s.finishRefresh(e, out)
 	}
 	if s.phase != phaseVerifying || s.transient.opening {
-		return out // duplicate result
+		return out // ignore a duplicate result
 	}
 	if e.Err != nil {
 		out = s.rejectConnect(cause.BadToken, e.ID, e.Err, out)
-		if s.closeCause == cause.Overload { // the client sees Overload, but the recorded cause is more specific
+		if s.closeCause == cause.Overload { // the client receives cause.Overload, but the node records a more specific cause
 			s.closeCause = cause.AuthUnavailable
 		}
 		return out
@@ -88,7 +89,7 @@ func (s *Session) IsOpening() bool { return s.phase == phaseVerifying && s.trans
 
 func (s *Session) handleOpened(e Opened, out []Effect) []Effect {
 	if !s.IsOpening() || s.awaitsLogin() {
-		return out // duplicate result
+		return out // ignore a duplicate result
 	}
 	if e.Err != nil {
 		return s.rejectConnect(cause.Overload, e.ID, e.Err, out)
@@ -124,7 +125,7 @@ func (s *Session) connectedMessage(e Opened) *clientv1.ServerMessage {
 }
 
 // rejectConnect fails the connect command with err and closes the connection with the given
-// code. If err is temporary, it uses cause.Overload instead.
+// code. If err is temporary, the close code is cause.Overload instead.
 func (s *Session) rejectConnect(code cause.Code, id uint32, err error, out []Effect) []Effect {
 	reply := errorReplyFor(id, err)
 	if reply.Message.GetError().Temporary {

@@ -13,12 +13,12 @@ type pendingDecision struct {
 	channel   string
 	subscribe *clientv1.Subscribe // nil for a publish command
 	selection Selection           // set for a subscribe command
-	byApp     bool                // false if only a grant can authorize the command
+	byApp     bool                // true if the backend may authorize the command; false if only a grant can
 	publish   Publish
-	decision  *Decided // nil until the decision arrives
-	// withdrawn is set if the client received a reply before the decision arrived. The
-	// backend is still processing the request, so the request counts toward the limit on
-	// pending decisions until the backend responds.
+	decision  *Decided // nil until the backend's decision arrives
+	// withdrawn is true if the client's command was answered before the backend's decision
+	// arrived. The backend is still processing the request, so the request counts toward
+	// the limit on pending decisions until the backend responds.
 	withdrawn bool
 }
 
@@ -49,14 +49,14 @@ func (s *Session) handleDecided(e Decided, out []Effect) []Effect {
 		return out
 	case s.transient.decisions[i].withdrawn:
 		s.transient.decisions = slices.Delete(s.transient.decisions, i, i+1)
-	case s.transient.decisions[i].decision == nil: // already set if the backend has unsubscribed the client
+	case s.transient.decisions[i].decision == nil: // the decision is already set if the backend has unsubscribed the client
 		s.transient.decisions[i].decision = &e
 	}
 	return s.runDecided(out)
 }
 
-// runDecided executes pending commands in order. It stops at the first command that is
-// still waiting for a decision.
+// runDecided executes, in order, the pending commands that the backend has decided on. It
+// stops at the first command that is still waiting for a decision.
 func (s *Session) runDecided(out []Effect) []Effect {
 	for {
 		i := slices.IndexFunc(s.transient.decisions, func(q pendingDecision) bool { return !q.withdrawn })
@@ -71,7 +71,7 @@ func (s *Session) runDecided(out []Effect) []Effect {
 	return out
 }
 
-// releaseTransient frees the transient state if it is empty.
+// releaseTransient frees s.transient if it no longer holds any state.
 func (s *Session) releaseTransient() {
 	if len(s.transient.decisions)+len(s.transient.channels) == 0 {
 		s.transient = nil
@@ -79,8 +79,8 @@ func (s *Session) releaseTransient() {
 }
 
 // applyDecision executes or rejects a command according to the backend's decision. It
-// repeats the checks whose results may have changed in the meantime, such as the channel
-// limit.
+// repeats the checks whose results may have changed in the meantime, such as the limit on
+// subscriptions per connection.
 func (s *Session) applyDecision(q pendingDecision, out []Effect) []Effect {
 	if s.superseded {
 		return append(out, rejectSuperseded(q.id))

@@ -15,9 +15,9 @@ type Effect interface{ effect() }
 type (
 	// Reply queues a message for the client.
 	Reply struct{ Message *clientv1.ServerMessage }
-	// LargeReply queues a message that may exceed the outbox limit. It may use the extra
-	// space reserved for recovery. If it still does not fit, the client receives an error
-	// instead.
+	// LargeReply queues a message that may exceed the outbox limit. The message may use the
+	// extra space reserved for recovering missed publications. If it still does not fit,
+	// the client receives an error instead.
 	LargeReply struct{ Message *clientv1.ServerMessage }
 	// Pong responds to a ping frame.
 	Pong struct{ Payload []byte }
@@ -32,8 +32,8 @@ type (
 		ClientName, ClientVersion, Trace string
 	}
 	// Open resumes or creates the connection's session, records the connection in the
-	// journal, and then fences any older connection of the session. The result is an Opened
-	// event.
+	// journal, and then disables any older connection of the session. The result is an
+	// Opened event.
 	Open struct {
 		ID            uint32
 		User          string
@@ -43,7 +43,7 @@ type (
 		ClientVersion string
 		Trace         string // the client's traceparent, if any
 		Expires       time.Time
-		Epoch         uint64 // copied from Verified
+		Epoch         uint64 // copied from Verified.Epoch
 	}
 	// SetExpiry changes the expiry time of the connection's token.
 	SetExpiry struct{ Expires time.Time }
@@ -59,8 +59,8 @@ type (
 		Trace     string // the publication's traceparent, if any
 		Data      []byte // the publication's data
 		Grant     string // grant from an earlier server-side subscription, if any
-		GrantOnly bool   // reject an invalid grant without calling the backend
-		Required  bool   // the hook is the publication's destination, so it must respond
+		GrantOnly bool   // if true, an invalid grant is rejected without calling the backend
+		Required  bool   // true if the publication is sent only to the hook, so the hook must respond
 		ByLogin   bool   // the connect hook approved this connection; see ports.GrantScope
 	}
 	// Acquire takes a reference to the node's broker subscription for a channel. The result
@@ -68,10 +68,10 @@ type (
 	Acquire struct {
 		Channel   string
 		Attempt   uint32
-		Since     *clientv1.Position // nil for no recovery; copied into the Acquired event, along with Selection
+		Since     *clientv1.Position // position to recover from, or nil; Since and Selection are copied into the Acquired event
 		Selection Selection
 	}
-	// Release undoes an Acquire, even if the Acquire failed.
+	// Release drops the reference that an Acquire effect took, even if the Acquire failed.
 	Release struct{ Channel string }
 	// Join adds the connection to a channel's subscribers. The shard replies to the command
 	// with a "subscribed" message before it sends any publication. On failure, the result
@@ -93,18 +93,18 @@ type (
 	Leave struct {
 		Channel string
 		ID      uint32
-		Error   *clientv1.Error // the reason; nil if the client unsubscribed
-		Quiet   bool            // do not notify the client, because a Join follows
+		Error   *clientv1.Error // why the server ended the subscription; nil if the client unsubscribed
+		Quiet   bool            // if true, the client is not notified, because a Join effect follows
 	}
-	// EnterPresence adds the session to a channel's members, or updates its claims if it is
-	// already a member. LeavePresence removes it.
+	// EnterPresence adds the session to a channel's members, or updates the session's
+	// claims if it is already a member. LeavePresence removes the session from the members.
 	EnterPresence struct {
 		Channel string
 		Claims  []byte // the user's public claims
 	}
 	LeavePresence struct{ Channel string }
-	// ReadPresence reads the members of a channel. The shard sends the reply, which keeps
-	// it in order relative to the join and leave events.
+	// ReadPresence reads the members of a channel. The shard sends the reply, so that the
+	// reply stays in order with the channel's join and leave events.
 	ReadPresence struct {
 		ID      uint32
 		Channel string
@@ -112,8 +112,8 @@ type (
 	// ReadHistory reads one page of a channel's history. The result is a HistoryRead event.
 	ReadHistory struct {
 		ID     uint32
-		Query  *clientv1.GetHistory // the limit is between 1 and maxPage
-		Filter *tags.Filter         // returned in HistoryRead
+		Query  *clientv1.GetHistory // Query.Limit is between 1 and maxPage
+		Filter *tags.Filter         // copied into the HistoryRead event
 	}
 	// Publish sends a publication to its destination. The result is a Published event.
 	Publish struct {
@@ -132,7 +132,7 @@ type (
 		Path   string // copied from Handshake.Path
 		Trace  string // the client's traceparent, if any
 		Data   []byte
-		Stream uint32 // initial number of responses allowed; 0 for a unary call
+		Stream uint32 // number of responses that the client initially accepts; 0 for a unary call
 		// Unauthenticated, if true, allows the request only if its method authenticates the
 		// client.
 		Unauthenticated bool
@@ -140,12 +140,13 @@ type (
 	// ControlStream applies flow control to a streaming RPC.
 	ControlStream struct {
 		ID       uint32
-		Messages uint32 // number of additional responses allowed
+		Messages uint32 // number of additional responses that the client accepts
 		End      bool   // cancel the RPC; a final Responded event follows
 	}
-	// AwaitMove sets the deadline for a moving connection. If the connection is still open
-	// at the deadline, the session receives a Disconnect event that contains cause.Moved
-	// and the URL. Until then, the Move message, if any, is resent periodically.
+	// AwaitMove sets the deadline for a client to move to another node. If the connection
+	// is still open at the deadline, the session receives a Disconnect event that contains
+	// cause.Moved and the URL. Until then, the Move message, if any, is resent
+	// periodically.
 	AwaitMove struct {
 		Within time.Duration
 		URL    string
@@ -157,13 +158,13 @@ type (
 		RetryAfter time.Duration
 		URL        string
 	}
-	// Ended is the final effect. The caller must leave all channels, release all broker
-	// subscriptions and record the close cause.
+	// Ended is the last effect that a session emits. The caller must leave all channels,
+	// release all broker subscriptions and record the close cause.
 	Ended struct {
 		Code     cause.Code
 		End      cause.End
 		Socket   uint64   // copied from SocketClosed
-		Channels []string // channels that were acquired and not yet released
+		Channels []string // channels whose broker subscriptions were acquired and not yet released
 		Present  []string // channels that list the session as a presence member
 	}
 )

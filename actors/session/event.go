@@ -26,15 +26,15 @@ type (
 		Payload []byte
 		Now     time.Time
 	}
-	// PongFrame is a WebSocket pong that counts against the rate limit because it arrived
-	// in the same tick as another frame. See actors.Conn.Pong.
+	// PongFrame is a WebSocket pong that counts against the client's rate limit because it
+	// arrived in the same clock tick as another frame. See actors.Conn.Pong.
 	PongFrame struct{ Now time.Time }
 	// Verified is the result of Authenticate.
 	Verified struct {
 		ID       uint32 // id of the client's command
 		Refresh  bool
 		Identity Identity
-		Epoch    uint64 // invalidation epoch of the hook request; 0 if no hook was called
+		Epoch    uint64 // used to detect permission changes since the hook request; 0 if no hook was called
 		Err      error
 		Now      time.Time
 	}
@@ -57,7 +57,7 @@ type (
 	Acquired struct {
 		Channel   string
 		Attempt   uint32
-		Since     *clientv1.Position // copied from Acquire, along with Selection
+		Since     *clientv1.Position // Since and Selection are copied from the Acquire effect
 		Selection Selection
 		Err       error
 	}
@@ -140,7 +140,7 @@ func (SocketClosed) event() {}
 // value selects all of them.
 type Selection struct {
 	Filter *tags.Filter // nil matches every publication
-	Latest bool         // start with the newest publication and skip older missed publications
+	Latest bool         // if true, start with the newest publication and skip older missed publications
 }
 
 // Identity describes the bearer of a verified token.
@@ -148,7 +148,7 @@ type Identity struct {
 	User    string    // empty for an anonymous client
 	Expires time.Time // zero if the token never expires
 	// Subscribe and Publish list the channel patterns (see names.Match) that the token
-	// grants. They apply to channels whose rule is ByToken.
+	// grants access to. They apply to channels whose access level is ByToken.
 	Subscribe, Publish []string
 	// Channels lists the server-side subscriptions to create as soon as the client
 	// connects. ByApp is true if the connect hook supplied the list, even if the list is
@@ -158,8 +158,8 @@ type Identity struct {
 	// Claims holds the claims that other clients may see, or nil. It is a JSON object of at
 	// most 1 KiB with no surrounding whitespace.
 	Claims []byte
-	// Private holds the claims that are passed to the backend, in the same format as
-	// Claims.
+	// Private holds the token claims that are passed to the backend. It has the same format
+	// as the Claims field.
 	Private []byte
 }
 

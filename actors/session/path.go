@@ -9,10 +9,10 @@ import (
 	"hawser/proto/names"
 )
 
-// Path restricts clients that connect to a URL with a suffix after /ws/TENANT/.
+// Path holds the restrictions for clients whose URL has a suffix after /ws/TENANT/.
 type Path struct {
-	Pattern  string   // matched against the suffix with names.MatchPath
-	Channels []string // patterns of the channels that these clients may use; empty allows all
+	Pattern  string   // matched against the URL suffix with names.MatchPath
+	Channels []string // patterns of the channels that clients on this path may use; empty allows all channels
 	// Nonzero values override the Config fields of the same names.
 	MaxChannels, RateMessages, RateBurst, RateBytes int
 }
@@ -60,8 +60,8 @@ func (s *Settings) forPath(path string) *Settings {
 			}
 		}
 	}
-	// The node that accepted the socket allows this path, but this node's configuration
-	// does not list it. Deny access to all channels.
+	// The node that accepted the socket allows this URL path, but the local configuration
+	// does not list the path. Deny access to all channels.
 	c := s.Config
 	c.Paths = nil
 	return NewSettings(c, func(string) (Rule, bool) { return Rule{}, false }, s.degraded)

@@ -20,10 +20,10 @@ func (s *Session) spendBytes(now time.Time, bytes int) bool {
 // later.
 const setupCommands = 4
 
-// spendSetup charges a subscription-related command to the separate allowance for such
-// commands. It reports whether the allowance was sufficient. The allowance is sized for
-// MaxChannels and takes a minute to refill, so a client cannot use it for a sustained
-// flood.
+// spendSetup charges a subscription-related command to the separate rate limit allowance
+// for such commands. It reports whether the allowance was sufficient. The allowance is
+// sized for MaxChannels and takes a minute to refill, so a client cannot use it for a
+// sustained flood of commands.
 func (s *Session) spendSetup(now time.Time, m *clientv1.ClientMessage) bool {
 	switch m.Body.(type) {
 	case *clientv1.ClientMessage_Subscribe, *clientv1.ClientMessage_Unsubscribe, *clientv1.ClientMessage_Presence, *clientv1.ClientMessage_History:
@@ -49,8 +49,8 @@ func (s *Session) spendMessage(now time.Time) bool {
 }
 
 const (
-	// noticeTime is the grace period for a client to receive its first 429 error and slow
-	// down.
+	// noticeTime is the grace period during which a client can receive its first 429 (rate
+	// limit) error and slow down.
 	noticeTime = 2 // seconds
 	// earlyWeight and fullWeight are the strikes (penalty points) added for each command
 	// over the rate limit. earlyWeight applies during noticeTime, and fullWeight applies
@@ -58,8 +58,8 @@ const (
 	earlyWeight, fullWeight = 1, 3
 )
 
-// strikeWeight returns the number of strikes that a command over the rate limit adds at the
-// given time.
+// strikeWeight returns the number of penalty points for a command that exceeds the rate
+// limit at the given time.
 func (s *Session) strikeWeight(now time.Time) uint32 {
 	if s.warnedAt == 0 || uint16(now.Unix())-s.warnedAt <= noticeTime {
 		return earlyWeight
@@ -74,7 +74,7 @@ func (s *Session) strikeWeight(now time.Time) uint32 {
 func (s *Session) rejectOverRate(now time.Time, id uint32, out []Effect) []Effect {
 	if s.warnedAt == 0 {
 		if s.warnedAt = uint16(now.Unix()); s.warnedAt == 0 {
-			s.warnedAt-- // 0 is reserved for a client that has never been warned
+			s.warnedAt-- // avoid 0, which means that the client has never received a 429 error
 		}
 	}
 	if s.strikes += s.strikeWeight(now); int(s.strikes) > fullWeight*max(s.config.RateBurst, 1) {
@@ -98,8 +98,8 @@ func (b *bucket) takeTokens(now time.Time, n, perSecond, burst int) bool {
 	cost := int64(n) * int64(time.Second) / int64(perSecond)
 	depth := int64(burst) * int64(time.Second) / int64(perSecond)
 	next := max(b.fullAt, t) + cost
-	// A full bucket accepts any cost, even if its balance becomes negative. Otherwise a
-	// message larger than the burst size could never be sent.
+	// A full token bucket accepts a request for any number of tokens, even if its balance
+	// becomes negative. Otherwise a message larger than the burst size could never be sent.
 	if next-t > depth && b.fullAt > t {
 		return false
 	}
@@ -118,15 +118,15 @@ type allowance uint32
 // allowanceTime is the time that an empty rate limit allowance takes to refill.
 const allowanceTime = time.Minute
 
-// takeToken removes one token from an allowance of the given size and reports whether a token
-// was available.
+// takeToken removes one token from a, whose capacity is the given size. It reports whether
+// a token was available.
 func (a *allowance) takeToken(now time.Time, size int) bool {
 	const span = uint32(allowanceTime / time.Millisecond)
 	t := uint32(now.UnixMilli())
 	cost := max(span/uint32(max(size, 1)), 1)
 	debt := uint32(*a) - t // milliseconds until the allowance is full
 	if *a == 0 || debt > span {
-		debt = 0 // never used, or already full
+		debt = 0 // the allowance has never been used or is already full
 	}
 	if debt+cost > span {
 		return false

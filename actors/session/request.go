@@ -77,7 +77,7 @@ func (s *Session) handleRPC(m *clientv1.ClientMessage, out []Effect) []Effect {
 
 func (s *Session) handleResponded(e Responded, out []Effect) []Effect {
 	if s.inFlight == 0 {
-		return out // duplicate result
+		return out // ignore a duplicate result
 	}
 	reply := &clientv1.ServerMessage{Id: e.ID, Body: &clientv1.ServerMessage_Rpc{Rpc: &clientv1.RpcResult{Data: e.Data, More: e.More}}}
 	if e.More {
@@ -146,7 +146,7 @@ func (s *Session) handleHistory(id uint32, q *clientv1.GetHistory, out []Effect)
 
 func (s *Session) handleHistoryRead(e HistoryRead, out []Effect) []Effect {
 	if s.inFlight == 0 {
-		return out // duplicate result
+		return out // ignore a duplicate result
 	}
 	s.inFlight--
 	if e.Err != nil {

@@ -17,8 +17,8 @@ import (
 //
 // The session remains in phaseVerifying until Opened.
 type (
-	// Reserved is the result of Open if a service must authenticate the connection. It
-	// holds the values for the "connected" message.
+	// Reserved is the result of Open if a gRPC service must first authenticate the
+	// connection. It holds the values for the "connected" message.
 	Reserved struct {
 		Open                 Open
 		Session, ResumeToken string
@@ -33,15 +33,15 @@ type (
 	}
 	// Challenge sends the "connected" message to a client that has not logged in yet.
 	Challenge struct{ Message *clientv1.ServerMessage }
-	// Register completes an Open with the user id that the service returned. The result is
-	// an Opened event.
+	// Register finishes opening the session, using the user id that the authenticating
+	// service returned. The result is an Opened event.
 	Register struct {
 		Open    Open
 		Resumed bool
 		From    string
 	}
-	// CompleteLogin finishes the login. From then on, the client may receive unsolicited
-	// messages.
+	// CompleteLogin finishes a login by RPC. From then on, the client may receive
+	// unsolicited messages.
 	CompleteLogin struct{}
 )
 
@@ -52,11 +52,11 @@ func (Register) effect()      {}
 func (CompleteLogin) effect() {}
 
 // ErrUnauthenticated rejects a command from a client that has not logged in yet. SDKs
-// resubscribe immediately after reconnecting, so the error is marked temporary to make them
-// retry.
+// resubscribe immediately after reconnecting, so the error is marked temporary to make the
+// SDKs retry.
 var ErrUnauthenticated = status.Temporary(status.Unauthorized, "not authenticated: call the authentication method first")
 
-// login holds the state of a login by RPC between Reserved and Opened.
+// login holds the state of a login by RPC, from the Reserved event until the Opened event.
 type login struct {
 	reserved Reserved
 	accepted bool
@@ -95,7 +95,7 @@ func (s *Session) handleAccepted(e Accepted, out []Effect) []Effect {
 		l := s.transient.login
 		s.user, l.accepted, l.response = e.User, true, s.handleResponded(e.Response, nil)
 		open := l.reserved.Open
-		open.ID, open.User = e.Response.ID, e.User // a journal error is reported as the RPC's error
+		open.ID, open.User = e.Response.ID, e.User // use the RPC's id, so that a journal error is reported as the RPC's error
 		return append(out, Register{Open: open, Resumed: l.reserved.Resumed, From: l.reserved.From})
 	}
 	if e.User != "" && e.User != s.user {

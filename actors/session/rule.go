@@ -12,14 +12,14 @@ type Rule struct {
 	Pattern     string // see names.Match
 	Subscribe   Access
 	Publish     Access
-	Destination Destination // where client publications go, unless Publish is Refuse
+	Destination Destination // where clients' publications are sent; ignored if the Publish field is Refuse
 	Slow        SlowPolicy  // how to treat clients that read too slowly
 	Degraded    Degraded    // how to treat commands while the node is degraded
-	History     bool        // publications are stored, so a history outage (DegradedHistory) affects the channel
-	Presence    bool        // members are tracked and visible to clients that may subscribe
+	History     bool        // the channel stores its publications, so a history outage (DegradedHistory) affects it
+	Presence    bool        // the channel tracks its members and shows them to clients that may subscribe
 	Sender      bool        // subscribers can see the sender of each publication
 	Tags        bool        // clients may attach tags to their publications
-	Bytes       bool        // JSON clients always receive the data as bytes
+	Bytes       bool        // JSON clients always receive publication data as base64-encoded bytes
 }
 
 // FindRule returns the first rule that matches the given channel.
@@ -37,10 +37,10 @@ type Access uint8
 
 // Access levels.
 const (
-	Refuse  Access = iota // no client
-	Allow                 // every connected client
-	ByToken               // clients whose token grants access to the channel
-	ByApp                 // clients that the backend authorizes; the backend is called for each command
+	Refuse  Access = iota // no client has access
+	Allow                 // every connected client has access
+	ByToken               // a client has access if its token lists the channel
+	ByApp                 // a client has access if the backend allows it; the backend is called for each command
 )
 
 // Destination specifies where a client's publication is sent.
@@ -48,9 +48,9 @@ type Destination uint8
 
 // Destinations for client publications.
 const (
-	ToApp     Destination = iota // the backend, on the NATS subject hw.in.<tenant>.<channel>
-	ToChannel                    // all subscribers of the channel
-	ToHook                       // only the hook that authorizes the publication; requires ByApp
+	ToApp     Destination = iota // sent to the backend, on the NATS subject hw.in.<tenant>.<channel>
+	ToChannel                    // sent to all subscribers of the channel
+	ToHook                       // sent only to the hook that authorizes the publication; requires ByApp
 )
 
 // SlowPolicy specifies how a channel's publications are handled when a client's outbox
@@ -74,11 +74,12 @@ type Degraded uint8
 
 // Policies for a degraded node.
 const (
-	// ServeDegraded attempts every command. A command succeeds if it can be served from
-	// memory, and otherwise fails with the broker's error 503.
+	// ServeDegraded attempts every command even while the node is degraded. A command
+	// succeeds if it can be served from memory, and otherwise fails with the broker's error
+	// 503.
 	ServeDegraded Degraded = iota
 	// RefuseDegraded immediately rejects subscribe, publish and history commands with error
-	// 503. Existing subscriptions are kept.
+	// 503 while the node is degraded. Existing subscriptions are kept.
 	RefuseDegraded
 )
 
@@ -98,9 +99,10 @@ func (a Access) canAccess(patterns []string, channel string) bool {
 	return false
 }
 
-// denialReply returns the error reply for a command that the access level does not permit. The
-// message includes the reason, so that a developer can see whether to change the rule or
-// the token. The claim argument is the default name of the claim that grants access.
+// denialReply returns the error reply for a command that the access level does not permit.
+// The message includes the reason, so that a developer can see whether to change the
+// channel rule or the token. The last argument is the default name of the token claim that
+// grants access.
 func (a Access) denialReply(id uint32, command, channel, claim string) Reply {
 	reason := "the channel's rule denies access to all clients"
 	switch a {
@@ -113,8 +115,9 @@ func (a Access) denialReply(id uint32, command, channel, claim string) Reply {
 }
 
 // rejectUnknownChannel returns the error reply for a channel that does not match any rule.
-// A Path hides the rules of the channels that it excludes, so a client that connected to
-// a path is told about both possible reasons.
+// A channel that the client's URL path excludes (see Path) also appears to have no rule. If
+// the client connected with a path suffix, the reply therefore mentions both possible
+// reasons.
 func (s *Session) rejectUnknownChannel(id uint32, channel string) Reply {
 	format := "unknown channel: no channel rule matches %q; add a rule to the server's channels setting"
 	if s.path() != "" {

@@ -9,8 +9,8 @@ import (
 	"hawser/proto/support/status"
 )
 
-// These events carry changes that the backend requests through its API. Each produces a
-// ChangeDone effect with the same ticket.
+// These events carry session changes that the backend requests through the backend API.
+// Each event produces a ChangeDone effect with the same ticket number.
 type (
 	// ServerSubscribe subscribes the client to a channel, even if the channel rule or the
 	// token would not allow it.
@@ -106,8 +106,8 @@ func (s *Session) adoptSubscription(i int, id uint32, m *clientv1.Subscribe, sel
 	return append(out, Leave{Channel: sub.channel, Quiet: true}, Join{Channel: sub.channel, Attempt: sub.attempt, ID: id, Since: m.GetSince(), Selection: selection, Watch: sub.watch})
 }
 
-// fail reports that a subscription could not start. The error goes to the side that
-// requested the subscription, either the client or the backend.
+// fail reports that a subscription could not start. The error is sent to the client or the
+// backend, whichever requested the subscription.
 func (sub *subscription) fail(err error) Effect {
 	if sub.byServer {
 		return ChangeDone{sub.id, err}

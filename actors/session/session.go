@@ -26,34 +26,35 @@ type Session struct {
 	config *Settings // shared between sessions
 
 	phase            phase
-	refreshing       bool       // a refresh is in progress
+	refreshing       bool       // a token refresh is in progress
 	closeCause       cause.Code // set on entering phaseClosing
-	attempts         uint32     // source of attempt numbers and decision tickets
+	attempts         uint32     // counter that numbers subscription attempts and authorization requests
 	strikes          uint32     // penalty points for exceeding the rate limit; see rejectOverRate
-	inFlight         uint16     // outstanding RPC and history requests
-	presenceInFlight uint16     // outstanding presence requests
+	inFlight         uint16     // number of outstanding RPC and history requests
+	presenceInFlight uint16     // number of outstanding presence requests
 
 	moving     bool      // the client must move to another node
-	invited    bool      // the client was invited to move but may stay
-	superseded bool      // the client has moved; this old connection only completes work in progress
+	invited    bool      // the client was invited to move to another node but may stay
+	superseded bool      // the client has moved to a newer connection, so this one only completes work in progress
 	byLogin    bool      // the connect hook approved this connection
-	warnedAt   uint16    // Unix seconds (truncated) of the first 429 error since the client last paused; 0 if there was none
+	warnedAt   uint16    // when the client got its first 429 error since it last paused, in truncated Unix seconds; 0 if never
 	group      uint16    // see Handshake.Group
 	setup      allowance // rate limit for subscription-related commands
 	stateTime  uint32    // when the current state was entered; see SwapStateTime
 
 	user      string
-	claims    *claims // nil if the session has neither claims nor a URL path suffix
+	claims    *claims // nil if the session has neither token claims nor a URL path suffix
 	subs      []subscription
 	transient *transient // nil when unused, to keep idle sessions small
 
 	messages, bytes bucket
 }
 
-// claims holds the token's permissions and other values that are absent in most sessions.
+// claims holds the token's permissions, along with other values that most sessions do not
+// have.
 type claims struct {
 	subscribe, publish []string // channel patterns that the token grants
-	public             []byte   // JSON object that other clients may see
+	public             []byte   // JSON object with the claims that other clients may see
 	path               string   // copied from Handshake.Path
 }
 
@@ -141,8 +142,8 @@ func (s *Session) Step(e Event, out []Effect) []Effect {
 }
 
 // receive executes the commands in a frame. If the frame exceeds the byte rate limit, all
-// its commands are rejected. An empty frame counts as one command, so that it cannot bypass
-// the message rate limit.
+// its commands are rejected. An empty frame counts as one command, so that a client cannot
+// use empty frames to bypass the message rate limit.
 func (s *Session) receive(e Received, out []Effect) []Effect {
 	paid := s.spendBytes(e.Now, e.Bytes)
 	if len(e.Messages) == 0 && !(paid && s.spendMessage(e.Now)) {
@@ -225,8 +226,8 @@ func rejectSuperseded(id uint32) Reply {
 	return errorReply(id, 409, "this session has moved to a newer connection", true)
 }
 
-// forwardMove forwards a move request to the client, replacing any earlier request. It does
-// nothing if the session is not open.
+// forwardMove asks the client to move to another node, replacing any earlier move request.
+// It does nothing if the session is not open.
 func (s *Session) forwardMove(e Move, out []Effect) []Effect {
 	if s.phase != phaseOpen || s.superseded {
 		return out
@@ -241,7 +242,7 @@ func (s *Session) forwardMove(e Move, out []Effect) []Effect {
 }
 
 // InviteGracePeriod is how long a connection keeps delivering publications after its client
-// has accepted an invitation to move.
+// has accepted an invitation to move to another node.
 const InviteGracePeriod = 10 * time.Second
 
 // handleFenced handles a takeover by a newer connection. If the client is moving, the old
@@ -279,7 +280,7 @@ func (s *Session) end(e SocketClosed, out []Effect) []Effect {
 	case s.phase == phaseClosing:
 		code = s.closeCause
 		end = code.ClosedBy(end)
-	case s.moving: // it does not matter which side closed first
+	case s.moving: // for a moving client, it does not matter which side closed the socket first
 		code = cause.Moved
 	}
 	s.phase, s.closeCause = phaseEnded, code

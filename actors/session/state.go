@@ -19,7 +19,7 @@ var States = [...]string{"CONNECTING", "CONNECTED", "DRAINING", "DISCONNECTING",
 
 // SwapStateTime records when the session entered its current state. It returns the
 // previously recorded time. The caller may use any clock. The time is stored in Session
-// because it fits in the struct's padding.
+// only because the value fits in the struct's padding.
 func (s *Session) SwapStateTime(at uint32) (before uint32) {
 	before, s.stateTime = s.stateTime, at
 	return before

@@ -9,14 +9,14 @@ import (
 	"hawser/proto/tags"
 )
 
-// subscription is a session's subscription to one channel.
+// subscription holds a session's state for one channel that it subscribes to.
 type subscription struct {
 	channel string
 	attempt uint32 // used to match an Acquired event with the corresponding Acquire effect
 	id      uint32 // id of the client's command
 	joined  bool   // false until the broker subscription is ready
 	present bool   // the channel's rule enables presence
-	watch   bool   // the client requested join and leave events
+	watch   bool   // the client requested presence join and leave events
 	// byServer is true if the backend created the subscription. In that case, the id field
 	// contains the ticket of the ServerSubscribe event.
 	byServer bool
@@ -109,7 +109,7 @@ func (s *Session) rejectIfDegraded(id uint32, rule Rule) (reply Reply, ok bool) 
 func (s *Session) handleAcquired(e Acquired, out []Effect) []Effect {
 	i := s.findAttempt(e.Channel, e.Attempt)
 	if i < 0 {
-		return out // the client has unsubscribed, which released the channel
+		return out // the client has already unsubscribed, which released the broker subscription
 	}
 	sub := &s.subs[i]
 	if e.Err != nil {
@@ -118,7 +118,7 @@ func (s *Session) handleAcquired(e Acquired, out []Effect) []Effect {
 		return out
 	}
 	sub.joined = true
-	sub.channel = e.Channel // share the topic's string instead of keeping a copy per subscriber
+	sub.channel = e.Channel // share the topic's copy of the channel name instead of keeping one copy per subscriber
 	if sub.byServer {
 		out = append(out, Join{Channel: e.Channel, Attempt: e.Attempt, ByServer: true, ByLogin: sub.id == 0}, ChangeDone{Ticket: sub.id})
 	} else {
@@ -127,12 +127,13 @@ func (s *Session) handleAcquired(e Acquired, out []Effect) []Effect {
 	return sub.enterPresence(s.publicClaims(), out)
 }
 
-// handleJoinFailed removes a subscription that failed after its channel was acquired.
+// handleJoinFailed removes a client's subscription that failed after the broker
+// subscription was acquired.
 func (s *Session) handleJoinFailed(e JoinFailed, out []Effect) []Effect {
 	out = append(out, errorReplyFor(e.ID, e.Err))
 	i := s.findAttempt(e.Channel, e.Attempt)
 	if i < 0 {
-		return out // the client has unsubscribed, which released the channel
+		return out // the client has already unsubscribed, which released the broker subscription
 	}
 	out = s.subs[i].leavePresence(append(out, Release{e.Channel}))
 	s.removeSubscription(i)
@@ -152,9 +153,9 @@ func (s *Session) unsubscribe(id uint32, channel string, out []Effect) []Effect 
 	return sub.leavePresence(append(out, Leave{Channel: sub.channel, ID: id}, Release{sub.channel}))
 }
 
-// mayRead reports whether the client may read the channel's history and presence. A
+// mayRead reports whether the client may read the channel's history and presence list. A
 // subscribed client may always read them. Any other client needs permission to subscribe,
-// from either the channel's rule or its token.
+// which comes from either the channel's rule or the client's token.
 func (s *Session) mayRead(rule Rule, channel string) bool {
 	return rule.Subscribe.canAccess(s.subscribeGrants(), channel) || s.findSubscription(channel) >= 0
 }
@@ -169,8 +170,8 @@ func (s *Session) findSubscription(channel string) int {
 	return -1
 }
 
-// findAttempt is like findSubscription, but also returns -1 if the subscription belongs to
-// a different attempt.
+// findAttempt is like findSubscription, but also returns -1 if the subscription does not
+// have the given attempt number.
 func (s *Session) findAttempt(channel string, attempt uint32) int {
 	i := s.findSubscription(channel)
 	if i >= 0 && s.subs[i].attempt != attempt {
@@ -188,7 +189,8 @@ func (s *Session) removeSubscription(i int) {
 	}
 }
 
-// enterPresence adds the session to the channel's members if the rule enables presence.
+// enterPresence adds the session to the channel's members if the channel's rule enables
+// presence.
 func (sub *subscription) enterPresence(claims []byte, out []Effect) []Effect {
 	if sub.present && sub.joined {
 		return append(out, EnterPresence{sub.channel, claims})
@@ -219,7 +221,7 @@ func (s *Session) handlePresence(id uint32, m *clientv1.GetPresence, out []Effec
 		return append(out, errorReply(id, 403, "presence is not enabled for this channel", false))
 	case !s.mayRead(rule, channel):
 		return append(out, rule.Subscribe.denialReply(id, "reading the presence of", channel, "hw.sub"))
-	case int(s.presenceInFlight) >= max(s.config.MaxRPCInFlight, s.config.MaxChannels): // a reconnecting client queries all its channels in one burst
+	case int(s.presenceInFlight) >= max(s.config.MaxRPCInFlight, s.config.MaxChannels): // a reconnecting client requests presence for all its channels in one burst
 		return append(out, errorReply(id, 429, "too many presence commands in flight", true))
 	}
 	s.presenceInFlight++

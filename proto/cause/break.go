@@ -1,8 +1,8 @@
 package cause
 
 // Break describes how a TCP connection failed, as observed with eBPF in the node's kernel.
-// It is reported in the tcp field, alongside the End value. Unlike an End, a Break can
-// describe events that occur after the node has closed its socket.
+// It is reported in a field named "tcp", alongside the End value. Unlike an End, a Break
+// can describe events that occur after the node has closed its socket.
 //
 // The numeric values are stored in the session journal and must never change.
 type Break uint8
@@ -22,15 +22,15 @@ const (
 	BreakDestroyed   Break = 10
 )
 
-// Breaking describes a Break.
+// Breaking holds the name and description of one kind of TCP failure (see Break).
 type Breaking struct {
 	Break    Break
-	Name     string // metric label and value of the tcp field; matches [a-z_]+
+	Name     string // metric label and value of the "tcp" field; matches [a-z_]+
 	Same     End    // the equivalent End, or EndUnknown if there is none
 	Sentence string // human-readable description
 }
 
-// Breaks describes every Break, in numeric order.
+// Breaks describes every kind of TCP failure, in the numeric order of the Break values.
 var Breaks = [...]Breaking{
 	{BreakNone, "none", EndUnknown, "No TCP failure was observed."},
 	{BreakReset, "reset", EndReset, "The node received a TCP reset from the client or from a device in between."},

@@ -6,16 +6,16 @@ import "sync"
 // buffer of the least recently active channel. Clients of that channel then recover through
 // Broker.Fetch. Cache.mu must be acquired before Tail.mu.
 type Cache struct {
-	Limit int // in bytes; immutable
+	Limit int // maximum total size of the hot buffers, in bytes; immutable
 
 	mu             sync.Mutex
 	total          int   // guarded by mu
-	oldest, newest *Tail // guarded by mu; list of non-empty tails, by time of last publication
+	oldest, newest *Tail // guarded by mu; the ends of a list of non-empty buffers, ordered by time of last publication
 }
 
-// Update records the current size of t and enforces the limit. If t has just received a
-// publication, pass true for "fresh" and the publication's arrival time for "now". Update
-// returns the number of buffers that it evicted.
+// Update records the current size of t's hot buffer and enforces h.Limit. If t has just
+// received a publication, pass true for "fresh" and the publication's arrival time for
+// "now". Update returns the number of buffers that it evicted.
 func (h *Cache) Update(t *Tail, fresh bool, now uint32) (evicted int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -41,7 +41,7 @@ func (h *Cache) Expire(before uint32) {
 	}
 }
 
-// Remove closes a tail and permanently removes it from the cache.
+// Remove closes t and permanently removes it from the cache.
 func (h *Cache) Remove(t *Tail) {
 	t.close()
 	h.mu.Lock()

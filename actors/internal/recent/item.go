@@ -14,29 +14,32 @@ type Item struct {
 	// These fields are immutable after Tail.Append or Tail.RecordLoss, except for the
 	// counters Reached, Missed and Filtered.
 	Tail     *Tail
-	Serial   uint64 // position in the tail's sequence of items
-	Seq      uint64 // the publication's seq, or the channel's seq after a loss
+	Serial   uint64 // index of this item in the sequence of all items added to the Tail
+	Seq      uint64 // the publication's sequence number; for a loss notice, the channel's sequence number after the lost publications
 	sender   *clientv1.Sender
 	Tags     map[string]string
 	data     []byte
 	at       uint32             // arrival time in milliseconds
 	Reached  atomic.Uint32      // number of connections that received the publication live; see actors.DeliveryStats
-	Position *clientv1.Position // the position after a loss; nil for a publication
-	// LostAfter is the channel's seq before a loss, or 0 if the epoch changed.
+	Position *clientv1.Position // the channel's position after the lost publications; nil unless the item is a loss notice
+	// LostAfter is the channel's last sequence number before the lost publications. It is 0
+	// if the channel's epoch changed.
 	LostAfter uint64
 
-	frames [ports.WireCount]atomic.Pointer[outbox.Frame] // indexed by Wire.Index; nil until a client needs the format
+	frames [ports.WireCount]atomic.Pointer[outbox.Frame] // cached encodings, indexed by Wire.Index; each is nil until a client needs that format
 
 	Missed atomic.Uint32 // number of subscribed connections that did not receive the publication
-	cost   int32         // guarded by Tail.mu; bytes counted toward the buffer's size, or 0 once trimmed
+	cost   int32         // guarded by Tail.mu; bytes counted toward the hot buffer's size, or 0 once the item is removed
 
 	Filtered atomic.Uint32 // number of connections whose filter excluded the publication
 }
 
-// itemCost is the size of an item in bytes, excluding its data and frames.
+// itemCost is the size of an Item in bytes, excluding its publication data and encoded
+// frames.
 const itemCost = 160
 
-// senderCost returns the estimated size of a sender in bytes.
+// senderCost returns the estimated memory usage of a publication's sender information, in
+// bytes.
 func senderCost(from *clientv1.Sender) int {
 	if from == nil {
 		return 0
@@ -57,15 +60,15 @@ func (it *Item) Publication() *clientv1.Publication {
 	return &clientv1.Publication{Channel: it.Tail.channel, Seq: it.Seq, Sender: it.sender, Tags: it.Tags, Data: it.data}
 }
 
-// Frame returns the item's cached encoding in the format w, or nil if there is none.
+// Frame returns the item's cached encoding in the wire format w, or nil if none is cached.
 func (it *Item) Frame(w ports.Wire) *outbox.Frame { return it.frames[w.Index()].Load() }
 
-// Mark records the items that a subscriber has already received, even though the
+// Mark records the history items that a subscriber has already received, even though the
 // subscriber's shard may not have processed those items yet.
 type Mark struct {
 	Serial uint64 // the subscriber has received all items up to this serial number
 	Epoch  string
-	Seq    uint64 // the subscriber has received all publications up to this seq from a node that is further ahead
+	Seq    uint64 // the subscriber already received all publications up to this sequence number from another node that is ahead
 }
 
 // Covers reports whether the subscriber has already received the item.

@@ -12,20 +12,20 @@ import (
 	"hawser/proto/tags"
 )
 
-// Limits holds the limits for one channel's hot buffer.
+// Limits holds the size and age limits for one channel's hot buffer.
 type Limits struct {
 	Messages, Bytes int
-	Age             int32 // milliseconds
+	Age             int32 // maximum age of a buffered publication, in milliseconds
 }
 
-// Tail is this node's view of the end of a channel's history. It holds the channel's
+// Tail is this node's copy of the end of a channel's history. It holds the channel's
 // current position and the hot buffer of recent publications.
 //
-// The tail orders joins relative to deliveries. An item receives its serial number before
-// Deliver checks for subscribers, and a subscriber is counted before its join reads the
-// current serial number. Any item with a higher serial number is therefore delivered live
-// to the subscriber. All earlier items are accounted for in the snapshot that the join
-// takes.
+// A Tail ensures that a new subscriber does not miss any items. An item receives its serial
+// number before Deliver checks for subscribers, and a new subscriber is counted before it
+// reads the current serial number. Any item with a higher serial number is therefore
+// delivered live to the subscriber. All earlier items are accounted for in the Snapshot
+// that is taken when the subscriber joins.
 type Tail struct {
 	// Immutable after NewTail.
 	channel string
@@ -36,17 +36,17 @@ type Tail struct {
 	mu         sync.Mutex
 	epoch      string  // the fields from here through t.closed are guarded by mu
 	serial     uint64  // serial number of the last item
-	seq        uint64  // the channel's current seq
-	from       uint64  // the items slice holds every publication after this seq
+	seq        uint64  // the channel's current sequence number
+	from       uint64  // t.items holds every publication after this sequence number
 	items      []*Item // oldest first
 	bytes      int     // total size of the items in bytes
 	knownEmpty bool    // the channel's history is known to be empty
-	closed     bool    // the topic has been removed
+	closed     bool    // the channel's topic has been removed, so no more items are accepted
 
 	// Guarded by Cache.mu.
 	countedBytes int    // size in bytes at the last Cache.Update
-	lastItemAt   uint32 // time of the last item, in milliseconds
-	listed       bool   // the tail is in the cache's list; declared here to fill struct padding
+	lastItemAt   uint32 // arrival time of the last item, in milliseconds
+	listed       bool   // true if the Tail is in the Cache's list; declared here to fill struct padding
 	older, newer *Tail
 }
 
@@ -54,13 +54,13 @@ type Tail struct {
 func NewTail(channel string, limits Limits) *Tail { return &Tail{channel: channel, limits: limits} }
 
 // SetStart sets the starting position for live delivery. Publications may have arrived
-// before the broker confirmed the subscription. SetStart discards the publications up to p
-// and retains the rest.
+// before the broker confirmed the subscription. SetStart discards any buffered publications
+// up to p and retains the later ones.
 func (t *Tail) SetStart(p *clientv1.Position) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.epoch != "" && t.epoch != p.GetIncarnation() {
-		return // a loss has already moved the tail to a newer epoch
+		return // a notice of lost publications has already moved t to a newer epoch
 	}
 	t.epoch = p.GetIncarnation()
 	for len(t.items) > 0 && t.items[0].Seq <= p.GetSeq() {
@@ -69,8 +69,8 @@ func (t *Tail) SetStart(p *clientv1.Position) {
 	t.seq, t.from = max(t.seq, p.GetSeq()), max(t.from, p.GetSeq())
 }
 
-// Append adds the next publication and returns its item. It returns nil if the tail is
-// closed or has already reached the publication's position.
+// Append adds the next publication and returns the Item that holds it. It returns nil if t
+// is closed or has already reached the publication's position.
 func (t *Tail) Append(p *clientv1.Publication, now uint32) *Item {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -91,12 +91,12 @@ func (t *Tail) add(p *clientv1.Publication, now uint32) *Item {
 	return it
 }
 
-// SeedNewest takes the newest publication from the history response h, stores it in an
-// empty tail, and returns its item. If the publication is ahead of the tail, it will arrive
-// through live delivery. In that case, SeedNewest does not store it and returns coming ==
-// true.
+// SeedNewest takes the newest publication from the history response h, stores it in the
+// empty hot buffer, and returns its Item. If the publication is ahead of t's position, it
+// will arrive through live delivery. In that case, SeedNewest does not store the
+// publication, and the second result is true.
 //
-// If the publication is behind the tail, either it came from a lagging replica or newer
+// If the publication is behind t's position, either it came from a lagging replica or newer
 // publications were deleted. Such a publication is stored only on the caller's last attempt
 // (final == true).
 func (t *Tail) SeedNewest(h *clientv1.History, now uint32, final bool) (it *Item, coming bool) {
@@ -117,8 +117,9 @@ func (t *Tail) SeedNewest(h *clientv1.History, now uint32, final bool) (it *Item
 	return t.add(p, now), false
 }
 
-// RecordLoss records that this node missed publications up to p. It empties the hot buffer
-// and returns an item for the loss, or nil if the tail is closed.
+// RecordLoss records that this node missed publications up to the position p. It empties
+// the hot buffer and returns an Item that reports the missed publications. It returns nil
+// if t is closed.
 func (t *Tail) RecordLoss(p *clientv1.Position, now uint32) *Item {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -136,7 +137,8 @@ func (t *Tail) RecordLoss(p *clientv1.Position, now uint32) *Item {
 	return &Item{Tail: t, Serial: t.serial, Seq: t.seq, at: now, Position: t.position(), LostAfter: after}
 }
 
-// addItemCost adds bytes to an item's cost and trims the buffer to its limits.
+// addItemCost increases an item's recorded size by the given number of bytes. It then trims
+// the hot buffer to stay within t.limits.
 func (t *Tail) addItemCost(it *Item, bytes int) {
 	it.cost += int32(bytes)
 	t.bytes += bytes
@@ -149,13 +151,13 @@ func (t *Tail) exceedsLimits(now uint32) bool {
 	return len(t.items) > t.limits.Messages || t.bytes > t.limits.Bytes || int32(now-t.items[0].at) > t.limits.Age
 }
 
-// dropOldest drops the oldest item.
+// dropOldest removes the oldest item from the hot buffer.
 func (t *Tail) dropOldest() {
 	it := t.items[0]
 	t.bytes -= int(it.cost)
 	it.cost = 0
 	t.from = max(t.from, it.Seq)
-	t.items[0] = nil // the backing array stays alive until append replaces it
+	t.items[0] = nil // release the item, because the backing array stays alive until append replaces it
 	t.items = t.items[1:]
 }
 
@@ -173,7 +175,7 @@ func (t *Tail) evict() {
 	t.clear()
 }
 
-// close empties the hot buffer and makes the tail reject further items.
+// close empties the hot buffer and makes t reject further items.
 func (t *Tail) close() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -188,8 +190,8 @@ func (t *Tail) size() int {
 	return t.bytes
 }
 
-// CacheFrames stores the encodings of an item. They count toward the buffer's size until
-// the item is trimmed.
+// CacheFrames stores an item's encoded frames. The frames count toward the hot buffer's
+// size until the item is removed from the buffer.
 func (t *Tail) CacheFrames(it *Item, frames *[ports.WireCount]*outbox.Frame) {
 	bytes := 0
 	for i, f := range frames {
@@ -216,7 +218,7 @@ func (t *Tail) position() *clientv1.Position {
 	return &clientv1.Position{Incarnation: t.epoch, Seq: t.seq}
 }
 
-// Snapshot is a consistent view of a tail, taken for a joining subscriber.
+// Snapshot is a consistent view of a Tail, taken when a subscriber joins the channel.
 type Snapshot struct {
 	Serial   uint64
 	Position *clientv1.Position // the channel's current position
@@ -224,19 +226,20 @@ type Snapshot struct {
 	Missed   []*Item // the items after the client's position, if Coverage is Buffered
 }
 
-// Coverage describes how a client's position relates to the hot buffer.
+// Coverage describes whether the hot buffer contains the publications that a client has
+// missed.
 type Coverage uint8
 
 // Coverage values.
 const (
-	Buffered   Coverage = iota // the buffer holds every publication after the position
-	TooOld                     // the buffer lacks some publications after the position
-	Ahead                      // the position is ahead of this node
-	OtherEpoch                 // the position belongs to another epoch
+	Buffered   Coverage = iota // the buffer holds every publication after the client's position
+	TooOld                     // the buffer lacks some publications after the client's position
+	Ahead                      // the client's position is ahead of this node's position
+	OtherEpoch                 // the client's position belongs to another epoch of the channel
 )
 
-// SnapshotSince returns the current position and the items that follow the given position.
-// If the argument is nil, the snapshot does not contain any items.
+// SnapshotSince returns the channel's current position and the buffered items that follow
+// the given position. If the argument is nil, the snapshot does not contain any items.
 func (t *Tail) SnapshotSince(since *clientv1.Position) Snapshot {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -295,7 +298,7 @@ func (t *Tail) SnapshotNewestMatch(since *clientv1.Position, filter *tags.Filter
 	return now, t.from
 }
 
-// itemsAfter returns the items after seq, in a new slice.
+// itemsAfter returns the buffered items after the given sequence number, in a new slice.
 func (t *Tail) itemsAfter(seq uint64) []*Item {
 	i := len(t.items)
 	for i > 0 && t.items[i-1].Seq > seq {
@@ -304,7 +307,8 @@ func (t *Tail) itemsAfter(seq uint64) []*Item {
 	return append([]*Item(nil), t.items[i:]...)
 }
 
-// Find returns the publication with the given seq, or nil if it is not in the hot buffer.
+// Find returns the publication with the given sequence number, or nil if it is not in the
+// hot buffer.
 func (t *Tail) Find(seq uint64) *Item {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -23,9 +23,9 @@ type Subject struct {
 	// Kept is the name of a channel whose history is large enough for all of a test's
 	// publications. Live is the name of a channel without history.
 	Kept, Live string
-	// Publish simulates a backend that publishes to the Kept channel. It returns once the
-	// node has received the publications. It is called only after the test has subscribed
-	// to that channel.
+	// Publish simulates a backend that publishes to the channel named in Kept. It returns
+	// once the node has received the publications. It is called only after the test has
+	// subscribed to that channel.
 	Publish func(texts ...string)
 }
 
@@ -40,13 +40,13 @@ func Run(t *testing.T, open func(t *testing.T) Subject) {
 type result struct {
 	texts    []string
 	position *clientv1.Position
-	// Fetch sets the recovered field. History sets the more and gap fields.
+	// A Fetch result sets "recovered". A History result sets "more" and "gap".
 	recovered, more, gap bool
 	err                  error
 }
 
-// awaitResult makes a call and waits for its callback. The test fails if the callback runs
-// more than once.
+// awaitResult calls a broker method and waits for the method's callback. The test fails if
+// the callback runs more than once.
 func awaitResult(t *testing.T, what string, call func(done func(result))) result {
 	t.Helper()
 	answers := make(chan result, 1)
@@ -59,7 +59,7 @@ func awaitResult(t *testing.T, what string, call func(done func(result))) result
 	})
 	select {
 	case a := <-answers:
-		answers <- a // keep the channel full to detect a second callback
+		answers <- a // keep the Go channel full, so that a second callback is detected
 		return a
 	case <-testkit.Context(t).Done():
 		t.Fatalf("%s: the callback was never called", what)
@@ -131,7 +131,7 @@ func testLive(t *testing.T, s Subject) {
 }
 
 // testFetch checks that Fetch either returns every publication after a position or reports
-// that it cannot.
+// that recovery is not possible.
 func testFetch(t *testing.T, s Subject) {
 	begin := s.subscribe(t, s.Kept)
 	s.Publish("1", "2", "3")
