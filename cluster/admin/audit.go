@@ -25,14 +25,14 @@ type auditLog struct {
 	path       string
 	limit      int64 // file size in bytes that triggers rotation
 	log        *slog.Logger
-	limitedLog *conditions.Log // wraps log to rate-limit repeated messages
+	limitedLog *conditions.Log // wraps the logger to rate-limit repeated messages
 	now        func() time.Time
 
 	mu         sync.Mutex // guards the fields below; held during one write to the file
 	file       *os.File
-	second     window // rejections logged in the current second
-	hour       window // rejections logged in the current hour
-	suppressed int    // rejections skipped since the last logged rejection
+	second     window // counts the rejected requests logged in the current second
+	hour       window // counts the rejected requests logged in the current hour
+	suppressed int    // number of rejected requests left out of the log since the last "refused" line
 }
 
 // These constants limit how many rejected requests are written to the audit log per second
@@ -44,14 +44,14 @@ const (
 	maxHourRefusals = 1000
 )
 
-// window counts the lines written during one second or one hour.
+// window counts the audit log lines written during one second or one hour.
 type window struct {
 	number int64
 	lines  int
 }
 
-// currentOrNew returns w if its number equals the given number. Otherwise, it returns a new, empty
-// window.
+// currentOrNew returns w if w covers the second or hour with the given number. Otherwise,
+// it returns a new, empty window.
 func (w window) currentOrNew(number int64) window {
 	if w.number == number {
 		return w
@@ -89,7 +89,7 @@ type auditLine struct {
 // openAudit opens the audit file for appending. If path is empty, only the node's log is
 // used.
 func openAudit(path string, limit int64, deps Deps) (*auditLog, error) {
-	again, _ := conditions.Of(deps.Conditions, deps.Logger) // no cleanup is needed, because only one-off events are logged
+	again, _ := conditions.Of(deps.Conditions, deps.Logger) // the logger needs no cleanup, because it is used only for one-off events
 	a := &auditLog{path: path, limit: limit, log: deps.Logger, limitedLog: again, now: deps.Now}
 	if path == "" {
 		return a, nil
@@ -100,8 +100,8 @@ func openAudit(path string, limit int64, deps Deps) (*auditLog, error) {
 	return a, nil
 }
 
-// reopen opens the audit file. If the file is already open but log rotation has moved it,
-// reopen opens a new file at the original path. The caller must hold mu or have exclusive
+// reopen opens the audit file. If the file is already open but log rotation has moved it, a
+// new file is created at the original path. The caller must hold mu or have exclusive
 // access to the auditLog.
 func (a *auditLog) reopen() error {
 	if a.file != nil {

@@ -31,7 +31,7 @@ type call struct {
 	actor      access.Actor
 	detail     any    // request input for the audit log
 	sentTo     string // node that the request was forwarded to
-	wrote      bool   // whether the response has started, so it is too late to send an error
+	wrote      bool   // whether the response has started, in which case it is too late to send an error
 	auditBegun bool   // whether the caller was authorized and the "begin" audit line was written
 	result     *api.Outcome
 
@@ -77,8 +77,8 @@ func (s *Server) handle(o *operation, w http.ResponseWriter, r *http.Request) {
 	c.finish(c.run())
 }
 
-// awaitsJoinAuth reports whether the operation must authenticate the caller itself. Such an
-// operation verifies the join token and then calls beginAudit.
+// awaitsJoinAuth reports whether the operation's handler is responsible for authenticating
+// the caller. Such a handler verifies the join token and then calls beginAudit.
 func (c *call) awaitsJoinAuth() bool {
 	return c.op.role == access.None && c.actor.Role < access.Operator
 }
@@ -87,8 +87,8 @@ func (c *call) awaitsJoinAuth() bool {
 // role. A typical join request is about 500 bytes long.
 const maxJoinBytes = 64 << 10
 
-// enterJoin reserves one of the slots for concurrent joins. It reads the whole body first,
-// so that a stalled upload cannot occupy a slot.
+// enterJoin reserves one of the limited slots for concurrent join requests. It reads the
+// whole request body first, so that a stalled upload cannot occupy a slot.
 func (c *call) enterJoin() (leave func(), err error) {
 	body, err := io.ReadAll(http.MaxBytesReader(c.w, c.r.Body, maxJoinBytes))
 	if err != nil {
@@ -200,7 +200,7 @@ func (c *call) finish(value any, err error) {
 	}
 	switch {
 	case !c.op.isWrite():
-	case c.auditBegun || fail == nil: // a forwarded join was authorized by the leader
+	case c.auditBegun || fail == nil: // the leader has already authorized any join request that this node forwarded
 		c.s.audit.recordEnd(c, fail)
 	default:
 		c.s.audit.recordRefusal(c, fail)
@@ -235,7 +235,7 @@ func (c *call) errorOf(err error) *api.Error {
 // respond sends value with status 200.
 func (c *call) respond(value any) { c.write(http.StatusOK, value) }
 
-// fail sends e as an error response.
+// fail sends e to the caller as an error response.
 func (c *call) fail(e *api.Error) {
 	e.RequestID = c.id
 	h := c.w.Header()

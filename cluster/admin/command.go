@@ -118,8 +118,8 @@ func (c *call) toOutcome(cmd *clusterv1.Command, r *clusterv1.Result) (*api.Outc
 }
 
 // ifMatchFailed reports whether a conflict was caused by the command's modify_index
-// condition. It compares the expected index with two views of the state: the one from when
-// the request arrived and the current one. A mismatch in either view counts.
+// condition. It compares the expected index with the cluster state at two times: when the
+// request arrived and now. It returns true if either comparison fails.
 func (c *call) ifMatchFailed(cmd *clusterv1.Command) bool {
 	if cmd.GetIfModifyIndex() == 0 {
 		return false

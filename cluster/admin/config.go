@@ -13,7 +13,7 @@ import (
 
 // Default values for Config.
 const (
-	DefaultMaxBodyBytes    = 4 << 20   // enough for a rebalance with 20,000 transfers, which is about 2 MB
+	DefaultMaxBodyBytes    = 4 << 20   // enough for a rebalance plan with 20,000 transfers (about 2 MB)
 	DefaultMaxRestoreBytes = 256 << 20 // ample, because a snapshot needs about 200 bytes per node
 	DefaultMaxAuditBytes   = 64 << 20  // enough for about 100,000 changes
 	DefaultTimeout         = 15 * time.Second
@@ -48,8 +48,9 @@ type Config struct {
 	// https://ops.example.org. By default, only the built-in console may call it from a
 	// browser.
 	Origins []string
-	// Runbook is the Markdown text that the console's findings link to. If it is empty, the
-	// console reports that the section is unavailable.
+	// Runbook is the operator's runbook in Markdown. The web console links each problem
+	// that it reports to a section of this text. If the field is empty, the console shows
+	// that the section is unavailable.
 	Runbook string
 	// AuditFile is the path of an append-only file that records every change and its actor,
 	// with one JSON object per line. Changes are rejected while the file cannot be written.

@@ -15,8 +15,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// sharePercent converts a share of 2^64 to a percentage with four decimal places, which matches
-// the resolution of a ring with a million points.
+// sharePercent converts a share of the ring's 2^64 hash values to a percentage. The result
+// has four decimal places, which matches the resolution of a ring with a million points.
 func sharePercent(share uint64) float64 {
 	return math.Round(float64(share)/(1<<64)*1e6) / 1e4
 }
@@ -64,7 +64,8 @@ func (s *Server) statusByNode() map[string]health.Status {
 	return all
 }
 
-// ringLoad returns the session counts from the latest heartbeats, for bounded-load placement.
+// ringLoad returns each node's session count from the latest heartbeats. Placement uses the
+// counts to avoid overloaded nodes.
 func (s *Server) ringLoad() ring.Load {
 	statuses := s.statusByNode()
 	return func(node string) (sessions, most int) { return int(statuses[node].Heartbeat.GetSessions()), 0 }
@@ -82,9 +83,9 @@ func (s *Server) toAPINode(v *ring.View, n *clusterv1.Node, leader string) api.N
 	}
 }
 
-// recordedHealthReason explains why a node's weight is reduced. It uses only the node
-// record, so it works without a failure detector. A later state change overwrites the
-// reason in the record.
+// recordedHealthReason explains why a node's weight is reduced. It uses only the node's
+// record in the ring, so it works without a failure detector. The reason in that record is
+// overwritten whenever the node changes state.
 func recordedHealthReason(n *clusterv1.Node) string {
 	switch {
 	case n.GetHealthPermille() >= ring.HealthyPermille:

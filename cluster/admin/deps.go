@@ -25,7 +25,7 @@ type Feed interface {
 	Changed() <-chan struct{}
 }
 
-// Group is the Raft group as seen by one of its members.
+// Group is the interface that a Raft member uses to read and change the cluster state.
 type Group interface {
 	// Propose commits a command to the Raft log. If the ring's rules reject the command,
 	// the Result describes the rejection and the error is nil. Propose returns the same
@@ -34,7 +34,8 @@ type Group interface {
 	// Read returns the state at the given consistency level. It returns the same errors as
 	// Propose.
 	Read(ctx context.Context, c placement.Consistency) (*ring.View, placement.ReadInfo, error)
-	// Leader returns the ID of the current leader, if a leader is known to this member.
+	// Leader returns the ID of the current Raft leader. It returns false if the leader is
+	// unknown.
 	Leader() (id string, ok bool)
 }
 
@@ -64,9 +65,9 @@ type RaftNode interface {
 	// TransferLeadership transfers leadership to the voter with the given ID. If the ID is
 	// empty, a voter is chosen automatically.
 	TransferLeadership(ctx context.Context, to string) error
-	// HandOver makes another node the leader and returns that node's ID. It first promotes
-	// the node to voter if necessary. In a dry run, it only chooses the node. See
-	// placement.Group.HandOver.
+	// HandOver makes another node the leader and returns that node's ID. If the chosen node
+	// is not a voter, it is promoted first. A dry run chooses a node but changes nothing.
+	// See placement.Group.HandOver.
 	HandOver(ctx context.Context, dry bool) (leader string, err error)
 }
 
@@ -102,20 +103,22 @@ type Sessions interface {
 	// consistency. Both methods scan the whole journal.
 	Autopsy(ctx context.Context, tenant, session string) (*api.Autopsy, error)
 	Audit(ctx context.Context) (*api.Audit, error)
-	// Losses groups the connections that were lost during the given period.
+	// Losses returns the client connections that were lost during the given period, grouped
+	// by common factors such as the network or the node.
 	Losses(ctx context.Context, since time.Duration) (*api.Losses, error)
 }
 
 // Overview provides cluster-wide traffic statistics and the cluster topology. Any error
 // other than an *api.Error is reported to the caller as an internal error.
 type Overview interface {
-	// Traffic returns the samples that started after the given Unix time. The step is 5
-	// seconds or 5 minutes.
+	// Traffic returns the traffic samples that started after the given Unix time. The
+	// sample interval (step) is either 5 seconds or 5 minutes.
 	Traffic(ctx context.Context, step time.Duration, after int64) (*api.Traffic, error)
 	// Busiest returns the channels with the highest publication rates. An empty tenant
 	// selects all tenants.
 	Busiest(ctx context.Context, tenant string, limit int) (*api.Channels, error)
-	// Topology returns the current components of the cluster and the links between them.
+	// Topology returns the cluster's current components, such as nodes and load balancers,
+	// and the network connections between them.
 	Topology(ctx context.Context) (*api.Topology, error)
 }
 
@@ -124,24 +127,25 @@ type Servers interface {
 	// State returns this node's cached view of the servers and streams. It does not send
 	// any requests.
 	State() *api.NATS
-	// Counts reports whether a node's NATS server still counts toward the JetStream quorum.
-	// The argument is a node ID or a NATS server ID.
+	// Counts reports whether a node's NATS server is still included in the JetStream
+	// quorum. The argument is a node ID or a NATS server ID.
 	Counts(node string) bool
 	// Free moves the stream replicas off the NATS server of a node that is about to be
 	// removed. It gives up when ctx ends. A dry run only checks whether the server can be
 	// removed. If "abandon" is true, data that exists only on this server is discarded.
 	// Errors are of type *api.Error.
 	Free(ctx context.Context, node string, abandon, dry bool) error
-	// Expel removes the NATS server of a removed node from JetStream. If ctx ends first,
-	// Expel returns the reason for the delay, and this node keeps trying in the background.
+	// Expel removes a node's NATS server from JetStream after the node has left the
+	// cluster. If ctx ends first, Expel returns the reason for the delay and keeps trying
+	// in the background.
 	Expel(ctx context.Context, node string, abandon bool) (pending string)
 }
 
 // Tickets manages the TLS session ticket keys that all nodes share.
 type Tickets interface {
-	// RotateCommand returns a command that schedules a new key for issuing tickets. RevokeCommand
-	// returns a command that invalidates all issued tickets. Neither method changes any
-	// state.
+	// RotateCommand returns a Raft command that schedules a new key for issuing TLS session
+	// tickets. RevokeCommand returns a Raft command that invalidates all issued tickets.
+	// Neither method changes any state.
 	RotateCommand(s *clusterv1.State) (*clusterv1.Command, error)
 	RevokeCommand(s *clusterv1.State) *clusterv1.Command
 	// Behind returns the nodes that are not yet using the keys in s.
@@ -153,8 +157,8 @@ type Deps struct {
 	// Feed provides this node's copy of the ring.
 	Feed Feed
 	// Voter returns this node's interfaces to the Raft group, or nil while the node is not
-	// a member. A node can become a member at any time. If the field is nil, the node is
-	// never a member.
+	// a member. A node can become a member at any time. Leave the field nil for a node that
+	// never joins the group.
 	Voter func() *Voter
 	// Leader returns the ID of the leader. While this node is outside the Raft group, it
 	// forwards requests to that leader. If the field is nil, the leader is considered
@@ -166,19 +170,23 @@ type Deps struct {
 	// Home returns the ID of the node that a session is currently connected to, or "" if
 	// the node is unknown. The field may be nil.
 	Home func(ctx context.Context, tenant, session string) string
-	// Sessions serves the session operations. If it is nil, they are unsupported.
+	// Sessions handles the API requests that concern client sessions. If it is nil, those
+	// requests fail as unsupported.
 	Sessions Sessions
-	// Channels describes channels. If it is nil, that operation is unsupported.
+	// Channels provides information about pub/sub channels. If it is nil, requests for that
+	// information fail as unsupported.
 	Channels Channels
 	// Messages reads and sends publications. If it is nil, those operations are
 	// unsupported.
 	Messages Messages
-	// Tracer traces clients and publications. If it is nil, tracing is unsupported.
+	// Tracer follows the activity of clients and the delivery of publications. If it is
+	// nil, tracing is unsupported.
 	Tracer Tracer
 	// Overview provides traffic statistics and the topology. If it is nil, those operations
 	// are unsupported.
 	Overview Overview
-	// Webhooks serves the webhook operations. If it is nil, they are unsupported.
+	// Webhooks handles the API requests that list webhooks and resend their events. If it
+	// is nil, those requests fail as unsupported.
 	Webhooks Webhooks
 	// Tickets manages the shared TLS session ticket keys. It is nil if each node uses its
 	// own keys.
@@ -186,9 +194,9 @@ type Deps struct {
 	// Servers manages the embedded NATS servers. If it is nil, responses do not include the
 	// NATS status.
 	Servers Servers
-	// Restart drains and stops this node so that its supervisor restarts it. A dry run only
-	// checks whether a restart is possible. Errors are of type *api.Error. If the field is
-	// nil, restarts are unsupported.
+	// Restart drains and stops this node, so that the process supervisor starts it again. A
+	// dry run only checks whether a restart is possible. Errors are of type *api.Error. If
+	// the field is nil, restarts are unsupported.
 	Restart func(dry bool) error
 	// Forward sends requests to the admin API of other nodes. It presents this node's
 	// certificate, if there is one. The default is http.DefaultTransport.

@@ -21,14 +21,14 @@ import (
 // event and continues with the oldest retained event.
 type events struct {
 	// Immutable after newEvents.
-	boot     string // identifies this process; event numbers are not valid across restarts
+	boot     string // identifies this run of the process, because event numbers are not valid across restarts
 	capacity int
 	now      func() time.Time
 
 	mu     sync.Mutex // guards the fields below; never held while waiting
 	buffer []api.Event
 	next   uint64        // number of the next event to be added
-	added  chan struct{} // closed and replaced by the next call to add
+	added  chan struct{} // closed and replaced whenever an event is added
 }
 
 func newEvents(keep int, deps Deps) *events {
@@ -68,9 +68,10 @@ func (e *events) listSince(n uint64) (list []api.Event, next uint64, lost bool, 
 	return e.buffer[n-oldest : len(e.buffer) : len(e.buffer)], e.next, lost, e.added
 }
 
-// resumePosition returns the number n of the event that follows the given Last-Event-ID. If this
-// process did not issue that ID, the "known" result is false. In that case, n is the number
-// of the first event to replay. The "recent" argument limits how many events are replayed.
+// resumePosition returns n, the number of the first event to send to a client that supplied
+// the given Last-Event-ID. Normally, this is the event after that ID. If this process did
+// not issue the ID, the "known" result is false, and n is chosen so that at most "recent"
+// past events are replayed.
 func (e *events) resumePosition(last string, recent uint64) (n uint64, known bool) {
 	boot, number, _ := strings.Cut(last, "-")
 	e.mu.Lock()
@@ -88,8 +89,8 @@ func (s *Server) LeaderChanged(leader string) {
 	s.events.add(api.EventLeader, api.LeaderEvent{Leader: leader})
 }
 
-// HealthChanged emits a health event for an observation of the failure detector, such as
-// "suspect", "refuted" or "down". It never blocks.
+// HealthChanged emits a health event when the failure detector reports a node as, for
+// example, "suspect", "refuted" or "down". It never blocks.
 func (s *Server) HealthChanged(node, what, reason string) {
 	s.events.add(api.EventHealth, api.HealthEvent{Node: node, What: what, Reason: reason})
 }
@@ -112,8 +113,8 @@ func (s *Server) watchLoop(ctx context.Context, before *ring.View) {
 	}
 }
 
-// emitChanges emits events for the differences between two views. Node events come before
-// the ring event that they cause.
+// emitChanges emits events for the differences between two versions of the ring. The events
+// for individual nodes come before the event for the ring as a whole.
 func (s *Server) emitChanges(before, after *ring.View) {
 	for _, id := range ring.NodeIDs(before, after) {
 		s.emitNodeChange(id, before, after)

@@ -159,8 +159,8 @@ func (c *call) relayToLeader(leader, target string) error {
 const leaderCheck = 100 * time.Millisecond
 
 // watchLeader cancels a forwarded read as soon as the leader changes, because the old
-// leader may be unresponsive. It does not cancel writes, because some writes cause the
-// leader change themselves.
+// leader may be unresponsive. It does not cancel writes, because the write itself may be
+// the reason for the leader change.
 func (c *call) watchLeader(ctx context.Context, leader string, cancel context.CancelCauseFunc) (stop func()) {
 	if c.op.place != reading {
 		return func() {}

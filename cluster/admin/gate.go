@@ -8,7 +8,7 @@ import (
 
 // Limits on the number of concurrent requests of each kind on one node. See gate.
 const (
-	maxJoins        = 64 // operators and admins are exempt
+	maxJoins        = 64 // does not apply to callers with the operator or admin role
 	maxSimulations  = 1
 	maxJournalReads = 4 // each of these requests scans the whole journal
 )

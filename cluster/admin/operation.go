@@ -19,7 +19,7 @@ const (
 // operation is one row of the route table. It contains all the information needed to route
 // a request, validate it and describe it in the OpenAPI document.
 type operation struct {
-	id         string // OpenAPI operationId, also the action in the audit log
+	id         string // OpenAPI operationId, which is also logged as the action in the audit log
 	method     string
 	path       string      // may contain path parameters such as {id}
 	role       access.Role // minimum required role
@@ -32,7 +32,7 @@ type operation struct {
 	media      string // media type of a non-JSON response
 	inputMedia string // media type of a non-JSON request body
 	command    bool   // whether the operation is a Raft command; commands support dry_run, If-Match and Idempotency-Key
-	dry        bool   // whether the operation supports dry_run although it is not a command
+	dry        bool   // whether the operation supports dry_run even though it is not a Raft command
 	long       bool   // whether the operation is exempt from Config.Timeout
 	audited    bool   // whether the operation makes a change without involving the leader
 	serve      func(s *Server, c *call) (any, error)

@@ -12,15 +12,15 @@ import (
 	"hawser/proto/names"
 )
 
-// Channels describes channels across all nodes. Any error other than an *api.Error is
-// reported to the caller as an internal error.
+// Channels provides cluster-wide information about pub/sub channels. Any error other than
+// an *api.Error is reported to the caller as an internal error.
 type Channels interface {
-	// Channel describes a channel, even if it has no subscribers.
+	// Channel returns the details of the named channel, even if it has no subscribers.
 	Channel(ctx context.Context, tenant, channel string) (*api.Channel, error)
 }
 
-// Messages reads and sends the publications of channels. Its errors are handled in the same
-// way as those of Channels.
+// Messages reads publications from channels and publishes new ones. Any error other than an
+// *api.Error is reported to the caller as an internal error.
 type Messages interface {
 	// Newest returns up to limit of the most recent publications in a channel's history.
 	Newest(ctx context.Context, tenant, channel string, limit int) (*api.Messages, error)
@@ -32,8 +32,8 @@ type Messages interface {
 	Watch(ctx context.Context, tenant, channel string, show func(api.Message)) error
 }
 
-// Tracer traces clients and publications. Its errors are handled in the same way as those
-// of Channels.
+// Tracer follows the activity of clients and the delivery of publications. Any error other
+// than an *api.Error is reported to the caller as an internal error.
 type Tracer interface {
 	// Follow calls the "show" callback for each event that concerns the given user, session
 	// or channel on any node. It runs until ctx ends. The callback must not block.

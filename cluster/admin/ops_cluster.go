@@ -109,7 +109,7 @@ func (s *Server) getCheckup(c *call) (any, error) {
 	}
 	voters, err := s.getServers(c)
 	if err != nil {
-		voters = api.RaftServers{} // this node is outside the Raft group and has no leader
+		voters = api.RaftServers{} // this node is outside the Raft group and cannot reach a leader
 	}
 	c1, n1, v1 := cluster.(api.Cluster), nodes.(api.Nodes), voters.(api.RaftServers)
 	state := checkup.State{Cluster: &c1, Nodes: &n1, Voters: &v1}

@@ -90,8 +90,8 @@ func (s *Server) startDrain(c *call) (any, error) {
 	cmd := &clusterv1.Command{}
 	drain := &clusterv1.Drain{Id: "d" + s.randomID(6)}
 	if n := c.view.Node(id); n.GetDrain() != nil {
-		// The command replaces all settings of the drain. Make the command conditional, so
-		// that it does not overwrite a concurrent update.
+		// The Raft command replaces all settings of the drain, so apply it only if the
+		// node's record is unchanged. Otherwise, it could overwrite a concurrent update.
 		drain, cmd.IfModifyIndex = proto.CloneOf(n.GetDrain()), n.GetModifyIndex()
 	}
 	s.fillDrain(drain, input)

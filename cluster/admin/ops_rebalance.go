@@ -47,7 +47,7 @@ func (s *Server) getRebalance(c *call) (any, error) {
 // shortfallReasons returns the reasons that nodes reported for ending a rebalance early, or "" if
 // there are none.
 func (s *Server) shortfallReasons(v *ring.View, id string) string {
-	const most = 3 // other nodes usually report one of the same reasons
+	const most = 3 // limit on the reasons listed, since the remaining nodes usually report the same ones
 	var reasons []string
 	statuses := s.statusByNode()
 	for _, n := range v.State.GetNodes() {

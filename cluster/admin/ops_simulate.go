@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// maxChanges limits the number of changes in one simulation, because each change builds
-	// a ring.
+	// maxChanges limits the number of ring changes in one simulation, because a new ring
+	// has to be built for each change.
 	maxChanges = 100
 	// maxSimulatedPoints limits the total number of ring points in one simulation. It
 	// equals the size of the largest allowed ring, which takes a second or two to build.
@@ -107,7 +107,7 @@ func (c *call) simulateOne(s *clusterv1.State, change api.Change) (*clusterv1.St
 	if _, err := c.toOutcome(cmd, result); err != nil {
 		return nil, err
 	}
-	if change.Op == "add" && change.Weight != nil && v.Node(change.Node) != nil { // a node that re-registers keeps its old weight
+	if change.Op == "add" && change.Weight != nil && v.Node(change.Node) != nil { // a node that registers again would otherwise keep its old weight
 		return c.simulateOne(after, api.Change{Op: "weight", Node: change.Node, Weight: change.Weight})
 	}
 	return after, nil

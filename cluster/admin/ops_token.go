@@ -76,9 +76,9 @@ func (s *Server) createToken(c *call) (any, error) {
 	return api.CreatedToken{Token: tokenOf(token), Secret: secret, ModifyIndex: outcome.ModifyIndex, DryRun: outcome.DryRun}, nil
 }
 
-// checkCreated verifies that the new token was stored, so that an unusable secret is never
-// returned. If the request is a retry, the Raft group returns the result of the first
-// attempt and stores only the token from that attempt.
+// checkCreated verifies that the new join token was stored, so that an unusable secret is
+// never returned. This matters when a request is retried: the Raft group reports success
+// again, but it stores only the token from the first attempt.
 func (c *call) checkCreated(token *clusterv1.JoinToken) error {
 	if c.dryRun() {
 		return nil
@@ -130,9 +130,9 @@ func (s *Server) deleteToken(c *call) (any, error) {
 	return c.submitCommand(&clusterv1.Command{Body: &clusterv1.Command_DeleteJoinToken{DeleteJoinToken: &clusterv1.DeleteJoinToken{Id: c.r.PathValue("id")}}})
 }
 
-// join registers a node. If the node asks to be a voter, join also adds it to the Raft
-// group as a non-voter. The autopilot promotes the node once it has caught up. Both the
-// registration and the addition to the group are idempotent.
+// join registers a node with the cluster. If the node asks to be a voter, it is first added
+// to the Raft group as a non-voter, and the autopilot promotes it once it has caught up.
+// Both steps of the join are idempotent.
 func (s *Server) join(c *call) (any, error) {
 	var input api.Join
 	if err := c.decode(&input); err != nil {
@@ -203,9 +203,10 @@ func (c *call) beginJoin() error {
 	return nil
 }
 
-// checkTakeover rejects a join that would change the addresses of a live member. It applies
-// to joins that use a join token or that another node forwarded. Such a join could
-// otherwise redirect forwarded requests, including their bearer tokens, to a new address.
+// checkTakeover rejects a join request that would change the addresses of a live member.
+// The check applies if the request uses a join token or was forwarded by another node.
+// Without the check, the caller could redirect the member's admin requests, including their
+// bearer tokens, to a new address.
 func checkTakeover(old *clusterv1.Node, asked api.JoinNode) error {
 	switch old.GetState() {
 	case clusterv1.NodeState_NODE_STATE_UNSPECIFIED, clusterv1.NodeState_NODE_STATE_DOWN, clusterv1.NodeState_NODE_STATE_LEFT:
@@ -217,9 +218,9 @@ func checkTakeover(old *clusterv1.Node, asked api.JoinNode) error {
 	return api.Errorf(api.ReasonConflict, "node %s is already a member at %s; to change its address, present the node's own certificate to the leader, join as an operator, or remove the node first", old.GetId(), old.GetPeerAddr())
 }
 
-// joinToken returns the unexpired token with the given secret, or nil if there is none. The
-// response to a join can be lost, so a retry of that join is accepted even if the first
-// attempt used up the token.
+// joinToken returns the unexpired join token with the given secret, or nil if there is
+// none. Because the response to a join request can be lost, a retry is accepted even if the
+// first attempt used up the token.
 func (c *call) joinToken(secret string) *clusterv1.JoinToken {
 	id, sum := tokenID(secret), sha256.Sum256([]byte(secret))
 	now := c.s.deps.Now().UnixMilli()

@@ -14,7 +14,7 @@ import (
 type Webhooks interface {
 	// Webhooks returns the status of every configured webhook.
 	Webhooks(ctx context.Context) (*api.Webhooks, error)
-	// Replay resends the events whose delivery was abandoned.
+	// Replay resends the events that the named webhook gave up delivering.
 	Replay(ctx context.Context, name string) (*api.Replayed, error)
 }
 

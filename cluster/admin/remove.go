@@ -50,7 +50,7 @@ func (s *Server) removeNode(c *call) (any, error) {
 		return nil, err
 	}
 	if id == s.cfg.NodeID {
-		input.Force = cmd.GetRemoveNode().GetForce() // a new voter may not yet have a heartbeat that shows the drain as complete
+		input.Force = cmd.GetRemoveNode().GetForce() // the heartbeat that reports the end of the drain may not have reached a new voter yet
 		if relayed, err := s.removeLeader(c, input); relayed || err != nil {
 			return nil, err
 		}
@@ -195,8 +195,8 @@ func (s *Server) evacuateNATS(c *call, id string, abandon, dry bool) error {
 	return s.deps.Servers.Free(ctx, id, abandon, dry)
 }
 
-// removeNATSServer removes the NATS server of a removed node from JetStream. If the removal
-// is still pending, it returns the reason.
+// removeNATSServer removes a node's NATS server from JetStream after the node has left the
+// cluster. If the server cannot be removed yet, it returns the reason.
 func (s *Server) removeNATSServer(ctx context.Context, id string, abandon bool) (pending string) {
 	if s.deps.Servers == nil {
 		return ""

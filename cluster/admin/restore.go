@@ -13,8 +13,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// restoreSnapshot applies the settings in a backup to the current members. See
-// ring.Restore.
+// restoreSnapshot applies the settings from a backup to the nodes that are currently in the
+// cluster. See ring.Restore.
 func (s *Server) restoreSnapshot(c *call) (any, error) {
 	v := s.voterIfLeader()
 	if v == nil {

@@ -28,7 +28,7 @@ type Server struct {
 	document  []byte // openapi.json
 	events    *events
 	audit     *auditLog
-	lifetime  context.Context // canceled by Close with errClosing
+	lifetime  context.Context // canceled by Close, with errClosing as the cause
 	cancel    context.CancelCauseFunc
 	watchDone chan struct{} // closed when watchLoop exits
 

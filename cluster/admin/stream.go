@@ -42,7 +42,7 @@ func (st *stream) resume(last string, recent uint64) {
 	}
 }
 
-// reset sends a reset event, which signals that the caller should reload the cluster state.
+// reset sends a "reset" event, which tells the API client to reload the cluster state.
 func (st *stream) reset() {
 	_ = st.send(api.Event{ID: st.events.formatID(st.next - 1), Kind: api.EventReset, Time: st.events.now().UTC(), Data: json.RawMessage("{}")})
 }
@@ -109,12 +109,13 @@ func (st *stream) write(text string) error {
 	return st.control.Flush()
 }
 
-// maxLive is the number of events that a trace or channel watch can queue for its caller.
-// Further events are dropped, and an "omitted" event reports their count.
+// maxLive is the maximum number of events that can be queued for a client that is tracing
+// activity or watching a channel. Further events are dropped, and an "omitted" event
+// reports their count.
 const maxLive = 512
 
-// omitted is the event that is sent in place of the events that were dropped because the
-// caller read too slowly. Its fields are compatible with api.TraceEvent and api.Message.
+// omitted is the placeholder that a client receives when it reads too slowly and events are
+// dropped. Its fields are compatible with api.TraceEvent and api.Message.
 type omitted struct {
 	What    string `json:"what"`
 	Omitted uint64 `json:"omitted"`

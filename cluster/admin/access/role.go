@@ -13,8 +13,8 @@ const (
 	None Role = iota
 	// Viewer can read everything except message payloads, join tokens and snapshots.
 	Viewer
-	// Operator can also manage load and clients, for example with weights, drains,
-	// rebalances, freezes, joins and kicks.
+	// Operator can also manage load and clients. For example, it can set weights, drain and
+	// add nodes, rebalance sessions, freeze the ring and disconnect clients.
 	Operator
 	// Admin can use every operation, including those for membership, configuration, join
 	// tokens and backups.

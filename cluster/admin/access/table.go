@@ -21,8 +21,9 @@ const (
 	headerRole  = "Hawser-Role"
 )
 
-// nodeActor is the prefix of a node's actor name. Certificate.matchActor appends a suffix to
-// the names of other certificates, so they cannot be mistaken for a node's name.
+// nodeActor is the prefix of the actor name for a caller that is a cluster node. For all
+// other certificates, Certificate.matchActor appends a suffix to the name, so that those
+// callers cannot be mistaken for nodes.
 const nodeActor = "node:"
 
 // Actor is the caller of a request.
@@ -57,7 +58,8 @@ type knownToken struct {
 	sum  [sha256.Size]byte
 }
 
-// Config holds the credentials of a Table. The fields are documented in admin.Config.
+// Config holds the tokens and certificates that a Table accepts. The fields are documented
+// in admin.Config.
 type Config struct {
 	Tokens       []Token
 	TokensFile   string
@@ -172,7 +174,8 @@ func (a *Table) byCertificate(r *http.Request, c *x509.Certificate, forwarded bo
 	return Actor{}, false
 }
 
-// peerOf returns the node ID in c if c is a node certificate of this cluster.
+// peerOf returns the node ID from the certificate, provided that the certificate belongs to
+// a node of this cluster.
 func (a *Table) peerOf(c *x509.Certificate) (string, bool) {
 	for _, u := range c.URIs {
 		if a.peerCluster != "" && u.Scheme == "hawser" && u.Host == a.peerCluster && len(u.Path) > 1 {
@@ -182,9 +185,10 @@ func (a *Table) peerOf(c *x509.Certificate) (string, bool) {
 	return "", false
 }
 
-// forwardedActor returns the caller that a forwarding node reports. The role is capped at
-// the highest role in this node's configuration. If the caller has no role, the result is
-// anonymous, so that its join request is not attributed to the forwarding node.
+// forwardedActor returns the original caller of a forwarded request, as reported by the
+// forwarding node. The caller's role is capped at the highest role in the local
+// configuration. A caller without a role is returned as anonymous, so that its join request
+// is not attributed to the forwarding node.
 func (a *Table) forwardedActor(r *http.Request, node string) Actor {
 	role, err := ParseRole(r.Header.Get(headerRole))
 	if err != nil {

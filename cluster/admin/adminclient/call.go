@@ -89,7 +89,7 @@ func (c *Client) do(ctx context.Context, r *request) (*http.Response, error) {
 			c.preferURL(at)
 			return response, nil
 		}
-		if isResponseError(err) || !isResponseError(last) { // an error response is more informative than a connection error
+		if isResponseError(err) || !isResponseError(last) { // prefer to report an error response, which is more informative than a connection error
 			last = err
 		}
 		var hung *unresponsiveError
@@ -103,7 +103,7 @@ func (c *Client) do(ctx context.Context, r *request) (*http.Response, error) {
 		case try == attempts:
 			return nil, fmt.Errorf("adminclient: failed after %d attempts: %w", attempts, last)
 		case errors.As(err, &hung):
-			at, patience = hung.instead, 2*patience // if all nodes are slow, one of them eventually gets enough time
+			at, patience = hung.instead, 2*patience // double the timeout, so that the call can succeed even if all nodes are slow
 			continue
 		}
 		at = c.nextAddress(at, err)
@@ -113,7 +113,7 @@ func (c *Client) do(ctx context.Context, r *request) (*http.Response, error) {
 	}
 }
 
-// currentURL returns the address that most recently responded.
+// currentURL returns the URL of the node that responded most recently.
 func (c *Client) currentURL() string { return c.urls[int(c.next.Load())%len(c.urls)] }
 
 // sendOnce sends one request to one address.
@@ -248,8 +248,8 @@ func isUntrustedCertificate(err error) bool {
 	return errors.As(err, &certificate)
 }
 
-// nextAddress returns the address for the next attempt. It prefers the leader's address if
-// err includes that address.
+// nextAddress returns the node address to use for the next attempt. If err specifies the
+// leader's address, that address is preferred.
 func (c *Client) nextAddress(at string, err error) string {
 	var f *responseError
 	if errors.As(err, &f) && f.apiErr.LeaderURL != "" && f.apiErr.LeaderURL != at && c.canSendTokenTo(f.apiErr.LeaderURL) {

@@ -29,9 +29,8 @@ func (c *Client) Cluster(ctx context.Context, opts ...Option) (*api.Cluster, err
 	return call[api.Cluster](ctx, c, get, "/v1/cluster", nil, nil, opts)
 }
 
-// Ring returns the full ring state. If "wait" is positive, the node waits for its modify
-// index to exceed "from". The value of "wait" is the timeout. The node then responds from
-// its own state.
+// Ring returns the full ring state. If "wait" is positive, the node waits up to that long
+// for the ring's modify index to exceed "from". The node then responds from its own state.
 func (c *Client) Ring(ctx context.Context, from uint64, wait time.Duration, opts ...Option) (*api.Ring, error) {
 	return call[api.Ring](ctx, c, get, "/v1/ring", ringQuery(from, wait), nil, opts)
 }
@@ -68,12 +67,12 @@ func (c *Client) Explain(ctx context.Context, tenant, session string, opts ...Op
 	return call[ring.Explanation](ctx, c, get, "/v1/explain", sessionQuery(tenant, session), nil, opts)
 }
 
-// SetPin pins a session to a node.
+// SetPin assigns a session to a specific node, overriding the placement ring.
 func (c *Client) SetPin(ctx context.Context, pin api.Pin, opts ...Option) (*api.Outcome, error) {
 	return call[api.Outcome](ctx, c, put, "/v1/pins", nil, pin, opts)
 }
 
-// DeletePin deletes a session's pin.
+// DeletePin removes a session's manual assignment to a node.
 func (c *Client) DeletePin(ctx context.Context, tenant, session string, opts ...Option) (*api.Outcome, error) {
 	return call[api.Outcome](ctx, c, del, "/v1/pins", sessionQuery(tenant, session), nil, opts)
 }
@@ -238,7 +237,8 @@ func (c *Client) Traffic(ctx context.Context, coarse bool, after time.Time, opts
 	return call[api.Traffic](ctx, c, get, "/v1/traffic", query, nil, opts)
 }
 
-// Topology returns the components of the cluster and the links between them.
+// Topology returns the cluster's components, such as nodes and load balancers, and the
+// network connections between them.
 func (c *Client) Topology(ctx context.Context, opts ...Option) (*api.Topology, error) {
 	return call[api.Topology](ctx, c, get, "/v1/topology", nil, nil, opts)
 }

@@ -69,8 +69,9 @@ func (c *Client) Snapshot(ctx context.Context, w io.Writer) error {
 	return nil
 }
 
-// Restore restores the weights, pins, settings and join tokens from a backup. It does not
-// retry, so if the outcome is unknown, the operator must check the state of the cluster.
+// Restore restores node weights, pinned sessions, settings and join tokens from a backup.
+// It does not retry, so if the outcome is unknown, the operator must check the state of the
+// cluster.
 func (c *Client) Restore(ctx context.Context, backup io.Reader) (*api.RaftDone, error) {
 	body, err := io.ReadAll(backup)
 	if err != nil {
@@ -98,9 +99,9 @@ func (c *Client) CreateToken(ctx context.Context, create api.CreateToken, opts .
 }
 
 // RingUpdate returns the responding node's own copy of the ring, in the protobuf format
-// that nodes use. If "wait" is positive, the node waits for its modify index to exceed
-// "from". The value of "wait" is the timeout. RingUpdate tries each address once, so that a
-// node that has lost its NATS connection can find a responsive peer.
+// that nodes use. If "wait" is positive, the node waits up to that long for the ring's
+// modify index to exceed "from". RingUpdate tries each address once, so that a node that
+// has lost its NATS connection can find a responsive peer.
 func (c *Client) RingUpdate(ctx context.Context, from uint64, wait time.Duration) (*clusterv1.RingUpdate, error) {
 	r := request{method: get, path: "/v1/ring", query: ringQuery(from, wait), accept: "application/x-protobuf", option: options{consistency: "stale"}}
 	var errs []error

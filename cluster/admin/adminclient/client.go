@@ -14,7 +14,7 @@ import (
 
 // Default values for Config.
 const (
-	DefaultAttempts = 8                      // about 10s in total, which is longer than a leader election
+	DefaultAttempts = 8                      // the attempts take about 10s in total, which is longer than a leader election
 	DefaultPause    = 200 * time.Millisecond // delay before the first retry
 	maxPause        = 3 * time.Second
 )
@@ -40,7 +40,7 @@ type Config struct {
 	Pause time.Duration
 }
 
-// Client is a client for the admin API. Create one with New.
+// Client sends requests to the admin API. Create one with New.
 type Client struct {
 	// Immutable after New.
 	cfg  Config

@@ -12,8 +12,8 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// maxEvent limits the size of one event. The largest event is a rebalance with 20,000
-// transfers.
+// maxEvent limits the size of one server-sent event. The largest expected event describes a
+// rebalance with 20,000 transfers.
 const maxEvent = 8 << 20 // bytes
 
 // Events calls fn for each cluster event until fn returns an error, the stream fails, or

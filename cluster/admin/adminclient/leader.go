@@ -10,8 +10,8 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// leaderPatience is how long PreferLeader keeps searching after the first node reports that
-// it has no leader.
+// leaderPatience is how long PreferLeader waits for other nodes to respond after one node
+// has reported that it cannot reach a leader.
 const leaderPatience = 400 * time.Millisecond
 
 // PreferLeader makes later calls start at a node that is in contact with a leader. This
@@ -32,7 +32,7 @@ func (c *Client) PreferLeader(ctx context.Context) (leaderless string) {
 	at := c.findFirst(ctx, c.currentURL(), headStart, func(ctx context.Context, at string) bool {
 		cluster, err := c.readOwnView(ctx, at)
 		if err != nil {
-			return !isTemporary(err) // the other nodes would also reject the credentials
+			return !isTemporary(err) // stop searching after a permanent error, because the other nodes would also reject the credentials
 		}
 		if cluster.Leader == "" {
 			first.Do(func() { leaderless, fallback, limit = cluster.Source.Node, at, time.AfterFunc(leaderPatience, cancel) })

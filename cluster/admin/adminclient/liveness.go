@@ -16,20 +16,21 @@ import (
 )
 
 const (
-	// headStart is how long the preferred node has to respond before other nodes are checked.
+	// headStart is how long the client waits for its preferred node to respond before it
+	// checks whether other nodes are alive.
 	headStart = 200 * time.Millisecond
 	// stagger is the delay between the liveness checks of the remaining nodes. It gives
 	// preference to addresses that appear earlier in the list.
 	stagger = 50 * time.Millisecond
-	// bodyPatience is used instead of headStart once the response has started to arrive. It
-	// is longer because abandoning a stream or a download costs more than repeating a
-	// request.
+	// bodyPatience replaces the headStart timeout once the response has started to arrive.
+	// This timeout is longer because abandoning a stream or a download costs more than
+	// repeating a request.
 	bodyPatience = 2 * time.Second
 )
 
-// ErrUnresponsive indicates that a read or a stream was abandoned because its node stopped
-// responding. This error occurs only if another node is available, and the next call starts
-// at that node. Use errors.Is to test for this error.
+// ErrUnresponsive indicates that the client abandoned a read or a stream because the node
+// stopped responding. The client does this only if another node is available, and it sends
+// the next call to the available node. Use errors.Is to test for this error.
 var ErrUnresponsive = errors.New("the node is not responding")
 
 type unresponsiveError struct{ at, instead string }
@@ -43,8 +44,9 @@ func (e *unresponsiveError) Error() string {
 func (e *unresponsiveError) Unwrap() error { return ErrUnresponsive }
 
 // findResponsive returns the first address that passes a liveness check. It starts with the
-// preferred address and moves on to the other addresses if that check fails or exceeds the
-// patience timeout. If no address responds, it returns the preferred address.
+// preferred address. If that check fails or takes longer than the "patience" argument
+// allows, it checks the other addresses. If no address responds, it returns the preferred
+// address.
 func (c *Client) findResponsive(ctx context.Context, preferred string, patience time.Duration) string {
 	if len(c.urls) == 1 {
 		return preferred
@@ -63,7 +65,7 @@ func (c *Client) findFirst(ctx context.Context, preferred string, patience time.
 	defer checks.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	results := make(chan string, len(candidates)) // "" for a failed check; never closed
+	results := make(chan string, len(candidates)) // a failed check sends ""; the channel is never closed
 	timer := time.NewTimer(patience)
 	defer timer.Stop()
 	for started, failed := 0, 0; failed < len(candidates); timer.Reset(stagger) {
@@ -105,14 +107,14 @@ func (c *Client) isAlive(ctx context.Context, at string) bool {
 		return false
 	}
 	defer response.Body.Close()
-	_, _ = io.CopyN(io.Discard, response.Body, 4<<10) // so that the connection can be reused
+	_, _ = io.CopyN(io.Discard, response.Body, 4<<10) // drain the body so that the connection can be reused
 	return response.StatusCode < http.StatusInternalServerError
 }
 
-// tryRead is the variant of the try method for requests without side effects. It monitors
-// the node's liveness until the response body is closed. It abandons the request if the
-// node stops responding while another node is alive. A slow response alone is not a reason
-// to abandon the request, because some reads take a long time.
+// tryRead makes one attempt at a request that has no side effects. It monitors the node's
+// liveness until the response body is closed. It abandons the request if the node stops
+// responding while another node is alive. A slow response alone is not a reason to abandon
+// the request, because some reads take a long time.
 func (c *Client) tryRead(ctx context.Context, r *request, at string, patience time.Duration) (*http.Response, error) {
 	if len(c.urls) == 1 {
 		return c.sendOnce(ctx, r, at)
@@ -144,8 +146,8 @@ func (c *Client) tryRead(ctx context.Context, r *request, at string, patience ti
 	return response, nil
 }
 
-// watchedBody is a response body whose node is monitored for liveness until Close is
-// called.
+// watchedBody wraps a response body. Until Close is called, it keeps checking that the
+// responding node is alive.
 type watchedBody struct {
 	io.ReadCloser
 	ctx     context.Context // the lifetime of the request

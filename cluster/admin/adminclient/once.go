@@ -12,10 +12,11 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// ErrUnknownOutcome indicates that a change may have been executed and was not retried
-// because it is not idempotent. Publications and webhook replays are never idempotent. A
-// leadership transfer is idempotent only if it specifies a target, and a restart only if it
-// specifies an incarnation. Use errors.Is to test for this error.
+// ErrUnknownOutcome indicates that a change may or may not have been executed. The client
+// did not retry the change because it is not idempotent. Publications and webhook replays
+// are never idempotent. A leadership transfer is idempotent only if it specifies a target
+// node. A restart is idempotent only if it specifies the node's incarnation number. Use
+// errors.Is to test for this error.
 var ErrUnknownOutcome = errors.New("the request may or may not have been executed")
 
 // isIdempotent reports whether a change is safe to execute twice, either inherently or
@@ -32,8 +33,8 @@ func isIdempotent(path string, input any) bool {
 	return !strings.HasPrefix(path, "/v1/webhooks/")
 }
 
-// tryChange is the variant of the try method for changes. If the change is not idempotent
-// and may have been executed, the error wraps ErrUnknownOutcome.
+// tryChange makes one attempt at a request that changes the cluster. If the change is not
+// idempotent and may have been executed, the error wraps ErrUnknownOutcome.
 func (c *Client) tryChange(ctx context.Context, r *request, at string) (*http.Response, error) {
 	if !r.once {
 		return c.sendOnce(ctx, r, at)

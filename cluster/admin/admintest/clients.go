@@ -10,12 +10,12 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// clients is a fake with one session (ID s1, user ann, tenant acme) and one channel with
-// history (news).
+// clients is a fake data source. It has one session (ID s1, user ann, tenant acme) and one
+// channel (news), which has history.
 type clients struct {
 	mu        sync.Mutex
 	history   []api.Message
-	published chan struct{} // closed by the next publication
+	published chan struct{} // closed when the next message is published
 	kicked    bool
 }
 

@@ -31,15 +31,15 @@ type Cluster struct {
 	sessions     map[string]uint32
 	done         map[string]uint64 // sessions moved by each node's drain
 	troubles     map[string][]*clusterv1.Trouble
-	jitter       map[string]string // release jitter reported by each node
+	jitter       map[string]string // each node's report of jitter caused by its software release
 	now          func() time.Time
 	loseResponse bool // whether to apply the next command but discard its response
 
 	clients clients // has its own mutex
 }
 
-// New returns a cluster of voters with 1000 sessions each. The first node is the leader.
-// Use SetAdminURL to give a node a working admin URL.
+// New returns a cluster in which every node is a voter and has 1000 sessions. The first
+// node is the leader. Use SetAdminURL to give a node a working admin URL.
 func New(ids ...string) *Cluster {
 	c := &Cluster{view: ring.NewView(nil), changed: make(chan struct{}), leader: ids[0], config: 1,
 		sessions: map[string]uint32{}, done: map[string]uint64{}, troubles: map[string][]*clusterv1.Trouble{}, jitter: map[string]string{}, now: time.Now}
@@ -166,10 +166,11 @@ type Member struct {
 	votes   bool
 }
 
-// Member returns a Member for the given node that acts as a voter.
+// Member returns a handle for the given node, which acts as a Raft voter.
 func (c *Cluster) Member(id string) *Member { return &Member{c, id, true} }
 
-// Follower returns a Member for the given node that is outside the Raft group.
+// Follower returns a handle for the given node, which acts as if it were outside the Raft
+// group.
 func (c *Cluster) Follower(id string) *Member { return &Member{c, id, false} }
 
 // Deps returns the dependencies for the member's admin server.

@@ -28,7 +28,7 @@ func (c *Cluster) advanceDrain(n *clusterv1.Node) {
 	c.done[n.GetId()] += uint64(moved)
 	for _, other := range c.view.State.GetNodes() {
 		if ring.Placeable(other) {
-			c.sessions[other.GetId()] += moved // no test depends on the distribution
+			c.sessions[other.GetId()] += moved // no test depends on which nodes receive the sessions
 			break
 		}
 	}

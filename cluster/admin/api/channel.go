@@ -2,15 +2,17 @@ package api
 
 import "time"
 
-// Channel describes a channel's rule, its subscribers on each node, and its history.
+// Channel describes a pub/sub channel, including its configuration rule, its subscribers on
+// each node and its history.
 type Channel struct {
 	// Tenant and Channel identify the channel.
 	Tenant  string `json:"tenant"`
 	Channel string `json:"channel"`
 	// Subject is the NATS subject that backends use to publish to the channel.
 	Subject string `json:"subject"`
-	// Rule is the first matching channel rule on the responding node. If no rule matches,
-	// this field is absent and clients receive an "unknown channel" error.
+	// Rule is the first rule in the responding node's configuration that matches the
+	// channel. If no rule matches, this field is absent and clients receive an "unknown
+	// channel" error.
 	Rule *ChannelRule `json:"rule,omitempty"`
 	// Subscribers is the number of subscribed connections on all nodes that responded.
 	Subscribers uint64 `json:"subscribers"`
@@ -49,10 +51,10 @@ type BusyChannel struct {
 	PerSecond float64 `json:"per_second"`
 }
 
-// ChannelRule is the entry in the channels configuration that applies to a channel.
+// ChannelRule is the configuration entry that applies to a channel.
 type ChannelRule struct {
-	// Number is the rule's position in the list, starting at 1. The first matching rule
-	// applies.
+	// Number is the rule's position in the configured list of channel rules, starting at 1.
+	// The first matching rule applies.
 	Number int `json:"number"`
 	// Pattern is the rule's channel name pattern.
 	Pattern string `json:"pattern"`
@@ -61,20 +63,21 @@ type ChannelRule struct {
 	// clients).
 	Subscribe string `json:"subscribe" enum:"allow,token,app,refuse"`
 	Publish   string `json:"publish" enum:"allow,token,app,refuse"`
-	// PublishTo is the destination of client publications: "app", "channel" or "hook".
+	// PublishTo is the destination of the messages that clients publish: "app", "channel"
+	// or "hook".
 	PublishTo string `json:"publish_to" enum:"app,channel,hook"`
 	// Class is the delivery class: "fire" (at most once) or "history" (stored in a
 	// JetStream stream).
 	Class string `json:"class" enum:"fire,history"`
 	// Slow is the policy for clients that read too slowly.
 	Slow string `json:"slow" enum:"disconnect,drop_oldest,conflate"`
-	// Presence is true if the channel tracks its members.
+	// Presence is true if presence tracking is enabled for the channel.
 	Presence bool `json:"presence"`
 	// HistoryMessages is the number of publications retained per channel, or 0 if the
 	// channel has no history.
 	HistoryMessages int `json:"history_messages"`
-	// HistorySeconds is the retention period in seconds, or 0 if the channel has no
-	// history.
+	// HistorySeconds is how long publications are retained, in seconds, or 0 if the channel
+	// has no history.
 	HistorySeconds uint64 `json:"history_seconds"`
 }
 
@@ -84,8 +87,9 @@ type ChannelNode struct {
 	Node string `json:"node"`
 	// Subscribers is the number of subscribed connections on the node.
 	Subscribers uint64 `json:"subscribers"`
-	// ReadSeq is the last sequence number that the node has read from history. It is 0 if
-	// the node has no subscribers or the channel has no history.
+	// ReadSeq is the sequence number of the last publication that the node has read from
+	// the channel's history. It is 0 if the node has no subscribers or the channel has no
+	// history.
 	ReadSeq uint64 `json:"read_seq"`
 }
 

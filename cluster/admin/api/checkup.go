@@ -6,14 +6,14 @@ type Checkup struct {
 	OK bool `json:"ok"`
 	// Findings lists the problems, with causes before their effects.
 	Findings []Finding `json:"findings"`
-	// Unsure lists inconclusive observations, which may or may not be problems. These
-	// observations do not affect the "ok" field.
+	// Unsure lists the results of inconclusive checks, which may or may not indicate
+	// problems. These results do not affect the "ok" field.
 	Unsure []Finding `json:"unsure,omitempty"`
 }
 
 // Finding is one problem found by a health check.
 type Finding struct {
-	// Where is the affected node ID or admin URL, or "cluster".
+	// Where is the location of the problem: a node ID, an admin URL or "cluster".
 	Where string `json:"where"`
 	// What is a human-readable description of the problem.
 	What string `json:"what"`

@@ -8,7 +8,8 @@ type Source struct {
 	// Consistency is the consistency level of the response: "stale", "leader" or
 	// "linearizable".
 	Consistency string `json:"consistency"`
-	// ModifyIndex is the modify index of the state, for use in If-Match.
+	// ModifyIndex is the Raft index of the last change to the returned state. Send it in
+	// the If-Match header to make a later change conditional.
 	ModifyIndex uint64 `json:"modify_index"`
 	// AgeMS is the time since the node's last contact with the leader, in milliseconds. It
 	// is 0 on the leader and when the time is unknown.
@@ -21,28 +22,29 @@ type Cluster struct {
 	ClusterID string `json:"cluster_id"`
 	// Leader is the ID of the leader. It is empty if there is no leader.
 	Leader string `json:"leader"`
-	// Term is the Raft term of the last change.
+	// Term is the Raft term in which the cluster state last changed.
 	Term uint64 `json:"term"`
-	// Version is the ring version.
+	// Version is the current version of the placement ring.
 	Version uint64 `json:"version"`
-	// ModifyIndex is the Raft index of the last change.
+	// ModifyIndex is the Raft index of the last change to the cluster state.
 	ModifyIndex uint64 `json:"modify_index"`
 	// RingHash is the hash of the ring's points, as 16 hexadecimal digits.
 	RingHash string `json:"ring_hash"`
-	// CommandSet is the highest Raft command set that is enabled in the cluster.
+	// CommandSet is the newest version of the Raft commands that is enabled in the cluster.
 	CommandSet uint32 `json:"command_set"`
 	// Frozen is true while automatic ring changes are suspended.
 	Frozen bool `json:"frozen"`
-	// FrozenReason is the reason for the freeze.
+	// FrozenReason explains why automatic ring changes were suspended.
 	FrozenReason string `json:"frozen_reason,omitempty"`
 	// Nodes is the number of nodes in each state.
 	Nodes map[string]int `json:"nodes"`
 	// Sessions is the total number of sessions, according to the nodes' heartbeats.
 	Sessions uint64 `json:"sessions"`
 	// Survives is the number of node failures that the cluster can currently tolerate
-	// without an outage. It assumes the worst combination of failed nodes. The number takes
-	// into account the Raft voters, the NATS servers, every stream and the nodes that
-	// accept sessions. It is absent unless the response came from the leader.
+	// without an outage. It assumes the worst combination of failed nodes. The calculation
+	// covers the Raft voters, the NATS servers, the replicas of every JetStream stream, and
+	// the nodes that accept sessions. The field is absent unless the response came from the
+	// leader.
 	Survives *int `json:"survives,omitempty"`
 	// Zones reports whether the cluster would survive the loss of each zone. The list is
 	// sorted by zone name. It is present only if at least one node has a zone and the
@@ -63,8 +65,9 @@ type RingConfig struct {
 	PointsPerWeight100 uint32 `json:"points_per_weight_100"`
 	// MaxPoints limits the total number of ring points. The default is 1,000,000.
 	MaxPoints uint32 `json:"max_points"`
-	// BoundedLoadPercent limits a node's load as a percentage of its weighted share. A node
-	// that exceeds the limit is not assigned new sessions. The default is 125.
+	// BoundedLoadPercent is the maximum load of a node, as a percentage of the load that
+	// its weight calls for. A node that exceeds the limit is not assigned new sessions. The
+	// default is 125.
 	BoundedLoadPercent uint32 `json:"bounded_load_percent"`
 }
 
@@ -79,21 +82,22 @@ type HealthPolicy struct {
 	// StepUpMS is the minimum time between two increases of a node's health level, in
 	// milliseconds. The default is 30000.
 	StepUpMS uint32 `json:"step_up_ms"`
-	// DeadbandPermille is how far a health score must move past a threshold before the
-	// health level changes, in thousandths. The default is 80.
+	// DeadbandPermille is the margin, in thousandths, by which a node's health score must
+	// cross a threshold before its health level changes. The default is 80.
 	DeadbandPermille uint32 `json:"deadband_permille"`
-	// FreezePermille is a limit on the fraction of nodes that are suspected of having
-	// failed, in thousandths. If the limit is exceeded, the leader freezes the ring instead
-	// of evicting the suspected nodes. The default is 333.
+	// FreezePermille is the largest fraction of the nodes, in thousandths, that may be
+	// suspected of failure at the same time. If more nodes are suspected, the leader
+	// freezes the ring instead of evicting them. The default is 333.
 	FreezePermille uint32 `json:"freeze_permille"`
 	// Jitter controls whether heartbeat jitter affects a node's health. The default is
 	// true.
 	Jitter bool `json:"jitter"`
 }
 
-// CommandSet is a request to enable a newer Raft command set.
+// CommandSet is a request to enable a newer version of the Raft commands.
 type CommandSet struct {
-	// CommandSet is the command set to enable. Every voter must support it.
+	// CommandSet is the version of the Raft commands to enable. Every voter must support
+	// it.
 	CommandSet uint32 `json:"command_set"`
 }
 
@@ -104,13 +108,14 @@ type Note struct {
 	Reason string `json:"reason,omitempty"`
 }
 
-// Outcome is the result of a command.
+// Outcome is the result of a request that changes the cluster state.
 type Outcome struct {
 	// Outcome is "ok", or "unchanged" if the requested state was already in effect.
 	Outcome string `json:"outcome" enum:"ok,unchanged"`
 	// Message is an optional human-readable note.
 	Message string `json:"message,omitempty"`
-	// ModifyIndex is the modify index of the state after the command.
+	// ModifyIndex is the Raft index of the last change to the cluster state, after the
+	// command was applied.
 	ModifyIndex uint64 `json:"modify_index"`
 	// Version is the ring version after the command.
 	Version uint64 `json:"version"`
@@ -123,31 +128,32 @@ type Outcome struct {
 
 // Effect describes how a change affects the ring.
 type Effect struct {
-	// MovedPercent is the percentage of all keys that move to a different node.
+	// MovedPercent is the percentage of all session keys that move to a different node.
 	MovedPercent float64 `json:"moved_percent"`
-	// Moves lists the share of moved keys for each pair of source and destination nodes.
+	// Moves lists the percentage of session keys that move between each pair of nodes.
 	Moves []Move `json:"moves"`
-	// Shares lists each node's share of the keys before and after the change.
+	// Shares lists the percentage of session keys that each node owns before and after the
+	// change.
 	Shares []Share `json:"shares"`
 }
 
-// Move is the share of keys that move from one node to another.
+// Move describes the session keys that a ring change reassigns from one node to another.
 type Move struct {
 	// From is the source node. It is empty if the ring was empty.
 	From string `json:"from"`
 	// To is the destination node. It is empty if the ring becomes empty.
 	To string `json:"to"`
-	// Percent is the percentage of all keys that move from the source node to the
+	// Percent is the percentage of all session keys that move from the source node to the
 	// destination node.
 	Percent float64 `json:"percent"`
 }
 
-// Share is the percentage of all keys that a node owns.
+// Share is the percentage of all session keys that the ring assigns to a node.
 type Share struct {
 	// Node is the node ID.
 	Node string `json:"node"`
-	// BeforePercent is the node's current share.
+	// BeforePercent is the percentage of session keys that the node currently owns.
 	BeforePercent float64 `json:"before_percent"`
-	// AfterPercent is the node's share after the change.
+	// AfterPercent is the percentage of session keys that the node owns after the change.
 	AfterPercent float64 `json:"after_percent"`
 }

@@ -44,43 +44,43 @@ type Event struct {
 	Data json.RawMessage `json:"data"`
 }
 
-// RingEvent is the data of EventRing.
+// RingEvent is the payload of a "ring" event.
 type RingEvent struct {
 	// Version is the new ring version.
 	Version uint64 `json:"version"`
 	// RingHash is the hash of the new ring, as 16 hexadecimal digits.
 	RingHash string `json:"ring_hash"`
-	// MovedPercent is the percentage of keys that moved to a different node.
+	// MovedPercent is the percentage of session keys that moved to a different node.
 	MovedPercent float64 `json:"moved_percent"`
 }
 
-// NodeRef is the data of EventNodeRemoved.
+// NodeRef is the payload of a "node_removed" event.
 type NodeRef struct {
 	// ID is the ID of the removed node.
 	ID string `json:"id"`
 }
 
-// FrozenEvent is the data of EventFrozen.
+// FrozenEvent is the payload of a "frozen" event.
 type FrozenEvent struct {
 	// Frozen is true if the ring was frozen, and false if it was unfrozen.
 	Frozen bool `json:"frozen"`
-	// Reason is the reason for the freeze.
+	// Reason explains why the ring was frozen.
 	Reason string `json:"reason,omitempty"`
 }
 
-// LeaderEvent is the data of EventLeader.
+// LeaderEvent is the payload of a "leader" event.
 type LeaderEvent struct {
 	// Leader is the ID of the new leader. It is empty if there is no leader.
 	Leader string `json:"leader"`
 }
 
-// HealthEvent is the data of EventHealth.
+// HealthEvent is the payload of a "health" event.
 type HealthEvent struct {
 	// Node is the affected node. It is empty if the event concerns several nodes.
 	Node string `json:"node"`
-	// What is the type of the observation, such as "suspect", "refuted" or "down". The
+	// What is the type of the health event, such as "suspect", "refuted" or "down". The
 	// value "losses" indicates that many client connections were lost in the same way.
 	What string `json:"what"`
-	// Reason is a human-readable explanation.
+	// Reason is a human-readable explanation of the event.
 	Reason string `json:"reason,omitempty"`
 }

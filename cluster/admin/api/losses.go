@@ -2,9 +2,10 @@ package api
 
 import "time"
 
-// Losses groups lost connections by their common factors.
+// Losses summarizes the client connections that were lost recently, grouped by what they
+// have in common.
 type Losses struct {
-	// Since is the start of the examined period.
+	// Since is the start of the period that the summary covers.
 	Since time.Time `json:"since"`
 	// Lost is the number of connections that ended unexpectedly. It excludes connections
 	// that the client, an operator or the cluster closed deliberately.
@@ -12,20 +13,21 @@ type Losses struct {
 	// Compared is the number of lost connections that were analyzed. Only the most recent
 	// 20,000 are included.
 	Compared int `json:"compared"`
-	// Groups lists the groups of similar losses, with the largest group first.
+	// Groups lists the groups of connections that were lost in a similar way, with the
+	// largest group first.
 	Groups []LossGroup `json:"groups"`
-	// Replaced counts, for each node, the connections that ended because the client resumed
-	// its session on a new connection. These connections are not included in the "lost"
-	// field.
+	// Replaced is the number of connections on each node that ended because the client
+	// resumed its session on a new connection. These connections are not included in the
+	// "lost" field.
 	Replaced map[string]int `json:"replaced,omitempty"`
-	// Releases contains one message for each release that currently causes jitter in client
-	// round-trip times. This information is available only on voters.
+	// Releases contains one warning for each software release that currently causes jitter
+	// in client round-trip times. This information is available only on Raft voters.
 	Releases []string `json:"releases,omitempty"`
 }
 
 // LossGroup is a group of connections that were lost in a similar way.
 type LossGroup struct {
-	// Text is a human-readable description of the common factors.
+	// Text is a human-readable description of what the lost connections have in common.
 	Text string `json:"text"`
 	// Count is the number of connections in the group.
 	Count int `json:"count"`
@@ -37,7 +39,8 @@ type LossGroup struct {
 	Network string `json:"network,omitempty"`
 	// Nodes is the number of connections lost on each node.
 	Nodes map[string]int `json:"nodes"`
-	// First and Last are the times of the first and last loss in the group.
+	// First and Last are the times at which the first and last connections in the group
+	// were lost.
 	First time.Time `json:"first"`
 	Last  time.Time `json:"last"`
 }

@@ -3,17 +3,20 @@ package api
 // NATS describes the embedded NATS servers, if there are any, and the replicas of hawser's
 // JetStream streams.
 type NATS struct {
-	// Survives is the number of server failures that every stream can currently tolerate.
-	// It is absent if unknown.
+	// Survives is the number of NATS servers that can currently fail without making any
+	// JetStream stream unavailable. It is absent if the number is unknown.
 	Survives *int `json:"survives,omitempty"`
-	// Leader is the node whose server is the JetStream leader. It is empty if there is no
-	// leader or NATS is external.
+	// Leader is the node whose NATS server is the JetStream leader. It is empty if there is
+	// no leader or NATS is external.
 	Leader string `json:"leader,omitempty"`
-	// Quorum is the number of servers that must be running. It is 0 if NATS is external.
+	// Quorum is the number of NATS servers that must be running for JetStream to work. It
+	// is 0 if NATS is external.
 	Quorum int `json:"quorum,omitempty"`
-	// Servers lists the servers that count toward the quorum, sorted by node.
+	// Servers lists the NATS servers that count toward the JetStream quorum, sorted by
+	// node.
 	Servers []NATSServer `json:"servers"`
-	// Streams lists the history streams and the session journal's stream.
+	// Streams lists the JetStream streams that store channel history and the session
+	// journal.
 	Streams []NATSStream `json:"streams"`
 }
 
@@ -23,10 +26,11 @@ type NATSServer struct {
 	Node string `json:"node"`
 	// Up is true if the server is responding.
 	Up bool `json:"up"`
-	// Member is false if the node has been removed from the ring. The node's server still
-	// counts toward the quorum until the leader removes the server.
+	// Member is false if the node has been removed from the ring. Its NATS server still
+	// counts toward the JetStream quorum until the leader removes that server too.
 	Member bool `json:"member"`
-	// Reason explains why the server of a removed node still counts toward the quorum.
+	// Reason explains why the NATS server of a removed node still counts toward the
+	// JetStream quorum.
 	Reason string `json:"reason,omitempty"`
 }
 
@@ -38,8 +42,8 @@ type NATSStream struct {
 	Replicas int `json:"replicas"`
 	// Missing is the number of replicas that are down, lagging or not yet created.
 	Missing int `json:"missing"`
-	// Leader is the server that leads the stream. It is empty if there is no leader or the
-	// server is standalone.
+	// Leader is the NATS server that is the stream's leader. It is empty if there is no
+	// leader or the server is standalone.
 	Leader string `json:"leader,omitempty"`
 	// Copies lists the existing replicas.
 	Copies []StreamCopy `json:"copies"`
@@ -53,10 +57,10 @@ type StreamCopy struct {
 	// Server is the ID of the node that stores the replica, or the server name if NATS is
 	// external.
 	Server string `json:"server"`
-	// Up is true if the server is up.
+	// Up is true if the NATS server that stores the replica is running.
 	Up bool `json:"up"`
 	// Whole is true if the replica is up to date.
 	Whole bool `json:"whole"`
-	// Lag is how many operations the replica is behind the leader.
+	// Lag is the number of operations by which the replica trails the stream's leader.
 	Lag uint64 `json:"lag"`
 }

@@ -19,8 +19,8 @@ type Node struct {
 	// Weight is the node's relative capacity, from 0 to 10000. The nominal weight is 100. A
 	// node with weight 0 is not assigned new sessions.
 	Weight uint32 `json:"weight"`
-	// HealthPermille is the health level that scales the node's weight: 0, 250, 500, 750 or
-	// 1000.
+	// HealthPermille is the node's health level in thousandths: 0, 250, 500, 750 or 1000.
+	// The node's weight is scaled by this fraction.
 	HealthPermille uint32 `json:"health_permille"`
 	// HealthReason explains why health_permille is below 1000. It is absent at full health.
 	HealthReason string `json:"health_reason,omitempty"`
@@ -38,7 +38,7 @@ type Node struct {
 	Zone string `json:"zone"`
 	// Program is the hawser version that the node runs.
 	Program string `json:"program"`
-	// CommandSet is the highest Raft command set that the node supports.
+	// CommandSet is the newest version of the Raft commands that the node supports.
 	CommandSet uint32 `json:"command_set"`
 	// VoterEligible is true if the node is allowed to become a voter.
 	VoterEligible bool `json:"voter_eligible"`
@@ -46,12 +46,14 @@ type Node struct {
 	Leader bool `json:"leader"`
 	// Joined is when the node first joined the cluster.
 	Joined time.Time `json:"joined"`
-	// ModifyIndex is the modify index of the node's record, for use in If-Match.
+	// ModifyIndex is the Raft index of the last change to the node's record. Send it in the
+	// If-Match header to make a later change conditional.
 	ModifyIndex uint64 `json:"modify_index"`
-	// Drain is present while the node is draining.
+	// Drain holds the settings of the drain in progress. It is present only while the node
+	// is draining.
 	Drain *Drain `json:"drain,omitempty"`
-	// Status is taken from the node's latest heartbeat. It is absent if the responding node
-	// has not received a heartbeat from this node.
+	// Status is taken from the node's latest heartbeat. It is absent if the server that
+	// handled the request has not received such a heartbeat.
 	Status *NodeStatus `json:"status,omitempty"`
 }
 
@@ -82,22 +84,24 @@ type NodeStatus struct {
 	ErrorsPermille uint32 `json:"errors_permille"`
 	// MovesPending is the number of sessions that a draining node has yet to move.
 	MovesPending uint32 `json:"moves_pending"`
-	// MovesDone is the number of sessions moved by the current drain, or by the final drain
-	// of a node that has left.
+	// MovesDone is the number of sessions that the current drain has moved. If the node has
+	// left the cluster, the number refers to its final drain.
 	MovesDone uint64 `json:"moves_done"`
 	// Reports is true if the node reports its own problems. It is false for nodes that run
 	// an older version.
 	Reports bool `json:"reports"`
 	// Troubles lists the problems that the node reports.
 	Troubles []Trouble `json:"troubles,omitempty"`
-	// Unsure lists the node's inconclusive observations, which may or may not be problems.
+	// Unsure lists the results of the node's inconclusive checks, which may or may not
+	// indicate problems.
 	Unsure []Trouble `json:"unsure,omitempty"`
-	// Release is the value of node.release, or the hawser version if that key is not set.
-	// The cluster uses it to compare the nodes that run one release with the remaining
-	// nodes.
+	// Release identifies the software release that the node runs. It is the value of
+	// node.release, or the hawser version if that key is not set. The cluster uses it to
+	// compare the nodes that run one release with the remaining nodes.
 	Release string `json:"release,omitempty"`
-	// ReleaseJitter describes the jitter that the release causes in client round-trip
-	// times. It is absent if the release performs like the others.
+	// ReleaseJitter describes the jitter that the node's software release causes in client
+	// round-trip times. It is absent if this release performs as well as the other
+	// releases.
 	ReleaseJitter string `json:"release_jitter,omitempty"`
 }
 
@@ -117,7 +121,7 @@ type Nodes struct {
 	Source Source `json:"source"`
 }
 
-// Drain holds the settings of a drain.
+// Drain holds the settings for moving all sessions off a node.
 type Drain struct {
 	// ID identifies the drain.
 	ID string `json:"id"`
@@ -127,7 +131,7 @@ type Drain struct {
 	// Deadline is when the remaining clients are disconnected. It is absent if the drain
 	// has no deadline.
 	Deadline *time.Time `json:"deadline,omitempty"`
-	// Leave is true if the node will leave the cluster once it is empty.
+	// Leave is true if the node will leave the cluster once it has no sessions.
 	Leave bool `json:"leave"`
 }
 
@@ -140,17 +144,17 @@ type DrainProgress struct {
 	State string `json:"state" enum:"joining,active,draining,down,left"`
 	// Drain holds the drain's settings. It is absent if the node is not draining.
 	Drain *Drain `json:"drain,omitempty"`
-	// Known is true once the node has reported its progress. Until then, the counts, the
-	// percentage, the rate and the time estimate are 0.
+	// Known is true once the node has reported the progress of its drain. Until then, all
+	// progress figures are 0.
 	Known bool `json:"known"`
 	// Pending is the number of sessions and relayed clients that have yet to move.
 	Pending uint64 `json:"pending"`
-	// Relayed is the number of pending clients that this node relays to other nodes. These
-	// clients either have no other address to connect to or are still being routed to this
-	// node by a load balancer.
+	// Relayed is the number of clients that have yet to move and whose traffic this node
+	// relays to other nodes. These clients either have no other address to connect to or
+	// are still being routed to this node by a load balancer.
 	Relayed uint64 `json:"relayed"`
-	// Waiting is the number of pending clients that were asked to move but are still
-	// connected. These clients are disconnected when cluster.move_within elapses.
+	// Waiting is the number of clients that were asked to move to another node but are
+	// still connected. These clients are disconnected when cluster.move_within elapses.
 	Waiting uint64 `json:"waiting,omitempty"`
 	// Done is the number of sessions that have left the node during this drain.
 	Done uint64 `json:"done"`
@@ -168,8 +172,9 @@ type DrainProgress struct {
 
 // SetWeight is a request to change a node's weight.
 type SetWeight struct {
-	// Weight is the new weight, from 0 to 10000. The nominal weight is 100. It affects new
-	// sessions; existing sessions move only during a drain or a rebalance.
+	// Weight is the node's new weight, from 0 to 10000. The nominal weight is 100. The
+	// weight affects only new sessions. Existing sessions move only during a drain or a
+	// rebalance.
 	Weight *uint32 `json:"weight"`
 }
 
@@ -182,7 +187,7 @@ type StartDrain struct {
 	// TimeoutSeconds is the number of seconds to wait before the remaining clients are
 	// disconnected. If it is 0 (the default), the drain has no deadline.
 	TimeoutSeconds *uint32 `json:"timeout_seconds,omitempty"`
-	// Leave makes the node leave the cluster once it is empty. The default is false.
+	// Leave makes the node leave the cluster once it has no sessions. The default is false.
 	Leave *bool `json:"leave,omitempty"`
 	// Reason is a free-text explanation for the drain.
 	Reason string `json:"reason,omitempty"`
@@ -190,8 +195,9 @@ type StartDrain struct {
 
 // RestartNode is a request to stop a node so that its supervisor restarts it.
 type RestartNode struct {
-	// Incarnation, if set, must match the node's current incarnation. The check prevents a
-	// repeated request from restarting the node twice.
+	// Incarnation, if set, must match the node's current incarnation number, which
+	// increases with each restart. The check prevents a repeated request from restarting
+	// the node twice.
 	Incarnation uint64 `json:"incarnation,omitempty"`
 	// Reason is a free-text explanation for the audit log.
 	Reason string `json:"reason,omitempty"`
@@ -201,8 +207,9 @@ type RestartNode struct {
 type RemoveNode struct {
 	// Force allows an active node to be removed.
 	Force bool `json:"force,omitempty"`
-	// Abandon allows the removal even if the node's NATS server stores the only copy of a
-	// stream or of its latest publications. In that case, the data is lost.
+	// Abandon allows the node to be removed even if its NATS server stores the only copy of
+	// some JetStream data. That data may be a whole stream or only the stream's latest
+	// publications, and it is lost when the node is removed.
 	Abandon bool `json:"abandon,omitempty"`
 	// Reason is a free-text explanation for the audit log.
 	Reason string `json:"reason,omitempty"`

@@ -23,7 +23,7 @@ type RaftServers struct {
 	// Index is the index of the Raft configuration. To make a membership change
 	// conditional, pass this index in the change request.
 	Index uint64 `json:"index"`
-	// Quorum is the number of voters that must be running.
+	// Quorum is the number of voters that must be running for the Raft group to work.
 	Quorum int `json:"quorum"`
 	// Source identifies the responding node.
 	Source Source `json:"source"`
@@ -31,7 +31,8 @@ type RaftServers struct {
 
 // RaftStats holds the Raft statistics of the responding node.
 type RaftStats struct {
-	// Stats maps names to human-readable values. The names come from the Raft library.
+	// Stats maps the name of each statistic to a human-readable value. The names come from
+	// the Raft library.
 	Stats map[string]string `json:"stats"`
 	// Source identifies the responding node.
 	Source Source `json:"source"`
@@ -62,7 +63,7 @@ type AutopilotServer struct {
 	Reason string `json:"reason,omitempty"`
 }
 
-// RaftMember identifies the member to remove, promote or demote.
+// RaftMember identifies the member of the Raft group to remove, promote or demote.
 type RaftMember struct {
 	// ID is the node ID.
 	ID string `json:"id"`
@@ -93,11 +94,12 @@ type Join struct {
 	// Token is a join token. It may be omitted by an operator or by a node that presents
 	// its own certificate.
 	Token string `json:"token,omitempty"`
-	// Voter requests membership in the Raft group. The join token must allow voting.
+	// Voter is true if the node asks to join the Raft group. In that case, the join token
+	// must allow voters.
 	Voter bool `json:"voter,omitempty"`
-	// Cluster is the joining node's cluster.name. If it is set and differs from this
-	// cluster's name, the join is rejected, because the other nodes would refuse the node's
-	// connections.
+	// Cluster is the joining node's cluster.name setting. If it is set to a name other than
+	// this cluster's, the request is rejected, because the existing members would refuse
+	// the new node's connections.
 	Cluster string `json:"cluster,omitempty"`
 }
 
@@ -122,20 +124,21 @@ type JoinNode struct {
 	Weight *uint32 `json:"weight,omitempty"`
 	// MaxSessions is the node's session limit. The default of 0 means no limit.
 	MaxSessions uint32 `json:"max_sessions,omitempty"`
-	// CommandSet is the highest Raft command set that the node supports.
+	// CommandSet is the newest version of the Raft commands that the node supports.
 	CommandSet uint32 `json:"command_set"`
-	// NATSRoute is the route address of the node's embedded NATS server. It is absent if
-	// the node has no embedded server.
+	// NATSRoute is the address at which other NATS servers connect to the node's embedded
+	// NATS server. It is absent if the node has no embedded server.
 	NATSRoute string `json:"nats_route,omitempty"`
 }
 
-// Joined is the response to a successful join.
+// Joined is the response that a node receives when it joins the cluster successfully.
 type Joined struct {
 	// ClusterID is the cluster's ID. The joining node must store it.
 	ClusterID string `json:"cluster_id"`
-	// ModifyIndex is the modify index of the state after the join.
+	// ModifyIndex is the Raft index of the last change to the cluster state, after the node
+	// was added.
 	ModifyIndex uint64 `json:"modify_index"`
-	// Version is the ring version after the join.
+	// Version is the version of the placement ring after the node was added.
 	Version uint64 `json:"version"`
 	// Leader is the ID of the leader.
 	Leader string `json:"leader"`
@@ -176,7 +179,8 @@ type Token struct {
 	ID string `json:"id"`
 	// Expires is when the token expires.
 	Expires time.Time `json:"expires"`
-	// UsesLeft is the number of remaining uses. A value of 0 means unlimited.
+	// UsesLeft is the number of times that the token can still be used. A value of 0 means
+	// that there is no limit.
 	UsesLeft uint32 `json:"uses_left"`
 	// Voter is true if nodes that use the token may join the Raft group.
 	Voter bool `json:"voter"`
@@ -189,7 +193,8 @@ type CreatedToken struct {
 	// Secret is the value that a node presents when it joins. It is returned only once,
 	// because the cluster stores only its SHA-256 hash.
 	Secret string `json:"secret"`
-	// ModifyIndex is the modify index of the state after the token was created.
+	// ModifyIndex is the Raft index of the last change to the cluster state, after the
+	// token was created.
 	ModifyIndex uint64 `json:"modify_index"`
 	// DryRun is true if the request was a dry run. The secret is not valid in that case.
 	DryRun bool `json:"dry_run"`

@@ -11,12 +11,12 @@ type Transfer struct {
 	// Sessions is the number of sessions to move.
 	Sessions uint32 `json:"sessions"`
 	// Moved is the number of sessions that have arrived at the destination node, according
-	// to the latest report.
+	// to the latest progress report.
 	Moved uint32 `json:"moved"`
 }
 
-// Rebalance describes an operation that moves sessions until each node has its weighted
-// share.
+// Rebalance describes an operation that moves sessions between nodes until each node's
+// session count is proportional to its weight.
 type Rebalance struct {
 	// ID identifies the rebalance. It can be passed to the pause, resume and cancel
 	// operations.
@@ -37,14 +37,15 @@ type Rebalance struct {
 	Moved uint64 `json:"moved"`
 	// Percent is the percentage of the sessions that have moved.
 	Percent float64 `json:"percent"`
-	// ETASeconds is the minimum remaining time at the current rate. It is 0 unless the
-	// rebalance is running.
+	// ETASeconds is the minimum time until the rebalance finishes at the current rate. It
+	// is 0 unless the rebalance is running.
 	ETASeconds uint64 `json:"eta_seconds"`
-	// Shortfall explains why a finished rebalance did not reach the target shares. It is
-	// set only by GET /v1/rebalance, and only until the reporting node restarts.
+	// Shortfall explains why a rebalance finished before every node had its target number
+	// of sessions. It is set only by GET /v1/rebalance, and only until the node that
+	// reported the reason restarts.
 	Shortfall string `json:"shortfall,omitempty"`
-	// Nodes lists each node's target share and its current session count, which is in the
-	// "before" field. It is set only by GET /v1/rebalance.
+	// Nodes lists the target and current number of sessions for each node. The current
+	// number is in the "before" field. The list is set only by GET /v1/rebalance.
 	Nodes []PlanNode `json:"nodes,omitempty"`
 }
 
@@ -71,8 +72,9 @@ type StartRebalance struct {
 
 // RebalancePlan describes the sessions that a rebalance would move.
 type RebalancePlan struct {
-	// Transfers lists the transfers that bring every node within 5% of its share while
-	// moving as few sessions as possible. It is empty if the cluster is already balanced.
+	// Transfers lists the moves that bring every node within 5% of its target number of
+	// sessions. The plan moves as few sessions as possible. The list is empty if the
+	// cluster is already balanced.
 	Transfers []Transfer `json:"transfers"`
 	// Sessions is the total number of sessions to move.
 	Sessions uint64 `json:"sessions"`

@@ -4,14 +4,14 @@ package api
 type Ring struct {
 	// ClusterID is the cluster's ID.
 	ClusterID string `json:"cluster_id"`
-	// Term is the Raft term of the last change.
+	// Term is the Raft term in which the cluster state last changed.
 	Term uint64 `json:"term"`
-	// ModifyIndex is the Raft index of the last change. Pass it in the "from" parameter to
-	// wait for the next change.
+	// ModifyIndex is the Raft index of the last change to the cluster state. Pass it in the
+	// "from" parameter to wait for the next change.
 	ModifyIndex uint64 `json:"modify_index"`
 	// Changed is true if the state is newer than the index in the "from" parameter.
 	Changed bool `json:"changed"`
-	// State is the full state. It is absent if the "changed" field is false.
+	// State is the full cluster state. It is absent if the "changed" field is false.
 	State *RingState `json:"state,omitempty"`
 	// Source identifies the responding node.
 	Source Source `json:"source"`
@@ -25,7 +25,7 @@ type RingState struct {
 	RingHash string `json:"ring_hash"`
 	// Points is the total number of points on the ring.
 	Points int `json:"points"`
-	// CommandSet is the highest Raft command set that is enabled in the cluster.
+	// CommandSet is the newest version of the Raft commands that is enabled in the cluster.
 	CommandSet uint32 `json:"command_set"`
 	// Config holds the ring parameters.
 	Config RingConfig `json:"config"`
@@ -33,11 +33,11 @@ type RingState struct {
 	Health HealthPolicy `json:"health"`
 	// Frozen is true while automatic ring changes are suspended.
 	Frozen bool `json:"frozen"`
-	// FrozenReason is the reason for the freeze.
+	// FrozenReason explains why automatic ring changes were suspended.
 	FrozenReason string `json:"frozen_reason,omitempty"`
 	// Nodes is sorted by ID. The entries do not include the heartbeat status.
 	Nodes []Node `json:"nodes"`
-	// Pins lists the pinned sessions in sorted order.
+	// Pins lists the sessions that are manually assigned to a node, in sorted order.
 	Pins []Pin `json:"pins"`
 	// Rebalance is the current or most recent rebalance.
 	Rebalance *Rebalance `json:"rebalance,omitempty"`
@@ -53,7 +53,7 @@ type Pin struct {
 	Node string `json:"node"`
 }
 
-// Lookup lists the nodes that own a session's key.
+// Lookup lists the nodes that the placement ring would choose for a session.
 type Lookup struct {
 	// Key is the placement key, in the form tenant/session.
 	Key string `json:"key"`
@@ -61,10 +61,11 @@ type Lookup struct {
 	Hash string `json:"hash"`
 	// Version is the ring version used for the lookup.
 	Version uint64 `json:"version"`
-	// Pinned is the node that the session is pinned to, if any. It takes precedence over
-	// the owners.
+	// Pinned is the node that the session is manually assigned to, if any. This assignment
+	// takes precedence over the nodes in the "owners" field.
 	Pinned string `json:"pinned,omitempty"`
-	// Owners lists the nodes in ring order, starting with the primary owner.
+	// Owners lists the candidate nodes for the session in ring order, starting with the
+	// preferred node.
 	Owners []string `json:"owners"`
 	// Source identifies the responding node.
 	Source Source `json:"source"`
@@ -73,8 +74,8 @@ type Lookup struct {
 // Simulate is a request to preview ring changes. The changes are applied in order to a copy
 // of the state.
 type Simulate struct {
-	// Changes may contain at most 100 entries. The number of changes multiplied by the
-	// largest resulting number of ring points must not exceed 4,000,000.
+	// Changes may contain at most 100 entries. The number of changes, multiplied by the
+	// number of points in the largest resulting ring, must not exceed 4,000,000.
 	Changes []Change `json:"changes"`
 }
 

@@ -11,7 +11,7 @@ type Session struct {
 	User string `json:"user,omitempty"`
 	// Node is the node that the session is connected to.
 	Node string `json:"node"`
-	// Generation is the number of connections that the session has had.
+	// Generation is the number of connections that the session has used so far.
 	Generation uint64 `json:"generation"`
 	// Opened is when the current connection was opened.
 	Opened time.Time `json:"opened"`
@@ -60,13 +60,13 @@ type Sessions struct {
 	Unanswered []string `json:"unanswered,omitempty"`
 }
 
-// Kicked is the result of kicking a session.
+// Kicked is the response to a request to end a client's session.
 type Kicked struct {
 	// Node is the node that the session was connected to. It is absent if the session was
 	// not connected.
 	Node string `json:"node,omitempty"`
-	// Refusing lists the nodes that will refuse to resume the session during the resume
-	// window.
+	// Refusing lists the nodes that will reject attempts to resume the session for as long
+	// as it would otherwise be resumable.
 	Refusing []string `json:"refusing"`
 	// Unanswered lists the nodes that did not respond in time. These nodes may still allow
 	// the session to resume, so repeat the request if the list is not empty.
@@ -98,7 +98,8 @@ type AutopsyEntry struct {
 	Node        string `json:"node"`
 	Incarnation uint64 `json:"incarnation"`
 	Conn        uint64 `json:"conn"`
-	// Generation is the connection's ordinal number within the session.
+	// Generation is the connection's position in the sequence of connections that the
+	// session has used.
 	Generation uint64 `json:"generation"`
 	// Cause and Code are the close cause and the close code, as defined in package cause.
 	Cause string `json:"cause,omitempty"`
@@ -114,8 +115,8 @@ type AutopsyEntry struct {
 	// reported.
 	Remote string `json:"remote,omitempty"`
 	Client string `json:"client,omitempty"`
-	// By is the node that recorded the end of the connection. It is set only if the
-	// connection's own node had failed.
+	// By is the node that recorded the end of the connection. It is set only if the node
+	// that held the connection had failed.
 	By string `json:"by,omitempty"`
 	// Text is a human-readable description of the entry.
 	Text string `json:"text"`
@@ -123,10 +124,10 @@ type AutopsyEntry struct {
 
 // Audit is the result of checking that the session journal accounts for every connection.
 type Audit struct {
-	// Exact is true if the journal is consistent. In a consistent journal, every connection
-	// has exactly one record of its start. Each connection either is still open or has
-	// exactly one record of its end, with one cause. No connection is open on a failed
-	// node.
+	// Exact is true if the session journal is consistent. A consistent journal has exactly
+	// one opening record for every connection. It also has exactly one closing record, with
+	// one cause, for every connection that has ended. It does not show any open connections
+	// on a failed node.
 	Exact bool `json:"exact"`
 	// Opened is the number of connections that were opened. It equals the sum of the
 	// "closed", "open" and "forgotten" fields.
@@ -136,8 +137,8 @@ type Audit struct {
 	// Open is the number of connections that are currently open.
 	Open uint64 `json:"open"`
 	// Forgotten is the number of connections whose end could not be recorded. These
-	// connections were open when their node failed, but the records of their start had
-	// already expired from the journal.
+	// connections were open when their node failed, but their opening records had already
+	// expired from the session journal.
 	Forgotten uint64 `json:"forgotten"`
 	// Causes counts the closed connections by cause, within the journal's retention period.
 	Causes map[string]uint64 `json:"causes"`
@@ -147,16 +148,17 @@ type Audit struct {
 	Accounts []Account `json:"accounts"`
 }
 
-// Account holds the connection totals for one incarnation of a node.
+// Account holds the session journal's connection totals for one run (incarnation) of a
+// node.
 type Account struct {
-	// Node and Incarnation identify the account.
+	// Node and Incarnation identify the run of the node that these totals cover.
 	Node        string `json:"node"`
 	Incarnation uint64 `json:"incarnation"`
-	// State is "open" while the node writes to the account. It is "fenced" while other
-	// nodes are recording the end of the node's connections, and "sealed" once the account
-	// is complete.
+	// State is "open" while the node is still recording its own connections. It is "fenced"
+	// while other nodes are recording the end of those connections, and "sealed" once all
+	// records have been written.
 	State string `json:"state"`
-	// Alive is true if this incarnation is still in the ring.
+	// Alive is true if this run of the node is still in the ring.
 	Alive bool `json:"alive"`
 	// Opened, Closed, Open and Forgotten have the same meaning as in Audit.
 	Opened    uint64 `json:"opened"`
@@ -165,11 +167,13 @@ type Account struct {
 	Forgotten uint64 `json:"forgotten"`
 	// Causes counts the closed connections by cause.
 	Causes map[string]uint64 `json:"causes"`
-	// First and Last are the times of the oldest and the newest record.
+	// First and Last are the times of the oldest and newest journal records for this run of
+	// the node.
 	First time.Time `json:"first"`
 	Last  time.Time `json:"last"`
-	// Trimmed is true if the account's earliest records have expired from the journal.
+	// Trimmed is true if the earliest records for this run of the node have expired from
+	// the session journal.
 	Trimmed bool `json:"trimmed"`
-	// Faults lists the inconsistent records.
+	// Faults lists the journal records that are inconsistent.
 	Faults []string `json:"faults,omitempty"`
 }

@@ -4,9 +4,9 @@ import "time"
 
 // The possible uses of a TLS session ticket key.
 const (
-	TicketSeals = "seals" // encrypts new tickets and decrypts its own tickets
-	TicketNext  = "next"  // will encrypt new tickets once all nodes have received the key
-	TicketOpens = "opens" // only decrypts tickets that it encrypted earlier
+	TicketSeals = "seals" // the key encrypts new tickets and decrypts the tickets that it encrypted
+	TicketNext  = "next"  // the key will encrypt new tickets once all nodes have received it
+	TicketOpens = "opens" // the key only decrypts the tickets that it encrypted earlier
 )
 
 // TicketKeys lists the shared TLS session ticket keys, which let clients resume a TLS
@@ -16,8 +16,8 @@ type TicketKeys struct {
 	Generation uint64 `json:"generation"`
 	// Keys lists the keys, starting with the one that encrypts new tickets.
 	Keys []TicketKey `json:"keys"`
-	// Behind lists the nodes that are not yet using these keys, according to the responding
-	// node.
+	// Behind lists the nodes that are not yet using these keys, according to the server
+	// that handled the request.
 	Behind []string `json:"behind"`
 	// Source identifies the responding node.
 	Source Source `json:"source"`

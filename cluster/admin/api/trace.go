@@ -62,7 +62,7 @@ type MessageTrace struct {
 
 // MessageNode is the delivery status of a publication on one node.
 type MessageNode struct {
-	// Node is the node ID.
+	// Node is the ID of the node that reported this status.
 	Node string `json:"node"`
 	// State is "delivered", "forgotten", "late" or "idle". The value "forgotten" means that
 	// the node read the publication but no longer has the details. The value "late" means

@@ -4,7 +4,7 @@ import "time"
 
 // Traffic is a time series of cluster-wide traffic.
 type Traffic struct {
-	// StepSeconds is the duration of each sample.
+	// StepSeconds is the length of the period that each sample covers, in seconds.
 	StepSeconds int `json:"step_seconds"`
 	// Steps lists the samples from oldest to newest. A sample includes only the nodes that
 	// were running at the time.
@@ -14,12 +14,12 @@ type Traffic struct {
 	Unanswered []string `json:"unanswered,omitempty"`
 }
 
-// TrafficStep is one traffic sample. Counts are totals for the sample, not rates per
-// second.
+// TrafficStep holds the traffic statistics for one sampling period. Counts are totals for
+// the period, not rates per second.
 type TrafficStep struct {
-	// Time is the start of the sample.
+	// Time is the start of the sampling period.
 	Time time.Time `json:"time"`
-	// Connections is the number of open connections at the end of the sample.
+	// Connections is the number of open connections at the end of the sampling period.
 	Connections uint64 `json:"connections"`
 	// Opened is the number of connections that were opened.
 	Opened uint64 `json:"opened"`
@@ -40,8 +40,9 @@ type TrafficStep struct {
 	// LatencyMS is the mean round-trip time from a node through NATS and back, in
 	// milliseconds. It is absent if there was no measurement.
 	LatencyMS float64 `json:"latency_ms,omitempty"`
-	// APICalls is the number of calls to the application API over HTTP, gRPC and NATS.
-	// Older nodes do not report this field or the fields that follow it.
+	// APICalls is the number of calls that backends made to hawser's application API over
+	// HTTP, gRPC and NATS. Older nodes do not report this field or the fields that follow
+	// it.
 	APICalls uint64 `json:"api_calls,omitempty"`
 	// APIErrors is the number of application API calls that failed.
 	APIErrors uint64 `json:"api_errors,omitempty"`
@@ -56,24 +57,27 @@ type TrafficStep struct {
 	HookErrors uint64 `json:"hook_errors,omitempty"`
 }
 
-// Topology describes the components of the cluster and the links between them.
+// Topology describes the components of a deployment and the network connections between
+// them.
 type Topology struct {
-	// Parts lists the clients, load balancers, nodes, NATS and backends.
+	// Parts lists the components of the deployment: clients, load balancers, nodes, NATS
+	// and backends.
 	Parts []Part `json:"parts"`
-	// Links lists the links between parts. Each link starts at the part that opens the
+	// Links lists the network connections between the components of the deployment, such as
+	// from a load balancer to a node. Each entry starts at the component that opens the
 	// connection.
 	Links []Link `json:"links"`
-	// Omitted is the number of relay links between nodes that were left out. Only the 100
-	// largest relay links are included.
+	// Omitted is the number of node-to-node relay links that were left out of the response.
+	// Only the 100 relay links with the most clients are included.
 	Omitted int `json:"omitted,omitempty"`
-	// Unanswered lists the nodes that did not respond in time. Their links are not
-	// included.
+	// Unanswered lists the nodes that did not respond in time. Their network connections
+	// are not included.
 	Unanswered []string `json:"unanswered,omitempty"`
 }
 
-// Part is one component in a Topology.
+// Part is one component of a deployment, such as a node or a load balancer.
 type Part struct {
-	// ID is unique among the parts.
+	// ID uniquely identifies the component within the topology.
 	ID string `json:"id"`
 	// Kind is the type of the component.
 	Kind string `json:"kind" enum:"clients,balancer,node,nats,application"`
@@ -87,13 +91,14 @@ type Part struct {
 	Text string `json:"text,omitempty"`
 }
 
-// Link is a connection from one part to another.
+// Link is a network connection from one component of a deployment to another.
 type Link struct {
-	// From and To are the IDs of the linked parts.
+	// From and To are the IDs of the components at the two ends of the connection.
 	From string `json:"from"`
 	To   string `json:"to"`
-	// Kind is the type of traffic: "clients" (direct or relayed client connections),
-	// "messages", or "questions" (requests about nodes and clients).
+	// Kind is the type of traffic on the link. It is "clients" for direct or relayed client
+	// connections, "messages" for messages, and "questions" for requests about nodes and
+	// clients.
 	Kind string `json:"kind" enum:"clients,messages,questions"`
 	// State is "ok", "warning" or "failed".
 	State string `json:"state" enum:"ok,warning,failed"`
@@ -103,7 +108,7 @@ type Link struct {
 	Text string `json:"text,omitempty"`
 }
 
-// The states of parts and links.
+// The possible states of the components and connections in a Topology.
 const (
 	StateOK      = "ok"
 	StateWarning = "warning"

@@ -11,11 +11,12 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// wholeCluster is the Where value of a finding that is not specific to one node.
+// wholeCluster is the value of Finding.Where for a problem that is not specific to one
+// node.
 const wholeCluster = "cluster"
 
-// ReleaseRunbook is the runbook anchor for a release that causes jitter in client
-// round-trip times.
+// ReleaseRunbook is the anchor of the runbook section about software releases that cause
+// jitter in client round-trip times.
 const ReleaseRunbook = "a-release-makes-clients-jitter"
 
 // heartbeatLate is the maximum acceptable age of a heartbeat. A node with an older
@@ -116,7 +117,8 @@ func CopiesOn(s api.NATSStream) string {
 	return strings.Join(on, ", ")
 }
 
-// checkReleases reports each release that causes client jitter, once per release.
+// checkReleases adds one finding for each software release that causes jitter in client
+// round-trip times.
 func (s State) checkReleases(all *findings) {
 	reported := map[string]bool{}
 	for _, n := range s.Nodes.Nodes {
@@ -128,8 +130,8 @@ func (s State) checkReleases(all *findings) {
 	}
 }
 
-// checkVersions reports mixed hawser versions. It also reports nodes that are too old to
-// report their own problems.
+// checkVersions adds a finding if the nodes run different hawser versions. It also flags
+// nodes whose version is too old to report their own problems.
 func (s State) checkVersions(all *findings) {
 	running := map[string][]string{}
 	for _, n := range s.Nodes.Nodes {
@@ -148,7 +150,7 @@ func (s State) checkVersions(all *findings) {
 	for _, n := range s.Nodes.Nodes {
 		switch {
 		case n.Status == nil || n.Status.Reports:
-		case n.ID == s.Nodes.Source.Node: // an old node also omits the other nodes' reports
+		case n.ID == s.Nodes.Source.Node: // an older responding node also omits the problems that other nodes report
 			all.add(n.ID, "rolling-upgrade", "the node runs an older version, so certificates, clocks and limits cannot be checked on any node")
 			return
 		default:

@@ -7,9 +7,9 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// causalOrder ranks the runbook sections so that causes come before their effects. A
-// finding can be caused only by findings in earlier rows. Sections that are not listed
-// describe local causes and have the same rank as the row that contains "".
+// causalOrder ranks the runbook sections so that root causes are listed before their
+// effects. A problem in one row can be caused only by problems in earlier rows. Sections
+// that are not listed describe local causes, and they rank with the row that contains "".
 var causalOrder = [][]string{
 	{"disk-full"},
 	{"a-node-was-evicted"},
@@ -23,8 +23,9 @@ var causalOrder = [][]string{
 	{"clients-are-lost"},
 }
 
-// Sort orders findings so that causes come before their effects. Within a rank, node
-// findings come before cluster-wide findings. The sort is stable.
+// Sort orders findings so that causes come before their effects. Among findings of equal
+// rank, those about a single node come before those about the whole cluster. The sort is
+// stable.
 func Sort(all []api.Finding) {
 	slices.SortStableFunc(all, func(a, b api.Finding) int { return cmp.Compare(findingRank(a), findingRank(b)) })
 }

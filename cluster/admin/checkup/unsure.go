@@ -6,12 +6,12 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// UnsureRunbook is the runbook anchor for inconclusive observations. The admin API lists
-// these observations in api.NodeStatus.Unsure, so that older versions of the hawser command
-// do not treat them as problems.
+// UnsureRunbook is the anchor of the runbook section about inconclusive health checks. The
+// admin API lists their results separately, in api.NodeStatus.Unsure, so that older
+// versions of the hawser command do not treat them as problems.
 const UnsureRunbook = "the-doctor-is-unsure"
 
-// Unsure returns the inconclusive observations about running nodes.
+// Unsure returns the results of the health checks on running nodes that were inconclusive.
 func (s State) Unsure() (all []api.Finding) {
 	for _, n := range s.Nodes.Nodes {
 		if n.Status == nil || n.State == "down" || n.State == "left" {

@@ -8,15 +8,15 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// checkZones reports each zone whose loss the cluster would not survive. It skips clusters
-// with a single zone or fewer than three nodes, because they are not expected to survive a
-// zone failure.
+// checkZones adds a finding for each zone whose failure would take the cluster down. It
+// skips clusters with a single zone or fewer than three nodes, because they are not
+// expected to survive a zone failure.
 func (s State) checkZones(all *findings) {
 	if len(s.Cluster.Zones) < 2 || len(s.Nodes.Nodes) < 3 {
 		return
 	}
 	if survives := s.Cluster.Survives; survives != nil && *survives == 0 {
-		return // checkCluster already reports that no failure can be tolerated
+		return // checkCluster already reports that the cluster cannot tolerate a node failure
 	}
 	for _, z := range s.Cluster.Zones {
 		if z.Loss == api.ZoneLossNotSurvived {
@@ -25,8 +25,9 @@ func (s State) checkZones(all *findings) {
 	}
 }
 
-// ZoneReasons joins a zone's reasons into one string. It includes only the first four,
-// because there may be one reason for every stream.
+// ZoneReasons returns, as one string, the reasons why the cluster might not survive the
+// loss of z. It includes only the first four, because there may be one reason for every
+// JetStream stream.
 func ZoneReasons(z api.Zone) string {
 	const shown = 4
 	if len(z.Reasons) <= shown {

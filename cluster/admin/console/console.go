@@ -31,7 +31,8 @@ func Handler() http.Handler {
 }
 
 // Runbook returns a handler that serves the runbook's Markdown text, so that the console
-// can display the section for a finding. The handler does not require a token.
+// can display the section that applies to a reported problem. The handler does not require
+// a token.
 func Runbook(text string) http.Handler {
 	f := page.NewFile("runbook.md", []byte(text))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { f.Serve(w, r, policy) })

@@ -22,8 +22,8 @@ type Cluster struct {
 	program Program
 }
 
-// Cluster returns a three-node cluster whose leader is n1. If the "change" callback is not
-// nil, it is called to modify the configuration of each admin endpoint.
+// Cluster starts a fake deployment of three nodes whose leader is n1. If the "change"
+// callback is not nil, it is called to modify the configuration of each admin endpoint.
 func (p Program) Cluster(t *testing.T, change func(*admin.Config)) *Cluster {
 	t.Helper()
 	f := &Cluster{Cluster: admintest.New("n1", "n2", "n3"), program: p}

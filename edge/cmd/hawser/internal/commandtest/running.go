@@ -28,7 +28,7 @@ func (p Program) Start(t *testing.T, environ, args []string) *Running {
 	out, stdout := Pipe(t)
 	logs, stderr := Pipe(t)
 	r := &Running{Stdout: bufio.NewScanner(out), Log: bufio.NewScanner(logs), exit: make(chan int, 1)}
-	go func() { // Wait waits for this goroutine
+	go func() { // Running.Wait blocks until this goroutine exits
 		code := p(command.Process{
 			Args: args, Environ: environ, Stdin: strings.NewReader(""), Stdout: stdout, Stderr: stderr,
 			Notify: func(c chan<- os.Signal, _ ...os.Signal) { notified <- c },

@@ -186,7 +186,7 @@ type follower struct {
 	recent int // number of past events to request
 
 	seen int
-	last string // ID of the last event
+	last string // ID of the most recent event received
 }
 
 // errEnough stops the event stream once the --count limit is reached.
@@ -252,8 +252,8 @@ func (f *follower) write(e api.Event) error {
 	return writeEvent(f.w, f.remote.Out.Format, e, func(w io.Writer) error {
 		at, text := e.Time.UTC().Format("15:04:05.000"), describeEvent(e)
 		if e.Kind == api.EventReset && f.seen == 1 {
-			// Every stream starts with a reset event. Its time is omitted because the past
-			// events that follow are older.
+			// Every event stream starts with a "reset" event. Omit that event's time, which
+			// would look out of order before the older events that follow.
 			at, text = "", "start of the event stream"
 		}
 		_, err := fmt.Fprintf(command.Lines(w), "%-12s  %-12s  %s\n", at, e.Kind, text)
@@ -292,7 +292,7 @@ func describeEvent(e api.Event) string {
 		What           string  `json:"what"`
 		Reason         string  `json:"reason"`
 		Frozen         bool    `json:"frozen"`
-		Leader         any     `json:"leader"` // the leader's ID, or a bool in node events
+		Leader         any     `json:"leader"` // the leader's ID in "leader" events, or a bool in "node" events
 		Version        uint64  `json:"version"`
 		MovedPercent   float64 `json:"moved_percent"`
 		Moved          uint64  `json:"moved"`

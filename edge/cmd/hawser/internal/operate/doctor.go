@@ -107,7 +107,7 @@ func fetchClusterReportWithin(ctx context.Context, r *remote.Access, wait time.D
 			return err
 		}
 		if s.Voters, err = c.RaftServers(ctx); err != nil {
-			s.Voters = new(api.RaftServers) // the node is not in the Raft group and has no leader to query
+			s.Voters = new(api.RaftServers) // the responding node is not in the Raft group and cannot reach a leader to query
 		}
 		return nil
 	})

@@ -18,11 +18,12 @@ const (
 	// quickCheck is how long "hawser doctor" waits for the remaining --admin URLs if one
 	// URL responds quickly.
 	quickCheck = 700 * time.Millisecond
-	// patientCheck is used instead of quickCheck by commands that abort when they find a
-	// problem. It is also the timeout that applies if none of the URLs responds.
+	// patientCheck is the longer wait that replaces quickCheck in commands that abort when
+	// they find a problem. It is also the timeout that applies if none of the URLs
+	// responds.
 	patientCheck = 2 * remote.DialTimeout
-	// slowFactor extends the wait to this multiple of the fastest response time, which
-	// allows for distant or busy clusters.
+	// slowFactor allows for distant or busy clusters. The wait for the remaining URLs is at
+	// least the fastest response time multiplied by this factor.
 	slowFactor = 4
 )
 

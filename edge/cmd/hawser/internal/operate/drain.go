@@ -24,9 +24,10 @@ const pollInterval = time.Second
 // sent before the drain started or before a new client connected.
 const emptyPolls = 2
 
-// relayedPolls limits the wait for relayed clients. The wait ends after this many
-// consecutive polls show only relayed clients. Load balancers stop using an unready node
-// within seconds, so the remaining clients probably have no other address to connect to.
+// relayedPolls limits how long a drain is monitored once the only remaining clients are
+// those that the node relays to other nodes. The wait ends after this many consecutive
+// polls. Load balancers stop using an unready node within seconds, so the remaining clients
+// probably have no other address to connect to.
 const relayedPolls = 30
 
 func newNodeDrain(p command.Process) *cobra.Command {
@@ -97,8 +98,8 @@ type drainWatcher struct {
 	id     string
 
 	lastLine    string // last line printed
-	empty       int    // consecutive polls that showed an empty node
-	relayedOnly int    // consecutive polls that showed only relayed clients
+	empty       int    // number of consecutive polls in which the node had no sessions
+	relayedOnly int    // number of consecutive polls in which the node had only relayed clients
 }
 
 // run waits until the node is empty. An error stops the wait but does not cancel the drain.
@@ -130,8 +131,8 @@ func (d *drainWatcher) run(ctx context.Context) error {
 	}
 }
 
-// recordProgress processes one poll. It returns the line to print and whether the wait is
-// over.
+// recordProgress processes one progress report from the drain. It returns the line to print
+// and reports whether the command can stop waiting.
 func (d *drainWatcher) recordProgress(p *api.DrainProgress) (line string, last bool, err error) {
 	empty, err := isDrained(p)
 	if err != nil {

@@ -48,7 +48,8 @@ func explanationTable(w io.Writer, e *ring.Explanation) {
 	}
 }
 
-// formatSessionLimit formats a node's limit for accepting new sessions.
+// formatSessionLimit formats the session count at which a node stops accepting new
+// sessions.
 func formatSessionLimit(c ring.Candidate) string {
 	switch {
 	case c.Bound > 0 && c.MaxSessions > 0:

@@ -55,8 +55,8 @@ func formatStatusField(n api.Node, field func(*api.NodeStatus) string) string {
 	return field(n.Status)
 }
 
-// formatHealth formats the node's health level. The level is not updated for nodes that are down
-// or have left, so their result is "-".
+// formatHealth formats the node's health level. It returns "-" for a node that is down or
+// has left the cluster, because the level of such a node is no longer updated.
 func formatHealth(n api.Node) string {
 	if n.State == "down" || n.State == "left" {
 		return "-"
@@ -64,8 +64,8 @@ func formatHealth(n api.Node) string {
 	return command.Permille(n.HealthPermille)
 }
 
-// formatReadiness describes whether the node is ready for new clients. A draining node is not
-// ready, although its heartbeats report that it can still deliver messages.
+// formatReadiness describes whether the node is ready for new clients. A draining node is
+// shown as not ready, even though its heartbeats report that it can still deliver messages.
 func formatReadiness(n api.Node) string {
 	switch {
 	case n.Status == nil:
