@@ -51,7 +51,7 @@ type certificateState struct {
 	CertificateFile
 
 	validity validity
-	warnedAt time.Time // time of the last warning
+	warnedAt time.Time // time of the last warning about this certificate's expiry
 	expiring *conditions.Condition
 }
 
@@ -96,7 +96,7 @@ func (c *Certificates) check(now time.Time) {
 	all := make([]validity, 0, len(c.files))
 	for _, f := range c.files {
 		if good, err := f.read(); err == nil {
-			f.validity = good // on a read error, keep the old dates: the old certificate is still in use
+			f.validity = good // update the dates only after a successful read, because otherwise the old certificate is still in use
 		}
 		if f.validity.end.IsZero() {
 			continue

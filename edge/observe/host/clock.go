@@ -18,7 +18,7 @@ const maxClockOffset = 5 * time.Second
 
 // Clock tracks the offset between this machine's clock and the clocks of the other nodes.
 type Clock struct {
-	ahead     atomic.Pointer[time.Duration] // nil if unknown
+	ahead     atomic.Pointer[time.Duration] // how far this clock is ahead of the other nodes' clocks; nil if unknown
 	outOfSync *conditions.Condition
 }
 
@@ -28,8 +28,8 @@ func NewClock(node string, log *conditions.Log) *Clock {
 		Grace: conditions.DefaultGrace}, "node", node)}
 }
 
-// SetOffset records the offset from a heartbeat response. A positive value means that this
-// clock is ahead.
+// SetOffset records the clock offset that was reported in a heartbeat response. A positive
+// value means that this node's clock is ahead.
 func (c *Clock) SetOffset(ahead time.Duration) {
 	c.ahead.Store(&ahead)
 	if text := c.describe(); text != "" {

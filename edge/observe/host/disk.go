@@ -31,7 +31,7 @@ type Disks []*disk
 // disk is one monitored file system. Only the check method queries the file system, because
 // the query can hang. Heartbeats and metrics use the cached result.
 type disk struct {
-	setting, path     string                         // path is a directory
+	setting, path     string                         // the configuration key, and the directory whose file system is checked
 	space             atomic.Pointer[embedded.Space] // nil if unknown
 	full              atomic.Bool
 	lowSpace, noSpace *conditions.Condition

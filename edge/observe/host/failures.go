@@ -10,8 +10,8 @@ import (
 )
 
 // Failures are considered sustained once there are at least sustainedCount of them over a
-// period of at least sustainedFor. The count is reset after a period of failuresQuiet
-// without a failure.
+// period of at least sustainedFor. The count is reset when no failure has occurred for the
+// duration failuresQuiet.
 const (
 	sustainedCount = 3
 	sustainedFor   = 5 * time.Second
@@ -20,8 +20,8 @@ const (
 	// failureLogInterval limits how often each kind of failure is passed to the shared log,
 	// which reduces contention for the log's lock.
 	failureLogInterval = time.Second
-	// maxCauseBytes limits the length of the cause in a problem report, because the report
-	// is included in every heartbeat.
+	// maxCauseBytes limits the length of the error text in a problem report, because the
+	// report is included in every heartbeat.
 	maxCauseBytes = 300
 )
 

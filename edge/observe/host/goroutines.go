@@ -19,9 +19,9 @@ import (
 
 const (
 	goroutineCheckInterval = 10 * time.Second
-	// excessChecks is the number of consecutive checks that must exceed the threshold
-	// before a leak is reported. One check is not enough, because a burst of work also
-	// creates goroutines for a short time.
+	// excessChecks is the number of consecutive checks in which the goroutine count must
+	// exceed the leak threshold before a leak is reported. One check is not enough, because
+	// a burst of work also creates goroutines for a short time.
 	excessChecks = 6
 	// profileInterval is the minimum time between goroutine profiles.
 	profileInterval = 10 * time.Minute
@@ -30,9 +30,9 @@ const (
 	// standalone node uses about 90 goroutines, and a node in a three-node cluster uses
 	// about 140.
 	baseGoroutines = 150
-	// toleratedExcess is the fixed part of the leak threshold. The threshold is this many
-	// goroutines plus 10% of the expected number. The HawserGoroutines alert uses the same
-	// threshold.
+	// toleratedExcess is the fixed part of the goroutine leak threshold. A leak is
+	// suspected if the number of unexpected goroutines exceeds this value plus 10% of the
+	// expected number. The HawserGoroutines alert uses the same threshold.
 	toleratedExcess = 1000
 )
 
@@ -68,10 +68,10 @@ type GoroutineBudget struct {
 	recorder recorder
 
 	expected atomic.Int64
-	trouble  atomic.Pointer[string] // nil if there is no leak
+	trouble  atomic.Pointer[string] // description of the suspected goroutine leak, or nil if there is none
 
 	// Owned by Run.
-	checksAbove int       // consecutive checks above the threshold
+	checksAbove int       // number of consecutive checks in which the goroutine count exceeded the leak threshold
 	profiledAt  time.Time // time of the last profile
 }
 
@@ -111,7 +111,8 @@ func (b *GoroutineBudget) count() (expected, excess int) {
 	return expected, runtime.NumGoroutine() - expected
 }
 
-// check counts the goroutines and reports a leak if the excess has persisted.
+// check counts the goroutines and reports a leak if the count has stayed too high for
+// several consecutive checks.
 func (b *GoroutineBudget) check(ctx context.Context, now time.Time) {
 	expected, over := b.count()
 	if over <= toleratedExcess+expected/10 {
@@ -138,8 +139,9 @@ func (b *GoroutineBudget) check(ctx context.Context, now time.Time) {
 const (
 	// maxReportedFunctions is the maximum number of functions in a leak report.
 	maxReportedFunctions = 3
-	// The function with the most goroutines is always reported. Any other function is
-	// reported only if it accounts for at least 1/minShareDivisor of the excess.
+	// A leak report always lists the function with the most goroutines. It lists any other
+	// function only if that function accounts for at least 1/minShareDivisor of the excess
+	// goroutines.
 	minShareDivisor = 10
 )
 

@@ -24,11 +24,11 @@ const maxProfiledGoroutines = 500_000
 // errTooManyGoroutines is returned if there are more than maxProfiledGoroutines goroutines.
 var errTooManyGoroutines = fmt.Errorf("too many goroutines to profile (the limit is %d)", maxProfiledGoroutines)
 
-// goroutineGroup is a set of goroutines that have the same origin.
+// goroutineGroup is a set of goroutines that are attributed to the same function.
 type goroutineGroup struct {
 	origin      string // the function that started the goroutines, or their entry function
 	topFunction string // innermost function of the most common stack
-	topCount    int    // number of goroutines with that stack
+	topCount    int    // number of goroutines that have the most common stack
 	count       int
 }
 
@@ -73,7 +73,7 @@ func parseProfile(profile io.Reader) ([]goroutineGroup, error) {
 		stack = stack[:0]
 	}
 	lines := bufio.NewScanner(profile)
-	lines.Buffer(nil, 1<<20) // labels may be long
+	lines.Buffer(nil, 1<<20) // lines that contain profiler labels may be long
 	for lines.Scan() {
 		fields := strings.Fields(lines.Text())
 		switch {
@@ -94,8 +94,8 @@ func parseProfile(profile io.Reader) ([]goroutineGroup, error) {
 	return found, lines.Err()
 }
 
-// addStack adds the given number of goroutines, which all have the given stack, to their
-// group.
+// addStack records that the given number of goroutines have the given stack. It adds them
+// to the group for the function that they are attributed to.
 func addStack(all map[string]*goroutineGroup, stack []string, count int) {
 	code := originOf(stack)
 	h := all[code]

@@ -37,8 +37,9 @@ type recorder struct {
 	last time.Time
 }
 
-// record writes a trace and returns log attributes that contain either the trace's path or
-// the reason for a failure. It returns nil if the previous trace is too recent.
+// record writes an execution trace to a file. It returns log attributes that contain either
+// the file's path or the reason for a failure. It does nothing and returns nil if the
+// previous trace is too recent.
 func (r *recorder) record(ctx context.Context, now time.Time) []any {
 	if !r.last.IsZero() && now.Sub(r.last) < traceInterval {
 		return nil

@@ -17,18 +17,19 @@ const (
 	// notified. NATS elects a new leader 4 to 9 seconds after the previous leader's last
 	// heartbeat.
 	electionTime = 10 * time.Second
-	// isolationTime is how long a JetStream stream must be unavailable on this node, but
-	// available on another node, before this node rejects clients. The delay is needed
-	// because nodes can recover from an outage up to 4 seconds apart.
+	// isolationTime is how long this node waits before it rejects clients because it cannot
+	// use a JetStream stream that another node can use. The delay is needed because one
+	// node can recover from an outage up to 4 seconds later than another.
 	isolationTime = 5 * time.Second
 	probeTimeout  = time.Second
-	maxProbes     = 3 // maximum number of nodes checked per round
+	maxProbes     = 3 // maximum number of other nodes to query in one check
 )
 
-// History distinguishes between two kinds of history outage. If a JetStream stream is
-// unavailable on all nodes, this node keeps serving the other channels, because moving its
-// clients would not help. If the stream is available on another node, this node must send
-// its clients to that node. Set the exported fields before calling Run.
+// History distinguishes between two kinds of outage of the JetStream streams that store
+// channel history. If a stream is unavailable on all nodes, this node keeps serving the
+// channels that do not need it, because moving clients would not help. If the stream is
+// available on another node, the clients must be sent there. Set the exported fields before
+// calling Run.
 type History struct {
 	// Faults returns the JetStream streams that this node cannot use.
 	Faults func() []history.Fault
@@ -43,7 +44,7 @@ type History struct {
 
 	// Owned by Run.
 	failingSince map[string]time.Time // keyed by history.Fault.Key
-	next         int                  // index in Others of the node to check first
+	next         int                  // index of the node to check first, in the list that Others returns
 	servedSince  time.Time            // when a failed stream was first found to be available on another node, or zero
 
 	mu               sync.Mutex
@@ -57,7 +58,8 @@ func (h *History) Outage() error {
 	return h.outage
 }
 
-// Isolated returns an error if another node serves history that is unavailable on this node.
+// Isolated returns an error if this node cannot read channel history that is available to
+// another node.
 func (h *History) Isolated() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -91,8 +93,8 @@ func (h *History) check(ctx context.Context, now time.Time) {
 	h.mu.Unlock()
 }
 
-// persistentFaults returns the streams whose failure cannot be explained by a leader
-// election, and the error of the first such stream.
+// persistentFaults returns the JetStream streams whose failure cannot be explained by a
+// leader election. It also returns the error for the first such stream.
 func (h *History) persistentFaults(now time.Time) (keys []string, first error) {
 	faults, before := h.Faults(), h.failingSince
 	h.failingSince = nil
@@ -104,7 +106,7 @@ func (h *History) persistentFaults(now time.Time) (keys []string, first error) {
 		since, known := before[f.Key]
 		switch {
 		case f.NoQuorum:
-			since = now.Add(-electionTime) // an ongoing outage lasts until the stream is usable, even if its replicas are back
+			since = now.Add(-electionTime) // do not wait for an election during an ongoing outage, which lasts until the stream is usable, even if its replicas are back
 		case !known:
 			since = now
 		}
@@ -120,8 +122,8 @@ func (h *History) persistentFaults(now time.Time) (keys []string, first error) {
 }
 
 // findServer returns another node that can use at least one of the given JetStream streams,
-// or "" if it does not find one. It starts with the node that the previous call found. If
-// the previous call did not find a node, findServer continues where that call left off.
+// or "" if it does not find one. The search starts with the node that the previous call
+// found. If that call found none, the search continues where it left off.
 func (h *History) findServer(ctx context.Context, keys []string) string {
 	if len(keys) == 0 {
 		return ""

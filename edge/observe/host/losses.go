@@ -15,16 +15,17 @@ import (
 )
 
 const (
-	// lossCheckInterval is how often the leader checks for groups of similar connection
-	// losses.
+	// lossCheckInterval is how often the leader checks whether many client connections were
+	// lost in a similar way.
 	lossCheckInterval = time.Minute
-	// lossWindow is the period that each check covers.
+	// lossWindow is how far back each check for lost connections looks.
 	lossWindow = 10 * time.Minute
-	// lossThreshold is the minimum number of similar connection losses that is reported.
-	// Smaller groups are ignored, because occasional losses are normal.
+	// lossThreshold is the number of connections that must be lost in a similar way before
+	// they are reported. Smaller groups are ignored, because it is normal to lose a
+	// connection occasionally.
 	lossThreshold = 100
-	// maxLossGroups is the maximum number of groups that are reported at a time, largest
-	// first.
+	// maxLossGroups is the maximum number of groups of lost connections that are reported
+	// at a time. The largest groups take priority.
 	maxLossGroups = 10
 )
 
@@ -33,12 +34,12 @@ const (
 type Losses struct {
 	Read     func(context.Context, journal.Cursor) ([]losses.Loss, int, journal.Cursor, error)
 	IsLeader func() bool        // only the leader runs the check
-	Announce func(losses.Group) // called once for each new group
-	Largest  *atomic.Int64      // set to the size of the largest group
+	Announce func(losses.Group) // called once for each new group of lost connections
+	Largest  *atomic.Int64      // set to the size of the largest group of lost connections
 	Log      *conditions.Log
 
 	from     journal.Cursor
-	lost     []losses.Loss                    // losses within lossWindow; at most losses.MaxLosses
+	lost     []losses.Loss                    // connections lost within lossWindow; at most losses.MaxLosses entries
 	reported map[string]*conditions.Condition // groups currently being reported, by key; at most maxLossGroups
 }
 
@@ -64,8 +65,8 @@ func (w *Losses) reset() {
 	w.from, w.lost, w.reported = journal.Cursor{}, nil, map[string]*conditions.Condition{}
 }
 
-// check reads the new losses from the journal and reports the resulting groups. If the read
-// fails, the next check retries it.
+// check reads newly lost connections from the session journal and reports groups that were
+// lost in a similar way. If the read fails, the next check retries it.
 func (w *Losses) check(ctx context.Context, now time.Time) {
 	ctx, cancel := context.WithTimeout(ctx, lossCheckInterval/2)
 	defer cancel()

@@ -44,9 +44,9 @@ const (
 	// trimSlack is the amount of unused memory that is tolerated, in addition to a quarter
 	// of the live heap.
 	trimSlack = 4 << 20 // bytes
-	// trimQuiet is the maximum amount of memory that a node can allocate in one interval
-	// and still be considered quiet. It corresponds to 4 MiB/s, which is more than pings
-	// and light traffic allocate.
+	// trimQuiet is the maximum amount of memory that a node can allocate in one
+	// trimInterval and still be considered quiet. It corresponds to 4 MiB/s, which is more
+	// than a node allocates for pings and light traffic.
 	trimQuiet = 8 << 20 // bytes
 	// The embedded NATS server allocates 4 MiB buffers for each JetStream stream that it
 	// writes to. It retains the buffers for 10 seconds and then puts them in a sync.Pool,
@@ -61,9 +61,9 @@ const (
 // heap holds the runtime's heap statistics, in bytes.
 type heap struct {
 	objects   uint64 // live objects plus uncollected garbage
-	live      uint64 // as of the last collection
+	live      uint64 // size of the live objects as of the last garbage collection
 	unused    uint64 // free memory that has not been returned to the operating system
-	allocated uint64 // cumulative since the process started
+	allocated uint64 // total bytes allocated since the process started
 }
 
 func readHeap() heap {

@@ -24,12 +24,12 @@ const (
 	// a failed probe is repeated to confirm the failure.
 	probeInterval   = 5 * time.Second
 	reprobeInterval = 500 * time.Millisecond
-	// failedRounds is the number of consecutive rounds that must fail before a port is
-	// reported.
+	// failedRounds is the number of consecutive rounds of probes that must fail before a
+	// port is reported as unreachable.
 	failedRounds = 2
-	// probers is the number of nodes that probe each port. A single successful probe is
-	// sufficient, so that a problem on one of the probing nodes is not attributed to this
-	// node.
+	// probers is the number of other nodes that probe each port. One successful probe is
+	// enough, so that a fault on one of the probing nodes does not make the port look
+	// unreachable.
 	probers = 2
 	// arrivalsValid is how long an incoming connection counts as evidence that the firewall
 	// lets the intended clients through.
@@ -44,7 +44,7 @@ type Port struct {
 	Arrivals func() uint64 // connections accepted since the node started, excluding probes
 
 	// Owned by Ports.Run.
-	failures    int // consecutive failed rounds
+	failures    int // number of consecutive rounds of probes that failed
 	arrivals    uint64
 	lastArrival time.Time // time of the last incoming connection since probes began to fail, or zero
 	wasReached  bool
@@ -64,11 +64,12 @@ type Ports struct {
 	Request func(ctx context.Context, subject string, request []byte) ([]byte, error)
 	Log     *conditions.Log
 
-	requests chan probeRequest // see Serve; never closed
+	requests chan probeRequest // probe requests from other nodes, queued by Serve; never closed
 	once     sync.Once         // creates the requests channel
 }
 
-// ProbeSubject returns a node's NATS subject for ProbeAsk requests, without the prefix.
+// ProbeSubject returns the NATS subject on which a node receives requests to probe a port
+// (ProbeAsk). The result does not include the subject prefix.
 func ProbeSubject(node string) string { return "node." + node + ".probe" }
 
 // Run requests probes of this node's ports and runs probes for other nodes, until ctx is
@@ -114,14 +115,15 @@ func (p *Ports) check(ctx context.Context, port *Port, now time.Time) {
 	port.condition.Report(err)
 }
 
-// probeResult is the response of one prober.
+// probeResult is the response from one node that was asked to probe a port.
 type probeResult struct {
 	node string
 	*clusterv1.ProbeAnswer
 }
 
-// requestProbes requests a probe from the active nodes that follow this node in ID order,
-// and returns their responses. Nodes that run an older release do not respond.
+// requestProbes asks other nodes to probe the given port and returns their responses. It
+// picks the active nodes that come after this node in ID order. Nodes that run an older
+// release do not respond.
 func (p *Ports) requestProbes(ctx context.Context, port *Port) []probeResult {
 	nodes := p.Nodes()
 	self := slices.IndexFunc(nodes, func(n *clusterv1.Node) bool { return n.GetId() == p.Self })

@@ -37,7 +37,8 @@ func (p *Ports) queue() chan probeRequest {
 	return p.requests
 }
 
-// Serve queues a request from ProbeSubject for Run to handle. It does not block.
+// Serve queues another node's request to probe a port, so that Run can handle it. It does
+// not block.
 func (p *Ports) Serve(_ string, data []byte, reply func([]byte)) {
 	select {
 	case p.queue() <- probeRequest{data, reply}:
@@ -88,7 +89,7 @@ func (p *Ports) probe(ctx context.Context, ask *clusterv1.ProbeAsk) *clusterv1.P
 	var errno syscall.Errno
 	switch {
 	case err == nil:
-		_ = conn.Close() // nothing was sent
+		_ = conn.Close() // no data was sent, so a close error does not matter
 		answer.Connected = true
 	case errors.As(err, &lookup):
 		return nil

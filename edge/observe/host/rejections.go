@@ -19,15 +19,15 @@ const (
 	rejectionSamples = 30
 	lossSamples      = 60
 
-	// manyClients is the minimum number of rejections or losses that indicates more than
-	// one affected client. A single misbehaving client that uses backoff cannot cause this
-	// many.
+	// manyClients is the number of rejections or lost connections that indicates that more
+	// than one client is affected. A single misbehaving client that uses backoff cannot
+	// cause this many.
 	manyClients = 10
 	// fewClients is the minimum number of rejections that is reported as a possible
 	// problem. This lower threshold applies only if no client has been accepted.
 	fewClients = 3
-	// Rejections or losses are significant if they make up at least 1/significantPart of
-	// the total.
+	// Rejections or lost connections are considered significant if they make up at least
+	// 1/significantPart of all attempts or connections, respectively.
 	significantPart = 4
 )
 
@@ -52,7 +52,7 @@ type Rejection struct {
 // before calling Run.
 type Rejections struct {
 	Kinds       []Rejection
-	Lost        func() uint64 // connections that broke or timed out, since the node started
+	Lost        func() uint64 // number of connections that have broken or timed out since the node started
 	Connections func() int
 
 	samples  []sample // owned by Run; oldest first; at most 2*lossSamples+1
@@ -60,7 +60,7 @@ type Rejections struct {
 }
 
 type sample struct {
-	rejected, accepted []uint64 // indexed like Kinds
+	rejected, accepted []uint64 // one counter for each entry in Rejections.Kinds, in the same order
 	lost               uint64
 	connections        int
 }
@@ -72,7 +72,7 @@ func (r *Rejections) Run(ctx context.Context) {
 	}
 }
 
-// Troubles returns the problems found at the last sample.
+// Troubles returns the problems that were found when the counters were last sampled.
 func (r *Rejections) Troubles() []*clusterv1.Trouble {
 	if all := r.troubles.Load(); all != nil {
 		return *all
@@ -109,8 +109,9 @@ func (r *Rejections) takeSample() {
 	r.troubles.Store(&all)
 }
 
-// massLoss reports a problem if a significant share of the connections was lost. It ignores
-// a steady loss rate, which can occur if clients exit without closing their connections.
+// massLoss reports a problem if a significant share of the client connections was lost. It
+// ignores connections that are lost at a steady rate, which can happen if clients exit
+// without closing their connections.
 func (r *Rejections) massLoss() []*clusterv1.Trouble {
 	now, before, earlier := r.sampleAgo(0), r.sampleAgo(lossSamples), r.sampleAgo(2*lossSamples)
 	lost, usual, peak := counterIncrease(before.lost, now.lost), counterIncrease(earlier.lost, before.lost), 0

@@ -7,8 +7,8 @@ import (
 	"hawser/proto/cause"
 )
 
-// The methods in this file read counters for the node's self-diagnosis. They are safe for
-// concurrent use.
+// The methods in this file read the counters that the node uses to diagnose its own
+// problems. They are safe for concurrent use.
 
 // HandshakeCount returns the number of WebSocket handshakes that this node completed.
 func (m *Metrics) HandshakeCount() uint64 { return sumCounters(m.handshakes) }
@@ -16,7 +16,7 @@ func (m *Metrics) HandshakeCount() uint64 { return sumCounters(m.handshakes) }
 // OpenedCount returns the number of connections that were opened, including relayed ones.
 func (m *Metrics) OpenedCount() uint64 { return sumCounters(m.opened) }
 
-// RefusedCount returns the number of handshakes that were rejected with r.
+// RefusedCount returns the number of handshakes that were rejected for the given reason.
 func (m *Metrics) RefusedCount(r *admission.Refusal) uint64 { return sumCounters(m.refused[r.Reason]) }
 
 // ClosedCount returns the number of connections that ended with cause c.

@@ -24,17 +24,17 @@ type GaugeSources struct {
 	NATS                  func() *api.NATS     // returns nil while the state is unknown
 	Presence              func() presence.Stats
 	Lists                 func() Lists
-	Pending, Moved        func() int64 // number of sessions waiting to be moved, and number already moved
+	Pending, Moved        func() int64 // number of sessions waiting to move to another node, and number that have already moved
 	Evacuation            func() Evacuation
 	Trips                 func() []rtt.Group
-	LargestLossGroup      func() int64 // size of the largest group of similar connection losses
+	LargestLossGroup      func() int64 // size of the largest group of connections that were lost in a similar way
 	Ready, Draining       func() error
-	Degraded              func() string  // reason reported to clients; empty if not degraded
-	Clock                 func() float64 // how far this node's clock is ahead of the cluster's median, in seconds
-	Backend               string         // mechanism that detects how TCP connections end
-	BreaksLost            func() uint64  // events dropped by the eBPF probe
+	Degraded              func() string  // why the node is degraded, as reported to clients; empty if it is not degraded
+	Clock                 func() float64 // seconds by which this node's clock is ahead of the median clock in the cluster
+	Backend               string         // name of the mechanism that detects how TCP connections end
+	BreaksLost            func() uint64  // number of events that the eBPF probe dropped
 	Node, Version, Engine string         // labels of hawser_node_info
-	Release               string         // release name used to compare nodes
+	Release               string         // name of the node's software release, used to compare nodes across releases
 }
 
 // RegisterGauges registers the gauges and counters whose values are maintained by other
@@ -63,8 +63,8 @@ func RegisterGauges(r prometheus.Registerer, s GaugeSources) {
 	r.MustRegister(w)
 }
 
-// scrape is a snapshot of the sources, taken once per scrape so that related values are
-// consistent.
+// scrape is a snapshot of the values from GaugeSources. One snapshot is taken per
+// Prometheus request, so that related values are consistent.
 type scrape struct {
 	actors   actors.Stats
 	fabric   fabric.Stats

@@ -23,7 +23,7 @@ type Cluster struct {
 	Moves     zones.Stats
 	Control   detector.Stats
 	Peer      peer.Stats
-	Blocked   bool   // the leader has suspended evictions
+	Blocked   bool   // whether the leader has suspended node evictions
 	Jittery   int    // number of nodes whose release increases client jitter; set only on the leader
 	Rejected  uint64 // number of ring updates rejected
 }

@@ -2,7 +2,8 @@ package metrics
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Evacuation mirrors evacuate.Stats.
+// Evacuation holds statistics about moving clients off a node that cannot deliver messages.
+// Its fields match evacuate.Stats.
 type Evacuation struct {
 	Active                                      bool
 	Invitations, Closed, Rejected, Applications uint64

@@ -33,7 +33,7 @@ func (w *gaugeCollector) addFabric() {
 	w.fabricGauge("pending_messages", "Number of messages waiting in this node's longest NATS receive queue.", func(s fabric.Stats) int { return s.PendingMessages })
 }
 
-// addHistory adds the fabric's metrics for channels with history.
+// addHistory adds the metrics that package fabric keeps for channels with history.
 func (w *gaugeCollector) addHistory() {
 	w.fabricCounter("history_heals_total", "Number of times that this node started reading a history stream to fill a gap in a channel's live publications.", func(s fabric.Stats) uint64 { return s.Heals })
 	w.fabricCounter("history_healed_total", "Number of publications that were missed during live delivery and then read from the history stream.", func(s fabric.Stats) uint64 { return s.Healed })

@@ -14,7 +14,7 @@ type natsSummary struct {
 }
 
 // summarizeNATS summarizes the given NATS state, which may be nil if it is unknown. Failure
-// tolerance is computed only on the leader, because only the leader tracks the health of
+// tolerance is computed only on the Raft leader, because no other node tracks the health of
 // the voters.
 func summarizeNATS(state *api.NATS, c Cluster) (s natsSummary) {
 	s.survived, s.zoneLossSurvived = math.NaN(), zoneLossSurvived(state, c)

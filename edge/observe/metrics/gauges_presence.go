@@ -6,8 +6,8 @@ import (
 	"hawser/cluster/presence"
 )
 
-// addPresence adds the metrics for the size of the presence state and for its
-// resynchronization between nodes.
+// addPresence adds the metrics that show the size of the presence state and how nodes
+// resynchronize that state with each other.
 func (w *gaugeCollector) addPresence() {
 	gauge := func(name, help string, value func(presence.Stats) int) {
 		w.addGauge("presence", name, help, func(s *scrape) float64 { return float64(value(s.presence)) })

@@ -2,7 +2,7 @@ package metrics
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Label values of conn_topology_edges for endpoints that are not nodes.
+// These are the conn_topology_edges label values for endpoints that are not hawser nodes.
 const (
 	clients = "clients"
 	nats    = "nats"

@@ -45,7 +45,7 @@ type Metrics struct {
 
 	handshakes    prometheus.Counter
 	handshakeTime prometheus.Histogram
-	tlsHandshakes map[bool]prometheus.Counter      // keyed by whether TLS was resumed; read-only after New
+	tlsHandshakes map[bool]prometheus.Counter      // keyed by whether the TLS session was resumed; read-only after New
 	proofs        map[sse.Proof]prometheus.Counter // read-only after New
 	early         map[bool]prometheus.Counter      // keyed by whether early data was accepted; read-only after New
 	refused       map[string]prometheus.Counter    // read-only after New
@@ -302,7 +302,7 @@ func (m *Metrics) Command(kind string) { m.commands.WithLabelValues(kind).Inc() 
 
 // CommandError implements ports.Recorder.
 func (m *Metrics) CommandError(code uint32) {
-	label := "app" // backends can return any code, so use one label to limit cardinality
+	label := "app" // backends can return any code, so all of their codes share one label value to limit cardinality
 	if code < 600 {
 		label = strconv.Itoa(int(code))
 	}

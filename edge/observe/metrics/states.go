@@ -57,7 +57,7 @@ func (s *states) Collect(ch chan<- prometheus.Metric) {
 		}
 	}
 	for i, name := range session.States[:session.Disconnected] {
-		ch <- prometheus.MustNewConstMetric(s.active, prometheus.GaugeValue, float64(max(active[i], 0)), name) // concurrent transitions can make the sum negative
+		ch <- prometheus.MustNewConstMetric(s.active, prometheus.GaugeValue, float64(max(active[i], 0)), name) // concurrent state transitions can briefly make the count negative
 	}
 }
 

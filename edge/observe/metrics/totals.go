@@ -42,7 +42,7 @@ func sumCounters(all ...prometheus.Counter) (n uint64) {
 	return n
 }
 
-// countAll returns the sum of a vector's counters across all label values.
+// countAll returns the sum of the counters in a Prometheus vector, across all label values.
 func countAll(vector *prometheus.CounterVec) (n uint64) {
 	counters := make(chan prometheus.Metric)
 	go func() { // this goroutine exits before the loop below ends

@@ -7,7 +7,8 @@ import (
 	"hawser/proto/trace"
 )
 
-// Broker wraps a ports.Broker and records spans for client publications and RPCs.
+// Broker wraps a ports.Broker and records spans for the publications and RPCs that clients
+// send.
 type Broker struct {
 	ports.Broker
 	telemetry *Telemetry
@@ -62,8 +63,8 @@ func (b *Broker) Request(tenant, method, user, session, path, carrier string, da
 	})
 }
 
-// Deliver delivers a publication received from NATS by calling the given callback with the
-// trace context for subscribers. Deliver records a span if the publication's trace is
+// Deliver passes on a publication received from NATS. It calls the given callback with the
+// trace context to send to subscribers. It records a span if the publication's trace is
 // sampled. A publication without a trace context does not start a new trace.
 func (t *Telemetry) Deliver(tenant, channel, carrier string, next func(carrier string)) {
 	if carrier == "" || !t.tracingEnabled() {

@@ -24,27 +24,28 @@ import (
 // most a short error message.
 const maxResponseBytes = 64 << 10
 
-// client sends the export requests for one signal. It is not safe for concurrent use.
+// client sends the export requests for either metrics or traces. It is not safe for
+// concurrent use.
 type client struct {
 	exporter   Exporter
 	method     string       // gRPC method path
 	httpClient *http.Client // created on demand; reset to nil after a failure
-	notBefore  time.Time    // end of the delay requested by the collector
+	notBefore  time.Time    // no request is sent before this time, because the collector asked for a delay
 }
 
 // failure is the error returned for a failed export request.
 type failure struct {
 	error
 	final bool          // the request must not be retried
-	after time.Duration // delay requested by the collector, or 0
+	after time.Duration // retry delay that the collector requested, or 0
 }
 
 // throttleRemaining returns the time remaining in the delay that the collector requested.
 func (c *client) throttleRemaining() time.Duration { return max(0, time.Until(c.notBefore)) }
 
-// send sends a request and waits for the response until ctx is done or Exporter.Timeout
-// expires. Any error is a *failure. A partial rejection is reported in the response, not as
-// an error.
+// send makes one export request and waits for the response until ctx is done or
+// Exporter.Timeout expires. Any error is a *failure. If the collector rejects only part of
+// the data, that is reported in the response, not as an error.
 func (c *client) send(ctx context.Context, request proto.Message) (answer *otlpv1.ExportResponse, err error) {
 	if c.exporter.Timeout > 0 {
 		var cancel context.CancelFunc
@@ -141,7 +142,7 @@ func (c *client) sendHTTP(ctx context.Context, request proto.Message) (*otlpv1.E
 	defer response.Body.Close()
 	text, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes+1))
 	if err != nil || len(text) > maxResponseBytes {
-		text = nil // rely on the status code, because resending accepted data would duplicate it
+		text = nil // ignore the body and rely on the status code, because resending accepted data would duplicate it
 	}
 	return readResponse(response, text)
 }

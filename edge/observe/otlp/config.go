@@ -20,7 +20,7 @@ type Config struct {
 	// in one request. A partial batch is sent after Delay, which may be 0.
 	Queue, Batch int
 	Delay        time.Duration
-	// Exemplars attaches sampled traces to histogram observations.
+	// Exemplars links histogram observations to sampled traces.
 	Exemplars bool
 }
 
@@ -37,7 +37,7 @@ type Exporter struct {
 	CAFile, CertFile, KeyFile string
 }
 
-// Enabled reports whether at least one signal is exported.
+// Enabled reports whether metrics, traces or both are exported.
 func (c Config) Enabled() bool { return c.Metrics.URL != "" || c.Traces.URL != "" }
 
 // Attribute is an OpenTelemetry resource attribute that describes the process.

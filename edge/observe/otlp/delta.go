@@ -10,8 +10,8 @@ import (
 	otlpv1 "hawser/proto/otlp/v1"
 )
 
-// baseline holds the cumulative value of each series at the last export. It is immutable
-// once built.
+// baseline holds the cumulative value of each metric series as of the last export. It is
+// immutable once built.
 type baseline map[string]total
 
 // total is the cumulative value of a counter or histogram at one time.

@@ -150,10 +150,12 @@ func (r *envReader) readMillis(fallback time.Duration, least int, name string) t
 	return time.Duration(r.readInt(int(fallback.Milliseconds()), least, name)) * time.Millisecond
 }
 
-// exporterPrefix is the prefix of the variables that also have a per-signal form.
+// exporterPrefix is the prefix of the environment variables that can also be set separately
+// for metrics and for traces.
 const exporterPrefix = "OTEL_EXPORTER_OTLP_"
 
-// signalName returns the per-signal name of a variable. The signal is METRICS or TRACES.
+// signalName returns the name of the variant of an environment variable that applies to
+// only one signal, METRICS or TRACES.
 func signalName(signal, variable string) string {
 	return exporterPrefix + signal + "_" + strings.TrimPrefix(variable, exporterPrefix)
 }
@@ -167,8 +169,8 @@ func (r *envReader) readExporter(signal string) (x Exporter) {
 		return [2]string{signalName(signal, exporterPrefix+name), exporterPrefix + name}
 	}
 	two := func(name string) (string, string) { b := both(name); return r.firstSetVariable(b[0], b[1]) }
-	// An invalid per-signal value is treated as unset, so the general variable applies
-	// instead.
+	// An invalid value in a variable specific to metrics or traces is treated as unset, so
+	// the general variable applies instead.
 	word := func(name string, words ...string) string {
 		return r.readEnum(r.readEnum(words[0], both(name)[1], words...), both(name)[0], words...)
 	}
@@ -223,9 +225,10 @@ func (r *envReader) checkFiles(x Exporter) error {
 	return nil
 }
 
-// exportURL returns the destination URL for a signal. If the endpoint is shared by all
-// signals, the signal's path is appended. A per-signal endpoint is used unchanged. A gRPC
-// endpoint may omit the scheme, and its path is ignored.
+// exportURL returns the URL to which one signal (metrics or traces) is exported. If both
+// signals share the endpoint, the signal's path is appended. An endpoint that is specific
+// to one signal is used unchanged. A gRPC endpoint may omit the scheme, and its path is
+// ignored.
 func exportURL(endpoint string, grpc, insecure, own bool, signal string) (string, error) {
 	if grpc && !strings.Contains(endpoint, "://") {
 		scheme := "https://"
@@ -285,7 +288,7 @@ func (r *envReader) readResource() []Attribute {
 		name, value, ok := strings.Cut(pair, "=")
 		value, err := url.PathUnescape(strings.TrimSpace(value))
 		if name = strings.TrimSpace(name); !ok || err != nil || name == "" {
-			r.warnf("%s: must be comma-separated key=value pairs with percent-encoded values; ignoring the variable", variable) // the specification requires discarding the whole value
+			r.warnf("%s: must be comma-separated key=value pairs with percent-encoded values; ignoring the variable", variable) // the OpenTelemetry specification requires discarding the whole value
 			clear(attrs)
 			break
 		}
@@ -315,7 +318,7 @@ func (r *envReader) readSampler() Sampler {
 	case "traceidratio":
 		s.Parent, ratio = parent, argument
 		if r.get(variable) != "" {
-			s.Ratio = 1 // the specification's default
+			s.Ratio = 1 // the default in the OpenTelemetry specification
 		}
 	}
 	if ratio != "" {

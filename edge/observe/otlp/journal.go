@@ -29,8 +29,8 @@ func (t *Telemetry) Journal(j ports.Journal) ports.Journal {
 	return &Journal{t, j}
 }
 
-// untracedAccount is the placeholder ports.JournalHandle for a connection that has neither
-// a trace context nor a journal entry.
+// untracedAccount is a placeholder ports.JournalHandle. It is used for a connection that
+// has neither a trace context nor an entry in the session journal.
 type untracedAccount struct{}
 
 // tracedAccount is the ports.JournalHandle for a connection whose client supplied a trace
@@ -98,9 +98,9 @@ func (j *Journal) Closed(a ports.JournalHandle, c ports.CloseRecord) (traceparen
 	return j.recordSpan(parent, spanCtx, c, normal)
 }
 
-// recordSpan queues the connection's span and returns its traceparent. It is separate from
-// Closed because its arguments escape to the heap, and unsampled connections should not
-// allocate.
+// recordSpan queues the connection's span and returns its traceparent. The code is kept out
+// of the Closed method because these arguments escape to the heap, and connections that are
+// not sampled should not cause allocations.
 func (j *Journal) recordSpan(parent, spanCtx trace.Context, c ports.CloseRecord, normal bool) (traceparent string) {
 	row, now := cause.Of(c.Code), time.Now()
 	span := newRecord(parent, spanCtx)

@@ -132,8 +132,8 @@ func convertExemplar(e *dto.Exemplar) *otlpv1.Exemplar {
 	return x
 }
 
-// stringAttr returns a string attribute. Like intAttr, it allocates only once, because
-// several attributes are created for every lost connection.
+// stringAttr returns a string attribute. Like intAttr, it makes a single allocation. This
+// matters because several attributes are created for every lost connection.
 func stringAttr(key, value string) *otlpv1.KeyValue {
 	a := new(struct {
 		attribute otlpv1.KeyValue

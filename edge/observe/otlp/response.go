@@ -74,7 +74,7 @@ func parsePartialSuccess(body []byte) *otlpv1.PartialSuccess {
 		return nil
 	}
 	part := response.PartialSuccess
-	rejected, _ := cmp.Or(part.RejectedSpans, part.RejectedDataPoints).Int64() // absent means 0
+	rejected, _ := cmp.Or(part.RejectedSpans, part.RejectedDataPoints).Int64() // a missing count is treated as 0
 	return &otlpv1.PartialSuccess{Rejected: rejected, ErrorMessage: part.ErrorMessage}
 }
 
@@ -97,8 +97,8 @@ func parseRetryAfter(h http.Header) time.Duration {
 	return min(max(at.Sub(now), 0), maxThrottle)
 }
 
-// clampThrottle converts a delay requested by the collector to a Duration. It caps the
-// seconds at maxThrottle to prevent overflow.
+// clampThrottle converts a delay requested by the collector to a Duration. To prevent
+// overflow, it first limits the number of seconds to maxThrottle.
 func clampThrottle(seconds int64, nanos int32) time.Duration {
 	seconds = min(max(seconds, 0), int64(maxThrottle/time.Second))
 	return time.Duration(seconds)*time.Second + time.Duration(max(nanos, 0))

@@ -20,8 +20,8 @@ type span struct {
 }
 
 // startSpan starts a child of the span that the "carrier" argument identifies. If that
-// argument is not a valid trace context, startSpan starts a new trace. It returns the zero
-// span if the trace is not sampled.
+// argument is not a valid trace context, a new trace is started. If the trace is not
+// sampled, the result is the zero value.
 func (t *Telemetry) startSpan(carrier, name string, kind otlpv1.Span_Kind) span {
 	parent := trace.Parse(carrier)
 	spanCtx := t.cfg.Sampler.sample(parent)
@@ -71,8 +71,8 @@ func newChildContext(parent trace.Context) trace.Context {
 // carrier returns the trace context to propagate downstream.
 func (s span) carrier() string { return s.spanCtx.Carrier() }
 
-// flagsRemoteParent holds the Span.flags bits that mark the parent span as belonging to
-// another process.
+// flagsRemoteParent holds the bits of Span.flags that indicate that the parent span belongs
+// to another process.
 const flagsRemoteParent = 0x100 | 0x200
 
 // newRecord returns an OTLP span with the IDs, flags and tracestate of spanCtx. If parent

@@ -38,10 +38,10 @@ const (
 // Signals lists every Signal, for use as metric label values.
 var Signals = [...]Signal{Metrics, Traces}
 
-// Loss is the reason why a span was not exported.
+// Loss is the reason why a span was dropped instead of exported.
 type Loss string
 
-// The reasons for losing a span.
+// The reasons why a span can be dropped.
 const (
 	QueueFull Loss = "queue_full" // the queue already held Config.Queue spans
 	Refused   Loss = "refused"    // the collector rejected the span or the entire request
@@ -161,9 +161,9 @@ func (t *Telemetry) sendMetrics(ctx context.Context, c *client, exported baselin
 	return next
 }
 
-// send sends a request and passes the result to Deps.Recorder and Deps.Report. If the
-// collector accepted the request, send returns the number of spans or data points that the
-// collector discarded.
+// send makes one export request and passes the result to Deps.Recorder and Deps.Report. If
+// the collector accepted the request, the method returns the number of spans or data points
+// that the collector nevertheless discarded.
 func (t *Telemetry) send(ctx context.Context, s Signal, c *client, request proto.Message) (rejected int64, err error) {
 	answer, err := c.send(ctx, request)
 	if err != nil && context.Cause(ctx) == context.Canceled {

@@ -3,8 +3,8 @@ package otlp
 // Variable documents an environment variable that ReadEnviron reads.
 type Variable struct{ Name, Default, Doc string }
 
-// Variables lists the supported environment variables. Variables that start with
-// OTEL_EXPORTER_OTLP_ also have a per-signal form.
+// Variables lists the supported environment variables. Those whose names start with
+// OTEL_EXPORTER_OTLP_ can also be set separately for metrics and for traces.
 var Variables = []Variable{
 	{"OTEL_EXPORTER_OTLP_ENDPOINT", "", "The URL of the collector, such as http://127.0.0.1:4318. Nothing is exported unless an endpoint is set."},
 	{"OTEL_EXPORTER_OTLP_PROTOCOL", "http/protobuf", "The export protocol: \"http/protobuf\" or \"grpc\". Collectors usually serve gRPC on port 4317."},

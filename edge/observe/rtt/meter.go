@@ -12,11 +12,11 @@ import (
 	"hawser/proto/latency"
 )
 
-// Other is the label value for clients that do not fit into a named group. Once 47 network
-// groups are in use, new clients go into an overflow group for their tenant, with the
-// network set to Other. Once 16 overflow groups are in use, the tenant is also set to
-// Other. A group is released when its last client leaves, so large networks tend to acquire
-// their own groups over time.
+// Other is the label value for clients that do not get a group for their own network. Once
+// 47 network groups are in use, new clients go into an overflow group for their tenant,
+// whose network label is Other. Once 16 overflow groups are in use, the tenant label is
+// also Other. A group is released when its last client leaves, so large networks tend to
+// acquire their own groups over time.
 const Other = "(other)"
 
 // Layout of Meter.groups. Index 0 is the catch-all group. It is followed by the per-tenant
@@ -27,8 +27,8 @@ const (
 	maxGroups    = 64
 )
 
-// maxRoundTrip is the longest plausible round-trip time. A slower client would already have
-// been disconnected.
+// maxRoundTrip is the longest plausible round-trip time. A client that took longer to
+// respond would already have been disconnected.
 const maxRoundTrip = time.Hour
 
 // Meter measures client round-trip times for one node. It implements ports.Pulse.
@@ -38,7 +38,7 @@ type Meter struct {
 
 	mu      sync.Mutex
 	indexes map[key]uint16 // guarded by mu; index of each group in use
-	opened  uint32         // guarded by mu; clients connected since the last Report
+	opened  uint32         // guarded by mu; number of clients that connected since the last call to Report
 }
 
 type key struct{ tenant, network string }
@@ -47,8 +47,8 @@ type group struct {
 	trips latency.Shared
 
 	key                   // guarded by Meter.mu
-	clients  int          // guarded by Meter.mu; 0 if the group is free
-	reported latency.Mark // guarded by Meter.mu; snapshot at the last Report
+	clients  int          // guarded by Meter.mu; number of clients in the group, or 0 if the group is unused
+	reported latency.Mark // guarded by Meter.mu; snapshot of the measurements at the last call to Report
 }
 
 // New returns an empty Meter.
@@ -158,8 +158,8 @@ func (m *Meter) Report() (trips []*clusterv1.RoundTrips, opened uint32) {
 	return trips, opened
 }
 
-// Group holds the round-trip times recorded since a group was assigned to its tenant and
-// network.
+// Group holds the round-trip times of the clients that share a tenant and a network. The
+// measurements start when the group is assigned to that tenant and network.
 type Group struct {
 	Tenant, Network string
 	Trips           latency.Mark

@@ -13,7 +13,8 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// The step lengths, and the number of steps retained for each length.
+// These constants define the lengths of the sampling periods (steps) and how many steps of
+// each length are retained.
 const (
 	Fine   = 5 * time.Second
 	Coarse = 5 * time.Minute
@@ -26,7 +27,7 @@ const (
 type Totals struct {
 	Connections uint64 // currently open
 
-	Opened, Refused        uint64 // connections opened, and handshakes rejected
+	Opened, Refused        uint64 // number of connections opened, and number of handshakes rejected
 	Closed                 map[cause.Code]uint64
 	Received, ReceivedSize uint64 // messages from clients, and their size in bytes
 	Delivered, Written     uint64 // publications queued for clients, and total bytes written
@@ -34,10 +35,10 @@ type Totals struct {
 	Trips                  uint64 // number of NATS round-trip time measurements
 	TripTime               time.Duration
 
-	APICalls, APIErrors   uint64 // application API calls, and failed calls
+	APICalls, APIErrors   uint64 // number of application API calls, and number of those calls that failed
 	APIPublications       uint64 // publications that the application API accepted
 	NATSMessages          uint64 // messages received from NATS for clients
-	HookCalls, HookErrors uint64 // hook requests, and requests without a valid response
+	HookCalls, HookErrors uint64 // number of hook requests, and number of those requests that got no valid response
 }
 
 // History holds a node's recent traffic statistics. The zero value is ready to use.
@@ -47,15 +48,16 @@ type History struct {
 	fine, coarse []*clusterv1.TrafficStep // guarded by mu; steps in the "fine" slice are never modified
 }
 
-// Run calls the "totals" callback at the end of each step and records the result. It
-// returns when ctx is done.
+// Run calls the "totals" callback at the end of each sampling period and records the
+// result. It returns when ctx is done.
 func (h *History) Run(ctx context.Context, totals func() Totals) {
 	for at := range ticks.Each(ctx, Fine) {
 		h.recordStep(at, totals())
 	}
 }
 
-// recordStep records the step that ends at the boundary nearest to the given time.
+// recordStep records the traffic for the sampling period whose end is nearest to the given
+// time.
 func (h *History) recordStep(at time.Time, now Totals) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -66,7 +68,7 @@ func (h *History) recordStep(at time.Time, now Totals) {
 
 	began := step.Began - step.Began%int64(Coarse/time.Second)
 	if n := len(h.coarse); n > 0 && h.coarse[n-1].Began == began {
-		h.coarse[n-1] = mergeSteps(h.coarse[n-1], step) // replace the step, because readers may still hold the old value
+		h.coarse[n-1] = mergeSteps(h.coarse[n-1], step) // replace the entry instead of modifying it, because readers may still hold the old value
 		return
 	}
 	first := proto.CloneOf(step)
@@ -74,7 +76,7 @@ func (h *History) recordStep(at time.Time, now Totals) {
 	h.coarse = appendBounded(h.coarse, first, coarseKept)
 }
 
-// diffTotals returns the difference between two samples as a step.
+// diffTotals returns the traffic that occurred between two readings of the counters.
 func diffTotals(now, before Totals) *clusterv1.TrafficStep {
 	step := &clusterv1.TrafficStep{
 		Connections: now.Connections, Opened: now.Opened - before.Opened, Refused: now.Refused - before.Refused, Closed: map[uint32]uint64{},
@@ -93,7 +95,8 @@ func diffTotals(now, before Totals) *clusterv1.TrafficStep {
 	return step
 }
 
-// mergeSteps returns a new step that covers the consecutive steps a and b.
+// mergeSteps returns the combined traffic of two consecutive sampling periods as a new
+// value.
 func mergeSteps(a, b *clusterv1.TrafficStep) *clusterv1.TrafficStep {
 	both := proto.CloneOf(a)
 	Add(both, b)
@@ -101,7 +104,7 @@ func mergeSteps(a, b *clusterv1.TrafficStep) *clusterv1.TrafficStep {
 	return both
 }
 
-// Add adds the values of the second step to the first.
+// Add adds the traffic counts in the second argument to those in the first.
 func Add(step, other *clusterv1.TrafficStep) {
 	step.Connections += other.Connections
 	step.Opened += other.Opened
@@ -127,8 +130,8 @@ func Add(step, other *clusterv1.TrafficStep) {
 	}
 }
 
-// appendBounded appends a step. If the slice already has the maximum number of elements,
-// the oldest step is discarded.
+// appendBounded appends one period's traffic statistics to a slice. If the slice already
+// has the maximum number of elements, the oldest element is discarded.
 func appendBounded(steps []*clusterv1.TrafficStep, step *clusterv1.TrafficStep, most int) []*clusterv1.TrafficStep {
 	if len(steps) == most {
 		copy(steps, steps[1:])
@@ -137,9 +140,9 @@ func appendBounded(steps []*clusterv1.TrafficStep, step *clusterv1.TrafficStep, 
 	return append(steps, step)
 }
 
-// Steps returns the steps of the given length, oldest first. It includes only steps that
-// began after the given time, which is a Unix time in seconds. The caller must not modify
-// the steps.
+// Steps returns the traffic statistics for the sampling periods of the given length, oldest
+// first. It includes only periods that began after the given Unix time, in seconds. The
+// caller must not modify the returned values.
 func (h *History) Steps(length time.Duration, after int64) []*clusterv1.TrafficStep {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -28,11 +28,13 @@ import (
 )
 
 const (
-	// frontTimeout is the minimum idle timeout to use if edge.balancer_timeout is not set.
+	// frontTimeout is the minimum idle timeout for the load balancer if
+	// edge.balancer_timeout is not set.
 	frontTimeout = 75 * time.Second
 	// frontWait is the timeout of one long poll for ring changes.
 	frontWait = 10 * time.Second
-	// frontPause is the delay before a failed update is retried.
+	// frontPause is the delay before retrying a failed update of the load balancer's
+	// configuration.
 	frontPause = 2 * time.Second
 )
 
@@ -52,7 +54,7 @@ type balancerFile struct {
 
 	// The following fields are used only for nginx with --follow.
 	monitor front.Monitor
-	last    front.Plan // most recently written plan
+	last    front.Plan // the plan from which the --out file was last written
 }
 
 func newFront(p command.Process) *cobra.Command {
@@ -133,8 +135,8 @@ func (b *balancerFile) checkFile() error {
 	return command.ExitCode(command.ExitFailed)
 }
 
-// plan returns a plan that contains the settings from the node configuration. The caller
-// adds the nodes.
+// plan returns a load balancer plan that contains the settings from the node configuration.
+// The caller adds the list of nodes.
 func (b *balancerFile) plan() (p front.Plan, err error) {
 	edge := b.configured.Edge
 	if b.kind != "nginx" && edge.BalancerListen == "" { // nginx does not query the nodes
@@ -180,9 +182,9 @@ func (b *balancerFile) writeGiven(ctx context.Context) error {
 	return b.write(ctx, state, hosts)
 }
 
-// writeRing waits for a placement ring with a modify index greater than "from" and writes
-// the configuration for that ring. The "wait" argument is the timeout. writeRing returns
-// the latest modify index.
+// writeRing waits for a placement ring with a modify index greater than "from". It then
+// writes the load balancer configuration for that ring and returns the latest modify index.
+// The "wait" argument limits how long it waits.
 func (b *balancerFile) writeRing(ctx context.Context, from uint64, wait time.Duration) (uint64, error) {
 	var update *clusterv1.RingUpdate
 	err := b.remote.Call(ctx, func(ctx context.Context, c *adminclient.Client) (err error) {
@@ -206,10 +208,10 @@ func (b *balancerFile) writeRing(ctx context.Context, from uint64, wait time.Dur
 	return state.GetModifyIndex(), b.write(ctx, state, hosts)
 }
 
-// catchUpWithLeader waits until the node that sent the update has caught up with the
-// leader. It then returns that node's ring. Without the wait, the ring might lack a node
-// that has just become ready. If the wait takes too long, for example because there is no
-// quorum, the original update is returned.
+// catchUpWithLeader waits until the node that sent the ring update has caught up with the
+// leader, and then returns the refreshed ring. Without the wait, the ring might lack a
+// member that has just become ready. If the wait takes too long, for example because there
+// is no quorum, the original update is returned.
 func catchUpWithLeader(ctx context.Context, c *adminclient.Client, update *clusterv1.RingUpdate) *clusterv1.RingUpdate {
 	const patience = time.Second
 	ctx, cancel := context.WithTimeout(ctx, patience)
@@ -224,8 +226,8 @@ func catchUpWithLeader(ctx context.Context, c *adminclient.Client, update *clust
 	return update
 }
 
-// write writes a configuration that lists every node in the given cluster state, except for
-// nodes that have left the cluster.
+// write generates a load balancer configuration that lists every node in the given cluster
+// state, except for nodes that have left the cluster.
 func (b *balancerFile) write(ctx context.Context, state *clusterv1.State, hosts map[string]string) error {
 	plan, err := b.plan()
 	if err != nil {
@@ -242,8 +244,8 @@ func (b *balancerFile) write(ctx context.Context, state *clusterv1.State, hosts 
 	return b.render(ctx, plan)
 }
 
-// checkNodes runs health checks on the nodes in the most recent plan. It rewrites the file
-// if the health of any node has changed.
+// checkNodes runs health checks on the nodes that the load balancer configuration lists. It
+// rewrites the configuration file if the health of any node has changed.
 func (b *balancerFile) checkNodes(ctx context.Context) error {
 	if len(b.last.Nodes) == 0 {
 		return nil
@@ -272,7 +274,7 @@ func (b *balancerFile) render(ctx context.Context, plan front.Plan) error {
 func (b *balancerFile) replace(ctx context.Context, text []byte) error {
 	if old, err := os.ReadFile(b.out); err != nil || !bytes.Equal(old, text) {
 		if _, err := os.Stat(filepath.Dir(b.out)); err != nil {
-			return err // otherwise, Replace would create a mistyped directory
+			return err // fail here, because Replace would otherwise create the directory even if its name is mistyped
 		}
 		if err := errors.Join(textfile.Replace(b.out, text), os.Chmod(b.out, 0o644)); err != nil {
 			return err
@@ -292,9 +294,9 @@ func (b *balancerFile) replace(ctx context.Context, text []byte) error {
 	return nil
 }
 
-// followRing rewrites the file whenever the placement ring changes. It retries if no node
-// responds or the --run command fails; the load balancer keeps its last configuration in
-// the meantime.
+// followRing rewrites the load balancer's configuration file whenever the placement ring
+// changes. It retries if no node responds or the --run command fails. In the meantime, the
+// load balancer keeps its last configuration.
 func (b *balancerFile) followRing(ctx context.Context) error {
 	var from uint64
 	failed, wait := "", frontWait
@@ -304,7 +306,7 @@ func (b *balancerFile) followRing(ctx context.Context) error {
 	}
 	for {
 		next, err := b.writeRing(ctx, from, wait)
-		if checks && (err == nil || !b.runPending) { // check even if the admin API is unavailable
+		if checks && (err == nil || !b.runPending) { // run the health checks even if the admin API is unavailable
 			err = errors.Join(err, b.checkNodes(ctx))
 		}
 		if ctx.Err() != nil {

@@ -30,7 +30,7 @@ const (
 type cliClient struct {
 	url, tokenFile string
 	stderr         io.Writer
-	connected      bool   // whether the client has ever connected; used only by its handlers
+	connected      bool   // whether the client has ever connected; used only by the client's event handlers
 	lastReason     string // last reported disconnect reason; used only by the client's handlers
 }
 
@@ -160,7 +160,7 @@ func newSub(p command.Process) *cobra.Command {
 			return err
 		}
 		defer closeClient(c)
-		got := 0 // the client calls one handler at a time
+		got := 0 // needs no lock, because the client calls one handler at a time
 		print := func(_ context.Context, pub client.Publication) {
 			if got++; count == 0 || got <= count {
 				fmt.Fprintln(cmd.OutOrStdout(), formatPublication(pub.Data))

@@ -17,10 +17,10 @@ const (
 	ExitOK     = 0
 	ExitFailed = 1 // the command ran and failed
 	ExitUsage  = 2 // invalid flag, argument or configuration; nothing was changed
-	// exitConfig (EX_CONFIG in sysexits.h) replaces ExitUsage for "hawser serve", because
-	// the Go runtime also exits with 2 after a panic or a watchdog abort. A supervisor must
-	// be able to tell the two cases apart. It should restart the process after a crash, but
-	// not after a configuration error.
+	// exitConfig (EX_CONFIG in sysexits.h) is the exit code of "hawser serve" for an
+	// invalid configuration. The usual code, 2, would be ambiguous, because the Go runtime
+	// also exits with 2 after a panic or a watchdog abort. A supervisor should restart the
+	// process after a crash, but not after a configuration error.
 	exitConfig = 78
 	// ExitRestart (EX_TEMPFAIL) indicates that an operator requested a restart. It is
 	// nonzero because some supervisors restart a process only if it has failed.
@@ -69,7 +69,7 @@ func Run(p Process, commands ...*cobra.Command) int {
 	}
 	switch misused := !ran || IsUsage(err); {
 	case misused && command.Name() == ServeName:
-		return exitConfig // the flags of "hawser serve" are configuration keys
+		return exitConfig // a flag error is a configuration error, because the flags of "hawser serve" are configuration keys
 	case misused:
 		return ExitUsage
 	}
@@ -85,7 +85,7 @@ func Root(p Process, commands ...*cobra.Command) *cobra.Command {
 			"connect to hawser. Your backend publishes and receives messages through NATS, HTTP or gRPC.\n\n" +
 			"To get started, run: hawser dev",
 	}, commands...)
-	root.SilenceUsage, root.SilenceErrors = true, true // Run prints errors
+	root.SilenceUsage, root.SilenceErrors = true, true // the Run function prints errors itself
 	root.SetArgs(escapeSessionIDs(root, normalizeSimFlags(root, p.Args)))
 	root.SetIn(p.Stdin)
 	root.SetOut(p.Stdout)
@@ -108,8 +108,8 @@ func hideBoolSyntax(f *pflag.Flag) {
 	}
 }
 
-// Group turns parent into a command group. Without arguments, the group prints its help. An
-// unknown subcommand is an error.
+// Group turns the parent command into a container for the given subcommands. When run
+// without arguments, the parent prints its help. An unknown subcommand is an error.
 func Group(parent *cobra.Command, children ...*cobra.Command) *cobra.Command {
 	parent.AddCommand(children...)
 	parent.RunE = func(cmd *cobra.Command, args []string) error {

@@ -18,14 +18,14 @@ const ConfigFlag = "config"
 type Sources struct {
 	Base    config.Config
 	Environ []string
-	Adapt   func(*config.Config)      // optional; modifies the configuration before Check
+	Adapt   func(*config.Config)      // optional callback that modifies the configuration before Check is called
 	Check   func(config.Config) error // optional additional validation
 	Foreign bool                      // skip reading secret files, because the configuration is for other machines
 	File    string
 	Flags   map[string]string // unparsed flag values, indexed by configuration key
 
 	envFileRemoved bool     // whether the variables from node.env have been removed from Environ
-	warnings       []string // warnings from the last load
+	warnings       []string // warnings from the last time that the configuration was loaded
 }
 
 // AddFileFlag adds the --config flag to cmd.

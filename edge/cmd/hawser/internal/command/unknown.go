@@ -9,7 +9,8 @@ import (
 )
 
 // synonyms maps command names that are common in other tools to their hawser equivalents.
-// The suggestion is the first equivalent that exists in the current command group.
+// When a user types such a name, hawser suggests the first equivalent that exists in the
+// current command group.
 var synonyms = map[string][]string{
 	"list": {"ls", "servers"}, "members": {"ls", "servers"}, "peers": {"servers", "ls"},
 	"get": {"show", "status", "ls"}, "describe": {"show", "get", "status"}, "info": {"show", "get", "status"}, "show": {"get", "status", "default", "ls"},
@@ -21,8 +22,8 @@ var synonyms = map[string][]string{
 	"start": {"apply"}, "stop": {"cancel", "drain"}, "abort": {"cancel"}, "watch": {"events"}, "log": {"events"}, "logs": {"events"},
 }
 
-// tasks maps common task names to the nested commands that perform them. The suggestions
-// apply only at the top level.
+// tasks maps common task names to the nested commands that perform them. These commands are
+// suggested only when the user types a task name as a top-level command.
 var tasks = map[string]string{
 	"backup": "raft snapshot save", "snapshot": "raft snapshot", "restore": "raft restore",
 	"drain": "node drain", "status": "cluster status", "upgrade": "cluster restart",

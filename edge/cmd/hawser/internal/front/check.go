@@ -21,7 +21,7 @@ type Times struct {
 
 // Finding is a problem in a load balancer configuration that affects clients.
 type Finding struct {
-	Line int // 0 if the finding concerns the whole file, such as a missing setting
+	Line int // line number, or 0 if the problem concerns the whole file, such as a missing setting
 	What string
 }
 
@@ -34,16 +34,17 @@ func (f Finding) String() string {
 
 // dialect describes the timeout syntax and the required settings of a load balancer.
 type dialect struct {
-	timeouts     []string      // idle timeout settings; every occurrence is checked
-	initial      time.Duration // default for a missing setting; 0 means that the setting is required
-	fallback     []string      // settings that apply if no idle timeout setting is present
-	unit         time.Duration // unit of a number without a suffix
+	timeouts     []string      // names of the idle timeout settings; every occurrence in the file is checked
+	initial      time.Duration // timeout that applies if the setting is missing, or 0 if the setting is required
+	fallback     []string      // names of the settings that apply if no idle timeout setting is present
+	unit         time.Duration // time unit of a value that has no suffix
 	requirements []requirement
 }
 
-// requirement is a setting that must be present or absent for clients to work.
+// requirement describes a load balancer setting that is either required or forbidden for
+// clients to work.
 type requirement struct {
-	pattern *regexp.Regexp // the required setting; if nil, the setting that "with" matches is forbidden
+	pattern *regexp.Regexp // matches the required setting; if nil, the setting that the "with" field matches is forbidden instead
 	advice  string
 	with    *regexp.Regexp // if not nil, the requirement applies only to files that match this pattern
 }

@@ -9,7 +9,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// envoyDefaultLimit is the default of the thresholds in Envoy's circuit_breaker.proto.
+// envoyDefaultLimit is the default value of Envoy's circuit breaker limits (see
+// circuit_breaker.proto).
 const envoyDefaultLimit = 1024
 
 // checkEnvoyLimits reports the static Envoy clusters that serve clients but still have the
@@ -41,7 +42,7 @@ func clientClusters(file any) (names []any) {
 	for _, routes := range findAll(file, "routes") {
 		for _, route := range sequenceItems(routes) {
 			match, _ := mappingValue(route, "match").(map[string]any)
-			prefix, _ := match["prefix"].(string) // empty for other kinds of match, which are assumed to apply
+			prefix, _ := match["prefix"].(string) // empty if the route does not match by prefix; such a route is assumed to match
 			covers := strings.HasPrefix(path, prefix)
 			if !covers && !strings.HasPrefix(prefix, path) {
 				continue
@@ -49,7 +50,7 @@ func clientClusters(file any) (names []any) {
 			action := mappingValue(route, "route")
 			names = slices.Concat(names, findAll(action, "cluster"), findAll(mappingValue(action, "weighted_clusters"), "name"))
 			if covers && prefix != "" && len(match) == 1 {
-				break // later routes are unreachable for clients
+				break // this route catches all client requests, so later routes never receive any
 			}
 		}
 	}

@@ -63,7 +63,8 @@ func (m *Monitor) Check(ctx context.Context, p Plan) {
 	m.Mark(p)
 }
 
-// Mark sets the Failing field of p's nodes to the result of the last Check.
+// Mark copies the results of the most recent health checks to the Failing field of each
+// node in p.
 func (m *Monitor) Mark(p Plan) {
 	for i, n := range p.Nodes {
 		p.Nodes[i].Failing = m.nodes[n.ID] != nil && m.nodes[n.ID].failing

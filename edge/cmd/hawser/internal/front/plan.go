@@ -18,9 +18,11 @@ import (
 type Plan struct {
 	// Nodes lists the nodes, sorted by ID.
 	Nodes []Node
-	// Clients is the port of edge.listen, which is the same on every node.
+	// Clients is the port that clients connect to (edge.listen), which is the same on every
+	// node.
 	Clients int
-	// State is the port of edge.balancer_listen.
+	// State is the port on which the load balancer queries each node's state
+	// (edge.balancer_listen).
 	State int
 	// Timeout is the idle timeout for connections (edge.balancer_timeout).
 	Timeout time.Duration
@@ -36,7 +38,7 @@ type Node struct {
 	// port.
 	Host string
 	// Percent is the node's weight as a percentage of the highest weight in the placement
-	// ring. If it is 0, the node does not receive any clients.
+	// ring. A node with the value 0 does not receive any clients.
 	Percent int
 	// Points is the node's number of points in the placement ring.
 	Points int
@@ -79,9 +81,9 @@ func (p Plan) Sum() (points int) {
 	return points
 }
 
-// Takes reports whether any node accepts clients. If no node does, the templates leave the
-// nodes with weight 0 enabled, because the load balancer would otherwise reject every
-// client.
+// Takes reports whether any node accepts clients. If no node does, the generated
+// configuration keeps even the nodes with weight 0 enabled, because the load balancer would
+// otherwise reject every client.
 func (p Plan) Takes() bool {
 	return slices.ContainsFunc(p.Nodes, func(n Node) bool { return n.Percent > 0 })
 }

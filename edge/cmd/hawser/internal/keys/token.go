@@ -219,9 +219,9 @@ func newTokenCheck(p command.Process) *cobra.Command {
 	return cmd
 }
 
-// maxTokenInput limits the input of "hawser token check". It leaves room for the largest
-// token that auth.max_token_bytes can allow, even if the token is in UTF-16 and has a line
-// ending.
+// maxTokenInput limits the input of "hawser token check". The limit is large enough for the
+// longest token that auth.max_token_bytes can allow, even if the token is in UTF-16 and has
+// a line ending.
 const maxTokenInput = 2<<20 + 1<<10 // bytes
 
 func readToken(stdin io.Reader, args []string) (string, error) {

@@ -22,8 +22,9 @@ const (
 	// they find a problem. It is also the timeout that applies if none of the URLs
 	// responds.
 	patientCheck = 2 * remote.DialTimeout
-	// slowFactor allows for distant or busy clusters. The wait for the remaining URLs is at
-	// least the fastest response time multiplied by this factor.
+	// slowFactor allows for distant or busy clusters. The wait for the remaining URLs is
+	// extended to the fastest response time multiplied by this factor, but never beyond
+	// patientCheck.
 	slowFactor = 4
 )
 

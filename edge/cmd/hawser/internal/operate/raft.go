@@ -99,7 +99,8 @@ func doneTable(w io.Writer, d *api.RaftDone) {
 	command.Row(w, "message", d.Message)
 }
 
-// newRaftMember returns a command that changes one member of the Raft group.
+// newRaftMember returns a command that promotes, demotes or removes one member of the Raft
+// group.
 func newRaftMember(p command.Process, verb, short string,
 	request func(*adminclient.Client, context.Context, api.RaftMember, ...adminclient.Option) (*api.RaftDone, error)) *cobra.Command {
 	var dryRun bool
@@ -158,7 +159,7 @@ func saveSnapshot(ctx context.Context, c *adminclient.Client, path string) (s *b
 	if err != nil {
 		return nil, command.Usage(err)
 	}
-	defer os.Remove(f.Name()) // after a successful link, the data remains at path
+	defer os.Remove(f.Name()) // removes only the temporary name; after a successful link, the backup remains at its final path
 	err = c.Snapshot(ctx, f)
 	info, statErr := f.Stat()
 	if err = errors.Join(err, statErr, f.Sync(), f.Close()); err != nil {

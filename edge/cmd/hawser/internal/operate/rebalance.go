@@ -89,7 +89,7 @@ func rebalanceTable(w io.Writer, s *api.RebalanceStatus) {
 	}
 	command.Row(w, "rebalance", r.ID)
 	state, moved := r.State, fmt.Sprintf("%d of %d, %.0f %%", r.Moved, r.Sessions, r.Percent)
-	if r.Shortfall != "" { // omit the total, which was lowered to match r.Moved
+	if r.Shortfall != "" { // omit the planned number of sessions, because it was lowered to match r.Moved
 		state, moved = state+", but the target shares were not reached", fmt.Sprint(r.Moved)
 	}
 	command.Row(w, "state", state)

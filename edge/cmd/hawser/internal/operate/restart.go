@@ -71,8 +71,8 @@ type restart struct {
 	wait          time.Duration
 
 	streams     bool   // whether any JetStream streams are replicated, so that replicas must catch up
-	restarted   bool   // whether the current node's process has been restarted
-	rollingBack bool   // whether the current node is being rolled back from a release that causes jitter
+	restarted   bool   // whether the process of the node being handled has been restarted
+	rollingBack bool   // whether the node being handled is rolling back from a release that causes jitter
 	lastLine    string // last progress line printed
 }
 
@@ -86,7 +86,7 @@ func (x *restart) run(ctx context.Context, ids []string) error {
 		return err
 	}
 	if err := x.check(state, order[0].ID); err != nil {
-		return err // report a node that is down before sending it a request
+		return err // report that the node is down instead of sending it a request
 	}
 	for _, n := range order { // check all nodes before restarting any
 		if err := x.requestRestart(ctx, n, adminclient.DryRun()); err != nil {
@@ -116,8 +116,9 @@ func (x *restart) run(ctx context.Context, ids []string) error {
 	return nil
 }
 
-// withResumeAdvice adds instructions for continuing the restart to err. The "left" argument
-// lists the remaining nodes, starting with the current node.
+// withResumeAdvice extends err with instructions for resuming the rolling restart. The
+// "left" argument lists the nodes that still have to be restarted, starting with the
+// current node.
 func (x *restart) withResumeAdvice(err error, left []string) error {
 	err = fmt.Errorf("stopped at %s: %w", left[0], err)
 	if errors.Is(err, errJitters) {
@@ -195,8 +196,8 @@ func (x *restart) requestRestart(ctx context.Context, n api.Node, opts ...adminc
 	return fmt.Errorf("%w\nfor a manual restart, run hawser node drain %s --wait, then stop the node's process and start it again", err, n.ID)
 }
 
-// harmless lists the findings that do not block a restart. Each finding is identified by
-// its runbook section.
+// harmless lists the cluster problems that do not block a restart. Each problem is
+// identified by the anchor of its runbook section.
 var harmless = []string{"certificates", "a-clock-is-wrong", "rolling-upgrade", "clients-are-turned-away",
 	"clients-are-lost", "slow-clients", "messages-were-lost"}
 
@@ -215,7 +216,7 @@ func (x *restart) check(state *clusterReport, next string) error {
 		return fmt.Errorf("the cluster would be unavailable without %s, because it has only %d nodes; use --force to restart anyway", next, len(state.Nodes.Nodes))
 	}
 	all := state.diagnose()
-	rollingBack := x.rollingBack || state.hasReleaseJitter(next) // this restart is a rollback
+	rollingBack := x.rollingBack || state.hasReleaseJitter(next) // restarting a node whose release causes jitter is treated as a rollback
 	if i := slices.IndexFunc(all, func(f api.Finding) bool { return f.Runbook == checkup.ReleaseRunbook }); i >= 0 && !rollingBack {
 		return fmt.Errorf("%w: %s: see %s", errJitters, all[i].What, runbookLink(all[i].Runbook))
 	}
@@ -256,8 +257,8 @@ func (x *restart) restartNode(ctx context.Context, id string) error {
 		return errors.New("the node is no longer a cluster member")
 	}
 	began := time.Now()
-	// The cluster refuses to drain the only node that still accepts sessions. Such a node
-	// is not drained, so its clients are disconnected when it stops.
+	// The cluster refuses to drain the last node that still accepts sessions. Such a node
+	// is restarted without a drain, so its clients are disconnected when it stops.
 	drains := slices.ContainsFunc(state.Nodes.Nodes, func(n api.Node) bool {
 		return n.ID != id && n.State == "active" && n.Weight > 0 && n.HealthPermille > 0
 	})
@@ -266,7 +267,7 @@ func (x *restart) restartNode(ctx context.Context, id string) error {
 	}
 	err = x.remote.Call(ctx, func(ctx context.Context, c *adminclient.Client) error {
 		if before.Leader && len(state.Nodes.Nodes) > 1 {
-			_, _ = c.TransferLeadership(ctx, "") // on failure, the node transfers leadership when it stops
+			_, _ = c.TransferLeadership(ctx, "") // if this fails, the node still transfers leadership when it stops
 		}
 		if !drains {
 			return nil
@@ -282,7 +283,7 @@ func (x *restart) restartNode(ctx context.Context, id string) error {
 			return err
 		}
 		// The drain has moved clients to the nodes that were already restarted, so check
-		// for jitter again.
+		// again whether those nodes cause jitter in round-trip times.
 		if state, err = fetchClusterReport(ctx, x.remote); err != nil {
 			return err
 		}
@@ -351,7 +352,8 @@ func (x *restart) awaitRestart(ctx context.Context, before *api.Node) (*api.Node
 	}
 }
 
-// pollNode returns the restarted node, or an error that describes what is still pending.
+// pollNode returns the node's new record once its restart is complete. Until then, it
+// returns an error that describes what is still pending.
 func (x *restart) pollNode(ctx context.Context, before *api.Node) (*api.Node, error) {
 	state, err := fetchClusterReport(ctx, x.remote)
 	if err != nil {

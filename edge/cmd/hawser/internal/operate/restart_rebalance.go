@@ -24,8 +24,8 @@ const (
 	rebalanceSeconds = 50
 )
 
-// rebalance moves sessions to the node that was restarted last, which is empty. If some
-// clients cannot be moved, rebalance reports them but does not return an error.
+// rebalance moves sessions to the node that was restarted last, because its drain left it
+// without any. Clients that cannot be moved are reported, but they do not cause an error.
 func (x *restart) rebalance(ctx context.Context) error {
 	for pass := 0; ; pass++ {
 		if err := pause(ctx, countsAge); err != nil {

@@ -17,7 +17,7 @@ import (
 	"hawser/proto/textfile"
 )
 
-// ringDiff describes the keys that moved between two placement rings.
+// ringDiff describes the session keys whose node differs between two placement rings.
 type ringDiff struct {
 	Before ringName   `json:"before"`
 	After  ringName   `json:"after"`

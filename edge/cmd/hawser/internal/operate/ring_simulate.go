@@ -47,10 +47,11 @@ func newRingSimulate(p command.Process) *cobra.Command {
 	})
 }
 
-// changes collects the changes from all flags in command-line order.
+// changes collects the simulated ring changes from all flags, in command-line order.
 type changes []api.Change
 
-// changeFlag is a repeatable flag that appends changes of one kind.
+// changeFlag is a repeatable flag. Each use adds a simulated ring change of the flag's
+// kind.
 type changeFlag struct {
 	all      *changes
 	op, form string

@@ -159,7 +159,7 @@ func formatConnectionCount(n int) string {
 	return fmt.Sprintf("%d connections", n)
 }
 
-// deliveryStates describes the values of api.MessageNode.State.
+// deliveryStates maps each value of api.MessageNode.State to a description.
 var deliveryStates = map[string]string{"delivered": "delivered", "forgotten": "read; details no longer cached", "late": "not read yet", "idle": "no subscribers"}
 
 func newTraceMessage(p command.Process) *cobra.Command {

@@ -34,8 +34,8 @@ func newWhy(p command.Process) *cobra.Command {
 	}, lossTable)
 }
 
-// writeReplaced prints how many connections were replaced by a reconnecting client before
-// the node had detected their failure.
+// writeReplaced prints how many connections were superseded because the client reconnected
+// before the node noticed that the old connection had failed.
 func writeReplaced(w io.Writer, byNode map[string]int, since string) {
 	var parts []string
 	for _, node := range slices.Sorted(maps.Keys(byNode)) {

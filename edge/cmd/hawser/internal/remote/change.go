@@ -36,7 +36,7 @@ func (d *Condition) Options() []adminclient.Option {
 // Request sends one change request to the cluster.
 type Request func(ctx context.Context, c *adminclient.Client, args []string, opts []adminclient.Option) (*api.Outcome, error)
 
-// Change configures cmd to modify the cluster and print the outcome.
+// Change sets up cmd to send a request that modifies the cluster and to print the outcome.
 func Change(p command.Process, cmd *cobra.Command, request Request) *cobra.Command {
 	return ChangeWithSummary(p, cmd, nil, request)
 }
@@ -76,7 +76,7 @@ func OutcomeTable(w io.Writer, o *api.Outcome) {
 	}
 }
 
-// EffectTable prints how much of the ring each node gains or loses.
+// EffectTable prints how much of the placement ring each node gains or loses.
 func EffectTable(w io.Writer, e api.Effect) {
 	command.Row(w, "keys that move", command.Percent(e.MovedPercent))
 	if len(e.Moves) > 0 {

@@ -186,8 +186,8 @@ func (r *Access) Call(ctx context.Context, request func(context.Context, *adminc
 	return r.call(ctx, nil, request)
 }
 
-// call implements Call. If none of the nodes is in contact with a leader, call writes a
-// warning to the "warnings" writer, which may be nil.
+// call implements Access.Call. If none of the nodes is in contact with a leader, a warning
+// is written to the given writer, which may be nil.
 func (r *Access) call(ctx context.Context, warnings io.Writer, request func(context.Context, *adminclient.Client) error) error {
 	c, done, err := r.Client()
 	if err != nil {
@@ -230,8 +230,8 @@ func (r *Access) Explain(err error) error {
 	return withoutPath(err)
 }
 
-// View configures cmd to send a request and print the response. The command warns if the
-// node has no leader.
+// View sets up cmd to send a request and print the response. The command warns if the
+// responding node is not in contact with a leader.
 func View[T any](p command.Process, cmd *cobra.Command, request func(ctx context.Context, c *adminclient.Client, args []string) (T, error),
 	table func(io.Writer, T)) *cobra.Command {
 	return newViewCommand(p, cmd, true, request, table)

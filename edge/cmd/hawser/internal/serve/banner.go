@@ -13,8 +13,8 @@ import (
 	"hawser/proto/names"
 )
 
-// The banner's examples use the demo page's initial tenant and channel, so that their
-// messages appear on the page.
+// The examples in the startup banner use the same tenant and channel as the demo page, so
+// that their messages appear on that page.
 const (
 	devTenant  = "demo"
 	devChannel = "chat"

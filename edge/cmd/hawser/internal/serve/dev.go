@@ -67,7 +67,7 @@ const appListen = "127.0.0.1:8060"
 
 // adaptDev returns a function that adjusts each loaded configuration for development mode.
 func adaptDev() func(*config.Config) {
-	chosen := "" // set only on the first load, because the node already uses the port during a reload
+	chosen := "" // the address is chosen only on the first load, because during a reload the node itself is using the port
 	return func(cfg *config.Config) {
 		allowLocalPages(cfg)
 		if cfg.Applications.Listen != "" {
@@ -81,8 +81,8 @@ func adaptDev() func(*config.Config) {
 }
 
 // chooseAppListen returns the listen address for the backend API, which is normally
-// appListen. It uses port 0 instead in two cases: appListen is in use, or the client
-// listener also uses port 0.
+// appListen. If that address is in use, or if the listener for clients is configured with
+// port 0, the result has port 0 instead.
 func chooseAppListen(clients string) string {
 	if _, port, err := net.SplitHostPort(clients); err == nil && port == "0" {
 		return "127.0.0.1:0"
@@ -148,9 +148,9 @@ var (
 	_ readinessReporter = (*fleet)(nil)
 )
 
-// streamsWithin is the maximum time to delay the banner while waiting for the history
-// streams, measured from when the nodes can serve clients. The wait is limited because an
-// external NATS cluster may not support JetStream at all.
+// streamsWithin limits how long the startup banner is delayed while waiting for the
+// JetStream history streams. The time is measured from when the nodes can serve clients.
+// The wait is limited because an external NATS cluster may not support JetStream at all.
 const streamsWithin = 20 * time.Second
 
 // whenReady returns a poll function that calls the "greet" callback once the server is

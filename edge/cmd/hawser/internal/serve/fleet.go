@@ -119,7 +119,7 @@ func (f *fleet) firstError(check func(readinessReporter) error) error {
 // Addrs implements server. It returns the addresses of the first node.
 func (f *fleet) Addrs() node.Addrs { return f.nodes[0].Addrs() }
 
-// member describes one node for the banner.
+// member describes one node for the banner that "hawser dev" prints at startup.
 type member struct {
 	cfg config.Config // the configuration after Config.Resolve
 	at  node.Addrs

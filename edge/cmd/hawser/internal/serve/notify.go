@@ -24,8 +24,8 @@ type supervisor struct {
 	watchdog *time.Ticker // nil unless the unit sets WatchdogSec
 
 	// Owned by service.run.
-	stopped bool // whether STOPPING has been sent
-	failed  bool // whether a failed send has been logged
+	stopped bool // whether the STOPPING notification has been sent to systemd
+	failed  bool // whether a failure to send a notification has been logged
 }
 
 // livenessReporter is a server that can detect that it is stuck.
@@ -125,7 +125,7 @@ func (s *supervisor) notifyStopping() {
 // send sends one datagram. It gives up if the socket's buffer stays full, so that an
 // unresponsive systemd cannot block a drain.
 func (s *supervisor) send(lines ...string) {
-	_ = s.conn.SetWriteDeadline(time.Now().Add(sendTimeout)) // the write reports any error
+	_ = s.conn.SetWriteDeadline(time.Now().Add(sendTimeout)) // any error is reported by the write that follows
 	if _, err := s.conn.Write([]byte(strings.Join(lines, "\n"))); err != nil && !s.failed {
 		s.failed = true
 		s.log.Error("cannot send notification to systemd", "message", lines[0], "err", err)

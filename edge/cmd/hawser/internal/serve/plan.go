@@ -29,7 +29,7 @@ type plan struct {
 	peers    []string
 	nats     []string
 	routes   []string
-	resume   config.Secret // shared, so that a session can resume on any node
+	resume   config.Secret // secret for resuming sessions; all nodes share it, so that a session can resume on any node
 }
 
 // routesListen is the first node's preferred listen address for connections from other NATS
@@ -235,7 +235,8 @@ func allocateAPIAddresses(r *freeport.Reservation, first string, nodes int) ([]s
 
 // chooseRoutesListen returns the default for nats.cluster_listen. It selects port 0 if
 // nats.listen uses port 0 or the preferred ports are in use. Any port works, because only
-// the nodes connect to it. Unlike cluster.listen, the address is not stored on disk.
+// the nodes connect to it. Unlike the cluster.listen address, this address is not stored on
+// disk.
 func chooseRoutesListen(r *freeport.Reservation, clients string, nodes int) string {
 	if host, number, err := net.SplitHostPort(clients); err == nil && number == "0" {
 		return net.JoinHostPort(host, "0")

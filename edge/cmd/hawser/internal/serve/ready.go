@@ -107,6 +107,6 @@ func checkHealth(ctx context.Context, url string) error {
 		return nil
 	}
 	var said struct{ Reason string }
-	_ = json.NewDecoder(io.LimitReader(answer.Body, 64<<10)).Decode(&said) // fall back to the HTTP status if there is no reason
+	_ = json.NewDecoder(io.LimitReader(answer.Body, 64<<10)).Decode(&said) // the HTTP status is reported instead if the body does not give a reason
 	return errors.New("not ready: " + cmp.Or(said.Reason, answer.Status))
 }

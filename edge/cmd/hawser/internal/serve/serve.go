@@ -22,8 +22,8 @@ type server interface {
 	Run(ctx context.Context) error
 	// Kill aborts a drain immediately.
 	Kill()
-	// Reload applies the keys that can be changed at run time. It logs any other changed
-	// keys, which require a restart. It blocks until the server has started.
+	// Reload applies the configuration keys that can be changed at run time. It logs any
+	// other changed keys, which require a restart. It blocks until the server has started.
 	Reload(config.Config) error
 	// Started returns a channel that is closed once all listeners are open.
 	Started() <-chan struct{}
@@ -121,7 +121,7 @@ var errKilled = errors.New("drain aborted by a second signal")
 // Intervals used by run.
 const (
 	startPollInterval = 100 * time.Millisecond // interval between calls to the "started" callback
-	killWait          = time.Second            // time allowed for cleanup after a second signal
+	killWait          = time.Second            // time allowed for cleanup after a second stop signal
 )
 
 // run serves until a signal stops the server. Once the server is listening, run calls the
@@ -148,7 +148,7 @@ func (s *service) run(ctx context.Context, started func(server) bool) error {
 
 	ctx, drain := context.WithCancel(ctx)
 	defer drain()
-	done := make(chan error, 1) // received below, unless a second signal ends the wait
+	done := make(chan error, 1) // the loop below receives the result, unless a second stop signal ends the wait
 	go func() { done <- n.Run(ctx) }()
 
 	var killed error
@@ -196,9 +196,9 @@ func (s *service) run(ctx context.Context, started func(server) bool) error {
 	}
 }
 
-// reload reloads the configuration and passes it to the node. The node logs the keys that
-// it applied and the keys that require a restart. If the new configuration is invalid, the
-// current configuration stays in effect.
+// reload reads the configuration again and passes it to the node. The node logs the keys
+// that it applied and the keys that require a restart. If the new configuration is invalid,
+// the current configuration stays in effect.
 func (s *service) reload(n server) {
 	select {
 	case <-n.Started():

@@ -9,7 +9,7 @@ import (
 	"hawser/edge/node/config"
 )
 
-// startupFilter is a log handler that drops info messages until the banner has been
+// startupFilter is a log handler that drops info messages until the startup banner has been
 // printed. The only exception is the message that explains a slow start.
 type startupFilter struct {
 	slog.Handler

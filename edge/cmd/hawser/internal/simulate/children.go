@@ -47,7 +47,7 @@ func spawn(ctx context.Context, program string, environ, args []string, input []
 		}
 		return pipe.Close()
 	}
-	cmd.WaitDelay = 20 * time.Second // gives the child time to stop the processes of a tier S3 run
+	cmd.WaitDelay = 20 * time.Second // gives the child time to stop the real processes that it starts on tier S3
 	if err := cmd.Start(); err != nil {
 		return err
 	}
@@ -56,7 +56,7 @@ func spawn(ctx context.Context, program string, environ, args []string, input []
 	feeding.Go(func() {
 		defer pipe.Close()
 		if _, err := pipe.Write(input); err != nil {
-			return // the child has exited; Wait reports the reason
+			return // the child has exited, and cmd.Wait reports the reason
 		}
 		select {
 		case <-done:
@@ -112,8 +112,8 @@ func (l *stderrTail) Write(b []byte) (int, error) {
 
 func hasGoroutineTrace(text []byte) bool { return bytes.Contains(text, []byte("\ngoroutine ")) }
 
-// cause returns the line that explains why the process died. Its second result is the rest
-// of the output after that line.
+// cause returns the line of output that explains why the child process died, together with
+// the output that follows that line.
 func (l *stderrTail) cause() (first, rest string) {
 	text := string(l.text)
 	for _, mark := range []string{"panic: ", "fatal error: ", "SIGQUIT"} {
@@ -139,8 +139,8 @@ func (l *stderrTail) isSimulatorPanic() bool {
 }
 
 // crashResult returns the result for a seed whose child process exited without reporting a
-// result. A panic in a node counts as a violated invariant. Any other kind of exit makes
-// the run inconclusive.
+// result. A panic in a simulated node counts as a violated invariant. Any other kind of
+// exit makes the run inconclusive.
 func crashResult(s *scenario.Scenario, b batch, seed uint64, why error, last *stderrTail) *seedResult {
 	collector := report.NewCollector(s, b.Tier, seed)
 	first, _ := last.cause()

@@ -13,8 +13,8 @@ import (
 )
 
 // exactProgram returns the path of a deterministic hawser binary, which produces exactly
-// the same events each time it runs a seed. If the binary is missing or outdated,
-// exactProgram prints a notice to w and builds it.
+// the same events on every run with the same random seed. If the binary is missing or
+// outdated, the function prints a notice to w and builds the binary.
 func exactProgram(ctx context.Context, w io.Writer) (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {

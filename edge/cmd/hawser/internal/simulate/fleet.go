@@ -166,7 +166,7 @@ func (f *fleetFlags) config(cmd *cobra.Command) (fleet.Config, error) {
 	return cfg, err
 }
 
-// edgeOf extracts the settings that the fleet model uses from a node configuration.
+// edgeOf returns the subset of a node's configuration that the fleet model uses.
 func edgeOf(c config.Config) fleet.Edge {
 	return fleet.Edge{
 		AcceptRate: c.Edge.AcceptRate, AcceptBurst: c.Edge.AcceptBurst, MaxConnections: c.Edge.MaxConnections,

@@ -29,10 +29,11 @@ type batch struct {
 	Replay string        `json:"replay"` // command line that reproduces a run, without --seed
 	Trace  string        `json:"trace,omitempty"`
 	Hasty  bool          `json:"hasty,omitempty"`
-	Exact  bool          `json:"exact,omitempty"` // run the single seed deterministically; see package det
+	Exact  bool          `json:"exact,omitempty"` // whether to run the batch's only seed deterministically; see package det
 }
 
-// seedResult is a child's result for one seed, sent as one line of JSON.
+// seedResult is the result of one simulation run. The child process sends it to the parent
+// as one line of JSON.
 type seedResult struct {
 	Seed   uint64         `json:"seed"`
 	Result *report.Result `json:"result"`
@@ -48,7 +49,7 @@ func newOne(e engine) *cobra.Command {
 		Args:   cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if e.Notify != nil {
-				e.Notify(make(chan os.Signal, 1), os.Interrupt) // the parent handles interrupts
+				e.Notify(make(chan os.Signal, 1), os.Interrupt) // ignore interrupts, because the parent process handles them
 			}
 			return playBatch(cmd.Context(), e, config, cmd.InOrStdin(), cmd.OutOrStdout())
 		},
@@ -92,7 +93,7 @@ func playBatch(ctx context.Context, e engine, config *command.Sources, in io.Rea
 			return err
 		}
 	}
-	input.Wait() // the parent closes the input once it has all results
+	input.Wait() // the parent closes this process's standard input once it has all results
 	return nil
 }
 

@@ -16,18 +16,18 @@ import (
 // implementation.
 type spawner func(ctx context.Context, program string, environ, args []string, input []byte, done <-chan struct{}, stdout, stderr io.Writer) error
 
-// pool runs seeds in child processes, so that a crash or hang in one run does not affect
-// the others.
+// pool runs simulations in child processes, so that a crash or hang in one run does not
+// affect the others.
 type pool struct {
 	// These fields never change.
 	spawn    spawner
 	program  string            // "" means the current executable
-	environ  []string          // environment of the children
-	args     []string          // arguments after "sim one"
-	jobs     int               // number of concurrent children
-	patience time.Duration     // timeout for each result
-	onResult func(*seedResult) // receives the results, one at a time
-	crashLog io.Writer         // receives the output of crashed children
+	environ  []string          // environment of the child processes
+	args     []string          // arguments that follow "sim one" on a child's command line
+	jobs     int               // number of child processes that run concurrently
+	patience time.Duration     // how long to wait for the result of each seed
+	onResult func(*seedResult) // called with the result of each seed, one call at a time
+	crashLog io.Writer         // receives the output of child processes that crashed
 
 	mu sync.Mutex // serializes onResult and writes to crashLog
 }
@@ -42,9 +42,9 @@ func (p *pool) runBatch(ctx context.Context, s *scenario.Scenario, b batch) erro
 	seeds := b.Seeds
 	size := max(1, min(perChild, len(seeds)/p.jobs))
 	if b.Exact || b.Tier == scenario.S1 {
-		size = 1 // the NATS client reuses timers, which would belong to the previous run's synctest bubble
+		size = 1 // one seed per process, because the NATS client would reuse timers from the previous run's synctest bubble
 	}
-	batches := make(chan batch) // closed below
+	batches := make(chan batch) // this function closes the channel after sending the last batch
 	var children sync.WaitGroup
 	errs := make([]error, p.jobs)
 	for i := range p.jobs {
@@ -70,8 +70,9 @@ func (p *pool) runBatch(ctx context.Context, s *scenario.Scenario, b batch) erro
 	return nil
 }
 
-// playBatch starts children until every seed has a result. If a child crashes, the seed
-// that it was running is recorded as crashed, and a new child runs the remaining seeds.
+// playBatch starts child processes until every seed in the batch has a result. If a child
+// crashes, the seed that it was running is recorded as crashed, and a new child runs the
+// remaining seeds.
 func (p *pool) playBatch(ctx context.Context, s *scenario.Scenario, b batch) error {
 	for len(b.Seeds) > 0 && ctx.Err() == nil {
 		left, err := p.runChild(ctx, s, b)
@@ -95,7 +96,7 @@ func (p *pool) runChild(ctx context.Context, s *scenario.Scenario, b batch) (lef
 	hung := time.AfterFunc(p.patience, func() { cancel(errHung) })
 	defer hung.Stop()
 	left = b.Seeds
-	done := make(chan struct{}) // closed after the last result
+	done := make(chan struct{}) // closed after the child has reported its last result
 	out := &resultWriter{onResult: func(one *seedResult) {
 		hung.Reset(p.patience)
 		p.deliverResult(one)

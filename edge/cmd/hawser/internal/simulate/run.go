@@ -26,7 +26,7 @@ type player struct {
 	det      bool
 	patience time.Duration
 	cmd      *cobra.Command
-	program  string // binary for the children; "" means the current executable
+	program  string // binary that the child processes run; "" means the current executable
 }
 
 func (pl *player) addFlags(cmd *cobra.Command) {
@@ -55,7 +55,7 @@ func (pl *player) loadRun(name string) (*preparedRun, error) {
 	return pl.prepareRun(name, s)
 }
 
-// tierError reports that a scenario cannot run on the selected tier.
+// tierError reports that a scenario cannot run on the selected simulation tier.
 type tierError struct{ error }
 
 func (e *tierError) Unwrap() error { return e.error }
@@ -86,7 +86,8 @@ func (pl *player) prepareRun(name string, s *scenario.Scenario) (*preparedRun, e
 	return &preparedRun{s, batch{Name: name, Text: s.String(), Tier: tier, Replay: pl.config.Replay(replay)}}, nil
 }
 
-// runSeeds runs seeds and passes each result to onResult, one at a time.
+// runSeeds runs the scenario once for each seed. It passes the results to onResult, one at
+// a time.
 func (pl *player) runSeeds(ctx context.Context, r *preparedRun, seeds []uint64, onResult func(*seedResult)) error {
 	b := r.batch
 	b.Seeds = seeds
@@ -112,7 +113,8 @@ func (pl *player) runSeeds(ctx context.Context, r *preparedRun, seeds []uint64, 
 	return children.runBatch(ctx, r.scenario, b)
 }
 
-// selectBinary selects the deterministic binary for the children, and builds it if necessary.
+// selectBinary makes the child processes use the deterministic hawser binary, which it
+// builds if necessary.
 func (pl *player) selectBinary(ctx context.Context) (err error) {
 	if pl.program == "" {
 		pl.program, err = exactProgram(ctx, pl.cmd.ErrOrStderr())
@@ -191,9 +193,9 @@ func (f *runFlags) run(names []string) error {
 	return f.exitError(ctx, verdict)
 }
 
-// exitError converts the verdict to the error that the command returns. The result of an
-// interrupted command is inconclusive, unless the command had already found a more severe
-// failure.
+// exitError converts the simulation's verdict to the error that the command returns. The
+// result of an interrupted command is inconclusive, unless the command had already found a
+// more severe failure.
 func (pl *player) exitError(ctx context.Context, verdict report.Exit) error {
 	if ctx.Err() != nil {
 		fmt.Fprintln(pl.cmd.ErrOrStderr(), "interrupted: unfinished runs are inconclusive")

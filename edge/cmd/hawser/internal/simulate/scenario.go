@@ -45,7 +45,8 @@ func parseScenario(name string, text []byte) (*scenario.Scenario, error) {
 	return s, nil
 }
 
-// baseConfig returns the configuration of simulated nodes if no hawser.yml is given.
+// baseConfig returns the configuration that simulated nodes use when no hawser.yml is
+// given.
 func baseConfig() config.Config {
 	c := config.Default()
 	c.Auth.AllowAnonymous = true
@@ -70,8 +71,8 @@ func checkSetting(key string, all map[string]string) error {
 		return nil
 	}
 	for line := range strings.Lines(err.Error()) {
-		// In an error line, the key is followed by its value, a list index or the error
-		// message.
+		// In each line of the error, the configuration key is followed by its value, a list
+		// index or the error message.
 		if own, ok := strings.CutPrefix(line, "--"+key); ok && strings.IndexAny(own, " [:") == 0 {
 			return errors.New(key + strings.TrimSuffix(own, "\n"))
 		}

@@ -28,7 +28,7 @@ type engine struct {
 	spawn spawner // starts child processes
 }
 
-// tiers maps each tier to its runner.
+// tiers maps each simulation tier to the function that runs scenarios on it.
 var tiers = map[scenario.Tier]sim.Runner{scenario.S0: model.Run, scenario.S1: stack.Run, scenario.S3: chaos.Run}
 
 func sourcesOf(e engine) *command.Sources {

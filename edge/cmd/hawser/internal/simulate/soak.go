@@ -136,7 +136,8 @@ func (f *soakFlags) loadScenarios(dirs []string) ([]*soakScenario, error) {
 	return nil, command.Usagef("none of these scenarios supports --tier %s", f.tier)
 }
 
-// lastSeed returns the last seed of the turn that starts at the given seed offset.
+// lastSeed returns the last seed that a scenario runs in one turn, given the offset of the
+// turn's first seed.
 func (f *soakFlags) lastSeed(from int) uint64 {
 	n := perTurn
 	if f.seeds > 0 {
@@ -145,7 +146,7 @@ func (f *soakFlags) lastSeed(from int) uint64 {
 	return f.seed + uint64(from+n) - 1
 }
 
-// runTurn runs the next seeds of one scenario.
+// runTurn runs one scenario with its next group of seeds.
 func (f *soakFlags) runTurn(ctx context.Context, one *soakScenario, from int) error {
 	var seeds []uint64
 	for seed := f.seed + uint64(from); seed <= f.lastSeed(from); seed++ {

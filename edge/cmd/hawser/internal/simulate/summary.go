@@ -17,16 +17,16 @@ type summary struct {
 
 	runs          int
 	failed        map[report.Exit]int
-	virtual, real time.Duration // total durations
+	virtual, real time.Duration // total simulated time and total wall-clock time of all runs
 	exit          report.Exit   // most severe result so far
 	digests       map[uint64]string
-	reruns        []uint64 // seeds to rerun: the first seed and some failed seeds
+	reruns        []uint64 // seeds to rerun as a determinism check: the first seed and some that failed
 	differ        string   // description of a run that was not reproducible
 	skipped       uint64   // number of scenario steps that did not affect any client
 	unplayed      int      // number of seeds not run because of an interrupt
 }
 
-// maxReruns is the maximum number of seeds that are rerun.
+// maxReruns is the maximum number of seeds that are rerun to check determinism.
 const maxReruns = 4
 
 func (s *summary) add(one *seedResult) {
