@@ -19,7 +19,8 @@ import (
 // rather than wait for the election.
 const ackTimeout = 5 * time.Second
 
-// publish stores a client's publication in s, enforcing the stream's channel limit.
+// publish stores a client's publication in the stream s. It enforces the limit on the
+// number of channels in that stream.
 func (h *historyClient) publish(s *history.Stream, o bus.Outgoing, done func(error)) {
 	if s.BeginChannelLookup() {
 		h.storeIfKnown(s, o, done)
@@ -34,8 +35,8 @@ func (h *historyClient) store(s *history.Stream, o bus.Outgoing, done func(error
 	h.storeAfter(0, s, o, done)
 }
 
-// storeAfter implements store. If a publication with the same message ID is still in
-// flight, that publication could still be lost. In that case, o is resent until the stream
+// storeAfter implements store. An earlier publication with the same message ID may still be
+// in flight and could yet be lost. In that case, storeAfter resends o until the stream
 // stores it or reports a duplicate. The "waited" parameter is the time already spent on
 // these retries.
 func (h *historyClient) storeAfter(waited time.Duration, s *history.Stream, o bus.Outgoing, done func(error)) {
@@ -69,9 +70,10 @@ const (
 
 var errDuplicatePending = status.Unavailable("a publication with the same idempotency key is still being stored; retry with the same key")
 
-// ackError converts a JetStream acknowledgement, or the failure to receive one, to an error
-// for the publisher. An acknowledgement from a backend's own stream is treated as an error,
-// because publications stored in that stream never reach clients.
+// ackError converts a JetStream acknowledgement to an error for the publisher. It also
+// handles the case where no acknowledgement arrived. An acknowledgement from a backend's
+// own stream is treated as an error, because publications stored in that stream never reach
+// clients.
 func ackError(s *bus.Subjects, answer []byte, err error) error {
 	if e, ok := err.(*status.Error); ok && e.Code == status.CodeTimeout {
 		return status.ErrAckUnknown

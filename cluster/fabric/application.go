@@ -14,8 +14,9 @@ import (
 	"hawser/proto/names"
 )
 
-// This file implements the backend operations of the HTTP API. They use the same subjects
-// and headers as a backend that is connected to NATS, so the results are identical.
+// This file implements the operations that backends call through the HTTP API. These
+// operations use the same subjects and headers as a backend that is connected to NATS, so
+// the results are identical.
 
 // Publish sends a backend's publication to the subscribers of its channel, as if it had
 // been published on hw.fire or hw.pub. Unlike PublishChannel, it is not subject to
@@ -68,8 +69,9 @@ func keyID(tenant, channel, key string) string {
 func dottedKeyID(tenant, channel, key string) string { return tenant + "." + channel + "." + key }
 
 // SendUser sends data to every connection of a user, like a message on hw.user. It copies
-// data. The done callback is called once and must not block. Its delivered argument is true
-// if the user was connected to any node, and its error is nil or a *status.Error.
+// data. The done callback is called once and must not block. The callback's first argument
+// is true if the user was connected to any node. Its second argument is nil or a
+// *status.Error.
 func (f *Fabric) SendUser(tenant, user string, data []byte, done func(delivered bool, err error)) {
 	if err := names.CheckUser(user); err != nil {
 		done(false, status.BadName(err))

@@ -16,9 +16,9 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// canaryLoop publishes a canary message every CanaryInterval. Every lane subscribes to it,
-// so a single message tests the publish queue, the control link, the server, and each data
-// link and dispatcher. A blocked Receiver delays the canary too.
+// canaryLoop publishes a test message (a canary) every CanaryInterval. Every lane
+// subscribes to the canary, so a single message tests the publish queue, the control link,
+// the server, and each data link and dispatcher. A blocked Receiver delays the canary too.
 func (f *Fabric) canaryLoop(ctx context.Context) {
 	ticker := ticks.New(f.cfg.CanaryInterval)
 	defer ticker.Stop()
@@ -44,7 +44,7 @@ func (f *Fabric) sendCanary(number uint64) {
 	_ = f.publisher.Push(bus.Outgoing{Subject: f.subjects.Canary, Data: b})
 }
 
-// receiveCanary records the arrival of a canary on lane n.
+// receiveCanary records that this node's test message (canary) has arrived on lane n.
 func (f *Fabric) receiveCanary(n *bus.Lane, m *nats.Msg) {
 	fields := bytes.Fields(m.Data)
 	if len(fields) != 3 {

@@ -7,10 +7,10 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// A chain is a node's position in one channel. The node has received every message up to
-// the sequence number c.last, and the channel does not contain any messages between c.last
-// and c.through. A chain does not perform I/O. It classifies messages, and the caller acts
-// on the result.
+// A chain tracks a node's position in one channel. The node has received every message up
+// to the sequence number c.last, and the channel does not contain any messages between
+// c.last and c.through. A chain does not perform I/O. It classifies messages, and the
+// caller acts on the result.
 type chain struct {
 	last     uint64 // sequence number of the newest known message, or 0
 	lastTime string // timestamp of that message
@@ -25,7 +25,7 @@ type chain struct {
 // An action specifies how to handle a live message.
 type action uint8
 
-// The actions.
+// Actions that can be taken for a live message.
 const (
 	actionDeliver action = iota // the message is the next in sequence
 	actionDrop                  // the message is a duplicate
@@ -34,8 +34,8 @@ const (
 )
 
 // classify returns the action to take for a live message. The "fresh" parameter is true if
-// the chain was verified so recently that later messages cannot have expired from the
-// stream yet.
+// the channel's position was verified so recently that later messages cannot have expired
+// from the stream yet.
 func (c *chain) classify(p *streams.Message, fresh bool) action {
 	switch {
 	case p.Seq <= c.last:
@@ -68,14 +68,15 @@ func (c *chain) resumePoint() (seq uint64, time string) {
 	return c.last, c.lastTime
 }
 
-// isEnd reports whether seq is the end of the channel, as far as the chain can prove. As
-// long as the message c.last is still in the stream, so are all later messages. An empty
-// channel, however, may have lost messages that were published before the chain started.
+// isEnd reports whether seq is known to be the end of the channel. As long as the message
+// with sequence number c.last is still in the stream, no later message can have been
+// removed. If the channel is empty, however, messages may have been removed before this
+// node began to track it.
 func (c *chain) isEnd(seq uint64) bool { return seq >= max(c.last, c.start) && seq <= c.through }
 
-// isAhead reports whether the chain is ahead of the replica that sent the given response.
-// If the response does not include the replica's position, the replica is assumed to be
-// behind.
+// isAhead reports whether this node's position is ahead of the stream replica that sent the
+// given response. If the response does not include the replica's position, the replica is
+// assumed to be behind.
 func (c *chain) isAhead(a history.End) bool {
 	return max(a.Seq, a.UpTo) < c.through
 }

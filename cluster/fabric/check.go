@@ -47,10 +47,10 @@ func (f *Fabric) checkChannels() {
 	}
 }
 
-// CheckAll implements bus.HistoryHandler. It checks all channels immediately, because most
-// missing messages have reached every replica by now. It repeats the check shortly
-// afterward, for two reasons: the subscriptions may not have reached all servers yet, and
-// the responding replica may lag.
+// CheckAll implements bus.HistoryHandler. It checks all channels for missed messages
+// immediately, because most such messages have reached every replica by now. It repeats the
+// check shortly afterward, for two reasons: the subscriptions may not have reached all
+// servers yet, and the responding replica may lag.
 func (l *tracker) CheckAll() {
 	for _, c := range l.sortedChannels() {
 		l.checkChannel(c)
@@ -94,9 +94,9 @@ func (l *tracker) sortedChannels() []*channel {
 }
 
 // checkChannel compares a live channel with its stream. If a check is already running or
-// the channel is not live, the new check is postponed. It cannot be skipped, because the
-// read in progress may have started before the missing messages were stored, or may cover
-// only one message.
+// the channel is not live, the new check is postponed. The new check cannot be skipped,
+// because the read in progress may have started before the missing messages were stored, or
+// may cover only one message.
 func (l *tracker) checkChannel(c *channel) {
 	if c.state == stateIdle || l.channels[c.subject] != c {
 		return
@@ -148,7 +148,7 @@ func (l *tracker) handleCheck(c *channel, asked, breaks uint64, a history.End, e
 	case a.UpTo > 0 && a.UpTo < asked:
 		l.verifyStream(c) // the stream was rewound, or the replica is lagging
 	case a.Seq == known && a.Time != c.chain.lastTime, a.Seq > 0 && a.Seq < known && a.UpTo >= known:
-		l.handleRewind(c) // a stream removes its oldest messages first, so it cannot have trimmed our last one
+		l.handleRewind(c) // the stream was rewound, because retention would have removed older messages first
 	case a.UpTo > 0 && a.UpTo < c.stream.End():
 		l.checkLater(c) // the replica is lagging and may not have the missing messages yet
 	case a.Seq == known || a.Seq == 0 && a.UpTo >= known:
@@ -177,10 +177,11 @@ func (l *tracker) awaitTarget(c *channel) {
 	})
 }
 
-// repairIfOverdue starts a gap repair if no message has arrived since a check found a newer
-// message in the stream. A repair is unnecessary while messages keep arriving, because
-// their sequence numbers reveal any gap. A repair could even fail, because the stream may
-// already have removed messages that are still in transit.
+// repairIfOverdue is called after a check has found an undelivered message in the stream.
+// It starts a gap repair if no live message has arrived since that check. A repair is
+// unnecessary while messages keep arriving, because their sequence numbers reveal any gap.
+// A repair could even fail, because the stream may already have removed messages that are
+// still in transit.
 func (l *tracker) repairIfOverdue(c *channel, since uint64) {
 	c.awaiting = false
 	switch {

@@ -84,9 +84,9 @@ type Config struct {
 	// 10s, and 0 unsubscribes immediately.
 	InterestLinger time.Duration
 	// GoneDelay applies to messages sent to a user or a session. It is how long one
-	// designated node (the arbiter) waits before it responds that the recipient is "gone".
-	// The default is 200ms. A shorter delay speeds up the response, but makes a false
-	// "gone" more likely when the recipient's node is busy.
+	// designated node (the arbiter) waits before telling the sender that the recipient is
+	// not connected ("gone"). The default is 200ms. A shorter delay speeds up the response,
+	// but makes a false "gone" more likely when the recipient's node is busy.
 	GoneDelay time.Duration
 
 	// DataConns is the number of NATS connections that receive messages. The default is 2.
@@ -99,8 +99,8 @@ type Config struct {
 	PendingMessages int
 	// PendingRequests is the maximum number of requests in flight. The default is 4096.
 	PendingRequests int
-	// PendingPublishes and PendingPublishBytes limit the publish queue of the control link.
-	// The defaults are 8192 messages and 16 MiB.
+	// PendingPublishes and PendingPublishBytes limit the queue of messages waiting to be
+	// sent to NATS. The defaults are 8192 messages and 16 MiB.
 	PendingPublishes, PendingPublishBytes int
 	// MaxInterests is the maximum number of channels that this node subscribes to,
 	// including the unused subscriptions retained for InterestLinger. The default is
@@ -124,9 +124,10 @@ type Config struct {
 	// default, because channels without history still work in that situation, and
 	// operations on channels with history already fail with code 503.
 	HistoryReadiness bool
-	// RecoveryMessages and RecoveryBytes limit the size of a Fetch result and of a gap
-	// repair. The defaults are 1000 messages and 1 MiB. A client that has missed more than
-	// that is not recovered, because reloading its state from the backend is cheaper.
+	// RecoveryMessages and RecoveryBytes limit how much is read from a stream for one Fetch
+	// call or one gap repair. The defaults are 1000 messages and 1 MiB. A client that has
+	// missed more than that does not receive the missed messages, because reloading its
+	// state from the backend is cheaper.
 	RecoveryMessages, RecoveryBytes int
 	// FetchRate is the maximum number of stream reads that this node starts per second. The
 	// default is 2000. It protects NATS when many clients reconnect at once. Excess reads
@@ -139,22 +140,22 @@ type Config struct {
 	// CanaryInterval is the interval between canaries, the test messages that a node sends
 	// to itself. The default is 1s.
 	CanaryInterval time.Duration
-	// CanaryTimeout is how long a data connection may go without receiving a canary before
-	// Ready fails. It must be greater than CanaryInterval. With the default of 3s, Ready
-	// reports a fault in well under 5s.
+	// CanaryTimeout is how long a data connection may go without receiving a test message
+	// (canary) before Ready fails. It must be greater than CanaryInterval. With the default
+	// of 3s, Ready reports a fault in well under 5s.
 	CanaryTimeout time.Duration
 	// Claims, if set, returns the token claims to send to backends for the given session
 	// ID. The result is a JSON object, or nil if there are no claims to send. Claims must
 	// not block.
 	Claims func(session string) []byte
-	// OnCanary, if set, is called with the round-trip time of every canary on every lane.
-	// It runs on the dispatch goroutines and must not block.
+	// OnCanary, if set, is called with the round-trip time whenever a lane receives a test
+	// message (canary). It runs on the dispatch goroutines and must not block.
 	OnCanary func(rtt time.Duration)
 
 	dropLive     func(*nats.Msg) bool // test hook that drops live messages; may be nil
 	removable    bool                 // lets tests delete messages to simulate expiry
 	interestWait time.Duration        // overrides the subscribe timeout in tests
-	now          func() time.Time     // simulated clock for a Manual; if nil, time.Now is used
+	now          func() time.Time     // simulated clock set by NewManual; nil means time.Now
 
 	// Logger receives the log output of the fabric and the embedded server. If it is nil,
 	// the output is discarded.
@@ -199,8 +200,8 @@ func (c Config) serverOptions() embedded.Options {
 	return embedded.Options{Config: c.Embedded, NodeID: c.NodeID, User: c.User, Password: c.Password, Token: c.Token, PeerTimeout: c.CanaryTimeout}
 }
 
-// busAccess returns the connection settings for the links. The server parameter is nil if NATS
-// is external.
+// busAccess returns the settings for connecting to NATS. The server parameter is nil if
+// NATS is external.
 func (c Config) busAccess(server *embedded.Server) bus.Access {
 	return bus.Access{NodeID: c.NodeID, Server: server, URL: c.URL, CredentialsFile: c.CredentialsFile,
 		User: c.User, Password: c.Password, Token: c.Token, TLS: c.TLS, Dialer: c.Dialer}
@@ -221,7 +222,8 @@ func (c Config) historyConfig() history.Config {
 		IsLeader: c.leaderFunc(), Now: c.nowFunc(), Removable: c.removable}
 }
 
-// nowFunc returns the time source for the components that a Manual can drive.
+// nowFunc returns the clock function, which is simulated if the fabric was created by
+// NewManual.
 func (c Config) nowFunc() func() time.Time {
 	if c.now == nil {
 		return time.Now

@@ -27,7 +27,7 @@ import (
 )
 
 // A Receiver handles the messages that arrive from NATS. Its methods are called on the
-// dispatch goroutines. Calls for the same channel are sequential and in order.
+// dispatch goroutines. Calls for the same channel are made one at a time, in message order.
 //
 // The methods may block to apply backpressure. If the receive queue then fills up, messages
 // are dropped and counted in Stats.Dropped. The Receiver owns the data passed to it and may
@@ -62,7 +62,7 @@ type Fabric struct {
 	closeLog      func()
 	outage        *bus.Outage
 	subjects      bus.Subjects
-	nonce         string // identifies this Fabric's canaries even if another process has the same node ID
+	nonce         string // distinguishes this Fabric's test messages from those of another process with the same node ID
 	start         time.Time
 	server        *embedded.Server // nil if NATS is external
 	control       *bus.Link
@@ -73,25 +73,25 @@ type Fabric struct {
 	requests      *bus.Requests
 	directs       *bus.PendingDirects
 	nodes         *bus.Nodes
-	history       *history.History // nil if no class has history
-	historyClient *historyClient   // nil if no class has history
+	history       *history.History // nil if history is disabled for all channels
+	historyClient *historyClient   // nil if history is disabled for all channels
 	expiryKick    chan struct{}    // wakes expiryLoop; capacity 1, never closed
 
 	// Close cancels ctx, which stops the loops. PublishLoop sends the remaining messages
 	// before it stops.
 	ctx        context.Context
 	cancel     context.CancelCauseFunc
-	loops      sync.WaitGroup // InterestLoop, expiryLoop, canaryLoop, strayLoop and others
-	dispatches sync.WaitGroup // dispatchLoop, ReplyLoop, ListenLoop
-	publishing sync.WaitGroup // PublishLoop
+	loops      sync.WaitGroup // tracks InterestLoop, expiryLoop, canaryLoop, strayLoop and others
+	dispatches sync.WaitGroup // tracks dispatchLoop, ReplyLoop and ListenLoop
+	publishing sync.WaitGroup // tracks PublishLoop
 	closing    sync.Once
 	closed     chan struct{} // closed when shutdown has finished
-	closeErr   error         // result of Close; valid once f.closed is closed
+	closeErr   error         // error that Close returns; valid after shutdown has finished
 
 	strays strays
 
 	messagesIn, bytesIn, foreign, forwarded atomic.Uint64
-	rtt                                     atomic.Int64 // round-trip time of the last canary, in nanoseconds
+	rtt                                     atomic.Int64 // round-trip time of the last test message (canary), in nanoseconds
 }
 
 // Open starts the embedded server if cfg.URL is empty. It then connects to NATS and starts
@@ -152,8 +152,8 @@ func newFabric(cfg Config, receiver Receiver) *Fabric {
 	return f
 }
 
-// open performs the startup steps that can fail. It starts the server, opens the links and
-// creates the permanent subscriptions.
+// open performs the startup steps that can fail. It starts the embedded server, connects to
+// NATS and creates the permanent subscriptions.
 func (f *Fabric) open(ctx context.Context) (err error) {
 	if f.cfg.URL == "" {
 		if f.server, err = embedded.Start(ctx, f.cfg.serverOptions(), f.limitedLog); err != nil {
@@ -197,9 +197,9 @@ func (f *Fabric) subscribeFixed() (err error) {
 		subscribeDirect(sessions, f.subjects.Session))
 }
 
-// subscribeDirect creates two subscriptions for direct messages. The plain subscription
-// receives every message. The queue subscription receives a message only if NATS selects
-// this node as its arbiter.
+// subscribeDirect creates two subscriptions for messages addressed to users or sessions.
+// The plain subscription receives every message. The queue subscription receives a message
+// only if NATS selects this node as the message's arbiter.
 func subscribeDirect(n *bus.Lane, prefix string) error {
 	_, err := n.Link.Connection.ChanSubscribe(prefix+">", n.In)
 	_, arbiter := n.Link.Connection.ChanQueueSubscribe(prefix+">", arbiterQueue, n.In)
@@ -265,7 +265,8 @@ func (f *Fabric) shutdown(ctx context.Context) {
 	}
 	f.closeLinks()
 	f.server.Close()
-	// No more messages can arrive. Each loop drains its queue and stops at the nil message.
+	// No more messages can arrive. Each loop drains its queue and stops when it reads a nil
+	// message.
 	for _, n := range f.lanes {
 		n.In <- nil
 	}
@@ -283,7 +284,7 @@ func (f *Fabric) closeLinks() {
 	}
 }
 
-// allLinks returns all links, starting with the control link.
+// allLinks returns all NATS connections, starting with the control link.
 func (f *Fabric) allLinks() []*bus.Link {
 	links := append(make([]*bus.Link, 0, 1+len(f.lanes)), f.control)
 	for _, n := range f.lanes {
@@ -388,8 +389,8 @@ func (f *Fabric) buildPublication(tenant string, p *clientv1.Publication) (bus.O
 		Tags: bus.WriteTags(p.Tags), Trace: trace.Join(p.Traceparent, p.Tracestate), Data: p.Data}, bad
 }
 
-// PublishApp sends a client's publication to the backend, with the user and the session as
-// headers. It copies the data. The done callback is called once, with nil or a
+// PublishApp sends a client's publication to the backend, with the user ID and session ID
+// in NATS headers. It copies the data. The done callback is called once, with nil or a
 // *status.Error, and must not block. The error has code 503 if no backend is subscribed.
 func (f *Fabric) PublishApp(tenant string, p *clientv1.Publication, session string, done func(error)) {
 	subject, bad := bus.JoinSubject(f.subjects.In, tenant, p.Channel, names.CheckChannel)
@@ -538,11 +539,12 @@ func (f *Fabric) replicaPolicy(l *bus.Link) streams.ReplicaPolicy {
 	}}
 }
 
-// Held reports whether the embedded server is waiting for Admit.
+// Held reports whether the start of the embedded server is being delayed until Admit is
+// called.
 func (f *Fabric) Held() bool { return f.server.IsHeld() }
 
 // Admit starts the embedded server if its start was delayed by Config.Embedded.Held.
-// Otherwise it does nothing. The given routes are added to those in
+// Otherwise it does nothing. The given routes are added to the routes in
 // Config.Embedded.Cluster. Admit may be called again after an error.
 func (f *Fabric) Admit(ctx context.Context, routes ...string) error {
 	if !f.Held() {

@@ -12,8 +12,8 @@ import (
 )
 
 // historyClient is the part of a Fabric that publishes and subscribes to channels with
-// history. It is nil if there are no such channels. Its open and expire methods accept a
-// nil receiver.
+// history. A Fabric without such channels has a nil historyClient. The open and expire
+// methods accept a nil receiver.
 type historyClient struct {
 	// Immutable after newHistoryClient.
 	fabric   *Fabric
@@ -27,7 +27,7 @@ type historyClient struct {
 }
 
 // newHistoryClient returns the history client for f, or nil if history is disabled for all
-// classes.
+// channels.
 func newHistoryClient(f *Fabric) *historyClient {
 	if f.history == nil {
 		return nil
@@ -55,7 +55,7 @@ func (h *historyClient) open() error {
 	return err
 }
 
-// tick runs the checks that are due in every tracker and then reschedules itself. It is
+// tick runs every tracker's pending channel checks and then reschedules itself. It is
 // called by readLoop.
 func (h *historyClient) tick() {
 	now := h.history.Reader.Now()
@@ -65,7 +65,7 @@ func (h *historyClient) tick() {
 	h.history.Reader.After(trackerTick, h.tick)
 }
 
-// handleEpochChange notifies every tracker that the epoch of s has changed.
+// handleEpochChange notifies every tracker that the stream s has a new epoch.
 func (h *historyClient) handleEpochChange(s *history.Stream) {
 	for _, l := range h.trackers {
 		l.lane.Post(func() { l.handleEpochChange(s) })
@@ -100,7 +100,7 @@ func (h *historyClient) subscribe(s *history.Stream, tenant, name string, ready 
 }
 
 // fetch implements Fabric.Fetch for a channel stored in s. The request goes through the
-// channel's tracker, which may be able to respond from memory.
+// channel's tracker, which may be able to respond without reading the stream.
 func (h *historyClient) fetch(s *history.Stream, tenant, name string, since *clientv1.Position, done func([]*clientv1.Publication, bool, error)) {
 	if !h.history.AcquireSlot() {
 		done(nil, false, status.ErrFetchesFull)

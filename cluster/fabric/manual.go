@@ -37,9 +37,9 @@ type Wire interface {
 	history.Wire
 }
 
-// NewManual returns a Manual that is disconnected until Connect is called. It uses only
-// NodeID, Prefix, Classes and the limits from cfg. The "now" argument is the simulated
-// clock.
+// NewManual returns a Manual that is disconnected until Connect is called. From cfg, it
+// uses only NodeID, Prefix, Classes and the limit fields. The "now" argument is the
+// simulated clock.
 func NewManual(cfg Config, receiver Receiver, wire Wire, now func() time.Time) (*Manual, error) {
 	if err := cfg.validateNumbers(); err != nil {
 		return nil, err
@@ -122,7 +122,7 @@ func earlierOf(a, b time.Time) time.Time {
 	return a
 }
 
-// publish sends a queued message to the Wire.
+// publish passes a queued message to the simulated network (the Wire).
 func (m *Manual) publish(o *bus.Outgoing) {
 	switch {
 	case !m.Connected():

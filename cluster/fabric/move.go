@@ -19,7 +19,8 @@ func (f *Fabric) MoveReplica(ctx context.Context, stream, from, to string) error
 	return f.server.MoveReplica(ctx, stream, from, to)
 }
 
-// CancelMove cancels a stream's current move and restores its previous replicas.
+// CancelMove stops moving a stream's replica and restores the stream's previous set of
+// replicas.
 func (f *Fabric) CancelMove(ctx context.Context, stream string) error {
 	return f.server.CancelMove(ctx, stream)
 }

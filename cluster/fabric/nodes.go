@@ -20,7 +20,7 @@ func (f *Fabric) listenForServers() error {
 	}
 	_, err := f.Listen(subjectServer+"*", "", func(subject string, data []byte, _ func([]byte)) {
 		if others.RecordHeartbeat(strings.TrimPrefix(subject, subjectServer), string(data), time.Now()) {
-			f.checkChannels() // the local links stayed connected, so no reconnect will trigger this check
+			f.checkChannels() // this node stayed connected to NATS, so no reconnect will trigger this check
 		}
 	})
 	return err // Close removes the listener
@@ -31,7 +31,7 @@ func (f *Fabric) listenForServers() error {
 // deliberately (with separate prefixes) or by mistake.
 func (f *Fabric) announceServer() {
 	if others := f.server.Servers(); others != nil {
-		_ = f.Tell(subjectServer+f.cfg.NodeID, []byte(others.Cluster())) // if the link is down, the heartbeat is supposed to be missing
+		_ = f.Tell(subjectServer+f.cfg.NodeID, []byte(others.Cluster())) // a missing heartbeat is the intended result if NATS is down
 	}
 }
 
@@ -47,8 +47,8 @@ func (f *Fabric) SetClusterID(cluster string) {
 // does not send a request. It returns nil if NATS is external, standalone or not started
 // yet.
 //
-// The nodes parameter lists the IDs of the nodes that may be members. The list is needed
-// because NATS identifies an offline server only by a hash of its name.
+// The caller must pass the IDs of all nodes that may be members, because NATS identifies an
+// offline server only by a hash of its name.
 func (f *Fabric) Group(nodes []string) *embedded.Group { return f.server.Group(nodes) }
 
 // RemoveServer removes a former node's server from the JetStream cluster and from every

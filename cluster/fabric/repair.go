@@ -31,9 +31,9 @@ func (l *tracker) fetchMissing(c *channel, target uint64) {
 	l.reader.Do(func() { l.reader.Fetch(q) })
 }
 
-// splicePoint returns the sequence number where a read from the stream would reach the
-// buffered messages. Only the messages up to that point were missed, because all later
-// messages arrived on the live subscription.
+// splicePoint returns the sequence number at which a gap repair can stop reading and switch
+// to the buffered messages. Only the messages up to that point were missed, because all
+// later messages arrived on the live subscription.
 func (c *channel) splicePoint() uint64 {
 	if len(c.held.list) == 0 {
 		return c.target
@@ -42,8 +42,8 @@ func (c *channel) splicePoint() uint64 {
 	return cmp.Or(first.Prev, first.Seq)
 }
 
-// handleMissing processes the result of fetchMissing. A failed read is retried and is not
-// reported as a loss.
+// handleMissing processes the result of fetchMissing. If the read failed, handleMissing
+// retries it instead of reporting the messages as lost.
 func (l *tracker) handleMissing(c *channel, a history.FetchResult) {
 	switch {
 	case a.Err != nil:
@@ -65,7 +65,8 @@ func (l *tracker) handleMissing(c *channel, a history.FetchResult) {
 	}
 }
 
-// continueRepair reads all messages that are known to be missing.
+// continueRepair continues a gap repair by reading all messages that are known to be
+// missing.
 func (l *tracker) continueRepair(c *channel) { l.fetchMissing(c, 0) }
 
 // deliverMissing delivers the messages that a gap repair has read.
@@ -83,9 +84,10 @@ func (l *tracker) deliverMissing(c *channel, a history.FetchResult) {
 	}
 }
 
-// skipTrimmed reports a loss up to and including the oldest publication that remains in the
-// stream. It then delivers the later publications, so a client whose position is among
-// those publications does not see a gap.
+// skipTrimmed handles a gap whose first messages have been removed from the stream. It
+// reports all publications up to and including the oldest remaining one as lost. It then
+// delivers the later publications, so a client whose position is among those publications
+// does not see a gap.
 func (l *tracker) skipTrimmed(c *channel, a history.FetchResult) {
 	oldest := history.End{Epoch: c.epoch, Seq: a.Pubs[0].Seq}
 	if len(a.Pubs) == 1 {
@@ -98,7 +100,7 @@ func (l *tracker) skipTrimmed(c *channel, a history.FetchResult) {
 }
 
 // skipGap gives up on the missing messages and requests a new position. startAt then
-// reports the loss.
+// reports those messages as lost.
 func (l *tracker) skipGap(c *channel) {
 	c.state, c.target, c.shortReads = stateSkipping, 0, 0
 	l.requestPosition(c)
@@ -133,7 +135,7 @@ func (l *tracker) handleVerification(c *channel, v history.CheckResult, err *sta
 	case err != nil:
 		l.retryAfter(c, repairRetry, l.verifyStream)
 	case v.State.LastSeq < c.chain.last && c.shortReads == 0:
-		c.shortReads++ // retry, because a former leader may have responded after being paused
+		c.shortReads++ // retry, because the response may have come from a former leader that had been paused
 		l.retryAfter(c, repairRetry, l.verifyStream)
 	case v.State.LastSeq < c.chain.last:
 		l.handleRewind(c)
@@ -150,8 +152,8 @@ func (l *tracker) handleVerification(c *channel, v history.CheckResult, err *sta
 	}
 }
 
-// handleEpochChange requests a new position for every channel of a stream whose epoch has
-// changed.
+// handleEpochChange is called when the epoch of a stream changes. It requests a new
+// position for every channel in that stream.
 func (l *tracker) handleEpochChange(s *history.Stream) {
 	epoch, created := s.Current()
 	for _, c := range l.sortedChannels() {
@@ -195,8 +197,8 @@ func (l *tracker) fetch(subject string, q *history.FetchRequest) {
 	}
 }
 
-// trackClientPosition wraps q.Done so that it updates c.clientSeq if the client is
-// recovered to a position ahead of this node.
+// trackClientPosition wraps the q.Done callback. If recovery takes the client past this
+// node's position, the wrapper records the client's position in c.clientSeq.
 func (l *tracker) trackClientPosition(c *channel, q *history.FetchRequest) {
 	done, known := q.Done, c.chain.last
 	q.Done = func(a history.FetchResult) {

@@ -9,29 +9,29 @@ type Stats struct {
 	BytesIn          uint64 // payload bytes passed to the Receiver
 	Dropped          uint64 // messages lost because a receive queue was full
 	StrayMessages    uint64 // publications that were sent to the wrong subject and forwarded by this node
-	ForeignMessages  uint64 // messages ignored because the subject, reply subject or canary was invalid
-	Published        uint64 // messages written to the control link, including canaries and responses
+	ForeignMessages  uint64 // messages ignored because of an invalid subject, reply subject or canary payload
+	Published        uint64 // messages sent to NATS on the control link, including test messages and responses
 	PublishesRefused uint64 // publishes that returned an error to the caller
 	PublishQueueFull uint64 // publishes rejected because too many were waiting for NATS or a stream
-	PublishesLost    uint64 // queued messages lost when the link went down
+	PublishesLost    uint64 // queued messages lost when the NATS connection failed
 	PendingPublishes int    // messages in the publish queue
 
 	RequestsInFlight int
 	RequestTimeouts  uint64
-	RequestsRefused  uint64 // requests rejected because Config.PendingRequests was reached
+	RequestsRefused  uint64 // requests rejected because the Config.PendingRequests limit was reached
 	LateReplies      uint64 // responses that arrived too late or more than once
 
-	GoneAnswers     uint64 // responses from this node reporting that a recipient is "gone"
-	VerdictsOpen    int    // user and session messages waiting for Config.GoneDelay to elapse
-	VerdictsDropped uint64 // user and session messages not tracked because too many were pending
+	GoneAnswers     uint64 // "gone" (recipient not connected) responses sent by this node
+	VerdictsOpen    int    // messages to users or sessions for which Config.GoneDelay has not elapsed yet
+	VerdictsDropped uint64 // messages to users or sessions that were not tracked because too many were pending
 
-	Links            int           // NATS connections
+	Links            int           // number of NATS connections
 	LinksUp          int           // NATS connections that are established and confirmed by the server
 	Reconnects       uint64        // total number of reconnects on all NATS connections
-	CanaryRTT        time.Duration // round-trip time of the latest canary, or 0 if none has arrived
+	CanaryRTT        time.Duration // round-trip time of the latest test message, or 0 if none has arrived
 	Interests        int           // NATS subscriptions for channels, including those counted in Lingering
 	Lingering        int           // channel subscriptions that have no local subscriber
-	InterestsRefused uint64        // subscriptions rejected because Config.MaxInterests or the NATS limit was reached
+	InterestsRefused uint64        // subscriptions rejected because of Config.MaxInterests or the NATS subscription limit
 	PendingMessages  int           // length of the longest receive queue
 
 	AsksRefused uint64 // Ask calls rejected because too many were pending
@@ -43,11 +43,11 @@ type Stats struct {
 	Healed            uint64 // publications delivered by gap repairs
 	LostChannels      uint64 // unrepairable gaps reported to subscribers
 	KnownPublications uint64 // live publications dropped as duplicates
-	HeldDropped       uint64 // live publications dropped from a full buffer; they are reread from the stream
-	HistoryChecks     uint64 // checks of a channel against its stream for missed messages
+	HeldDropped       uint64 // live publications dropped because a buffer was full, to be read from the stream instead
+	HistoryChecks     uint64 // times that a channel was compared with its stream to find missed messages
 	Fetches           uint64 // Fetch calls accepted
 	FetchesRefused    uint64 // calls rejected because Config.PendingFetches was reached
-	FetchesUnproven   uint64 // Fetch calls that did not recover the client
+	FetchesUnproven   uint64 // Fetch calls that could not return all of the client's missed publications
 	FetchesPending    int    // pending Fetch and History calls
 	HistoryPages      uint64 // history pages requested
 	StreamReads       uint64 // JetStream direct get requests sent

@@ -17,16 +17,18 @@ import (
 const (
 	// strayQueue is the queue group of the nodes that forward strays (misdirected
 	// publications). The group has a single member, except briefly while another node takes
-	// over.
+	// over the forwarding.
 	strayQueue = "hawser-forward"
-	// strayCheck is how often a node checks whether it should forward strays.
+	// strayCheck is how often a node checks whether it should forward misdirected
+	// publications.
 	strayCheck = 200 * time.Millisecond
 	// strayLinger is the longest time that a node keeps forwarding after it has lost the
 	// forwarding role. Normally the node stops sooner, as soon as its successor announces
 	// itself.
 	strayLinger = 5 * time.Second
-	// The forwarding node announces itself on the internal subject subjectStrayStarted once
-	// every strayAnnounceInterval.
+	// subjectStrayStarted is the internal subject on which a node announces that it is
+	// forwarding misdirected publications. The announcement is repeated every
+	// strayAnnounceInterval.
 	subjectStrayStarted   = "stray.begun"
 	strayAnnounceInterval = time.Second
 	// headerForwarded marks forwarded publications, so that nodes with different channel
@@ -49,13 +51,13 @@ type strays struct {
 	since       time.Time // last time that this node was the designated forwarder
 	announcedAt time.Time // last time that this node announced that it is forwarding
 
-	replaced atomic.Bool // another node has started forwarding
+	replaced atomic.Bool // true if another node has started forwarding
 }
 
-// straySubjects returns the subjects that carry only strays. If a pattern matches some
-// channels with history and some without, a subscription to that pattern would receive
-// regular traffic too. Strays for such patterns therefore arrive on a separate subject. See
-// mapStrays.
+// straySubjects returns the subjects that carry only misdirected publications (strays). If
+// a pattern matches some channels with history and some without, a subscription to that
+// pattern would receive regular traffic too. Strays for such patterns therefore arrive on a
+// separate subject. See mapStrays.
 func (f *Fabric) straySubjects() (subjects []string) {
 	classes := f.cfg.Classes
 	for i, class := range classes {
@@ -72,7 +74,8 @@ func (f *Fabric) straySubjects() (subjects []string) {
 	return slices.Compact(subjects)
 }
 
-// strayLoop starts and stops forwarding according to Config.Forward.
+// strayLoop starts and stops the forwarding of misdirected publications according to
+// Config.Forward.
 func (f *Fabric) strayLoop(ctx context.Context) {
 	ticker := ticks.New(strayCheck)
 	defer ticker.Stop()
@@ -89,8 +92,8 @@ func (f *Fabric) strayLoop(ctx context.Context) {
 	}
 }
 
-// updateForwarding subscribes to strays when this node gains the forwarding role, and
-// unsubscribes after it loses the role.
+// updateForwarding subscribes to misdirected publications when this node gains the
+// forwarding role, and unsubscribes after it loses the role.
 func (f *Fabric) updateForwarding(now time.Time) error {
 	s := &f.strays
 	mine := f.cfg.Forward == nil || f.cfg.Forward()
@@ -125,7 +128,7 @@ func (f *Fabric) updateForwarding(now time.Time) error {
 }
 
 // listenForForwarder subscribes to the announcements that other nodes send when they start
-// forwarding strays.
+// forwarding misdirected publications.
 func (f *Fabric) listenForForwarder() error {
 	if f.cfg.Forward == nil {
 		return nil
@@ -147,8 +150,9 @@ func (f *Fabric) listenForForwarder() error {
 // not enabled for the channel.
 const noStream = `{"error":{"code":400,"err_code":10060,"description":"the channel has no history and therefore no stream"}}`
 
-// forwardStray republishes a stray on the correct subject for its channel. If the channel
-// has history, the stream sends the acknowledgement directly to the publisher.
+// forwardStray republishes a misdirected publication on the correct subject for its
+// channel. If the channel has history, the stream sends the acknowledgement directly to the
+// publisher.
 func (f *Fabric) forwardStray(m *nats.Msg) {
 	subject := m.Subject
 	if rest, mapped := strings.CutPrefix(subject, f.subjects.Stray); mapped {
@@ -178,7 +182,7 @@ func (f *Fabric) forwardStray(m *nats.Msg) {
 	case expectsStream(m.Header):
 		f.respondToStray(m, noStream)
 		return
-	case f.cfg.Classes.MatchesHistory(channel): // the stream of a later class has already acknowledged it
+	case f.cfg.Classes.MatchesHistory(channel): // the stream of a later channel class has already acknowledged the publication
 		answer = ""
 	}
 	if err := f.publisher.Push(o); err != nil {
@@ -209,15 +213,16 @@ func expectsStream(h nats.Header) bool {
 // A mapping is a NATS subject mapping, which rewrites the subject of published messages.
 type mapping struct{ from, to string }
 
-// strayMappings returns the subject mappings that separate strays from regular traffic on
-// overlapping patterns. As with classes, the first match wins. Mappings add a small cost to
-// every publication, so they are created only if classes with and without history overlap.
+// strayMappings returns the subject mappings that separate misdirected publications from
+// regular traffic where channel patterns overlap. As with channel classes, the first match
+// wins. Mappings add a small cost to every publication, so they are created only if a class
+// with history overlaps a class without history.
 func (f *Fabric) strayMappings() (all []mapping) {
 	classes := f.cfg.Classes
 	seen := make(map[string]bool)
 	for i, class := range classes {
-		// Classes with and without history use opposite subjects, so the subject that is
-		// wrong for one kind of class is correct for the other.
+		// Channels with history are published on hw.pub and all others on hw.fire, so the
+		// subject that is wrong for one kind of channel is correct for the other.
 		wrong, right := f.subjects.Pub, f.subjects.Fire
 		if class.History {
 			wrong, right = right, wrong
@@ -249,8 +254,9 @@ func mappingDestination(subject string) string {
 }
 
 // mapStrays installs the subject mappings in the embedded server. hawser does not configure
-// an external NATS cluster. With external NATS, strays on overlapping classes are therefore
-// not delivered, and a publisher that expects a response receives a "no responders" error.
+// an external NATS cluster. With external NATS, a misdirected publication is therefore not
+// delivered if its channel matches overlapping classes. A publisher that expects a response
+// receives a "no responders" error.
 func (f *Fabric) mapStrays() error {
 	if f.server == nil || f.Held() { // Admit calls mapStrays again
 		return nil

@@ -17,14 +17,14 @@ import (
 
 // Timing and limits for tracking channels with history.
 const (
-	trackerTick       = time.Second            // how often to look for checks that are due
-	firstCheckDelay   = time.Second            // delay that lets a new subscription reach all servers
+	trackerTick       = time.Second            // how often to look for channels that are due to be checked
+	firstCheckDelay   = time.Second            // wait before a channel's first check, so that its subscription reaches all servers
 	idleCheckInterval = 30 * time.Second       // interval between checks of an idle channel
 	checkGrace        = 250 * time.Millisecond // how long to wait for a stored message to be delivered live
 	repairRetry       = time.Second            // pause after a failed stream read
-	maxShortReads     = 5                      // incomplete reads allowed before a loss is reported
+	maxShortReads     = 5                      // incomplete reads allowed before messages are reported as lost
 	maxEmptyResponses = 5                      // empty responses required before the channel is considered empty
-	freshFor          = time.Minute            // how long a verification stays valid; twice idleCheckInterval
+	freshFor          = time.Minute            // how long a channel's verified position is trusted; twice idleCheckInterval
 
 	// maxLaneHeld limits the total bytes buffered by all channels of a lane.
 	maxLaneHeld = 32 << 20
@@ -45,7 +45,7 @@ type tracker struct {
 	channels                map[string]*channel // keyed by live subject
 	heldBytes               int                 // bytes buffered by all channels
 	now                     time.Time           // time of the last tick
-	firstChecks, idleChecks []dueCheck          // oldest first
+	firstChecks, idleChecks []dueCheck          // scheduled channel checks, oldest first
 	recheckAt               time.Time           // when to check all channels again; zero if not scheduled
 }
 
@@ -57,7 +57,7 @@ type trackerCounters struct {
 // A channel holds the state of one subscribed channel with history.
 type channel struct {
 	// Immutable after Track.
-	subject, storedSubject string // live subject and stream subject
+	subject, storedSubject string // NATS subjects for live delivery and for storage in the stream
 	tenant, name           string
 	stream                 *history.Stream
 	tracker                *tracker
@@ -70,17 +70,17 @@ type channel struct {
 	held            heldQueue                                 // messages buffered while the channel is not live
 	request         uint32                                    // ID of the current request; responses to older requests are ignored
 	breaksAtRequest uint64                                    // value of Link.Breaks when the request was sent
-	hasPosition     bool                                      // subscribers have received a starting position
-	checking        bool                                      // a check is in progress
-	recheck         bool                                      // a check has been postponed
-	awaiting        bool                                      // repairIfOverdue is scheduled
-	scheduled       bool                                      // the channel is queued in firstChecks or idleChecks
+	hasPosition     bool                                      // true once subscribers have received a starting position
+	checking        bool                                      // true while the channel is being compared with its stream
+	recheck         bool                                      // true if a comparison with the stream has been postponed
+	awaiting        bool                                      // true if a call to repairIfOverdue is scheduled
+	scheduled       bool                                      // true if the channel is queued in firstChecks or idleChecks
 	target          uint64                                    // newest sequence number known to be in the stream
 	clientSeq       uint64                                    // highest position that a client reached through recovery
 	shortReads      int                                       // consecutive reads or stream checks that ended too early
-	stalePositions  int                                       // consecutive responses with a position older than the channel's own
-	verifiedAt      time.Time                                 // when the chain was last verified
-	breaksAtVerify  uint64                                    // value of Link.Breaks when the chain was last verified
+	stalePositions  int                                       // consecutive responses whose position was behind this node's position
+	verifiedAt      time.Time                                 // when the channel's position was last verified
+	breaksAtVerify  uint64                                    // value of Link.Breaks when the channel's position was last verified
 }
 
 // channelState is the state of a channel with history. Live messages are delivered only in
@@ -95,7 +95,7 @@ const (
 	stateRepairing                     // reading missing messages
 	stateComparing                     // comparing the last message with the stream
 	stateVerifying                     // waiting for a stream check
-	stateSkipping                      // waiting for a new position after a loss
+	stateSkipping                      // waiting for a new position after messages were lost
 )
 
 // A dueCheck schedules a comparison of a channel with its stream.
@@ -199,8 +199,8 @@ func (l *tracker) applyMessage(c *channel, p *streams.Message) {
 	}
 }
 
-// isFresh reports whether the chain was verified so recently that later messages cannot
-// have expired yet.
+// isFresh reports whether the channel's position was verified so recently that later
+// messages cannot have expired yet.
 func (c *channel) isFresh(now time.Time) bool {
 	limit := freshFor
 	if age := c.stream.Class.MaxAge; age > 0 {
@@ -216,8 +216,8 @@ func (l *tracker) deliver(c *channel, p *streams.Message) {
 	l.receiver.Deliver(c.tenant, &clientv1.Publication{Channel: c.name, Seq: p.Seq, Sender: p.From, Tags: p.Tags, Traceparent: parent, Tracestate: state, Data: p.Data})
 }
 
-// bufferMessage stores a message for later delivery. If the buffer is full, it drops the
-// message and extends the repair to read that message from the stream.
+// bufferMessage stores a message for later delivery. If the buffer is full, bufferMessage
+// drops the message and extends the gap repair so that the message is read from the stream.
 func (l *tracker) bufferMessage(c *channel, p streams.Message) {
 	if l.heldBytes+len(p.Data) <= maxLaneHeld && c.held.push(p) {
 		l.heldBytes += len(p.Data)
@@ -284,7 +284,7 @@ func (l *tracker) verifyLastMessage(c *channel) {
 }
 
 // requestPosition requests the current end of the channel. The result is used as the
-// channel's initial position, or as its new position after a loss.
+// channel's initial position, or as its new position after messages were lost.
 func (l *tracker) requestPosition(c *channel) {
 	request := c.nextRequest()
 	l.reader.Do(func() {
@@ -340,8 +340,8 @@ func (l *tracker) startAt(c *channel, a history.End) {
 	l.resumeDelivery(c)
 }
 
-// resetChain restarts the chain at the given position. If subscribers have already received
-// a position, it reports a loss.
+// resetChain restarts tracking at the given position. If subscribers have already received
+// a position, resetChain notifies them that messages were lost.
 func (l *tracker) resetChain(c *channel, a history.End) {
 	if a.Epoch != c.epoch {
 		c.clientSeq = 0
@@ -365,10 +365,10 @@ func (l *tracker) notifyJoins(c *channel) {
 	}
 }
 
-// retryStalePosition handles a response whose position is older than the channel's own. It
-// leaves the channel's position unchanged, checks whether the stream was rewound, and
-// retries the repair. These steps repeat for as long as the responses are stale, because a
-// stale response does not prove that messages were lost.
+// retryStalePosition handles a response whose position is behind this node's position in
+// the channel. It leaves the channel's position unchanged, checks whether the stream was
+// rewound, and retries the repair. These steps repeat for as long as the responses are
+// stale, because a stale response does not prove that messages were lost.
 func (l *tracker) retryStalePosition(c *channel) {
 	c.state = stateVerifying
 	c.stalePositions++
@@ -376,8 +376,8 @@ func (l *tracker) retryStalePosition(c *channel) {
 	l.retryAfter(c, history.LastRetry, l.verifyStream)
 }
 
-// handlePositionError fails the subscribers that are waiting for a position. If the channel
-// has established subscribers, the request is retried.
+// handlePositionError returns an error to the subscribers that are waiting for a position.
+// If the channel has established subscribers, the position is requested again.
 func (l *tracker) handlePositionError(c *channel, err *status.Error) {
 	if c.hasPosition {
 		l.failJoins(c, err)
@@ -390,8 +390,8 @@ func (l *tracker) handlePositionError(c *channel, err *status.Error) {
 	l.failJoins(c, err)
 }
 
-// failJoins fails the subscribers that are waiting for a position, and releases their
-// references to the NATS subscription.
+// failJoins returns an error to the subscribers that are waiting for a position, and
+// releases their references to the NATS subscription.
 func (l *tracker) failJoins(c *channel, err *status.Error) {
 	joins := c.joins
 	c.joins = nil

@@ -14,11 +14,12 @@ import (
 // A JetStream Raft group does not start until its server has connected to another server
 // (see run in raft.go, nats-server 2.15.2). If the last node of a cluster restarts after
 // all other nodes have been removed, there is no other server to connect to. The node
-// therefore runs a companion, which is a second in-process server without storage, until
-// its own server has elected itself leader. A new cluster always starts with at least two
-// members, so a node cannot use this mechanism to form a cluster alone.
+// therefore runs a companion, which is a second in-process server without storage. The
+// companion runs until the node's main server has elected itself leader. A new cluster
+// always starts with at least two members, so a node cannot use this mechanism to form a
+// cluster alone.
 
-// companionInterval is how often companionLoop checks whether a companion is needed.
+// companionInterval is how often companionLoop checks whether a companion server is needed.
 const companionInterval = time.Second
 
 // companionLoop starts and stops the companion server as needed.
@@ -54,7 +55,7 @@ func (e *Server) isStuckAlone() bool {
 	return false
 }
 
-// startCompanion starts a companion server with a route to e.
+// startCompanion starts a companion server that connects to the main server e.
 func (e *Server) startCompanion() (*server.Server, error) {
 	own, err := serverOptions(e.cfg, nil)
 	if err != nil {

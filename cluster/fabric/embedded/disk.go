@@ -30,14 +30,13 @@ type Space struct {
 
 const (
 	// maxReserve is the disk space that is kept free for the Raft log and for stopping and
-	// starting streams. On a small disk, the reserve is the total size divided by
-	// reservePart.
+	// starting streams. On a small disk, only 1/reservePart of the total size is kept free.
 	maxReserve  = 64 << 20 // bytes
 	reservePart = 20
 )
 
-// Full reports whether the free space is below the reserve. If the disk was already full,
-// it is considered full until twice the reserve is free, which prevents flapping.
+// Full reports whether the free space is below the reserved amount. If the disk was already
+// full, it is considered full until twice that amount is free, which prevents flapping.
 func (s Space) Full(was bool) bool {
 	reserve := min(maxReserve, s.Total/reservePart)
 	if was {
@@ -48,7 +47,7 @@ func (s Space) Full(was bool) bool {
 
 const (
 	// diskEvery is the interval between checks of the free space. Even at 250 MB/s, writes
-	// cannot exhaust the reserve within one interval.
+	// cannot use up the reserved space within one interval.
 	diskEvery = 200 * time.Millisecond
 	// reopenAfter is how long JetStream must stay stopped before it is restarted. Parts of
 	// JetStream keep running briefly after it reports that it has stopped.
@@ -58,10 +57,10 @@ const (
 
 // disk holds the state of the disk that stores the streams.
 type disk struct {
-	full      atomic.Bool // JetStream is stopped because the disk is full
-	halted    atomic.Bool // the disk is full, or was full and some streams still need a recheck
-	sawENOSPC atomic.Bool // the server has logged an ENOSPC error
-	removed   atomic.Bool // JetStream is stopped because the server was removed from the cluster
+	full      atomic.Bool // true while JetStream is stopped because the disk is full
+	halted    atomic.Bool // true while the disk is full, and afterward until all streams have been rechecked
+	sawENOSPC atomic.Bool // true if the server has logged an ENOSPC error
+	removed   atomic.Bool // true if JetStream is stopped because the server was removed from the cluster
 
 	// Owned by diskLoop.
 	checkedAt time.Time               // when the streams were last checked while the disk was full
@@ -82,8 +81,8 @@ type StreamReader interface {
 	Wake()
 }
 
-// diskLoop stops JetStream while the disk is full and restarts it afterward. It runs until
-// ctx is canceled.
+// diskLoop stops JetStream while the disk is full, and restarts JetStream when space is
+// available again. It runs until ctx is canceled.
 func (e *Server) diskLoop(ctx context.Context, reader StreamReader) {
 	e.disk.stuck = e.log.New(conditions.Kind{Began: "embedded NATS server cannot restart JetStream", Over: "embedded NATS server restarted JetStream"})
 	for now := range ticks.Each(ctx, diskEvery) {
@@ -111,7 +110,8 @@ func (e *Server) checkDisk(now time.Time, reader StreamReader) {
 	}
 }
 
-// guardDisk stops or restarts JetStream if necessary and reports whether it did either.
+// guardDisk stops or restarts JetStream, depending on the free disk space. It reports
+// whether it did either.
 func (e *Server) guardDisk(now time.Time, space Space) bool {
 	d := &e.disk
 	full := space.Full(d.full.Load())

@@ -16,12 +16,12 @@ type Group struct {
 	Servers []GroupServer // sorted by node ID; includes this node
 }
 
-// GroupServer is a member of a Group.
+// GroupServer describes one server in the JetStream cluster.
 type GroupServer struct {
 	Node string // node ID; empty if the member has been down ever since this server started
 	Peer string // NATS peer ID
 	Up   bool
-	Ours bool // the server sent a recent heartbeat and is not in another hawser cluster
+	Ours bool // true if the server sent a recent heartbeat and is not in another hawser cluster
 }
 
 // Up returns the number of servers that are up.
@@ -49,8 +49,8 @@ func (g *Group) findServer(peer string) *GroupServer {
 // Group returns the members of the JetStream cluster as seen by this server. It does not
 // send a request. It returns nil if NATS is external, standalone or not started yet.
 //
-// The nodes parameter lists the IDs of the nodes that may be members. The list is needed
-// because NATS identifies an offline server only by a hash of its name.
+// The caller must pass the IDs of all nodes that may be members, because NATS identifies an
+// offline server only by a hash of its name.
 func (e *Server) Group(nodes []string) *Group {
 	if e == nil || !e.clustered || !e.running.Load() {
 		return nil

@@ -14,12 +14,12 @@ import (
 // quorum. The embedded server is therefore not started until the hawser cluster has
 // admitted the node.
 
-// ErrHeld is returned for any attempt to use a server that is still waiting for Admit.
+// ErrHeld is returned for any attempt to use the server before Admit has started it.
 var ErrHeld = errors.New("embedded NATS: waiting for the cluster to admit this node")
 
-// reservePort binds the client address while the server is waiting for Admit. Binding early
-// detects a port conflict at startup and lets the URL method report an automatically chosen
-// port.
+// reservePort binds the address for NATS clients before Admit starts the server. Binding
+// early detects a port conflict at startup and lets the URL method report an automatically
+// chosen port.
 func (e *Server) reservePort(ctx context.Context) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -40,8 +40,8 @@ func (e *Server) InProcessConn() (net.Conn, error) {
 	return e.server.InProcessConn()
 }
 
-// AddClient registers one of the node's connections, so that it reconnects as soon as Admit
-// starts the server.
+// AddClient registers one of the node's NATS connections, so that the connection is retried
+// as soon as Admit starts the server.
 func (e *Server) AddClient(connection *nats.Conn) {
 	if e == nil || e.running.Load() {
 		return
@@ -64,8 +64,8 @@ func (e *Server) addRoutes(routes []string) {
 	}
 }
 
-// URL returns the URL that backends connect to. The URL is valid even while the server is
-// waiting for Admit.
+// URL returns the URL that backends connect to. The URL is valid even before Admit has
+// started the server.
 func (e *Server) URL() string {
 	if e.running.Load() {
 		return e.server.ClientURL()
@@ -78,7 +78,7 @@ func (e *Server) URL() string {
 	return "nats://" + e.reservedPort.Addr().String()
 }
 
-// IsHeld reports whether the server is waiting for Admit.
+// IsHeld reports whether the start of the server is being delayed until Admit is called.
 func (e *Server) IsHeld() bool { return e != nil && !e.running.Load() }
 
 // Admit starts a server whose start was delayed by Config.Held, and adds the given routes.

@@ -12,10 +12,12 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// ErrMoveRejected is returned by MoveReplica if the move has definitely not started.
+// ErrMoveRejected is returned by MoveReplica if NATS has definitely not started to move the
+// replica.
 var ErrMoveRejected = errors.New("NATS rejected the request to move the replica")
 
-// Placement describes where the replicas of a stream are, as reported by its leader.
+// Placement describes which servers store a stream's replicas, as reported by the stream's
+// leader.
 type Placement struct {
 	Leader  string
 	Servers []string // names of the servers that store a replica, including the leader
@@ -77,7 +79,8 @@ func (e *Server) MoveReplica(ctx context.Context, stream, from, to string) error
 	return fmt.Errorf("%w: %s", ErrMoveRejected, failure.Description)
 }
 
-// CancelMove cancels a stream's current move and restores its previous replicas.
+// CancelMove stops moving a stream's replica and restores the stream's previous set of
+// replicas.
 func (e *Server) CancelMove(ctx context.Context, stream string) error {
 	failure, err := e.requestMove(ctx, server.JSApiServerStreamCancelMoveT, stream, struct{}{})
 	if failure != nil {
@@ -86,7 +89,8 @@ func (e *Server) CancelMove(ctx context.Context, stream string) error {
 	return err
 }
 
-// requestMove sends a request about a stream as the system user.
+// requestMove sends a request to start or cancel a replica move. It connects as the NATS
+// system user.
 func (e *Server) requestMove(ctx context.Context, subjectFormat, stream string, request any) (*apiFailure, error) {
 	if e == nil || !e.clustered {
 		return &apiFailure{Description: "the node does not run a clustered embedded NATS server"}, nil

@@ -31,12 +31,14 @@ func (e *RemovalBlockedError) Error() string { return e.Reason }
 
 // RemovalOptions holds the options for removing a server from the JetStream cluster.
 type RemovalOptions struct {
-	// Abandon allows the loss of data that exists only on this server.
+	// Abandon allows the removal even if it would lose data that exists only on this
+	// server.
 	Abandon bool
 	// DryRun only checks whether the server can be removed.
 	DryRun bool
-	// Prepare moves the server's replicas away but leaves it in the JetStream cluster. It
-	// is used while the node is still a member of the hawser cluster.
+	// Prepare moves the server's replicas to other servers but keeps the server in the
+	// JetStream cluster. The option is used while the node is still a member of the hawser
+	// cluster.
 	Prepare bool
 	// Peer is the server's NATS peer ID. It is needed if the node ID is unknown.
 	Peer string
@@ -144,7 +146,7 @@ func (x *removal) checkSafe(streams []listedStream) error {
 		return &RemovalBlockedError{Reason: fmt.Sprintf("the NATS server on %s is needed for quorum because only %d of the %d other servers are up; start the offline servers, or first remove any that are permanently lost",
 			x.node, x.group.Up()-1, left)}
 	}
-	if x.Abandon || x.up { // a running server moves its replicas away first
+	if x.Abandon || x.up { // the replicas of a running server are moved before the server is removed
 		return nil
 	}
 	var lost []string

@@ -36,7 +36,7 @@ type Server struct {
 	servers   *Servers // nil in standalone mode
 
 	running    atomic.Bool               // set when the server becomes usable; never cleared
-	server     *server.Server            // immutable once running is set
+	server     *server.Server            // immutable after the server has started
 	lastLeader atomic.Pointer[time.Time] // when JetStream last had a leader, or nil
 
 	disk disk
@@ -44,10 +44,10 @@ type Server struct {
 	removalMu  sync.Mutex // serializes server removals
 	lastRescue time.Time  // time of the last forced election; guarded by removalMu
 
-	mu           sync.Mutex   // held by start and Close
-	reservedPort net.Listener // keeps the client port bound until Admit; guarded by mu
-	waiting      []*nats.Conn // connections opened before Admit; guarded by mu
-	ended        bool         // Close has been called; guarded by mu
+	mu           sync.Mutex   // locked during calls to start and Close
+	reservedPort net.Listener // keeps the client port bound until Admit is called; guarded by mu
+	waiting      []*nats.Conn // connections opened before Admit was called; guarded by mu
+	ended        bool         // true once Close has been called; guarded by mu
 }
 
 // Options combines Config with settings from the node.
@@ -241,8 +241,8 @@ func startError(cfg Config, fatal string) error {
 	return fmt.Errorf("fabric: embedded NATS failed to start: %s", fatal)
 }
 
-// Watch starts the goroutines that keep JetStream working, and adds them to loops. They run
-// until ctx is canceled.
+// Watch starts the goroutines that keep JetStream working, and adds them to the given
+// WaitGroup. They run until ctx is canceled.
 func (e *Server) Watch(ctx context.Context, loops *sync.WaitGroup, reader StreamReader) {
 	if e == nil || e.store == nil {
 		return
@@ -262,7 +262,7 @@ func (e *Server) Servers() *Servers {
 	return e.servers
 }
 
-// NATS returns the underlying nats-server, or nil if the server is waiting for Admit.
+// NATS returns the underlying nats-server, or nil if Admit has not started it yet.
 func (e *Server) NATS() *server.Server {
 	if !e.running.Load() {
 		return nil
@@ -379,15 +379,15 @@ func followsLeader(s *server.Server) bool {
 }
 
 // ownInterests is the number of this node's subscriptions that match a message to a user or
-// a session. One subscription is for delivery, and the other is for the queue group that
-// selects the arbiter.
+// a session. One subscription delivers the message. The other belongs to the queue group
+// that selects which node responds if the recipient is not connected.
 const ownInterests = 2
 
 // IsAlone reports whether this node is the only subscriber to subject. If so, the node can
-// respond "gone" immediately. IsAlone counts the server's subscriptions, because other
-// nodes may be connected to the server as clients. If another program subscribes with a
-// matching wildcard, IsAlone returns false, and the response is delayed by
-// fabric.Config.GoneDelay.
+// report immediately that a recipient is not connected ("gone"). IsAlone counts the
+// server's subscriptions, because other nodes may be connected to the server as clients. If
+// another program subscribes with a matching wildcard, IsAlone returns false, and the
+// response is delayed by fabric.Config.GoneDelay.
 func (e *Server) IsAlone(subject string) bool {
 	return e != nil && !e.clustered && e.server.GlobalAccount().Interest(subject) <= ownInterests
 }

@@ -67,8 +67,8 @@ func (l *serverLog) Warnf(format string, v ...any) {
 	l.logEvent(slog.LevelWarn, text)
 }
 
-// Errorf logs at error level, or at debug level if the message is harmless. Failures to
-// reach a peer are combined into one condition per route.
+// Errorf logs at error level, or at debug level if the message is harmless. Repeated
+// failures to reach a peer are logged as one ongoing problem per route.
 func (l *serverLog) Errorf(format string, v ...any) {
 	text := fmt.Sprintf(format, v...)
 	switch unreachable := unreachableRoute.FindStringSubmatch(text); {
@@ -91,8 +91,8 @@ var routeRejected = regexp.MustCompile(`\brid:\d+ - (authentication error|Route 
 const routeRejectedMessage = "authentication between NATS cluster peers failed; " +
 	"nats.user and nats.password (or nats.token) must match on all nodes"
 
-// digits matches numbers in a log line. The numbers are removed so that lines about
-// different connections or attempts are treated as the same event.
+// The digits pattern matches numbers in a log line. The numbers are removed so that lines
+// about different connections or attempts are treated as the same event.
 var digits = regexp.MustCompile(`[0-9]+`)
 
 func (l *serverLog) logEvent(level slog.Level, text string) {
@@ -107,8 +107,8 @@ var (
 const (
 	// maxRoutes is the maximum number of unreachable routes that are tracked separately.
 	maxRoutes = 64
-	// routeGrace is longer than a node restart, and routeQuiet is longer than the pause
-	// between connection attempts.
+	// routeGrace must exceed the time that a node takes to restart. routeQuiet must exceed
+	// the pause between connection attempts.
 	routeGrace = 30 * time.Second
 	routeQuiet = 15 * time.Second
 )

@@ -22,7 +22,7 @@ const serverExpiry = 10 * time.Minute
 type Servers struct {
 	// Immutable after newServers.
 	self    string
-	timeout time.Duration // Options.PeerTimeout
+	timeout time.Duration // how long a server is considered up after its last heartbeat
 
 	mu            sync.Mutex
 	cluster       string               // ID of this node's hawser cluster, if known; guarded by mu
@@ -64,7 +64,7 @@ func (e *Server) checkMajority(now time.Time) error {
 		return nil
 	}
 	err := e.servers.checkMajority(now)
-	if err == nil || e.lastLeader.Load() == nil { // the group may be incomplete until there has been a leader
+	if err == nil || e.lastLeader.Load() == nil { // the list of JetStream members may be incomplete until a leader has been elected
 		return err
 	}
 	if group := e.Group(nil); group != nil {
@@ -142,8 +142,8 @@ func (s *Servers) isUp(node string, now time.Time) (up, known bool) {
 	return known && now.Sub(at) <= s.timeout, known
 }
 
-// Count returns two numbers: the servers that are sending heartbeats, and all known
-// servers.
+// Count returns the number of servers that are sending heartbeats and the total number of
+// known servers.
 func (s *Servers) Count(now time.Time) (there, all int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

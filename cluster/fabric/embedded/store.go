@@ -27,17 +27,17 @@ const (
 // deletes them after about 30s.
 type store struct {
 	dir  string
-	lock *os.File // open until release is called
+	lock *os.File // lock file, which stays open until release is called
 }
 
-// stamp holds the contents of the stamp file.
+// A stamp holds the contents of the file that records a store's mode.
 type stamp struct {
 	mode     string // "standalone" or "cluster:<name>"
 	accepted string // the other mode's directory, if the operator chose to start without its streams
 }
 
-// openStore locks the store for the configured mode, creating it if necessary, and
-// validates its stamp.
+// openStore locks the store for the configured mode and validates the store's stamp file.
+// It creates the store if necessary.
 func openStore(e Config) (*store, error) {
 	mode, own, other := "standalone", dirStandalone, dirCluster
 	if e.Cluster.Name != "" {

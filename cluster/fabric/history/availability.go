@@ -51,7 +51,7 @@ func (s *Stream) currentFault(isUp func(server string) (up, known bool)) Fault {
 	return Fault{Key: s.key(), Err: state.Err}
 }
 
-// evidenceAge is how long a successful check counts as evidence that a stream works.
+// evidenceAge is how long a stream is assumed to work after a successful check.
 const evidenceAge = 3 * time.Second
 
 // Serves reports whether the stream with the given Fault.Key passed a recent check. It also

@@ -6,9 +6,10 @@ import "time"
 // to arbitrary channel names could exhaust the server's memory. To prevent this, clients
 // can publish only to existing channels once a stream contains Class.MaxChannels channels.
 
-// MaxChannelLookups is the maximum number of publications per stream that can wait for a
-// channel lookup. Further publications fail with ErrPublishFull. If edge.max_message_bytes
-// is 64 KiB, the waiting publications use up to 64 MiB.
+// MaxChannelLookups is the maximum number of publications per stream that can wait while
+// the node checks whether their channels exist. Further publications fail with
+// ErrPublishFull. If edge.max_message_bytes is 64 KiB, the waiting publications use up to
+// 64 MiB.
 const MaxChannelLookups = 1024
 
 // BeginChannelLookup reports whether the caller must verify that a channel exists before
@@ -27,8 +28,8 @@ func (s *Stream) BeginChannelLookup() bool {
 	return false
 }
 
-// recountPause is the minimum interval between counts of a stream's channels. Clients can
-// exceed Class.MaxChannels by the number of channels that they create in this interval.
+// recountPause is the minimum time between two counts of the channels in a stream. Clients
+// can exceed Class.MaxChannels by the number of channels that they create in this time.
 const recountPause = 100 * time.Millisecond
 
 // recountIfFilling counts a publication that may create a channel. It schedules an early
@@ -52,7 +53,8 @@ func (s *Stream) EndChannelLookup() {
 	s.lookups--
 }
 
-// HasTooManyLookups reports whether more than MaxChannelLookups publications are waiting.
+// HasTooManyLookups reports whether the number of publications waiting for a channel lookup
+// exceeds MaxChannelLookups.
 func (s *Stream) HasTooManyLookups() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

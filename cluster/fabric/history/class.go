@@ -12,7 +12,7 @@ import (
 	"hawser/proto/names"
 )
 
-// Limits for classes.
+// Limits for channel classes.
 const (
 	maxClasses = 256 // each class with history requires a stream and a goroutine
 )
@@ -163,14 +163,14 @@ func isUsable(have, want jetstream.StreamConfig) bool {
 		have.AllowRollup == want.AllowRollup && have.AllowMsgTTL == want.AllowMsgTTL
 }
 
-// Mixed reports whether class i overlaps an earlier class that has the opposite History
-// setting.
+// Mixed reports whether the pattern of class i overlaps the pattern of an earlier class
+// that has the opposite History setting.
 func (cs Classes) Mixed(i int) bool {
 	return slices.ContainsFunc(cs[:i], func(c Class) bool { return c.History != cs[i].History && names.Overlap(c.Pattern, cs[i].Pattern) })
 }
 
-// Shadows reports whether class i overlaps a later class that has the opposite History
-// setting.
+// Shadows reports whether the pattern of class i overlaps the pattern of a later class that
+// has the opposite History setting.
 func (cs Classes) Shadows(i int) bool {
 	return slices.ContainsFunc(cs[i+1:], func(c Class) bool { return c.History != cs[i].History && names.Overlap(c.Pattern, cs[i].Pattern) })
 }
@@ -181,7 +181,8 @@ func (cs Classes) MatchesHistory(channel string) bool {
 	return slices.ContainsFunc(cs, func(c Class) bool { return c.History && names.Match(c.Pattern, channel) })
 }
 
-// Forwards is the equivalent of Fabric.Forwards for an external NATS cluster.
+// Forwards reports whether publications sent to the wrong subject for a channel still reach
+// its subscribers when NATS is external. See Fabric.Forwards.
 func (cs Classes) Forwards(channel string) bool {
 	i := slices.IndexFunc(cs, func(c Class) bool { return names.Match(c.Pattern, channel) })
 	return i >= 0 && !cs.Mixed(i)

@@ -22,16 +22,16 @@ const (
 type FetchRequest struct {
 	Stream           *Stream
 	Subject, Channel string
-	// Epoch is the epoch that Since belongs to. Recovery fails if the stream has a
-	// different epoch.
+	// Epoch is the stream epoch of the position in Since. Recovery fails if the stream has
+	// a different epoch.
 	Epoch     string
 	Since     uint64
 	SinceTime string // expected timestamp of the message at Since; not checked if empty
-	Through   uint64 // the channel contains no messages between Since and Through; 0 if unknown
+	Through   uint64 // sequence number up to which the channel has no messages after Since; 0 if unknown
 	Target    uint64 // sequence number that the result must reach; not checked if 0
-	// Splice is a sequence number, and the caller has already received all later messages.
-	// If the complete result would be too large, the result may end at Splice. If Splice is
-	// 0, the result must be complete.
+	// Splice is the sequence number after which the caller already has all messages. If the
+	// complete result would be too large, the result may end at that sequence number. If
+	// Splice is 0, the result must be complete.
 	Splice uint64
 	Done   func(FetchResult)
 
@@ -44,10 +44,10 @@ type FetchRequest struct {
 type FetchResult struct {
 	Pubs      []*clientv1.Publication // shared; must not be modified
 	LastTime  string                  // timestamp of the last element of Pubs
-	Recovered bool                    // Pubs has no gaps and extends to the end of the channel, or at least to Splice
-	Trimmed   bool                    // recovery failed, but Pubs contains everything that the stream retains
-	Rewound   bool                    // the stream now stores a different message at position Since
-	Short     bool                    // the result ends before Target
+	Recovered bool                    // true if Pubs has no gaps and extends to the end of the channel, or at least to FetchRequest.Splice
+	Trimmed   bool                    // true if recovery failed but Pubs contains everything that the stream retains
+	Rewound   bool                    // true if the stream now stores a different message at FetchRequest.Since
+	Short     bool                    // true if the result ends before FetchRequest.Target
 	Err       *status.Error           // if set, the other fields are meaningless
 }
 
@@ -69,14 +69,14 @@ type fetch struct {
 	waiting          []*FetchRequest // requests for the next round; bounded by Config.PendingFetches
 
 	// State of the current round.
-	round     []*FetchRequest // sorted by Since
+	round     []*FetchRequest // requests in this round, sorted by their Since position
 	queuedAt  time.Time       // arrival time of the oldest request
 	epoch     string
 	from      uint64 // starting sequence number of the read
 	target    uint64
-	messages  []streams.Message // at most Config.RecoveryMessages plus one page
-	bytes     int               // total payload size of messages
-	unlimited bool              // omit the byte limit, because the last page contained no new message
+	messages  []streams.Message // messages read so far; at most Config.RecoveryMessages plus one page
+	bytes     int               // total payload size of the messages read so far
+	unlimited bool              // true to read without a byte limit, because the last page contained no new message
 	attempts  int
 }
 
@@ -92,7 +92,7 @@ func (r *Reader) Fetch(q *FetchRequest) {
 	f.waiting = append(f.waiting, q)
 }
 
-// startRound starts a round for the pending requests of f.
+// startRound starts a round of reads that serves the pending requests of f.
 func (r *Reader) startRound(f *fetch) {
 	r.rounds++
 	f.collectRound()
@@ -112,9 +112,9 @@ func (f *fetch) collectRound() {
 	slices.SortStableFunc(f.round, func(a, b *FetchRequest) int { return cmp.Compare(a.Since, b.Since) })
 }
 
-// filterByEpoch completes the requests from other epochs and marks them as not recovered.
-// It returns false if the round has ended. A round ends on an error or when no requests
-// remain.
+// filterByEpoch rejects the requests whose position belongs to another stream epoch, and
+// marks them as not recovered. It returns false if the round has ended. A round ends on an
+// error or when no requests remain.
 func (f *fetch) filterByEpoch(epoch string, err *status.Error) bool {
 	if err != nil {
 		f.fail(err)
@@ -230,10 +230,10 @@ func (f *fetch) retryPage(err *status.Error) {
 	f.fail(err)
 }
 
-// handleOverflow is called when the round exceeds the recovery limits. Requests that are
-// too far behind are completed and marked as not recovered. A request that specifies Splice
-// is an exception: it succeeds once the read reaches Splice. The messages before Splice
-// must still fit within the limits.
+// handleOverflow is called when a read exceeds the recovery limits. Requests that are too
+// far behind are completed and marked as not recovered. A request with a nonzero Splice
+// field is an exception: it succeeds once the read reaches that sequence number. The
+// messages up to that point must still fit within the limits.
 //
 // Reading then restarts at the median position of the remaining requests, so that a large
 // number of lagging clients requires only a few reads.
@@ -260,8 +260,8 @@ func (f *fetch) handleOverflow() {
 }
 
 // restartPosition returns the position where reading should restart. It never skips a
-// request that specifies Splice, because the read for such a request must start at exactly
-// the requested position.
+// request with a nonzero Splice field, because the read for such a request must start at
+// exactly the requested position.
 func (f *fetch) restartPosition() uint64 {
 	i := len(f.round) / 2
 	if first := slices.IndexFunc(f.round, func(q *FetchRequest) bool { return q.Splice > 0 }); first >= 0 {
@@ -342,8 +342,8 @@ func (f *fetch) fail(err *status.Error) {
 	f.endRound()
 }
 
-// endRound releases the round's concurrency slot and queues another round if requests are
-// pending.
+// endRound finishes the current round of reads and frees its concurrency slot. It queues
+// another round if requests are pending.
 func (f *fetch) endRound() {
 	f.reader.rounds--
 	f.messages = nil

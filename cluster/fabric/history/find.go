@@ -56,7 +56,7 @@ type findQuery struct {
 	reader  *Reader
 	stream  *Stream
 	subject string
-	seq     uint64          // sequence number to find, or next position of a search by ID
+	seq     uint64          // sequence number to find, or where to continue when searching by message ID
 	ids     []string        // message IDs to search for; if empty, the search is by sequence number
 	result  chan findResult // capacity 1; receives exactly one value
 	release func()

@@ -17,9 +17,9 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// History maintains the history streams and reads them over a dedicated NATS link. If
-// history is disabled for all channels, the node's History is nil. The methods that such a
-// node calls accept a nil receiver.
+// History maintains the history streams and reads them over a dedicated NATS connection. If
+// history is disabled for all channels, the node uses a nil *History. The methods that are
+// called in that case accept a nil receiver.
 type History struct {
 	// Immutable after Open.
 	classes Classes
@@ -27,12 +27,12 @@ type History struct {
 	Link    *bus.Link
 	Reader  *Reader
 	domain  string
-	max     int64 // Config.PendingFetches
+	max     int64 // maximum number of pending reads (Config.PendingFetches)
 	api     jetstream.JetStream
 
 	Pending        atomic.Int64   // number of pending reads
-	Refused, Pages atomic.Uint64  // reads rejected by Config.PendingFetches, and page requests accepted
-	loops          sync.WaitGroup // readLoop, streamLoops
+	Refused, Pages atomic.Uint64  // number of reads rejected by the Config.PendingFetches limit; number of accepted page requests
+	loops          sync.WaitGroup // tracks readLoop and every streamLoop
 }
 
 // Config configures a History. See fabric.Config for the meaning of the fields.
@@ -47,7 +47,7 @@ type Config struct {
 	Removable                       bool // lets tests delete messages to simulate expiry
 }
 
-// Node holds the dependencies that a History needs from its node.
+// Node holds the dependencies that the server provides to a History.
 type Node struct {
 	Log      *conditions.Log
 	Outage   *bus.Outage
@@ -114,8 +114,8 @@ func (h *History) Find(channel string) *Stream {
 	return nil
 }
 
-// Open creates the JetStream client and subscribes to read responses. The link must already
-// be open.
+// Open creates the JetStream client and subscribes to the responses to stream reads. The
+// NATS connection must already be open.
 func (h *History) Open() (err error) {
 	if h == nil {
 		return nil
@@ -137,7 +137,7 @@ func (h *History) Run(ctx context.Context) {
 	}
 }
 
-// handleConnect is called when the link connects or reconnects.
+// handleConnect is called when the NATS connection is established or restored.
 func (h *History) handleConnect() {
 	h.Reader.handleConnect()
 	for _, s := range h.All() {
@@ -145,11 +145,11 @@ func (h *History) handleConnect() {
 	}
 }
 
-// StreamState describes the stream of a class with history, for display to operators.
+// StreamState describes a history stream for display to operators.
 type StreamState struct {
 	Pattern  string
 	Stream   string // name of the JetStream stream
-	Epoch    string // empty until the first successful check
+	Epoch    string // the stream's epoch; empty until the first successful check
 	Messages uint64 // message count at the last check, which is normally at most 30s old
 	Bytes    uint64
 	FirstSeq uint64

@@ -36,13 +36,13 @@ type lastRequest struct {
 	done     func(End, *status.Error)
 }
 
-// A lastBatcher combines the lastRequests for one stream. Batching pays off because a
-// JetStream multi_last request costs little more for 1000 subjects than for a few. A
-// lastBatcher is owned by readLoop.
+// A lastBatcher combines requests for the last messages of several channels in one stream.
+// Batching pays off because a JetStream multi_last request costs little more for 1000
+// subjects than for a few. A lastBatcher is owned by readLoop.
 type lastBatcher struct {
 	reader  *Reader
 	stream  *Stream
-	waiting []lastRequest // at most one per subscribed channel
+	waiting []lastRequest // pending requests; at most one per subscribed channel
 	busy    bool
 	// knownSubject is a subject that recently had a message. It is added to every request,
 	// because the server reports the stream's last sequence number only if the response
@@ -178,7 +178,7 @@ func (q *lastBatcher) retryBatch(batch []lastRequest, why *status.Error) {
 	})
 }
 
-// fail fails all pending requests without retrying.
+// fail returns an error to all pending requests without retrying them.
 func (q *lastBatcher) fail(why *status.Error) {
 	waiting := q.waiting
 	q.waiting = nil

@@ -12,7 +12,7 @@ import (
 // Wire replaces JetStream for a Manual. Its methods must not call back synchronously.
 // Responses may arrive later or not at all.
 type Wire interface {
-	// Read performs a direct get.
+	// Read performs a JetStream direct get request.
 	Read(stream string, q streams.Query, answer func(streams.Response))
 	// StreamInfo requests the state of a stream. A non-empty "renew" argument names an
 	// epoch that has lost its latest messages. If the stream still has that epoch, the
@@ -97,7 +97,7 @@ func earlierOf(a, b time.Time) time.Time {
 	return a
 }
 
-// stepChecker performs one iteration of streamLoop and returns the time of the next
+// stepChecker simulates one iteration of streamLoop and returns the time of the next
 // iteration.
 func (m *Manual) stepChecker(l *manualChecker) time.Time {
 	if !l.due.IsZero() {

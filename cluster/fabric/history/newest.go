@@ -7,8 +7,8 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// newestProbes is the maximum number of probes used to find where a page of the newest
-// messages starts.
+// newestProbes is the maximum number of count requests (probes) used to find where a page
+// of the newest messages starts.
 //
 // A stream can count a channel's messages from a given sequence number onward, but it
 // cannot find the sequence number for a given count. An interpolation search finds that
@@ -25,7 +25,7 @@ type span struct {
 	countLo, countHi uint64
 	probes           int
 	want             uint64 // number of messages to read
-	beyond           uint64 // number of messages at or after query.before, which the counts exclude
+	beyond           uint64 // number of messages at or after query.before; subtracted from each count
 }
 
 // findNewest finds the starting sequence number for a page of the newest messages.
@@ -33,7 +33,7 @@ func (p *page) findNewest() {
 	p.reader.Last(p.stream, p.query.subject, func(a End, err *status.Error) {
 		p.messages, p.later = nil, false
 		switch {
-		case err == status.ErrStopping: // may run on another goroutine, so let pages.fail end the read
+		case err == status.ErrStopping: // this may run on another goroutine, so leave it to pages.fail to end the read
 		case err != nil:
 			p.complete(nil, err)
 		case a.Seq == 0:

@@ -14,8 +14,8 @@ import (
 // publication that exceeds the limit is returned alone on a separate page.
 const pageBytes = 128 << 10
 
-// AcquireSlot reserves one of the Config.PendingFetches slots. It returns false if none is
-// free.
+// AcquireSlot reserves capacity for one pending read. It returns false if the
+// Config.PendingFetches limit has been reached.
 func (h *History) AcquireSlot() bool {
 	if h.Pending.Add(1) <= h.max {
 		return true
@@ -51,7 +51,7 @@ type pageQuery struct {
 	subject, channel string
 	epoch            string // epoch of the position in the request's Since or Before field
 	since            uint64
-	after            bool // the request specifies a Since position
+	after            bool // true if the request specifies a Since position
 	newest           bool
 	before           uint64 // exclusive upper bound when reading the newest messages; 0 if unbounded
 	limit            int
@@ -66,12 +66,12 @@ func pageQueryOf(subject, channel string, q *clientv1.GetHistory) pageQuery {
 		after: q.GetSince() != nil, newest: q.GetNewest() && q.GetSince() == nil, limit: max(1, int(q.GetLimit()))}
 }
 
-// pages holds the page reads. It is owned by readLoop. Page reads and fetches share the
-// rate limit and the concurrency limit (maxRounds). Fetches have priority, because
-// recovering a client is more urgent than browsing history.
+// pages tracks the queued and running reads of history pages. It is owned by readLoop. Page
+// reads and fetches share the rate limit and the concurrency limit (maxRounds). Fetches
+// have priority, because recovering a client is more urgent than browsing history.
 type pages struct {
 	waiting []*page             // reads that have not started yet; bounded by History.max
-	open    map[pageQuery]*page // waiting reads by query, so that identical requests share a read
+	open    map[pageQuery]*page // waiting reads, keyed by query so that identical requests share one read
 	reading map[*page]struct{}
 }
 
@@ -89,7 +89,7 @@ func (ps *pages) add(r *Reader, s *Stream, q pageQuery, done func(*clientv1.Hist
 	p.callbacks = append(p.callbacks, done)
 }
 
-// startWaiting starts queued page reads while slots are free.
+// startWaiting starts queued page reads until the concurrency limit is reached.
 func (ps *pages) startWaiting(r *Reader) {
 	for r.rounds < maxRounds && len(ps.waiting) > 0 {
 		p := ps.waiting[0]
@@ -102,7 +102,7 @@ func (ps *pages) startWaiting(r *Reader) {
 	}
 }
 
-// fail fails all queued and running page reads without retrying.
+// fail ends all queued and running page reads with an error, without retrying them.
 func (ps *pages) fail(why *status.Error) {
 	for _, p := range ps.waiting {
 		p.runCallbacks(nil, why)
@@ -113,8 +113,8 @@ func (ps *pages) fail(why *status.Error) {
 	}
 }
 
-// A page is one read of a history page, on behalf of all callers that requested it. It is
-// owned by readLoop.
+// A page holds the state of one history read, which is shared by all callers that made the
+// same query. It is owned by readLoop.
 type page struct {
 	reader    *Reader
 	stream    *Stream
@@ -123,12 +123,12 @@ type page struct {
 
 	epoch     string
 	anchor    uint64 // expected sequence number of the first message, or 0
-	first     bool   // no response has been processed yet
+	first     bool   // true until the first response has been processed
 	cursor    uint64 // start of the next read, inclusive
-	unlimited bool   // omit the byte limit, because the message at the cursor fills a response
+	unlimited bool   // true to read without a byte limit, because the message at the cursor fills a whole response
 	gap       bool
 	messages  []streams.Message
-	bytes     int // total payload size of messages
+	bytes     int // total payload size of the messages read so far
 	more      bool
 	attempts  int
 	span      span // search state for a page of the newest messages
@@ -208,7 +208,7 @@ func (p *page) proveNoGap(a streams.Response) {
 	count := len(a.Messages) + int(a.Pending)
 	p.reader.proveNoGap(p.stream, p.query.since, count, func(proven bool, err *status.Error) {
 		switch {
-		case err == status.ErrStopping: // may run on another goroutine, so let pages.fail end the read
+		case err == status.ErrStopping: // this may run on another goroutine, so leave it to pages.fail to end the read
 		case err != nil:
 			p.retryStep(err, p.read)
 		case proven:
@@ -225,7 +225,8 @@ func (p *page) proveNoGap(a streams.Response) {
 	})
 }
 
-// addMessages adds the messages that fit and continues reading until the page is full.
+// addMessages adds as many messages to the page as fit. It continues reading until the page
+// is full.
 func (p *page) addMessages(messages []streams.Message, pending uint64) {
 	p.first = false
 	if p.unlimited = len(messages) == 0 && pending > 0; p.unlimited {
@@ -309,7 +310,7 @@ func (p *page) finish() {
 // If a message has arrived in the meantime, the read starts again.
 func (p *page) handleEmpty(a End, err *status.Error) {
 	switch {
-	case err == status.ErrStopping: // may run on another goroutine, so let pages.fail end the read
+	case err == status.ErrStopping: // this may run on another goroutine, so leave it to pages.fail to end the read
 	case err != nil:
 		p.complete(nil, err)
 	case a.Seq > 0:

@@ -32,10 +32,10 @@ func (r *Reader) proveNoGap(s *Stream, position uint64, count int, done func(pro
 }
 
 // AllowAhead marks q as coming from a client that is ahead of this node, which happens when
-// the client received its position from another node. If q cannot be recovered from the
-// stream, it succeeds anyway with an empty result. This is safe because the later
+// the client received its position from another node. If the stream cannot serve the
+// request, the request succeeds anyway with an empty result. This is safe because the later
 // publications have not reached this node yet. If the node misses any of those
-// publications, it reports the loss.
+// publications, it reports them as lost.
 //
 // A position past the end of the stream is still not recovered, because such a position
 // indicates that the stream has lost messages.
@@ -52,8 +52,8 @@ func (q *FetchRequest) AllowAhead() {
 	}
 }
 
-// evaluateProof completes proveNoGap using a stream check that started after the channel
-// was read.
+// evaluateProof is the second step of proveNoGap. It uses the result of a stream check that
+// started after the channel was read.
 func (r *Reader) evaluateProof(s *Stream, v CheckResult, err *status.Error, position uint64, count int, done func(bool, *status.Error)) {
 	switch {
 	case err != nil:

@@ -25,9 +25,9 @@ const (
 	replyBacklog = 2 * maxRounds * streams.PageMessages
 )
 
-// A Reader reads streams with direct get requests, without creating consumers. Its only
-// goroutine is readLoop, which owns most of its state. History.Stop waits for that
-// goroutine.
+// A Reader reads streams with JetStream direct get requests, without creating consumers.
+// Its only goroutine is readLoop, which owns most of the Reader's state. History.Stop waits
+// for that goroutine.
 type Reader struct {
 	// Immutable after newReader.
 	link    *bus.Link
@@ -35,9 +35,9 @@ type Reader struct {
 	inbox   string         // subject prefix for responses, with a trailing dot; set by open
 	replies chan *nats.Msg // never closed; if the buffer overflows, the affected read is retried
 	kick    chan struct{}  // wakes readLoop; capacity 1, never closed
-	limiter *rate.Limiter  // limits the rate of direct gets
+	limiter *rate.Limiter  // limits the rate of direct get requests
 	Now     func() time.Time
-	request func(*get) error // sends a direct get to NATS
+	request func(*get) error // sends a direct get request to NATS
 	limit   readLimit
 
 	Gets, Failures atomic.Uint64
@@ -48,10 +48,10 @@ type Reader struct {
 	started        []*get // requests that have been sent, oldest first; some may have completed
 	queue          []*get // requests waiting for the rate limiter
 	timers         timers
-	rounds         int // fetch rounds and page reads in progress
+	rounds         int // number of fetch rounds and page reads in progress
 	waiting        []*fetch
 	fetches        map[string]*fetch // keyed by subject
-	sweep          *sweep            // sweep in progress, or nil
+	sweep          *sweep            // multi-channel read in progress, or nil
 	SweepThreshold int               // defaultSweepThreshold, except in tests
 	lasts          map[*Stream]*lastBatcher
 	pages          pages
@@ -61,10 +61,10 @@ type Reader struct {
 	ended bool
 }
 
-// readLimit limits how much a resuming client can recover.
+// readLimit limits the messages and bytes that a resuming client can recover.
 type readLimit struct{ messages, bytes int }
 
-// A get is one direct get request and its partial response.
+// A get holds one JetStream direct get request and the response received so far.
 type get struct {
 	id      uint64
 	stream  *Stream
@@ -119,7 +119,7 @@ func (r *Reader) Do(fn func()) bool {
 	return !ended
 }
 
-// readLoop sends direct gets, processes their responses and handles timeouts.
+// readLoop sends direct get requests, processes their responses and handles timeouts.
 func (r *Reader) readLoop(ctx context.Context) {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
@@ -158,7 +158,8 @@ func (r *Reader) step(now time.Time) time.Duration {
 	return r.timeUntilDue(now)
 }
 
-// timeUntilDue returns the time until the next timer, deadline or rate limiter token.
+// timeUntilDue returns the time until a timer fires, a request expires or the rate limiter
+// allows another request.
 func (r *Reader) timeUntilDue(now time.Time) time.Duration {
 	wait := time.Hour
 	if len(r.timers) > 0 {
@@ -253,7 +254,7 @@ func (r *Reader) startGet(g *get, now time.Time) {
 	}
 }
 
-// publishRequest sends a direct get to NATS.
+// publishRequest sends a direct get request to NATS.
 func (r *Reader) publishRequest(g *get) error {
 	payload, err := json.Marshal(g.request)
 	if err != nil {

@@ -20,7 +20,8 @@ import (
 // because it is stored in JetStream and identifies the streams that hawser created.
 const descriptionPrefix = "hawser: channels "
 
-// A Retirer removes the subjects from history streams whose class no longer exists.
+// A Retirer removes the NATS subjects from history streams whose channel class is no longer
+// configured.
 type Retirer struct {
 	prefix, domain string
 	classes        Classes
@@ -55,13 +56,13 @@ func (r *Retirer) Loop(ctx context.Context, connection *nats.Conn) {
 	}
 }
 
-// retireStreams removes the subjects from streams whose class no longer exists. Otherwise those
-// streams would continue to acknowledge publications that are never delivered. They would
-// also prevent other streams from using the subjects.
+// retireStreams removes the NATS subjects from streams whose channel class is no longer
+// configured. Otherwise those streams would continue to acknowledge publications that are
+// never delivered. They would also prevent other streams from using the subjects.
 //
 // The stored messages remain until an operator deletes the stream. If the class is
-// restored, the stream is reused with a new epoch, because it has missed publications in
-// the meantime.
+// restored, the stream is reused. It then gets a new epoch, because it has missed
+// publications in the meantime.
 func (r *Retirer) retireStreams(ctx context.Context, api jetstream.JetStream) error {
 	ctx, cancel := context.WithTimeout(ctx, streams.CheckTimeout)
 	defer cancel()

@@ -21,7 +21,7 @@ import (
 // This happens when a stream has reused sequence numbers or is retired.
 const metadataEpoch = "hawser.epoch"
 
-// A Stream is this node's view of the JetStream stream for one class. It runs one
+// A Stream is this node's view of the JetStream stream for one channel class. It runs one
 // goroutine, streamLoop, which History.Stop waits for.
 type Stream struct {
 	// Immutable after newStream.
@@ -41,8 +41,8 @@ type Stream struct {
 	keeper streams.Keeper
 
 	mu           sync.Mutex
-	verified     bool   // the epoch has been confirmed since invalidate was last called
-	epoch        string // empty until the first successful check
+	verified     bool   // true if the epoch has been confirmed since the last call to invalidate
+	epoch        string // the stream's epoch; empty until the first successful check
 	created      time.Time
 	info         jetstream.StreamState // stream state as of the last successful check
 	checkedAt    time.Time             // time of the last successful check
@@ -55,7 +55,7 @@ type Stream struct {
 	lookups      int       // client publications waiting for a channel lookup
 	uncounted    uint64    // number of client publications that s.info may not include yet
 	recountedAt  time.Time // when recountIfFilling last triggered a check
-	rewound      bool      // sequence numbers were reused, so the epoch must change
+	rewound      bool      // true if sequence numbers were reused, which requires a new epoch
 	closed       bool
 }
 
@@ -127,7 +127,7 @@ func (s *Stream) afterCheckSince(since time.Time, fn func(CheckResult, *status.E
 	s.waiters = append(s.waiters, waiter{since, fn})
 	failing := s.problem != nil
 	s.mu.Unlock()
-	if !failing { // while the stream is failing, streamLoop retries without being woken
+	if !failing { // streamLoop needs no wakeup while the stream is failing, because it retries by itself
 		s.wake()
 	}
 }
@@ -200,8 +200,8 @@ func (s *Stream) End() uint64 {
 	return s.info.LastSeq
 }
 
-// maxReplicaLag is how long a replica may take to catch up with the state that the leader
-// reported.
+// maxReplicaLag is how long a replica may take to catch up with the state reported by the
+// stream's leader.
 const maxReplicaLag = time.Second
 
 // isBehind reports whether upTo is lower than the last sequence number found by the
@@ -249,9 +249,9 @@ func (s *Stream) streamLoop(ctx context.Context) {
 	}
 }
 
-// runCheck performs one check and notifies the waiters that were registered before the
-// check started. A waiter that times out during the check fails without waiting for the
-// result. runCheck returns the time until the next check.
+// runCheck checks the stream once and notifies the callbacks that were queued before the
+// check started. A callback that times out during the check receives an error immediately.
+// runCheck returns the time until the next check.
 func (s *Stream) runCheck(ctx context.Context) time.Duration {
 	var view CheckResult
 	var err error
@@ -268,7 +268,8 @@ func (s *Stream) runCheck(ctx context.Context) time.Duration {
 	}
 }
 
-// expireWaiters fails the waiters that have timed out and returns the remaining waiters.
+// expireWaiters passes an error to the waiting callbacks that have timed out. It returns
+// the remaining callbacks.
 func (s *Stream) expireWaiters(asks []waiter) []waiter {
 	now := s.now()
 	return slices.DeleteFunc(asks, func(a waiter) bool {
@@ -280,7 +281,7 @@ func (s *Stream) expireWaiters(asks []waiter) []waiter {
 	})
 }
 
-// timeUntilExpiry returns the time until the first waiter times out.
+// timeUntilExpiry returns the time until the first waiting callback times out.
 func (s *Stream) timeUntilExpiry(asks []waiter) time.Duration {
 	left, now := waiterTimeout, s.now()
 	for _, a := range asks {
@@ -289,7 +290,7 @@ func (s *Stream) timeUntilExpiry(asks []waiter) time.Duration {
 	return left
 }
 
-// takeWaiters removes and returns the waiters for the next check.
+// takeWaiters removes and returns the callbacks that are waiting for the next stream check.
 func (s *Stream) takeWaiters() []waiter {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -328,7 +329,7 @@ func (s *Stream) recordSuccess(v CheckResult) {
 	s.epoch, s.created, s.info, s.maxMessages = v.epoch, v.created, v.State, v.maxMessages
 	s.verified, s.problem, s.checkedAt = true, nil, s.now()
 	s.replicas = v.replicas
-	late := len(s.waiters) > 0 // waiters added during a retry did not wake the loop
+	late := len(s.waiters) > 0 // callbacks that were queued during a retry did not wake streamLoop
 	s.mu.Unlock()
 	s.broken.Report(nil)
 	if late {
@@ -340,8 +341,8 @@ func (s *Stream) recordSuccess(v CheckResult) {
 	}
 }
 
-// recordFailure records a failed check. It requeues the waiters that can wait for the next
-// check and returns the remaining waiters.
+// recordFailure records a failed stream check. It requeues the callbacks that can wait for
+// the next check and returns the remaining callbacks.
 func (s *Stream) recordFailure(err error, asks []waiter) (ended []waiter) {
 	linked := !errors.Is(err, streams.ErrNotConnected)
 	s.mu.Lock()
@@ -364,7 +365,7 @@ func (s *Stream) recordFailure(err error, asks []waiter) (ended []waiter) {
 	return ended
 }
 
-// close fails all current and future waiters with ErrStopping.
+// close passes ErrStopping to all waiting callbacks, and to any that are added later.
 func (s *Stream) close() {
 	s.mu.Lock()
 	asks := s.waiters

@@ -8,10 +8,11 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// Limits for sweeps.
+// Limits for sweeps, which read many channels in a single pass over a stream.
 const (
-	// defaultSweepThreshold determines when the reader switches to a sweep. Once this many
-	// channels of one stream are waiting, the reader serves them all with a single sweep.
+	// defaultSweepThreshold determines when the reader switches to a sweep (a single pass
+	// over a stream). Once this many channels of one stream are waiting, the reader serves
+	// them all with one sweep.
 	//
 	// To read one channel, the server scans every message in the stream between the
 	// channel's first and last message (msgBlock.firstMatching in nats-server 2.15.2). That
@@ -19,8 +20,8 @@ const (
 	// per message. The break-even point is about 180 channels.
 	defaultSweepThreshold = 256
 	sweepPage             = 1000
-	maxSweepMessages      = 100_000  // channels that are further behind are read individually
-	maxSweepBytes         = 32 << 20 // above this total, channels are read individually
+	maxSweepMessages      = 100_000  // channels that are more than this many messages behind are read individually
+	maxSweepBytes         = 32 << 20 // if a sweep exceeds this many bytes, its channels are read individually
 )
 
 // A sweep completes the fetches of many channels by reading their stream once, starting at
@@ -33,11 +34,11 @@ const (
 type sweep struct {
 	reader *Reader
 	stream *Stream
-	// members is sorted by starting position.
+	// members holds the fetches that this sweep serves, sorted by starting position.
 	members   []*fetch
 	bySubject map[string]*fetch
 	cursor    uint64 // start of the next page, inclusive
-	started   bool   // a page has been read, so the next page must overlap it
+	started   bool   // true once a page has been read; each later page must overlap the previous one
 	bytes     int
 	attempts  int
 }
@@ -83,7 +84,8 @@ func (w *sweep) startInEpoch(members []*fetch, epoch string, err *status.Error) 
 	w.readFrom(0)
 }
 
-// readFrom starts sweeping for members[i:]. The earlier members are read individually.
+// readFrom starts a sweep for the fetches in w.members[i:]. The channels of the earlier
+// fetches are read individually.
 func (w *sweep) readFrom(i int) {
 	for _, f := range w.members[:i] {
 		f.readPage()
@@ -131,7 +133,7 @@ func (w *sweep) handleResponse(a streams.Response) {
 	}
 }
 
-// distributePage adds the messages of a page to the fetches of their channels.
+// distributePage passes each message in a page to the fetch for that message's channel.
 func (w *sweep) distributePage(page []streams.Message) {
 	for _, m := range page {
 		w.cursor, w.started = m.Seq, true

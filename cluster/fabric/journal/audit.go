@@ -19,11 +19,11 @@ type SegmentReport struct {
 	State     string            // open, fenced or sealed
 	Opened    uint64            // connections opened, according to the last batch
 	Closed    uint64            // connections closed, according to the last batch
-	Forgotten uint64            // connections whose opening was no longer in the journal when the node failed
+	Forgotten uint64            // connections whose open record had already expired when the node failed
 	Causes    map[string]uint64 // number of retained close records, by cause
 	First     time.Time         // time of the oldest retained batch
 	Last      time.Time         // time of the newest batch
-	Trimmed   bool              // the oldest batches were removed by the stream's retention limits
+	Trimmed   bool              // true if the stream's retention limits have removed the oldest batches
 	Faults    []string          // inconsistencies found; at most maxFaults
 }
 
@@ -92,8 +92,8 @@ func (j *Journal) scanLimited(ctx context.Context, from streams.Query, fn func(*
 // An auditor verifies one segment, record by record.
 type auditor struct {
 	SegmentReport
-	baseOpened uint64 // connections opened in batches that are no longer retained
-	baseClosed uint64 // connections closed in those batches
+	baseOpened uint64 // connections opened in batches that have been removed from the stream
+	baseClosed uint64 // connections closed in batches that have been removed from the stream
 	next       uint64 // expected number of the next batch
 	opened     uint64 // number assigned to the most recently opened connection
 	closed     uint64
@@ -163,7 +163,8 @@ func (b *auditor) markClosed(conn uint64) (before bool) {
 	return before
 }
 
-// verifyTotals verifies the totals.
+// verifyTotals checks that the segment's counts of opened, closed and expired connections
+// are consistent.
 func (b *auditor) verifyTotals() {
 	if b.Closed+b.Forgotten > b.Opened {
 		b.addFault("only %d connections were opened, but %d were closed and another %d expired from the journal", b.Opened, b.Closed, b.Forgotten)
@@ -196,7 +197,7 @@ func stateName(s clusterv1.JournalState) string {
 // that wrote it.
 type SessionRecord struct {
 	Segment
-	Writer string // node that wrote the record; differs from Node if another node recorded a loss
+	Writer string // ID of the node that wrote the record; normally the connection's own node, unless a peer recorded the connection as lost
 	Record *clusterv1.JournalRecord
 	Break  cause.Break // why the TCP connection failed; set only in close records
 	// Corrected is true if this close record replaces a node_lost record. This happens when
@@ -213,7 +214,7 @@ const maxSessionRecords = 1000
 // boolean result reports whether older records were omitted. SessionHistory blocks like
 // Audit and returns the same errors.
 func (j *Journal) SessionHistory(ctx context.Context, tenant, session string) (found []SessionRecord, more bool, err error) {
-	breaks := make(map[connKey]cause.Break) // only for this session's connections
+	breaks := make(map[connKey]cause.Break) // TCP failures of this session's connections
 	amended := make(map[connKey]*clusterv1.JournalRecord)
 	err = j.scanAll(ctx, func(b *storedBatch) error {
 		segment := Segment{b.batch.GetNode(), b.batch.GetIncarnation()}

@@ -6,13 +6,13 @@ import (
 )
 
 // RecordBreak records why a TCP connection failed. It is used when the reason becomes known
-// after the close was recorded. It does not block.
+// after the connection's close record was created. It does not block.
 //
 // The information is dropped and counted in Stats.Unexplained in these cases:
 //
 //   - The connection belongs to an earlier segment.
-//   - The record of the connection's opening has not been written yet.
-//   - The queue already contains Config.Queue TCP failures.
+//   - The connection's open record has not been written yet.
+//   - The number of queued TCP failures has reached Config.Queue.
 func (j *Journal) RecordBreak(t *Ticket, how cause.Break) {
 	j.mu.Lock()
 	ok := t.segment != nil && t.segment == j.current && len(j.breaks) < j.cfg.Queue

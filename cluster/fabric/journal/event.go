@@ -20,7 +20,7 @@ type SessionEvent struct {
 	Session    string `json:"session"`
 	User       string `json:"user,omitempty"`
 	Generation uint64 `json:"generation"`
-	// Node is the node that handles or handled the connection.
+	// Node is the ID of the node that served the connection.
 	Node   string `json:"node"`
 	TimeMs int64  `json:"time_ms"`
 	// AppClaims holds the token claims selected by auth.app_claims.

@@ -15,7 +15,7 @@ type holds struct {
 	current map[holdKey]bool     // channels currently subscribed
 	written map[holdKey]bool     // channels recorded as subscribed in the current segment
 	due     map[holdKey]struct{} // channels whose recorded state may be out of date
-	since   uint64               // lower bound on the stream sequence numbers of the subscription records
+	since   uint64               // no subscription record has a stream sequence number lower than this
 }
 
 // RecordSubscription records that this node has subscribed to or unsubscribed from a
@@ -60,7 +60,8 @@ func (h *holds) rewriteAll() {
 	}
 }
 
-// takeDue returns at most the given number of pending changes and marks them as written.
+// takeDue returns pending subscription changes, up to the given limit, and marks them as
+// written.
 func (h *holds) takeDue(most int) (all []*clusterv1.JournalHold) {
 	for key := range h.due {
 		if len(all) == most {
@@ -94,9 +95,9 @@ func (h *holds) undoTakeDue(all []*clusterv1.JournalHold) {
 	}
 }
 
-// refreshHolds rewrites the records of the current subscriptions to prevent them from
-// expiring. It does so only if the stream has started to remove old batches and the records
-// are in the older half of the stream.
+// refreshHolds rewrites the records of the current subscriptions to prevent the records
+// from expiring. It does so only if the stream has started to remove old batches and the
+// records are in the older half of the stream.
 func (j *Journal) refreshHolds(first, last uint64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

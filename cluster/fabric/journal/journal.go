@@ -32,9 +32,9 @@ const (
 
 // Config configures a Journal. Use DefaultConfig as a starting point.
 type Config struct {
-	// Require causes a connection to be rejected if its opening cannot be recorded within
-	// the time set by Wait. By default, the connection is accepted, and the record is
-	// written later.
+	// Require causes a connection to be rejected if its open record cannot be written
+	// within the time set by Wait. By default, the connection is accepted, and the record
+	// is written later.
 	Require bool
 	// Wait is how long a new connection waits for its opening to be recorded. The default
 	// is 1s. A shorter wait reduces the delay for clients when the stream is slow. A longer
@@ -63,10 +63,10 @@ type Config struct {
 	// EventRate is the maximum number of events that this node sends per second. The
 	// default is 5000. Excess events are dropped and counted in Stats.EventsDropped.
 	EventRate int
-	// OnFenced, if set, is called when another node considers this node dead and has fenced
-	// (locked) the segment of one of its incarnations. This node can no longer write to
-	// that segment. OnFenced is called once per incarnation, on a journal goroutine, and
-	// must not block.
+	// OnFenced, if set, is called when a peer has presumed this node dead and has fenced
+	// (locked) one of this node's journal segments. This node can no longer write to that
+	// segment. OnFenced is called once per incarnation, on a journal goroutine, and must
+	// not block.
 	OnFenced func(incarnation uint64)
 }
 
@@ -107,9 +107,9 @@ type Journal struct {
 	nonce        string // identifies the batches written by this process
 	stream       string // name of the JetStream stream
 	prefix       string // subject prefix of the JetStream API
-	subject      string // subject prefix of segments, with a trailing dot
+	subject      string // prefix of the journal segments' subjects, with a trailing dot
 	publisher    *bus.Publisher
-	events       string // subject prefix of events, with a trailing dot
+	events       string // prefix of the session events' subjects, with a trailing dot
 	isUp         func(server string) (up, known bool)
 	log          *conditions.Log
 	unusable     *conditions.Condition
@@ -119,8 +119,8 @@ type Journal struct {
 	retryKick    chan struct{} // interrupts writeLoop's backoff; capacity 1, never closed
 	timeoutKick  chan struct{} // wakes timeoutLoop; capacity 1, never closed
 	checkKick    chan struct{} // wakes checkLoop; capacity 1, never closed
-	scans        chan struct{} // semaphore for full scans; never closed
-	eventLimiter *rate.Limiter // limits the rate of events
+	scans        chan struct{} // semaphore that limits concurrent scans of the whole journal; never closed
+	eventLimiter *rate.Limiter // limits the rate of session events
 	count        journalCount
 	seals        sealCache
 
@@ -133,8 +133,8 @@ type Journal struct {
 	cancel  context.CancelCauseFunc
 	writing context.Context // canceled when the context passed to Close expires
 	abandon context.CancelCauseFunc
-	loops   sync.WaitGroup // timeoutLoop, checkLoop
-	writes  sync.WaitGroup // writeLoop
+	loops   sync.WaitGroup // tracks timeoutLoop and checkLoop
+	writes  sync.WaitGroup // tracks writeLoop
 	closing sync.Once
 
 	mu          sync.Mutex
@@ -145,7 +145,7 @@ type Journal struct {
 	corrections []*clusterv1.JournalRecord // unwritten corrections for earlier segments
 	opens       int                        // number of new connections whose records have not been written yet
 	inFlight    int                        // number of records in the batch being written
-	waiting     []waiter                   // connections that may still be waiting for their records, oldest first
+	waiting     []waiter                   // connections that may still be waiting for their records to be written, oldest first
 	skipWait    bool                       // set while the stream is failing, unless Config.Require is set
 	problem     error                      // why the stream is unusable, or nil
 	leaderless  streams.Leaderless         // when the stream lost its leader
@@ -153,18 +153,18 @@ type Journal struct {
 	checkedAt   time.Time                  // time of the last successful check
 }
 
-// segmentState is the write position in one of this node's segments.
+// segmentState holds the write position in one of this node's journal segments.
 type segmentState struct {
 	incarnation uint64
 	subject     string
 
 	// Owned by writeLoop.
 	seq            uint64 // stream sequence number of the last batch
-	number         uint64 // number of that batch within the segment
-	opened, closed uint64 // connections opened and closed, up to and including that batch
+	number         uint64 // number of the last batch within the segment
+	opened, closed uint64 // connections opened and closed, up to and including the last batch
 	missing        uint64 // number of written batches that are missing from the stream
 
-	sealed bool // another node has fenced the segment; guarded by Journal.mu
+	sealed bool // true if another node has blocked further writes to the segment; guarded by Journal.mu
 }
 
 // A Ticket represents one connection in the journal. It is deliberately small (32 bytes),
@@ -178,8 +178,8 @@ type Ticket struct {
 	network losses.Network // the client's network
 }
 
-// A waiter is a connection that is waiting, until a deadline, for its opening to be
-// recorded.
+// A waiter is a new connection that is waiting for its open record to be written. The wait
+// has a deadline.
 type waiter struct {
 	ticket *Ticket
 	due    time.Time
@@ -189,10 +189,10 @@ type waiter struct {
 type queuedRecord struct {
 	ticket   *Ticket
 	record   *clusterv1.JournalRecord
-	restores bool // queued by Restore; skipped if the connection is already in the current segment
+	restores bool // true if queued by Restore; such a record is skipped if its connection is already in the current segment
 }
 
-// Node holds the dependencies that a Journal needs from its node.
+// Node holds the dependencies that the server provides to a Journal.
 type Node struct {
 	ID, Prefix, JetStreamDomain string
 	Access                      bus.Access
@@ -364,8 +364,8 @@ func (j *Journal) handleConnect() {
 	wakeLoop(j.checkKick)
 }
 
-// wakeLoop signals a loop without blocking. A loop that is already running performs another
-// iteration.
+// wakeLoop wakes a background loop without blocking. If the loop is busy, it runs one more
+// iteration afterward.
 func wakeLoop(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

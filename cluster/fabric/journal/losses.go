@@ -19,10 +19,11 @@ type Cursor struct {
 // At returns a Cursor for the given time.
 func At(t time.Time) Cursor { return Cursor{time: t} }
 
-// Losses returns the connections that were lost on any node after the given cursor. It
-// returns at most the newest 2*losses.MaxLosses connections. It also returns the total
-// number of losses and the cursor for the following call. A node_lost record is omitted if
-// a later record in the same read shows that the connection was not actually lost.
+// Losses returns the connections that were lost on any node after the given cursor. The
+// result is limited to the newest 2*losses.MaxLosses connections. Losses also returns the
+// total number of lost connections and the cursor for the following call. A node_lost
+// record is omitted if a later record in the same read shows that the connection was not
+// actually lost.
 //
 // Losses blocks like Audit and returns the same errors. The returned cursor is valid even
 // after an error.

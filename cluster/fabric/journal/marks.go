@@ -14,8 +14,8 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// marksToken is the last part of the name of the marks stream. It cannot clash with a
-// channel class, because class names cannot contain "+".
+// marksToken ends the name of the stream that stores the positions of journal readers. It
+// cannot clash with the name of a channel class, because class names cannot contain "+".
 const marksToken = streams.JournalToken + "+MARKS"
 
 // maxMarkBytes is the size limit for one saved reader position (a mark). MaxMarksBytes is
@@ -45,7 +45,7 @@ type Marks struct {
 	loop      sync.WaitGroup
 
 	mu        sync.Mutex
-	replicas  streams.ReplicaSet // as of the last successful check; guarded by mu
+	replicas  streams.ReplicaSet // the stream's replicas as of the last successful check; guarded by mu
 	checkedAt time.Time          // time of the last successful check; guarded by mu
 	err       error              // why the stream is unusable, or nil; guarded by mu
 }
@@ -147,8 +147,9 @@ func (m *Marks) Load(ctx context.Context, reader string) (text []byte, number ui
 	return m.journal.lastMessage(ctx, m.stream, m.subject+reader)
 }
 
-// Save replaces the value that has the given sequence number. It returns the new sequence
-// number, or ErrMarkConflict if another node replaced the value first.
+// Save replaces a reader's saved value, which must still have the given sequence number. It
+// returns the new sequence number, or ErrMarkConflict if another node replaced the value
+// first.
 func (m *Marks) Save(ctx context.Context, reader string, text []byte, number uint64) (uint64, error) {
 	if !m.journal.link.IsConnected() {
 		return 0, status.ErrDown

@@ -61,7 +61,8 @@ func (j *Journal) lastMessage(ctx context.Context, stream, subject string) (data
 	if err != nil {
 		return nil, 0, err
 	}
-	// A direct get is unsuitable, because a lagging replica could respond to it.
+	// JetStream's direct get API is unsuitable here, because a lagging replica could
+	// respond.
 	m, err := j.link.Connection.RequestWithContext(ctx, j.prefix+"STREAM.MSG.GET."+stream, question)
 	if err != nil {
 		return nil, 0, fmt.Errorf("journal: %w", streams.ExplainError(err))
@@ -132,7 +133,8 @@ func (j *Journal) scanFrom(ctx context.Context, q streams.Query, fn func(*stored
 	}
 }
 
-// readPage reads one page with a direct get and retries if the read fails.
+// readPage reads one page of the journal with a JetStream direct get request. It retries if
+// the read fails.
 func (j *Journal) readPage(ctx context.Context, sub *nats.Subscription, inbox string, page int, q streams.Query) (streams.Response, error) {
 	var a streams.Response
 	for try := range pageTries {
@@ -153,8 +155,9 @@ func (j *Journal) readPage(ctx context.Context, sub *nats.Subscription, inbox st
 	return a, a.Err
 }
 
-// getPage requests one page. NATS may route the request to an unresponsive replica, so the
-// request is repeated until a response begins to arrive. Only that first response is used.
+// getPage requests one page of the journal. NATS may route the request to an unresponsive
+// replica, so getPage repeats the request until a response begins to arrive. Only that
+// first response is used.
 func (j *Journal) getPage(ctx context.Context, sub *nats.Subscription, reply string, request streams.Query) streams.Response {
 	question, err := json.Marshal(request)
 	if err != nil {

@@ -3,5 +3,6 @@ package journal
 // Refresh schedules an immediate check of the journal stream. It does not block.
 func (j *Journal) Refresh() { wakeLoop(j.checkKick) }
 
-// Refresh schedules an immediate check of the marks stream. It does not block.
+// Refresh schedules an immediate check of the stream that stores the readers' positions. It
+// does not block.
 func (m *Marks) Refresh() { wakeLoop(m.checkKick) }

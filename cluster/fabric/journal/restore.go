@@ -15,10 +15,10 @@ import (
 //   - If a connection is still open, the node records its opening again (see Restore).
 //   - If a connection has ended, the node writes a correction with the real cause and time.
 
-// Restore moves an open connection to the current segment. The record r describes the
-// connection's opening, and the journal assigns it a new connection number. Restore does
-// nothing if the connection is already in the current segment. It does not block. It must
-// not be called after RecordClose for the same connection.
+// Restore moves an open connection to the current journal segment. The record r describes
+// the connection's opening. The journal assigns a new number to the connection. Restore
+// does nothing if the connection is already in the current segment. It does not block. It
+// must not be called after RecordClose for the same connection.
 func (j *Journal) Restore(t *Ticket, r *clusterv1.JournalRecord) {
 	r.Kind, r.Network = clusterv1.JournalKind_JOURNAL_KIND_OPEN, uint64(t.network)
 	j.mu.Lock()
@@ -29,7 +29,8 @@ func (j *Journal) Restore(t *Ticket, r *clusterv1.JournalRecord) {
 
 // prepareRestore converts an entry queued by Restore to an ordinary record of a new
 // connection. It reports whether the record needs to be written. The connection's original
-// record was queued earlier, so its segment is already known. The caller must hold mu.
+// record was queued earlier, so the connection's segment is already known. The caller must
+// hold mu.
 func (j *Journal) prepareRestore(e *queuedRecord) bool {
 	t := e.ticket
 	if t.segment == j.current {
@@ -41,9 +42,10 @@ func (j *Journal) prepareRestore(e *queuedRecord) bool {
 	return true
 }
 
-// addCorrection queues a close record as a correction, because the connection's segment is
-// fenced and no longer accepts records. If Config.Queue is exceeded, the record is dropped,
-// and the recorded cause remains node_lost. The caller must hold mu.
+// addCorrection queues a close record as a correction, because another node has locked the
+// connection's segment against further writes. If the queue has reached the Config.Queue
+// limit, the record is dropped, and the recorded cause remains node_lost. The caller must
+// hold mu.
 func (j *Journal) addCorrection(e *queuedRecord) {
 	if len(j.corrections) >= j.cfg.Queue {
 		j.count.uncorrected.Add(1)
@@ -53,8 +55,8 @@ func (j *Journal) addCorrection(e *queuedRecord) {
 	j.corrections = append(j.corrections, e.record)
 }
 
-// takeCorrections removes and returns the corrections for one batch. The caller must hold
-// mu.
+// takeCorrections removes and returns as many queued corrections as fit in one batch. The
+// caller must hold mu.
 func (j *Journal) takeCorrections() []*clusterv1.JournalRecord {
 	n := min(len(j.corrections), journalBatch)
 	taken := j.corrections[:n:n]
@@ -84,10 +86,10 @@ func amendingRecords(b *clusterv1.JournalBatch) iter.Seq2[connKey, *clusterv1.Jo
 	}
 }
 
-// amendHistory applies amendments to the records of a session, so that a restored
-// connection appears as a single connection. The connection's node_lost record and the
-// record of its restoration are omitted. Its close record is changed to use the original
-// segment and connection number.
+// amendHistory applies later corrections to the records of a session, so that a connection
+// that was wrongly recorded as lost appears as a single connection. The connection's
+// node_lost record and the record of its restoration are omitted. Its close record is
+// changed to use the original segment and connection number.
 func amendHistory(found []SessionRecord, amended map[connKey]*clusterv1.JournalRecord) []SessionRecord {
 	first := make(map[connKey]connKey)
 	kept := found[:0]
@@ -117,10 +119,12 @@ func amendHistory(found []SessionRecord, amended map[connKey]*clusterv1.JournalR
 	return kept
 }
 
-// restoredCause is the key in Causes for connections that continue in a later segment.
+// restoredCause is the key in SegmentReport.Causes for connections that continue in a later
+// segment.
 const restoredCause = "restored"
 
-// amendCauses replaces node_lost in the cause counts with the causes from the amendments.
+// amendCauses corrects the counts of close causes. For each amended record, it counts the
+// given cause instead of node_lost.
 func (a *SegmentReport) amendCauses(amended []string) {
 	lost := cause.NodeLost.String()
 	for _, name := range amended[:min(uint64(len(amended)), a.Causes[lost])] {
@@ -131,7 +135,8 @@ func (a *SegmentReport) amendCauses(amended []string) {
 	}
 }
 
-// amendedCause returns an amendment's key in the cause counts.
+// amendedCause returns the key in SegmentReport.Causes under which an amending record is
+// counted.
 func amendedCause(r *clusterv1.JournalRecord) string {
 	if r.GetKind() == clusterv1.JournalKind_JOURNAL_KIND_OPEN {
 		return restoredCause

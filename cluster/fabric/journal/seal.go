@@ -33,11 +33,13 @@ const (
 	sealClaims = 256 << 10
 )
 
-// sealTries is the maximum number of attempts to seal a segment while other nodes are
-// writing to it. The node being fenced can write once every batchInterval.
+// sealTries is the maximum number of attempts to seal a journal segment while other nodes
+// are writing to it. Until the segment is locked, its owner can write once every
+// batchInterval.
 const sealTries = 20
 
-// sealCache caches the segments that are known to be sealed. Sealing is permanent.
+// sealCache remembers which journal segments are sealed. A sealed segment stays sealed, so
+// the entries never become stale.
 type sealCache struct {
 	mu    sync.Mutex
 	known map[Segment]bool // contains only segments that are still in the stream; guarded by mu
@@ -91,10 +93,10 @@ func (j *Journal) markSealed(c Segment) {
 	j.seals.known[c] = true
 }
 
-// Seal closes the segment of a dead node's incarnation. It records each open connection as
-// closed with the cause node_lost and returns the number of those connections. It fences
-// the segment first, so that the node cannot write to the segment even if the node is still
-// alive. Each connection is closed only once, even if several nodes seal a segment
+// Seal closes the journal segment of a dead node. It records each open connection as closed
+// with the cause node_lost and returns the number of those connections. It first fences
+// (locks) the segment, so that the node cannot write to the segment even if the node is
+// still alive. Each connection is closed only once, even if several nodes seal a segment
 // concurrently.
 //
 // Seal blocks until it finishes, ctx is done, or there have been too many conflicts with
@@ -111,9 +113,9 @@ func (j *Journal) Seal(ctx context.Context, c Segment) (closed int, err error) {
 	return closed, fmt.Errorf("journal: cannot seal segment %s/%d: too many conflicting writes", c.Node, c.Incarnation)
 }
 
-// sealOnce makes one attempt to seal a segment. It writes the fence first, because that
-// write is quick, and then writes the close records. It returns errConflict if another node
-// writes to the segment in the meantime.
+// sealOnce makes one attempt to seal a segment. It first writes a fence batch, which
+// quickly locks out the segment's owner, and then writes the close records. It returns
+// errConflict if another node writes to the segment in the meantime.
 func (j *Journal) sealOnce(ctx context.Context, c Segment) (closed int, err error) {
 	subject := j.subjectOf(c.Node, c.Incarnation)
 	last, err := j.lastBatch(ctx, subject)
@@ -138,9 +140,9 @@ func (j *Journal) sealOnce(ctx context.Context, c Segment) (closed int, err erro
 }
 
 // appendAsSealer appends a batch to a segment that is being sealed, directly after the
-// given last batch. It uses a new nonce, because the segment may belong to the current
-// process if other nodes considered the process dead. In that case, writeLoop must
-// recognize the batch as a fence rather than as one of its own batches.
+// batch given by last. It uses a new nonce, because this process may be sealing its own
+// segment after other nodes presumed it dead. In that case, writeLoop must recognize the
+// batch as a fence rather than as one of its own batches.
 func (j *Journal) appendAsSealer(ctx context.Context, subject string, last *storedBatch, records []*clusterv1.JournalRecord, state clusterv1.JournalState) (*storedBatch, error) {
 	b := last.batch
 	next := &clusterv1.JournalBatch{Node: b.GetNode(), Incarnation: b.GetIncarnation(), Number: b.GetNumber() + 1, TimeMs: time.Now().UnixMilli(),
@@ -183,8 +185,8 @@ func (j *Journal) findOpenRecords(ctx context.Context, subject string, through u
 	return left, nil
 }
 
-// closeAll appends a close record for each of the given connections, directly after the
-// given last batch. It then seals the segment.
+// closeAll appends a close record for each of the given connections and then seals the
+// segment. The records must directly follow the batch given by last.
 func (j *Journal) closeAll(ctx context.Context, c Segment, last *storedBatch, left []*clusterv1.JournalRecord) (closed int, err error) {
 	subject := j.subjectOf(c.Node, c.Incarnation)
 	for {
@@ -208,7 +210,7 @@ func (j *Journal) closeAll(ctx context.Context, c Segment, last *storedBatch, le
 	}
 }
 
-// firstBatch returns the leading records that fit in one batch.
+// firstBatch returns the longest prefix of the given records that fits in one batch.
 func firstBatch(left []*clusterv1.JournalRecord) []*clusterv1.JournalRecord {
 	size := 0
 	for i, r := range left {

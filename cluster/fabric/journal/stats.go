@@ -26,9 +26,9 @@ type Stats struct {
 	Batches    uint64 // batches written, including those appended to other nodes' segments
 	Records    uint64 // records written for this node's connections
 	Retries    uint64 // failed attempts to write a batch
-	Fenced     uint64 // close records that arrived after their segment was fenced
+	Fenced     uint64 // close records that arrived after another node had locked their segment
 	Sealed     uint64 // segments of failed nodes that this node has sealed
-	NodeLost   uint64 // connections recorded as lost while sealing the segments of failed nodes
+	NodeLost   uint64 // connections recorded as lost when this node sealed the segments of failed nodes
 	Events     uint64 // events sent to backends
 	// EventsDropped is the number of events dropped because Config.EventRate was exceeded,
 	// the publish queue was full, or NATS was down.
@@ -36,8 +36,8 @@ type Stats struct {
 	Unexplained   uint64 // TCP failures that could not be recorded
 	Uncorrected   uint64 // corrections of node_lost records that were dropped because the queue was full
 	Pending       int    // records waiting to be written
-	Waiting       int    // connections waiting for their opening to be recorded
-	Usable        bool   // the stream is writable
+	Waiting       int    // connections waiting for their open record to be written
+	Usable        bool   // true if the stream is writable
 	Err           error  // why the stream is not usable, or nil
 	Stream        string
 	Replicas      streams.ReplicaSet // the stream's replicas

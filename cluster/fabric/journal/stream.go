@@ -56,8 +56,8 @@ func (j *Journal) setReplicas(c streams.ReplicaSet) {
 	j.replicas, j.checkedAt = c, time.Now()
 }
 
-// Ready returns an error if Config.Require is set and the stream has been without a leader
-// for 30s. In that state, the node rejects all connections.
+// Ready returns an error if Config.Require is set and the journal stream has been without a
+// leader for 30s. In that state, the node rejects all connections.
 func (j *Journal) Ready() error {
 	if !j.cfg.Require {
 		return nil

@@ -11,12 +11,12 @@ import (
 
 // The journal can outlive a node's incarnation counter. The counter restarts at 1 in two
 // cases: the node's disk is empty, or the node has joined a new cluster on the same NATS
-// servers. The node then finds that its segment already exists.
+// servers. The node then finds that a segment with its incarnation number already exists.
 
-// IsTaken reports whether the segment for the given incarnation rejected the first batch
-// from this process. If so, the segment belongs to an earlier process. In that case, the
-// journal has not recorded any of this process's connections as closed, and all records
-// stay queued until the next call to Begin.
+// IsTaken reports whether the segment for the given incarnation belongs to an earlier
+// process. The journal detects this when the segment rejects the first batch from this
+// process. In that case, the journal has not recorded any of this process's connections as
+// closed, and all records stay queued until the next call to Begin.
 func (j *Journal) IsTaken(incarnation uint64) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -2,7 +2,8 @@ package journal
 
 import "time"
 
-// timeoutLoop releases the connections whose opening was not recorded within Config.Wait.
+// timeoutLoop ends the wait of each new connection whose open record was not written within
+// Config.Wait.
 func (j *Journal) timeoutLoop() {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
@@ -17,8 +18,8 @@ func (j *Journal) timeoutLoop() {
 	}
 }
 
-// releaseDue releases the connections whose wait has timed out. It returns the time until
-// the next timeout.
+// releaseDue calls the callbacks of the connections that have timed out waiting for their
+// records to be written. It returns the time until the next timeout.
 func (j *Journal) releaseDue(now time.Time) time.Duration {
 	for {
 		done, next := j.takeDue(now)
@@ -52,10 +53,10 @@ func (j *Journal) takeDue(now time.Time) (done func(error), next time.Duration) 
 	return done, 0
 }
 
-// stopWaiting releases all waiting connections when the stream loses its leader, because an
-// election takes several seconds. Connections are not released while the stream is waiting
-// to be created, because creation is much quicker. If Config.Require is set, connections
-// continue to wait, because they would otherwise have to be rejected.
+// stopWaiting is called when the stream loses its leader. It lets all waiting connections
+// proceed, because an election takes several seconds. Connections do keep waiting while the
+// stream is being created, because creation is much quicker. They also keep waiting if
+// Config.Require is set, because they would otherwise have to be rejected.
 func (j *Journal) stopWaiting() {
 	j.mu.Lock()
 	j.skipWait = !j.cfg.Require && len(j.replicas.Replicas) > 0
@@ -63,13 +64,14 @@ func (j *Journal) stopWaiting() {
 	wakeLoop(j.timeoutKick)
 }
 
-// dropWaiting removes the oldest waiter. The caller must hold mu.
+// dropWaiting removes the oldest entry from the list of waiting connections. The caller
+// must hold mu.
 func (j *Journal) dropWaiting() {
 	j.waiting[0] = waiter{}
 	j.waiting = j.waiting[1:]
 }
 
-// releaseTicket calls the callback of a connection whose opening has been recorded.
+// releaseTicket calls a connection's callback after its open record has been written.
 func (j *Journal) releaseTicket(t *Ticket) {
 	j.mu.Lock()
 	done := t.done
@@ -80,5 +82,5 @@ func (j *Journal) releaseTicket(t *Ticket) {
 	}
 }
 
-// releaseAll releases all connections that are still waiting when the journal closes.
+// releaseAll ends the wait of all remaining connections when the journal closes.
 func (j *Journal) releaseAll() { j.releaseDue(time.Now().Add(2 * j.cfg.Wait)) }

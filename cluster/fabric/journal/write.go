@@ -30,7 +30,7 @@ const (
 	journalRetryMax   = time.Second
 )
 
-// A batch is a group of records from one segment that is being written.
+// A batch is a group of records that are being written together to one segment.
 type batch struct {
 	segment *segmentState
 	entries []*queuedRecord
@@ -38,7 +38,8 @@ type batch struct {
 	message *clusterv1.JournalBatch
 }
 
-// errFenced indicates that another node has fenced this node's segment.
+// errFenced indicates that another node has locked this node's segment against further
+// writes.
 var errFenced = errors.New("another node has locked this node's segment of the session journal")
 
 // writeLoop appends the queued records, one batch at a time. After Close is called, it
@@ -152,8 +153,9 @@ func (j *Journal) pop() *queuedRecord {
 }
 
 // dropFenced removes entries from the front of the queue if they cannot be written
-// unchanged. It turns close records for a fenced segment into corrections. It also discards
-// unnecessary entries queued by Restore. The caller must hold mu.
+// unchanged. If a close record belongs to a segment that another node has locked, the
+// record becomes a correction. dropFenced also discards unnecessary entries queued by
+// Restore. The caller must hold mu.
 func (j *Journal) dropFenced() {
 	for len(j.queue) > 0 {
 		if j.queue[0].restores && !j.prepareRestore(j.queue[0]) {
@@ -172,8 +174,8 @@ func (e *queuedRecord) isOpen() bool {
 	return e.record.GetKind() == clusterv1.JournalKind_JOURNAL_KIND_OPEN
 }
 
-// add appends a record to the batch. If the record is for a new connection, it is assigned
-// the segment's next connection number.
+// add appends a record to the batch. If the record opens a connection, add assigns the
+// segment's next connection number to that connection.
 func (b *batch) add(e *queuedRecord) {
 	if e.isOpen() {
 		e.ticket.segment = b.segment
@@ -196,7 +198,8 @@ func (b *batch) buildMessage(j *Journal) *batch {
 	return b
 }
 
-// write appends a batch, retrying until it succeeds, the segment is fenced, or ctx is done.
+// write appends a batch to the journal. It retries until it succeeds, another node locks
+// the segment, or ctx is done.
 func (j *Journal) write(ctx context.Context, b *batch) {
 	if b == nil {
 		return
@@ -244,7 +247,7 @@ func (j *Journal) appendOwn(ctx context.Context, c *segmentState, m *clusterv1.J
 	if err != nil {
 		return err
 	}
-	if c.missing > 0 { // a quorum accepted the append, which confirms the loss
+	if c.missing > 0 { // a quorum accepted the append, which confirms that the missing batches are lost
 		j.log.Error("the journal stream lost records written by this node; a NATS server may have lost power", "stream", j.stream, "batches", c.missing)
 	}
 	c.seq, c.number, c.opened, c.closed, c.missing = seq, m.GetNumber(), m.GetOpened(), m.GetClosed(), 0
@@ -253,8 +256,8 @@ func (j *Journal) appendOwn(ctx context.Context, c *segmentState, m *clusterv1.J
 
 // resolveConflict determines why a segment does not end with this node's most recent batch.
 // If the stream is missing batches, writing continues after the last batch in the stream.
-// Missing batches do not prove a loss yet, because a NATS server that was paused may
-// wrongly act as the leader. The next append shows whether they were really lost.
+// The missing batches may still exist, because a NATS server that was paused may wrongly
+// act as the leader. The next append shows whether they were really lost.
 func (j *Journal) resolveConflict(ctx context.Context, c *segmentState, m *clusterv1.JournalBatch) (uint64, error) {
 	last, err := j.lastBatch(ctx, c.subject)
 	if err != nil {
@@ -281,7 +284,7 @@ var errConflict = errors.New("the last record in this node's journal segment has
 // JetStream API error codes, from errors.json in nats-server.
 const (
 	apiWrongLast     = 10071 // wrong last sequence
-	apiWrongLastFast = 10164 // same error, but without the actual sequence number
+	apiWrongLastFast = 10164 // same as apiWrongLast, but the error omits the actual sequence number
 )
 
 // isWrongLast reports whether err is a JetStream "wrong last sequence" error.
@@ -318,8 +321,8 @@ func (j *Journal) append(ctx context.Context, subject string, seq uint64, m *clu
 	return 0, streams.ExplainError(err)
 }
 
-// finishBatch is called after a batch has been written. It releases the batch's waiting
-// connections and sends its events.
+// finishBatch is called after a batch has been written. It notifies the connections that
+// were waiting for the batch, and sends the corresponding session events.
 func (j *Journal) finishBatch(b *batch) {
 	j.count.records.Add(uint64(len(b.entries)))
 	j.mu.Lock()
@@ -350,9 +353,9 @@ func (j *Journal) requeue(b *batch) {
 	}
 }
 
-// handleFenced abandons a segment that another node has fenced. The other node records the
-// segment's connections as closed. The new connections in b were never written, so they are
-// recorded in the next segment.
+// handleFenced abandons a segment that another node has locked. The other node records the
+// segment's connections as closed. The open records in batch b were never written, so they
+// go into the next segment.
 func (j *Journal) handleFenced(b *batch) {
 	j.mu.Lock()
 	b.segment.sealed = true

@@ -26,7 +26,7 @@ const (
 type Error struct {
 	Code      uint32 // HTTP status code
 	Message   string // shown to the client, so it must not reveal internals
-	Temporary bool   // the operation can be retried
+	Temporary bool   // true if the operation can be retried
 	// FromService is true if the error came from a service rather than from the node or
 	// NATS.
 	FromService bool

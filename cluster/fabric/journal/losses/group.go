@@ -14,36 +14,39 @@ import (
 )
 
 const (
-	// MaxLosses is the maximum number of losses that Groups analyzes. If there are more
-	// losses, Groups uses only the newest.
+	// MaxLosses is the maximum number of lost connections that Groups analyzes. If there
+	// are more, Groups uses only the newest.
 	MaxLosses = 20_000
-	// A group must contain at least leastLosses losses and at least 1/leastShare of all
-	// losses. Smaller groups are treated as coincidences.
+	// leastLosses is the minimum number of lost connections in a group. A group must also
+	// contain at least 1/leastShare of all lost connections. Smaller groups are treated as
+	// coincidences.
 	leastLosses, leastShare = 10, 100
-	// A network is considered the cause of one kind of loss only if it accounts for at
-	// least 1/networkShare of those losses. The threshold is needed because a node failure
-	// disconnects some clients in every large network.
+	// A client network is blamed for one kind of connection failure only if it accounts for
+	// at least 1/networkShare of those failures. The threshold is needed because a node
+	// failure disconnects some clients in every large network.
 	networkShare = 20
-	// maxPoints limits the cost of clustering, which compares every pair of points of the
-	// same kind and provider. Above the limit, points are merged by coarsening durations
-	// first, then ignoring nodes, and finally coarsening networks.
+	// maxPoints limits the cost of clustering, which compares every pair of points with the
+	// same kind of failure and the same network provider. If there are more points, they
+	// are merged in stages: durations are rounded, then nodes are ignored, and finally
+	// networks are widened.
 	maxPoints = 2000
 	// The constant "finest" is the initial number of buckets for each doubling of the
 	// connection lifetime. After "coarsest" rounds of merging, each point covers a
 	// provider's entire address range.
 	finest, coarsest = 8, 7
-	// Two losses are neighbors if their distance is at most maxDistance.
+	// Two lost connections are neighbors for clustering if their distance is at most
+	// maxDistance.
 	maxDistance = 0.3
 )
 
-// Group describes a set of similar losses.
+// Group describes a set of connections that were lost in similar ways.
 type Group struct {
 	Count    int
 	Code     cause.Code
 	End      cause.End
-	Network  netip.Prefix   // common network of the clients; invalid if there is none
-	Nodes    map[string]int // number of losses per node
-	From, To time.Time      // times of the first and last loss
+	Network  netip.Prefix   // network that the clients have in common; an invalid Prefix if there is none
+	Nodes    map[string]int // number of lost connections per node
+	From, To time.Time      // times of the first and last disconnect
 	Shortest time.Duration  // 5th percentile of the connection lifetimes
 	Longest  time.Duration  // 95th percentile of the connection lifetimes; negative if unknown
 
@@ -51,17 +54,17 @@ type Group struct {
 	// 5% and the latest 5%.
 	Spread time.Duration
 	// Successive is true if many of the connections started after many others had ended. In
-	// that case, a single event cannot explain all of the losses.
+	// that case, a single event cannot explain all of the disconnects.
 	Successive bool
 }
 
-// kind describes how a connection ended. A group contains losses of only one kind.
+// kind describes how a connection ended. All connections in a group have the same kind.
 type kind struct {
 	code cause.Code
 	end  cause.End
 }
 
-// A point represents all losses that differ only in when they happened.
+// A point represents a set of lost connections that differ only in when they ended.
 type point struct {
 	kind
 	network  Network
@@ -69,9 +72,10 @@ type point struct {
 	duration int // bucket number for a lifetime of about 2^(duration/steps) seconds
 }
 
-// Groups clusters similar losses and returns the groups, largest first. It first looks for
-// networks with unusually many losses. It then clusters the remaining losses without regard
-// to network, because a failed node would otherwise produce one group per network.
+// Groups clusters similar lost connections and returns the groups, largest first. It first
+// looks for client networks with unusually many disconnects. It then clusters the remaining
+// connections without regard to network, because a failed node would otherwise produce one
+// group per network.
 func Groups(all []Loss) []Group {
 	if len(all) > MaxLosses {
 		all = slices.Clone(all)
@@ -109,9 +113,9 @@ func Groups(all []Loss) []Group {
 	return groups
 }
 
-// clusterLosses runs DBSCAN on losses of one kind. It returns the groups and the ungrouped
-// losses. If byNetwork is true, all losses must belong to one provider, and their networks
-// affect the distance.
+// clusterLosses runs DBSCAN on lost connections that ended in the same way. It returns the
+// groups and the ungrouped connections. If byNetwork is true, all clients must belong to
+// one network provider, and their networks affect the distance.
 func clusterLosses(k kind, all []Loss, least int, byNetwork bool) (groups []Group, left []Loss) {
 	if len(all) < least {
 		return nil, all
@@ -139,8 +143,8 @@ func clusterLosses(k kind, all []Loss, least int, byNetwork bool) (groups []Grou
 	return groups, left
 }
 
-// mergePoints merges equivalent losses into points. It also returns the resulting number of
-// buckets for each doubling of the connection lifetime.
+// mergePoints merges equivalent lost connections into points for clustering. It also
+// returns the resulting number of buckets for each doubling of the connection lifetime.
 func mergePoints(k kind, all []Loss, byNetwork bool) (points map[point][]Loss, steps float64) {
 	for coarse := 0; ; coarse++ {
 		points, steps = make(map[point][]Loss), float64(max(1, finest>>coarse))
@@ -180,8 +184,8 @@ func gowerDistance(a, b *point, steps float64) float64 {
 }
 
 // dbscan clusters n points and returns the indexes in each cluster. The weight function
-// returns the number of losses in a point. A point forms a cluster with its neighbors if
-// their total weight reaches the given minimum.
+// returns the number of lost connections that a point represents. A point forms a cluster
+// with its neighbors if their total weight reaches the given minimum.
 func dbscan(n, least int, weight func(int) int, near func(i, j int) bool) (groups [][]int) {
 	around := func(i int) (list []int, total int) {
 		for j := range n {
@@ -223,11 +227,12 @@ func dbscan(n, least int, weight func(int) int, near func(i, j int) bool) (group
 	return groups
 }
 
-// summarizeGroup summarizes the losses in a group, which must not be empty.
+// summarizeGroup builds a Group from a list of lost connections. The list must not be
+// empty.
 func summarizeGroup(k kind, of []Loss, byNetwork bool) Group {
 	g := Group{Count: len(of), Code: k.code, End: k.end, Nodes: map[string]int{}, From: of[0].Time, To: of[0].Time}
 	lived := make([]time.Duration, len(of))
-	began, ended := make([]time.Duration, len(of)), make([]time.Duration, len(of)) // relative to the first loss
+	began, ended := make([]time.Duration, len(of)), make([]time.Duration, len(of)) // relative to the first disconnect
 	differ := Network(0)
 	for i, l := range of {
 		g.Nodes[l.Node]++
@@ -274,8 +279,8 @@ func (g Group) Node() string {
 	return ""
 }
 
-// A group's connections count as lost simultaneously if its Spread does not exceed this
-// constant.
+// The connections in a group are considered to have ended simultaneously if Group.Spread
+// does not exceed this duration.
 const instant = 5 * time.Second
 
 // isSimultaneous reports whether the connections ended at the same time.
@@ -289,10 +294,11 @@ func (g Group) hasUniformLifetime() bool {
 	return g.Shortest >= time.Second && g.Longest < g.Shortest*3/2 && !g.isSimultaneous() && g.End != cause.EndNodeLost
 }
 
-// suggestsTimeout reports whether a timeout explains a uniform lifetime at least as well as
-// a single event would. This applies only to connections that were closed from the client's
+// suggestsTimeout reports whether a timeout is a plausible reason why the connections all
+// lasted about the same time. A timeout must explain this at least as well as a single
+// event would. The test applies only to connections that were closed from the client's
 // side. The node detects dead connections with timers that run from the start of each
-// connection. Connections closed by the node therefore have uniform lifetimes whatever the
+// connection. Connections closed by the node therefore have similar lifetimes whatever the
 // cause.
 func (g Group) suggestsTimeout() bool {
 	return (g.End == cause.EndFIN || g.End == cause.EndReset) && g.Spread >= g.Longest-g.Shortest
@@ -305,8 +311,8 @@ func (g Group) IsSignificant() bool {
 	return g.Network.IsValid() || g.hasUniformLifetime() || g.isSimultaneous() || g.End != cause.EndFIN && g.End != cause.EndReset && g.Node() != ""
 }
 
-// Key returns an identifier for the group. The identifier stays the same as long as similar
-// losses continue.
+// Key returns an identifier for the group. The identifier stays the same as long as
+// connections keep failing in the same way.
 func (g Group) Key() string {
 	key := g.Code.String() + " " + g.End.String()
 	if g.Network.IsValid() {

@@ -27,7 +27,7 @@ type Loss struct {
 	Lifetime time.Duration // lifetime of the connection; negative if unknown
 }
 
-// IsLoss reports whether a connection that ended with the given cause is a loss.
+// IsLoss reports whether the given cause means that a connection ended unexpectedly.
 func IsLoss(code cause.Code) bool {
 	row := cause.Of(code)
 	switch row.Code {
@@ -89,8 +89,8 @@ func (n Network) prefix(bits int) netip.Prefix {
 	return p
 }
 
-// prefixLengths returns the prefix lengths of a provider's range and of a single network,
-// for the address family of n.
+// prefixLengths returns two prefix lengths for the address family of n. The first is for a
+// provider's address range, and the second is for a single network.
 func (n Network) prefixLengths() (near, whole int) {
 	if n>>48<<48 == mark6 {
 		return near6, bits6
