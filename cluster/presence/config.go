@@ -26,12 +26,12 @@ type Config struct {
 	// Batch is how long changes are collected before they are sent. The default is 20ms. A
 	// join is reported within two such intervals, plus the latency of two NATS messages.
 	Batch time.Duration
-	// Refresh is how often a node sends its checksum to the owner of a key when nothing has
-	// changed. The default is 10s. A node is considered lost if it does not send any
-	// messages for three intervals.
+	// Refresh is how often a node sends a checksum of its sessions to the nodes that
+	// maintain their member lists, even when nothing has changed. The default is 10s. A
+	// node is considered lost if it does not send any messages for three intervals.
 	Refresh time.Duration
-	// Settle is how long the new owner of a key may wait for all nodes to report their
-	// sessions before it starts responding. The default is 3s.
+	// Settle is how long a node that has taken over a member list may wait for all nodes to
+	// report their sessions before it starts responding. The default is 3s.
 	Settle time.Duration
 	// RequestTimeout is the timeout for a Members request. The default is 2s.
 	RequestTimeout time.Duration

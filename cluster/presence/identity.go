@@ -8,14 +8,16 @@ import (
 )
 
 // An identity describes the user of a session. It consists of the user ID, optionally
-// followed by a NUL byte and the public claims. Using a single string saves memory, because
-// member lists store one identity per member and most members do not have public claims.
+// followed by a NUL byte and the user's public token claims. Using a single string saves
+// memory, because member lists store one identity per member and most members do not have
+// public claims.
 //
 // Checksums include only the user ID, so that they also match on older nodes, which do not
 // support public claims.
 type identity string
 
-// separator cannot occur in a user ID (see names.CheckUser) or in JSON.
+// separator divides the user ID from the public claims. It cannot occur in a user ID (see
+// names.CheckUser) or in JSON.
 const separator = "\x00"
 
 func identityOf(user string, claims []byte) identity {

@@ -42,7 +42,7 @@ func (k key) ringPosition() uint64 {
 	return ring.Key(k.tenant, "channel/"+k.channel)
 }
 
-// An entry is one session under one key.
+// An entry identifies one session's membership in a channel or in a user's session list.
 type entry struct {
 	key
 	session string
@@ -69,8 +69,9 @@ func hashStrings(texts ...string) uint64 {
 	return d.Sum64()
 }
 
-// digest returns a claim's contribution to a checksum. For a user key, the digest includes
-// the start time, which determines the order of the user's sessions.
+// digest returns the hash that this membership contributes to a checksum. For an entry in a
+// user's session list, the hash includes the start time, which determines the order of the
+// user's sessions.
 func (e entry) digest(since int64) uint64 {
 	if e.user == "" {
 		return hashStrings("claim", e.tenant, e.channel, e.user, e.session)

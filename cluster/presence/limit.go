@@ -9,7 +9,7 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// A session is a connected session of a user.
+// A session holds the details that are needed to enforce the per-user session limit.
 type session struct {
 	id    string
 	since int64 // start time of the session's newest connection

@@ -11,37 +11,38 @@ import (
 // limit of 1 MiB.
 const (
 	maxPart   = 256 << 10
-	claimCost = 32 // size of an encoded claim, excluding the names in it
+	claimCost = 32 // size of an encoded membership report, excluding the names in it
 )
 
-// local holds this node's claims and watches, and tracks which of them have been sent to
-// each owner. It does not perform I/O or read the clock.
+// local holds this node's memberships (claims) and watched channels. It tracks which of
+// them have been sent to each node that owns a member list. It does not perform I/O or read
+// the clock.
 type local struct {
 	config         Config
 	owners         *ownership
 	held           map[entry]*localClaim
-	watched        map[key]int // number of watchers per key
+	watched        map[key]int // number of local watchers per channel
 	feeds          map[string]*feed
-	mirrorChecksum func(key) checksum // returns the mirror's checksum for a watched channel
+	mirrorChecksum func(key) checksum // returns the checksum of this node's copy of a watched channel's member list
 }
 
-// A localClaim is one session's claim and the connections that hold it. A session that
-// reconnects to the same node briefly has two connections.
+// A localClaim records one membership of a local session and the connections that hold that
+// membership. A session that reconnects to the same node briefly has two connections.
 type localClaim struct {
 	identity
-	since       int64 // when the newest connection (for a user) or the first (for a channel) started, in Unix ms
+	since       int64 // start time in Unix ms of the newest connection (user lists) or the first connection (channel lists)
 	generations []uint64
 }
 
-// A feed holds the state of the updates sent to one owner.
+// A feed tracks the updates that this node sends to one owner of member lists.
 type feed struct {
-	checksum  // checksum that the owner should compute after applying the pending changes
+	checksum  // checksum that the receiving node should compute after applying the pending changes
 	claims    []*clusterv1.Claim
 	watches   []*clusterv1.Watch
-	resendAll bool      // all claims and watches must be sent again
+	resendAll bool      // true if all memberships and watched channels must be sent again
 	index     uint64    // ring index included in the last message
 	sentAt    time.Time // when the last message was sent
-	repeat    bool      // resend the checksum once, because the last message contained changes
+	repeat    bool      // true if the checksum must be resent once, because the last message contained changes
 }
 
 func newLocal(c Config, ch *ownership, of func(key) checksum) *local {
@@ -50,8 +51,8 @@ func newLocal(c Config, ch *ownership, of func(key) checksum) *local {
 	return l
 }
 
-// setOwnership switches to a new view of the ring. If the owners or the nodes have changed,
-// it schedules a full resend.
+// setOwnership switches to a new view of the ring. If the owners of the member lists or the
+// set of nodes have changed, it schedules a resend of this node's full state.
 func (l *local) setOwnership(ch *ownership) {
 	same := l.owners != nil && l.owners.fingerprint == ch.fingerprint
 	l.owners = ch
@@ -74,8 +75,8 @@ func (l *local) setOwnership(ch *ownership) {
 	}
 }
 
-// feedFor returns the feed to the owner of k. If the owner is down, changes are discarded
-// until the ring changes.
+// feedFor returns the update feed for the node that owns k. If that node is down, changes
+// are discarded until the ring changes.
 func (l *local) feedFor(k key) *feed {
 	if s := l.feeds[l.owners.owner(k)]; s != nil {
 		return s
@@ -83,8 +84,9 @@ func (l *local) feedFor(k key) *feed {
 	return new(feed)
 }
 
-// addClaim records a connection's claim. For a user key, each new connection makes the session
-// the user's newest session, even if an older connection still exists.
+// addClaim records a connection's membership in a channel or in a user's session list. In a
+// user's list, each new connection makes its session the user's newest session, even if an
+// older connection still exists.
 func (l *local) addClaim(e entry, id identity, generation uint64, now time.Time) {
 	h, s := l.held[e], l.feedFor(e.key)
 	switch {
@@ -110,8 +112,8 @@ func (l *local) addClaim(e entry, id identity, generation uint64, now time.Time)
 	s.queueClaim(claimOf(e, h, clusterv1.ClaimState_CLAIM_STATE_UNSPECIFIED))
 }
 
-// removeClaim removes a connection's claim. The state parameter indicates whether the session
-// left deliberately or lost its connection.
+// removeClaim removes a connection's membership. The state parameter indicates whether the
+// session left deliberately or lost its connection.
 func (l *local) removeClaim(e entry, generation uint64, state clusterv1.ClaimState) {
 	h := l.held[e]
 	if h == nil {
@@ -130,7 +132,7 @@ func (l *local) removeClaim(e entry, generation uint64, state clusterv1.ClaimSta
 	s.queueClaim(claimOf(e, h, state))
 }
 
-// watch adds a watcher of k on this node and reports whether it is the first watcher.
+// watch adds a local watcher for the channel k and reports whether it is the first watcher.
 func (l *local) watch(k key) (first bool) {
 	l.watched[k]++
 	if first = l.watched[k] == 1; first {
@@ -141,7 +143,8 @@ func (l *local) watch(k key) (first bool) {
 	return first
 }
 
-// unwatch removes a watcher of k and reports whether it was the last watcher.
+// unwatch removes a local watcher for the channel k and reports whether it was the last
+// watcher.
 func (l *local) unwatch(k key) (last bool) {
 	l.watched[k]--
 	if last = l.watched[k] == 0; last {
@@ -153,21 +156,24 @@ func (l *local) unwatch(k key) (last bool) {
 	return last
 }
 
-// requestFullList requests the full member list of a watched channel from its owner.
+// requestFullList requests the full member list of a watched channel from the node that
+// owns the list.
 func (l *local) requestFullList(k key) {
 	if l.watched[k] > 0 {
 		l.feedFor(k).queueWatch(l.watchOf(k))
 	}
 }
 
-// scheduleResend schedules all of this node's claims and watches for an owner to be sent again.
+// scheduleResend arranges for this node's memberships and watched channels to be sent again
+// to the given owner node.
 func (l *local) scheduleResend(owner string) {
 	if s := l.feeds[owner]; s != nil {
 		s.resendAll = true
 	}
 }
 
-// queueClaim queues a change, unless a full resend makes it unnecessary.
+// queueClaim queues a membership change, unless a pending resend of the full state makes it
+// unnecessary.
 func (s *feed) queueClaim(c *clusterv1.Claim) {
 	if !s.resendAll || c.GetState() == clusterv1.ClaimState_CLAIM_STATE_LEFT { // in a full resend, a deliberate leave would look like a lost connection
 		s.claims = append(s.claims, c)
@@ -180,7 +186,7 @@ func (s *feed) queueWatch(w *clusterv1.Watch) {
 	}
 }
 
-// isDue reports whether a message to the owner is due.
+// isDue reports whether it is time to send a message to the feed's owner node.
 func (s *feed) isDue(now time.Time, index uint64, c Config) bool {
 	since := now.Sub(s.sentAt)
 	return s.resendAll || len(s.claims)+len(s.watches) > 0 || s.index < index || s.repeat && since >= retryInterval || since >= c.Refresh
@@ -192,7 +198,7 @@ type envelope[M any] struct {
 	message M
 }
 
-// flush returns the messages that are due to be sent to owners.
+// flush returns the messages that are due to be sent to the nodes that own member lists.
 func (l *local) flush(now time.Time) (out []envelope[*clusterv1.Claims]) {
 	everything := l.fullState()
 	for _, node := range l.owners.live {
@@ -222,7 +228,8 @@ func (l *local) flush(now time.Time) (out []envelope[*clusterv1.Claims]) {
 	return out
 }
 
-// fullState returns all claims and watches for each owner that needs a full resend.
+// fullState returns this node's memberships and watched channels for each owner node that
+// needs them all again.
 func (l *local) fullState() map[string]*feed {
 	all := map[string]*feed{}
 	for node, s := range l.feeds {
@@ -246,7 +253,8 @@ func (l *local) fullState() map[string]*feed {
 	return all
 }
 
-// splitIntoMessages splits claims and watches into messages. It returns at least one message.
+// splitIntoMessages divides the given memberships and watched channels among as many
+// messages as necessary. It returns at least one message.
 func splitIntoMessages(claims []*clusterv1.Claim, watches []*clusterv1.Watch) []*clusterv1.Claims {
 	part, bytes := new(clusterv1.Claims), 0
 	parts := []*clusterv1.Claims{part}

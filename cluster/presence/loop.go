@@ -80,7 +80,7 @@ func (s *Service) tick(now time.Time) {
 	s.flush(now)
 }
 
-// handleReconnect schedules a full resend after a NATS outage.
+// handleReconnect schedules a resend of this node's full state after a NATS outage.
 func (s *Service) handleReconnect(now time.Time) {
 	s.registry.renewLeases(now)
 	s.mu.Lock()
@@ -105,8 +105,8 @@ func (s *Service) refreshRing(now time.Time) {
 	s.local.setOwnership(ch)
 }
 
-// flush sends pending changes to owners and to watching nodes. It also completes any
-// requests whose results are available.
+// flush sends pending changes to the nodes that own member lists and to the nodes that
+// watch them. It also completes any requests whose results are available.
 func (s *Service) flush(now time.Time) {
 	s.refreshRing(now)
 	s.mu.Lock()
@@ -128,7 +128,7 @@ func (s *Service) flush(now time.Time) {
 	s.updateSizes()
 }
 
-// sendRoll sends a Roll message to a node, which may be this node.
+// sendRoll sends a member list message (a Roll) to a node, which may be this node.
 func (s *Service) sendRoll(l envelope[*clusterv1.Roll]) {
 	cluster, incarnation := s.deps.Self()
 	l.message.ClusterId, l.message.Node, l.message.Incarnation = cluster, s.config.NodeID, incarnation
@@ -190,7 +190,7 @@ func (s *Service) handleClaims(now time.Time, m *clusterv1.Claims) {
 	}
 }
 
-// handleRoll handles a message from an owner.
+// handleRoll handles a message from a node that owns member lists.
 func (s *Service) handleRoll(now time.Time, m *clusterv1.Roll) {
 	if m.GetAnswer() != 0 {
 		s.handleResponse(m)
@@ -221,14 +221,14 @@ func (s *Service) handleRoll(now time.Time, m *clusterv1.Roll) {
 	}
 }
 
-// deliver reports a change to the Sink.
+// deliver reports a change in a channel's members to the Sink.
 func (s *Service) deliver(c change) {
 	if !c.isEmpty() {
 		s.deps.Sink.PresenceChanged(c.tenant, c.channel, forClients(c.joined), forClients(c.left))
 	}
 }
 
-// updateSizes stores the current sizes for Stats.
+// updateSizes records the current sizes of the service's tables for Stats.
 func (s *Service) updateSizes() {
 	st := Stats{Rolls: len(s.registry.rolls), Settling: !s.registry.stable}
 	for _, n := range s.registry.nodes {

@@ -35,10 +35,10 @@ type membersRequest struct {
 	key
 	due    time.Time
 	done   func(members []*clientv1.Member, total int, err error)
-	sentAt time.Time // when the request was last sent to the owner; zero if it has not been sent
+	sentAt time.Time // when the request was last sent to the node that owns the list; zero if it has not been sent
 }
 
-// Members requests the members of a channel and calls done once with the member list and
+// Members requests the list of sessions in a channel. It calls done once with the list and
 // the total number of members. The list is sorted by session ID. It contains up to 1000
 // members, or fewer if their public claims are large. For a watched channel, the result is
 // consistent with the PresenceChanged calls made so far.
@@ -91,8 +91,8 @@ func (s *Service) finishRequest(id uint64, members []*clusterv1.RollMember, tota
 	q.done(forClients(members), total, err)
 }
 
-// findMembers returns the members if they are available locally. Otherwise it sends a
-// request to the owner, unless a request was sent recently.
+// findMembers returns a channel's members if they are available locally. Otherwise it sends
+// a request to the node that owns the list, unless a request was sent recently.
 func (s *Service) findMembers(now time.Time, id uint64, q *membersRequest) (members []*clusterv1.RollMember, total int, ok bool) {
 	s.mu.Lock()
 	watched := s.mirror.channels[q.key] != nil
@@ -128,8 +128,8 @@ func (s *Service) handleGet(m *clusterv1.RollGet) {
 	s.sendRoll(envelope[*clusterv1.Roll]{m.GetNode(), r})
 }
 
-// handleResponse completes a request with the owner's response. If the owner is not ready,
-// the request stays pending and is retried.
+// handleResponse completes a Members request with the response from the node that owns the
+// list. If that node is not ready, the request stays pending and is retried.
 func (s *Service) handleResponse(r *clusterv1.Roll) {
 	if s.requests[r.GetAnswer()] == nil || r.GetRefused() != "" || len(r.GetChannels()) != 1 {
 		return

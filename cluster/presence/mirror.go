@@ -19,16 +19,16 @@ type mirror struct {
 
 // A mirroredRoll is this node's copy of one channel's member list.
 type mirroredRoll struct {
-	members  map[string]identity // members according to the owner, keyed by session ID
-	checksum                     // checksum of members
-	// The "absent" map holds the members that were reported to clients but have not yet
-	// appeared in the new owner's list.
+	members  map[string]identity // members as reported by the node that owns the list, keyed by session ID
+	checksum                     // checksum of the member list
+	// The "absent" map holds the members that were reported to clients but are still
+	// missing from the list after it moved to a new owner node.
 	absent      map[string]absentee
 	owner       string // the node that sent the last list or change
-	current     bool   // the copy is in sync, so incremental changes can be applied
-	known       bool   // a full list has been received at least once
+	current     bool   // true if this copy is in sync, so that incremental changes can be applied
+	known       bool   // true once a full list has been received
 	requestedAt time.Time
-	// staged collects a full list that arrives in several parts.
+	// staged collects a full member list that arrives in several messages.
 	staged map[string]identity
 }
 
@@ -62,11 +62,11 @@ func (m *mirror) checksumOf(k key) checksum {
 	if r := m.channels[k]; r != nil && r.known {
 		return r.checksum
 	}
-	return checksum{count: ^uint32(0)} // does not match any real list, so the owner sends the full list
+	return checksum{count: ^uint32(0)} // this checksum matches no real list, so the owner node will send the full list
 }
 
-// setOwnership switches to a new view of the ring. If the owners have changed, all watches
-// are resent and every owner responds.
+// setOwnership switches to a new view of the ring. If the member lists have new owners,
+// this node resends all of its watch requests and every owner responds.
 func (m *mirror) setOwnership(ch *ownership, now time.Time) {
 	same := ch.fingerprint == m.owners.fingerprint
 	m.owners = ch
@@ -78,8 +78,9 @@ func (m *mirror) setOwnership(ch *ownership, now time.Time) {
 	}
 }
 
-// applyUpdate applies an owner's message about a channel. The second result is true if the
-// copy is out of sync and the caller should request the full list.
+// applyUpdate applies an update from the node that owns a channel's member list. The second
+// result is true if the local copy is out of sync and the caller should request the full
+// list.
 func (m *mirror) applyUpdate(now time.Time, from string, c *clusterv1.RollChannel) (ch change, lacks bool) {
 	k := key{tenant: c.GetTenant(), channel: c.GetChannel()}
 	ch.key = k
@@ -122,9 +123,10 @@ func (r *mirroredRoll) shouldRequest(now time.Time) bool {
 	return true
 }
 
-// installStaged replaces the members with the staged list. Members that are missing from
-// the list are reported as having left. If the owner has changed, the missing members are
-// first given a grace period, because their claims may not have reached the new owner yet.
+// installStaged replaces a channel's members with the full list that has just been
+// received. Members that are missing from the list are reported as having left. If the list
+// has a new owner node, the missing members are first given a grace period, because their
+// nodes may not have reported them to the new owner yet.
 func (m *mirror) installStaged(now time.Time, from string, r *mirroredRoll, fresh bool, ch *change) {
 	for _, session := range slices.Sorted(maps.Keys(r.members)) {
 		id := r.members[session]
@@ -200,9 +202,10 @@ func (m *mirror) tick(now time.Time) (changes []change, lacking []key) {
 	return changes, lacking
 }
 
-// list returns the total member count and at most the given number of members, sorted by
-// session ID. The result matches what has been reported to this node's clients. The boolean
-// result is false until an owner has sent the full list.
+// list returns a channel's members, sorted by session ID and truncated to the given limit.
+// It also returns the total number of members. The result matches what has been reported to
+// this node's clients. The boolean result is false until the node that owns the list has
+// sent it in full.
 func (m *mirror) list(k key, most int) (first []*clusterv1.RollMember, total int, ok bool) {
 	r := m.channels[k]
 	if r == nil || !r.known {

@@ -8,8 +8,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// An ownership maps keys to their owners and lists the live nodes, according to one view of
-// the ring. It is immutable.
+// An ownership determines which node maintains each member list, and which nodes are live,
+// according to one view of the ring. It is immutable.
 type ownership struct {
 	self        string
 	view        *ring.View

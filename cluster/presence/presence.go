@@ -22,8 +22,9 @@ type Gossip interface {
 	Connected() bool
 }
 
-// A Sink receives the presence events for this node's clients. Its methods and the
-// callbacks of Members are called in order on a single goroutine. They may block.
+// A Sink receives the presence events for this node's clients. The Sink's methods and the
+// callbacks passed to Service.Members are called in order on a single goroutine. They may
+// block.
 type Sink interface {
 	// PresenceChanged reports the members that have joined and left a watched channel.
 	PresenceChanged(tenant, channel string, joined, left []*clientv1.Member)
@@ -45,10 +46,10 @@ type Deps struct {
 	Logger *slog.Logger
 }
 
-// A Service implements presence on one node. It reports the node's sessions to the owners
-// of their keys. It also maintains the member lists that the node owns and mirrors the
-// lists that the node's clients watch. Its methods are safe for concurrent use. Only Close
-// blocks.
+// A Service implements presence on one node. It reports the node's sessions to the nodes
+// that own the corresponding member lists. It also maintains the lists that this node owns
+// and keeps copies of the lists that this node's clients watch. Its methods are safe for
+// concurrent use. Only Close blocks.
 type Service struct {
 	// Immutable after Open.
 	config Config
@@ -60,9 +61,9 @@ type Service struct {
 	cancel context.CancelFunc
 	done   chan struct{} // closed when loop exits
 
-	dropped            atomic.Uint64 // messages dropped because the queue was full
-	repairs, evictions atomic.Uint64 // see Stats
-	waiting            atomic.Int64  // pending Members requests, including newRequests
+	dropped            atomic.Uint64 // messages dropped because the incoming queue was full
+	repairs, evictions atomic.Uint64 // counters for Stats.Repairs and Stats.Evictions
+	waiting            atomic.Int64  // number of pending Members requests, including those in newRequests
 
 	// Owned by loop.
 	registry  *registry
@@ -85,7 +86,7 @@ type inbound struct {
 	data    []byte
 }
 
-// Indexes into the subjects array. Its elements are the suffixes that follow "node.<id>" in
+// Indexes into the subjects array. The array holds the suffixes that follow "node.<id>" in
 // the subjects that a node listens on.
 const (
 	onClaims = iota
@@ -96,8 +97,8 @@ const (
 var subjects = [...]string{onClaims: ".claims", onRoll: ".roll", onGet: ".rollget"}
 
 // maxInbound is the maximum number of queued messages from other nodes. Further messages
-// are dropped and counted. The checksum in the next message reveals the loss and triggers a
-// resend.
+// are dropped and counted. The checksum in the next message reveals that a message is
+// missing and triggers a resend.
 const maxInbound = 4096
 
 // Open starts a Service, which runs until Close is called. It fails if the configuration is
@@ -184,8 +185,8 @@ func (s *Service) Leave(tenant, channel, session, user string, generation uint64
 	s.updateLocal(func() { s.local.removeClaim(entry{k, session}, generation, state) })
 }
 
-// keyOf returns the key for a claim. The second result is false for a user key if there is
-// no session limit or the client is anonymous.
+// keyOf returns the key of a channel's member list or a user's session list. For a user's
+// list, the second result is false if there is no session limit or the client is anonymous.
 func (s *Service) keyOf(tenant, channel, user string) (k key, counts bool) {
 	if channel != "" {
 		return key{tenant: tenant, channel: channel}, true
@@ -228,7 +229,7 @@ func (s *Service) updateLocal(f func()) {
 func (s *Service) wake() {
 	select {
 	case s.kick <- struct{}{}:
-	default: // already signaled
+	default: // a wakeup is already pending
 	}
 }
 
@@ -243,15 +244,15 @@ func (s *Service) enqueue(m inbound) {
 
 // Stats is a snapshot of a Service's sizes and counters.
 type Stats struct {
-	Claims    int    // channel and user memberships reported for this node's sessions
+	Claims    int    // memberships of this node's sessions in channels and in users' session lists
 	Watched   int    // channels that this node's clients watch
-	Rolls     int    // session lists of channels and users that this node maintains
+	Rolls     int    // number of session lists (one per channel or user) that this node maintains
 	Members   int    // memberships recorded in the lists that this node maintains
 	Waiting   int    // pending Members requests
 	Dropped   uint64 // messages from other nodes dropped because the queue was full
 	Repairs   uint64 // requests to resend the full state after a checksum mismatch
 	Evictions uint64 // sessions on this node that were ended by the per-user session limit
-	Settling  bool   // waiting for other nodes' claims after a ring change
+	Settling  bool   // true while waiting for other nodes to report their sessions after a ring change
 }
 
 // Stats returns the current statistics. It may be called at any time.

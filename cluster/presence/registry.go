@@ -8,38 +8,39 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// A registry maintains the session lists (rolls) for the keys that this node owns. It
-// builds the lists from the claims of all nodes. It does not perform I/O or read the clock.
+// A registry maintains the session lists (rolls) of the channels and users that this node
+// owns. It builds the lists from the membership reports (claims) of all nodes. It does not
+// perform I/O or read the clock.
 //
-// The registry also stores claims for keys that this node does not own, because the sender
-// may be using a newer ring. If the sender's ring is actually older, those claims are
-// removed when the sender next resends its full state.
+// The registry also stores reports for lists that this node does not own, because the
+// sender may be using a newer ring. If the sender's ring is actually older, those reports
+// are removed when the sender next resends its full state.
 type registry struct {
 	config      Config
 	owners      *ownership
 	rolls       map[key]*roll
 	nodes       map[string]*source
-	views       []*ownership // the last settled view (nil at first) and all later views
-	index       uint64       // index of the first ring with the current owners
-	changedAt   time.Time    // when the owners last changed
-	stable      bool         // all nodes have sent their claims, or Config.Settle has elapsed
+	views       []*ownership // the last fully reported ring view (nil at first), followed by all later views
+	index       uint64       // index of the first ring version that assigned the lists to their current owners
+	changedAt   time.Time    // when the assignment of lists to nodes last changed
+	stable      bool         // true once all nodes have reported their sessions or Config.Settle has elapsed
 	dirty       map[key]*roll
-	losses      []loss // lost claims, oldest first; they expire in this order
+	losses      []loss // memberships in their grace period, oldest first, which is also the order of expiry
 	overLimit   map[key]*roll
-	overLimitAt time.Time     // when overLimit was last processed
-	recent      map[key]*roll // recently changed rolls whose checksum is still being repeated
-	repeatedAt  time.Time     // when recent was last processed
+	overLimitAt time.Time     // when the users over the session limit were last rechecked
+	recent      map[key]*roll // recently changed lists whose checksums are still being resent
+	repeatedAt  time.Time     // when the checksums of recently changed lists were last resent
 }
 
-// A roll holds the sessions under one key.
+// A roll lists the sessions of one channel or one user.
 type roll struct {
-	members  map[string]*member // keyed by session
-	checksum                    // checksum of members
+	members  map[string]*member // keyed by session ID
+	checksum                    // checksum of the member list
 	// The "was" map holds the previous state of each session that has changed since the
 	// last flush.
 	was      map[string]priorState
 	watchers map[string]*watcher
-	ready    bool // this node owns the key, and all nodes have sent their claims
+	ready    bool // true if this node owns the list and all nodes have reported their sessions
 	// The checksum is resent with exponential backoff, because the last update may be lost,
 	// and there may not be a later update to reveal the loss.
 	repeats  int
@@ -51,13 +52,13 @@ type priorState struct {
 	identity
 }
 
-// A watcher is a node that watches a roll.
+// A watcher is a node that receives the changes to a member list.
 type watcher struct {
-	has     checksum // checksum that the watcher reported when it started watching
-	current bool     // the watcher has been sent the full list and all later changes
+	has     checksum // checksum of the watching node's copy when it started watching
+	current bool     // true if the watching node has been sent the full list and all later changes
 }
 
-// A member is one session in a roll.
+// A member is one session in the list of a channel or a user.
 type member struct {
 	identity
 	claims []claim
@@ -67,27 +68,29 @@ type member struct {
 type claim struct {
 	node  string
 	since int64     // start time of the connection, in Unix milliseconds
-	lost  time.Time // when the claim was lost; zero if it is still active
+	lost  time.Time // when the connection or its node was lost; zero if the session is still connected
 }
 
-// A loss is a lost claim that expires unless it is renewed within the grace period.
+// A loss is a membership whose connection or node has failed. The membership expires unless
+// it is renewed within the grace period.
 type loss struct {
 	entry
 	node string
 	at   time.Time
 }
 
-// A source holds the claims and watches received from one node.
+// A source holds the memberships and watched channels that one node has reported.
 type source struct {
 	incarnation uint64
-	checksum                    // checksum of the node's claims and watches
-	held        map[entry]int64 // start time of each claim
+	checksum                    // checksum of the node's memberships and watched channels
+	held        map[entry]int64 // start time of each membership
 	watched     map[key]struct{}
 	index       uint64    // index of the ring that the node uses
 	lastMessage time.Time // when the node's last message arrived
-	inSync      bool      // the node's last checksum matched
-	requestedAt time.Time // when a full resend was last requested
-	// During a full resend, these sets hold the claims and watches received so far.
+	inSync      bool      // true if the node's last checksum matched the local checksum
+	requestedAt time.Time // when the node was last asked to resend its full state
+	// While the node resends its full state, these sets hold the memberships and watched
+	// channels received so far.
 	resentClaims  map[entry]struct{}
 	resentWatches map[key]struct{}
 }
@@ -97,7 +100,7 @@ func newRegistry(c Config, ch *ownership, now time.Time) *registry {
 		dirty: map[key]*roll{}, overLimit: map[key]*roll{}, recent: map[key]*roll{}}
 }
 
-// ensureRoll returns the roll for a key, creating it if necessary.
+// ensureRoll returns the session list for a key. It creates the list if necessary.
 func (r *registry) ensureRoll(k key) *roll {
 	ro := r.rolls[k]
 	if ro == nil {
@@ -108,7 +111,7 @@ func (r *registry) ensureRoll(k key) *roll {
 }
 
 // hasOwnedSinceSettled reports whether this node has owned k continuously since the last
-// time that all nodes had sent their claims.
+// time that all nodes had reported their sessions.
 func (r *registry) hasOwnedSinceSettled(k key) bool {
 	for _, c := range r.views {
 		if c == nil || c.owner(k) != c.self {
@@ -120,8 +123,8 @@ func (r *registry) hasOwnedSinceSettled(k key) bool {
 
 func (r *registry) isOwnerOf(k key) bool { return r.owners.owner(k) == r.owners.self }
 
-// applyClaims applies a message from a node and reports whether the caller should request a
-// full resend.
+// applyClaims applies a node's report of its sessions. It returns true if the caller should
+// ask that node to resend its full state.
 func (r *registry) applyClaims(now time.Time, m *clusterv1.Claims) (lacks bool) {
 	node := m.GetNode()
 	if r.owners.hasEnded(node, m.GetIncarnation()) {
@@ -217,12 +220,12 @@ func (r *registry) applyWatch(node string, s *source, w *clusterv1.Watch) {
 func (r *registry) unwatch(node string, k key) {
 	if ro := r.rolls[k]; ro != nil {
 		delete(ro.watchers, node)
-		r.dirty[k] = ro // flush deletes the roll if it is now unused
+		r.dirty[k] = ro // flush deletes the list if it is now unused
 	}
 }
 
-// finishResend completes a full resend. Claims that were missing from the resend are marked
-// as lost. Watches that were missing are removed.
+// finishResend is called after a node has resent its full state. Memberships that the node
+// did not resend start their grace period. Watches that it did not resend are removed.
 func (r *registry) finishResend(now time.Time, node string, s *source) {
 	if s.resentClaims == nil {
 		return
@@ -257,8 +260,8 @@ func (r *registry) markChanged(k key, ro *roll, session string) {
 	r.dirty[k] = ro
 }
 
-// addClaim adds a claim or renews a lost claim. The user's most recently reported public
-// claims replace any earlier values.
+// addClaim adds a membership, or renews one that is in its grace period. The user's most
+// recently reported public token claims replace any earlier values.
 func (r *registry) addClaim(node string, e entry, id identity, since int64) {
 	ro := r.ensureRoll(e.key)
 	r.markChanged(e.key, ro, e.session)
@@ -277,8 +280,8 @@ func (r *registry) addClaim(node string, e entry, id identity, since int64) {
 	p.claims[i] = claim{node: node, since: since}
 }
 
-// removeClaim removes the claim of a session that has left deliberately. It also removes
-// the session's lost claims on other nodes.
+// removeClaim removes the membership of a session that has left deliberately. It also
+// removes the session's entries for other nodes if they are in their grace period.
 func (r *registry) removeClaim(node string, e entry) {
 	r.removeMatching(e, func(c claim) bool { return c.node == node || !c.lost.IsZero() })
 }
@@ -299,7 +302,7 @@ func (r *registry) removeMatching(e entry, which func(claim) bool) {
 	}
 }
 
-// markLost starts the grace period of a claim.
+// markLost starts the grace period of a membership whose connection or node has failed.
 func (r *registry) markLost(now time.Time, node string, e entry) {
 	ro := r.rolls[e.key]
 	if ro == nil || ro.members[e.session] == nil {
@@ -314,7 +317,8 @@ func (r *registry) markLost(now time.Time, node string, e entry) {
 	}
 }
 
-// dropNode marks all claims of a node as lost and removes its watches.
+// dropNode starts the grace period of every membership that a node reported. It also stops
+// sending updates to that node.
 func (r *registry) dropNode(now time.Time, node string) {
 	s := r.nodes[node]
 	for e := range s.held {
@@ -346,18 +350,19 @@ func (r *registry) setOwnership(now time.Time, ch *ownership) {
 	for k, ro := range r.rolls {
 		if !r.isOwnerOf(k) {
 			ro.ready = false
-			clear(ro.watchers) // the watchers switch to the new owner
+			clear(ro.watchers) // the watching nodes switch to the list's new owner
 			r.dirty[k] = ro
 		}
 	}
 }
 
 // maxViews is the maximum number of ring views that are retained during a rapid series of
-// ring changes. If there are more views, all keys are treated as newly owned.
+// ring changes. If there are more views, this node treats all of its lists as newly
+// assigned.
 const maxViews = 8
 
-// isSettled reports whether every live node has sent its claims for the current ring, or
-// Config.Settle has elapsed.
+// isSettled reports whether every live node has reported its sessions for the current ring,
+// or Config.Settle has elapsed.
 func (r *registry) isSettled(now time.Time) bool {
 	if now.Sub(r.changedAt) >= r.config.Settle {
 		return true
@@ -370,8 +375,8 @@ func (r *registry) isSettled(now time.Time) bool {
 	return true
 }
 
-// tick expires lost claims and unresponsive nodes. Once the ring has settled, it marks
-// rolls as ready.
+// tick removes unresponsive nodes and the memberships whose grace period has ended. It
+// marks the session lists as ready once the wait for other nodes' reports is over.
 func (r *registry) tick(now time.Time) {
 	for _, node := range slices.Sorted(maps.Keys(r.nodes)) {
 		if node != r.owners.self && now.Sub(r.nodes[node].lastMessage) > r.config.lease() {
@@ -390,8 +395,8 @@ func (r *registry) tick(now time.Time) {
 	}
 }
 
-// renewLeases treats every node as if it had just sent a message. It also restarts the
-// resending of checksums, because watchers may have missed updates.
+// renewLeases treats every node as if it had just sent a message. It also starts resending
+// checksums, because the nodes that watch member lists may have missed updates.
 func (r *registry) renewLeases(now time.Time) {
 	for _, s := range r.nodes {
 		s.lastMessage = now
@@ -403,7 +408,7 @@ func (r *registry) renewLeases(now time.Time) {
 	}
 }
 
-// expireLost removes the lost claims whose grace period has ended.
+// expireLost removes the memberships whose grace period has ended.
 func (r *registry) expireLost(now time.Time) {
 	n := 0
 	for ; n < len(r.losses) && now.Sub(r.losses[n].at) >= r.config.Grace; n++ {
@@ -413,9 +418,9 @@ func (r *registry) expireLost(now time.Time) {
 	r.losses = slices.Delete(r.losses, 0, n)
 }
 
-// listMembers returns the total member count of k and at most the given number of members,
-// sorted by session ID. The boolean result is false if this node does not own the key or is
-// still waiting for other nodes' claims.
+// listMembers returns the members of k, sorted by session ID and truncated to the given
+// limit. It also returns the total number of members. The boolean result is false if this
+// node does not own the list or is still waiting for other nodes to report their sessions.
 func (r *registry) listMembers(k key, most int) (first []*clusterv1.RollMember, total int, ok bool) {
 	if !r.hasOwnedSinceSettled(k) {
 		return nil, 0, false

@@ -9,7 +9,7 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// An outbox collects the Roll messages to send to other nodes.
+// An outbox collects the member list messages (Rolls) to send to other nodes.
 type outbox struct {
 	out   []envelope[*clusterv1.Roll]
 	open  map[string]int // index in outbox.out of the message being built for each node
@@ -29,8 +29,8 @@ func (p *outbox) messageFor(node string, size int) *clusterv1.Roll {
 	return p.out[i].message
 }
 
-// flush returns the messages that are due. The messages contain eviction requests and
-// updates for watchers.
+// flush returns the messages that are due to be sent. They contain requests to evict
+// sessions, as well as updates for the nodes that watch member lists.
 func (r *registry) flush(now time.Time) []envelope[*clusterv1.Roll] {
 	p := &outbox{open: map[string]int{}, bytes: map[string]int{}}
 	for _, k := range slices.SortedFunc(maps.Keys(r.dirty), key.compare) {
@@ -68,7 +68,8 @@ func (ro *roll) changesSinceFlush() (joined []*clusterv1.RollMember, left []stri
 	return joined, left
 }
 
-// updateWatchers sends each watcher the changes that it needs, or the full list.
+// updateWatchers sends either the latest changes or the full member list to each watching
+// node.
 func (r *registry) updateWatchers(now time.Time, p *outbox, k key, ro *roll, joined []*clusterv1.RollMember, left []string) {
 	for _, node := range slices.Sorted(maps.Keys(ro.watchers)) {
 		w := ro.watchers[node]
@@ -76,7 +77,7 @@ func (r *registry) updateWatchers(now time.Time, p *outbox, k key, ro *roll, joi
 		case w.current && len(joined)+len(left) > 0:
 			p.addUpdate(node, k, ro, false, false, joined, left)
 		case !w.current && w.has == ro.checksum:
-			p.addUpdate(node, k, ro, false, false, nil, nil) // checksum only
+			p.addUpdate(node, k, ro, false, false, nil, nil) // send only the checksum
 		case !w.current:
 			p.addUpdate(node, k, ro, true, now.Sub(r.changedAt) < r.config.Grace, ro.sortedMembers(), nil)
 		}
@@ -86,11 +87,11 @@ func (r *registry) updateWatchers(now time.Time, p *outbox, k key, ro *roll, joi
 }
 
 // maxRepeats is the number of times that a checksum is resent. The interval doubles each
-// time, so the resends span about 30s. If 10% of messages are lost, a watcher misses fewer
-// than one update in a million. A missed update is detected at the next change.
+// time, so the resends span about 30s. If 10% of messages are lost, a watching node misses
+// fewer than one update in a million. A missed update is detected at the next change.
 const maxRepeats = 6
 
-// repeatChecksums resends the checksums of recently changed rolls.
+// repeatChecksums resends the checksums of recently changed member lists.
 func (r *registry) repeatChecksums(now time.Time, p *outbox) {
 	if now.Sub(r.repeatedAt) < tickEvery {
 		return

@@ -54,7 +54,7 @@ var (
 	ErrLeaderless   = errors.New("has no leader")
 	errTimeout      = errors.New("request timed out; the stream may have no leader")
 	errNoAPI        = errors.New("JetStream is disabled or has no leader yet")
-	ErrNotConnected = errors.New("this node is not connected to NATS") // the link logs the cause
+	ErrNotConnected = errors.New("this node is not connected to NATS") // the cause is logged by bus.Link
 )
 
 // isLeaderError reports whether err indicates that there is no leader, as opposed to a
@@ -111,8 +111,8 @@ func Prefix(prefix string) string { return "HW_" + prefix + "_" }
 
 // Stream limits.
 const (
-	// DuplicateWindow is how long NATS retains a Nats-Msg-Id for deduplication. It equals
-	// the NATS default.
+	// DuplicateWindow is how long NATS retains a Nats-Msg-Id for deduplication. The value
+	// is the same as the NATS default.
 	DuplicateWindow = 2 * time.Minute
 	MaxReplicas     = 5 // limit imposed by nats-server
 	// MinMaxAge is the shortest allowed retention. It is more than twice the interval
@@ -121,6 +121,6 @@ const (
 	MinMaxAge = 2 * time.Minute
 )
 
-// JournalToken is the last part of the name of the journal stream. Channel classes must not
-// use it as their name.
+// JournalToken is the last part of the name of the journal stream. No channel class may use
+// this value as its name.
 const JournalToken = "JOURNAL"

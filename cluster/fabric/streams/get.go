@@ -38,9 +38,10 @@ type Message struct {
 	Data  []byte
 }
 
-// Query is a direct get request (JSApiMsgGetRequest in nats-server). It requests up to
-// Batch messages starting at Seq or From, restricted to the subject NextFor if that is set.
-// Alternatively, it requests the last message of each subject in MultiLast.
+// Query is a JetStream direct get request (JSApiMsgGetRequest in nats-server). It requests
+// up to Batch messages, starting at the sequence number Seq or the time From. If NextFor is
+// set, only messages on that subject are returned. Alternatively, a Query requests the last
+// message of each subject in MultiLast.
 type Query struct {
 	Seq       uint64     `json:"seq,omitempty"`
 	From      *time.Time `json:"start_time,omitempty"` // must be nil if Seq is set
@@ -54,7 +55,7 @@ type Query struct {
 type Response struct {
 	Messages []Message // in sequence order; empty if none matched
 	Pending  uint64    // number of matching messages that were not returned
-	UpTo     uint64    // for MultiLast, the stream's last sequence number; 0 if nothing matched
+	UpTo     uint64    // the stream's last sequence number, for a MultiLast query; 0 if nothing matched
 	Err      *status.Error
 }
 
@@ -63,8 +64,8 @@ type ResponseBuilder struct {
 	Headers func(nats.Header) (*clientv1.Sender, map[string]string) // parses the sender and tags; may be nil
 
 	messages []Message
-	last     uint64 // sequence number of the last element of messages
-	broken   bool   // part of the response was lost
+	last     uint64 // sequence number of the last message received so far
+	broken   bool   // true if part of the response was lost
 }
 
 // Add processes the next NATS message of the response. After the final message, Add returns

@@ -14,9 +14,9 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// A Keeper maintains one stream. On the leader node it creates the stream and keeps its
-// configuration up to date. On other nodes it only reads the stream's state. It is not safe
-// for concurrent use.
+// A Keeper maintains one stream. On the leader node it creates the stream and keeps the
+// stream's configuration up to date. On other nodes it only reads the stream's state. A
+// Keeper is not safe for concurrent use.
 type Keeper struct {
 	// Immutable after the first call to Reconcile.
 	Name         string
@@ -26,8 +26,9 @@ type Keeper struct {
 	IsLeader     func() bool  // reports whether this node creates and updates streams
 	ReplicaCount int          // configured replica count; if 0, the replica policy chooses
 	Replicas     ReplicaPolicy
-	// Want returns the given configuration, updated with hawser's settings other than the
-	// name and the replica count. It preserves any other settings made by the operator.
+	// Want returns the given configuration with hawser's settings applied. It does not set
+	// the name or the replica count, and it preserves any other settings made by the
+	// operator.
 	Want func(have jetstream.StreamConfig) jetstream.StreamConfig
 	// IsUsable reports whether a stream can be used even though it does not have the
 	// desired configuration. If IsUsable is nil, any configuration is usable.
@@ -68,7 +69,7 @@ func (k *Keeper) Reconcile(ctx context.Context, now time.Time) (*jetstream.Strea
 	case isSame(have, want):
 		return info, nil
 	case !k.IsLeader() && (k.IsUsable == nil || k.IsUsable(have, want)):
-		return info, nil // the leader node updates the limits
+		return info, nil // only the leader node updates the stream's limits
 	case !k.IsLeader():
 		return nil, fmt.Errorf("stream %s is not configured for hawser; waiting for the leader node to update it", k.Name)
 	case have.Storage != want.Storage:
@@ -76,7 +77,7 @@ func (k *Keeper) Reconcile(ctx context.Context, now time.Time) (*jetstream.Strea
 	}
 	changed, err := k.createOrUpdateStream(ctx, now, want, have.Replicas, k.API().UpdateStream, "")
 	if HasCode(err, CodeMoving) && (k.IsUsable == nil || k.IsUsable(have, want)) {
-		return info, nil // NATS cannot change the replica count during a move; retry at a later check
+		return info, nil // NATS cannot change the replica count while a replica is being moved, so retry at a later check
 	}
 	if err == nil && !isSame(have, changed.Config) {
 		k.Log.Info("stream updated", "stream", k.Name, "replicas", changed.Config.Replicas)
@@ -84,7 +85,8 @@ func (k *Keeper) Reconcile(ctx context.Context, now time.Time) (*jetstream.Strea
 	return changed, err
 }
 
-// resendInterval is the interval between repeated info requests within one check.
+// resendInterval is how often a request for stream information is repeated during one
+// check.
 const resendInterval = time.Second
 
 // fetchStream requests information about the stream repeatedly until one request completes.
@@ -120,8 +122,8 @@ func (k *Keeper) Update(ctx context.Context, to jetstream.StreamConfig) (*jetstr
 	return changed.CachedInfo(), nil
 }
 
-// ReplicaSetAt returns the state of the replicas according to info, which was fetched at
-// the given time.
+// ReplicaSetAt returns the state of the stream's replicas according to info. The time
+// argument is when info was fetched.
 func (k *Keeper) ReplicaSetAt(info *jetstream.StreamInfo, now time.Time) ReplicaSet {
 	return ReplicaSetOf(info, k.rate.Next(info.State, now))
 }
@@ -139,9 +141,10 @@ func isSame(a, b jetstream.StreamConfig) bool {
 	return reflect.DeepEqual(a, b)
 }
 
-// createOrUpdateStream creates or updates the stream by calling the send function. If another stream uses
-// the same subjects, it removes the subjects from that stream and tries again. On
-// success, it logs the given message unless the message is empty.
+// createOrUpdateStream creates or updates the stream by calling the send function. If
+// another stream uses the same subjects, createOrUpdateStream removes the subjects from
+// that stream and tries again. On success, it logs the given message unless the message is
+// empty.
 func (k *Keeper) createOrUpdateStream(ctx context.Context, now time.Time, want jetstream.StreamConfig, least int,
 	send func(context.Context, jetstream.StreamConfig) (jetstream.Stream, error), done string) (*jetstream.StreamInfo, error) {
 	stream, err := k.Replicas.Apply(ctx, now, k.ReplicaCount, least, want, send)

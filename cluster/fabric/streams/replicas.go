@@ -23,7 +23,7 @@ func AutoReplicas(connection *nats.Conn) int {
 const defaultReplicas = 3
 
 // serverStartGrace is how long to wait for more servers to start before creating a stream
-// with fewer replicas than AutoReplicas.
+// with fewer replicas than AutoReplicas returns.
 const serverStartGrace = 10 * time.Second
 
 // shrinkDelay is how long the number of servers must stay below a stream's replica count
@@ -33,9 +33,9 @@ const shrinkDelay = time.Minute
 // ReplicaPolicy chooses the replica count of a stream. It falls back to a lower count if
 // NATS has too few servers.
 type ReplicaPolicy struct {
-	Number      func() int // normally calls AutoReplicas
+	Number      func() int // returns the preferred replica count; normally calls AutoReplicas
 	Servers     func() int // counts the embedded servers; may be nil or return 0 if NATS is external
-	shortSince  time.Time  // when placement first failed for lack of servers, or zero
+	shortSince  time.Time  // when NATS first had too few servers for the stream's replicas; zero if it has enough
 	shrinkSince time.Time  // when the server count fell below the replica count, or zero
 }
 
@@ -63,9 +63,10 @@ func (r *ReplicaPolicy) Want(configured, have int) int {
 	return servers
 }
 
-// Apply creates or updates a stream by calling the send function. If NATS is standalone or
-// has had too few servers for serverStartGrace, Apply retries with fewer replicas, down to
-// the given minimum. A later check adds replicas when more servers are available.
+// Apply creates or updates a stream by calling the send function. If NATS is standalone, or
+// has had too few servers for the duration of serverStartGrace, Apply retries with fewer
+// replicas, down to the given minimum. A later check adds replicas when more servers are
+// available.
 func (r *ReplicaPolicy) Apply(ctx context.Context, now time.Time, configured, least int, want jetstream.StreamConfig,
 	send func(context.Context, jetstream.StreamConfig) (jetstream.Stream, error)) (jetstream.Stream, error) {
 	done, err := send(ctx, want)

@@ -19,8 +19,8 @@ type ReplicaSet struct {
 type Replica struct {
 	Server  string // server name; empty for a standalone NATS server
 	Up      bool
-	Lag     uint64 // number of operations behind the leader
-	Current bool   // online and caught up, apart from the latest writes
+	Lag     uint64 // number of operations by which the replica lags behind the leader
+	Current bool   // true if the replica is online and has all but the latest writes
 }
 
 // RateMeter measures a stream's message rate between checks. The rate is needed to
@@ -85,10 +85,10 @@ func (c ReplicaSet) countCurrent() (n int) {
 	return n
 }
 
-// IsWorse reports whether the stream should be checked again because c is missing more
-// replicas than it was at the last check. NATS may have placed a replica on another server
-// since that check. IsWorse returns false if less than BrokenCheck has elapsed since the
-// check.
+// IsWorse reports whether more replicas are missing in c than were missing at the last
+// check. If so, the stream should be checked again, because NATS may have placed a replica
+// on another server in the meantime. IsWorse returns false if the last check was less than
+// BrokenCheck ago.
 func (c ReplicaSet) IsWorse(found ReplicaSet, age time.Duration) bool {
 	return c.Missing() > found.Missing() && age >= BrokenCheck
 }

@@ -26,11 +26,11 @@ type Access struct {
 // empty, the URL scheme determines whether TLS is used, and the system's root certificates
 // are trusted.
 type TLS struct {
-	CAFile            string // CAs that sign the servers' certificates
-	CertFile, KeyFile string // client certificate; set both or neither
+	CAFile            string // certificate authorities that sign the servers' certificates
+	CertFile, KeyFile string // client certificate and key; set both or neither
 }
 
-// natsOptions returns the connection options that all links share.
+// natsOptions returns the options that all of the node's NATS connections share.
 func (a Access) natsOptions() []nats.Option {
 	options := []nats.Option{
 		nats.CustomInboxPrefix("_INBOX." + a.NodeID),

@@ -30,11 +30,11 @@ type Archives struct {
 // StreamID identifies the JetStream stream that sent an acknowledgement.
 type StreamID struct{ Stream, Domain string }
 
-// Archive is the cache entry for one stream.
+// Archive holds the cached subjects of one JetStream stream.
 type Archive struct {
 	expires  time.Time // zero while the lookup is in progress
 	subjects []string  // subjects that the stream stores
-	known    bool      // false if the lookup failed
+	known    bool      // false if the stream's subjects could not be fetched
 	waiting  []func(*Archive)
 }
 
@@ -86,7 +86,7 @@ func (a *Archives) lookup(s StreamID, now time.Time, done func(*Archive)) {
 		return
 	}
 	if len(a.Streams) >= maxArchives {
-		clear(a.Streams) // pending lookups keep a reference to their entry
+		clear(a.Streams) // safe because pending lookups keep a reference to their entry
 	}
 	entry = &Archive{waiting: []func(*Archive){done}}
 	a.Streams[s] = entry
@@ -130,9 +130,9 @@ func (a *Archive) isStoredSubject(subject string) bool {
 // whether m was handled.
 //
 // If the stream identified in m stores the request's subject, m is discarded, and the
-// request continues to wait for the service. Otherwise the service has forwarded an
-// acknowledgement as its own response, and m completes the request. While the stream is
-// being looked up, m is retained as a fallback in case no other response arrives.
+// request continues to wait for the service. Otherwise m is the service's own response,
+// which merely forwards an acknowledgement, and m completes the request. While the stream
+// is being looked up, m is retained as a fallback in case no other response arrives.
 func (r *Requests) handleStreamAck(id uint64, m *nats.Msg) bool {
 	if r.Archives == nil || len(m.Header) > 0 {
 		return false

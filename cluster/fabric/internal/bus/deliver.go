@@ -36,7 +36,7 @@ func (r *Requests) Deliver(o Outgoing, now time.Time, done func(error)) {
 // subject.
 func (r *Requests) finishDelivery(id uint64, m *nats.Msg) {
 	switch c := r.removeByID(id); {
-	case c == nil: // already completed by an earlier message
+	case c == nil: // an earlier message has already completed the call
 	case len(m.Data) == 0 && m.Header.Get(headerStatus) == statusNoResponder:
 		c.done(nil, status.ErrNoSubscriber)
 	default:

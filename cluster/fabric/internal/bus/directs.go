@@ -6,12 +6,13 @@ import (
 	"time"
 )
 
-// maxPendingDirects is the maximum number of direct messages that can wait for GoneDelay to
-// elapse. With the default GoneDelay, a node can handle 80,000 such messages per second.
+// maxPendingDirects is the maximum number of messages to users or sessions that can wait
+// for GoneDelay to elapse. With the default GoneDelay, a node can handle 80,000 such
+// messages per second.
 const maxPendingDirects = 16384
 
-// PendingDirects tracks the direct messages that may need a "gone" response, keyed by reply
-// subject.
+// PendingDirects tracks the messages to users or sessions that may need a "gone" (recipient
+// not connected) response. The messages are keyed by reply subject.
 //
 // A node responds immediately if the target user or session is connected to it. One
 // designated node, the arbiter, responds "gone" after GoneDelay unless it has already sent
@@ -28,12 +29,12 @@ type PendingDirects struct {
 	order []*pendingDirect // oldest first
 }
 
-// A pendingDirect is a direct message that has a reply subject.
+// A pendingDirect is a message to a user or a session whose sender expects a response.
 type pendingDirect struct {
 	reply    string
 	due      time.Time
-	arbiter  bool // this node is the arbiter
-	answered bool // this node has already responded
+	arbiter  bool // true if this node must respond when the recipient is not connected
+	answered bool // true if this node has already responded
 }
 
 // NewPendingDirects returns an empty table whose entries expire after the given delay. The
@@ -42,9 +43,9 @@ func NewPendingDirects(delay time.Duration, wake func()) *PendingDirects {
 	return &PendingDirects{delay: delay, wake: wake, open: make(map[string]*pendingDirect)}
 }
 
-// Record notes that this node is the arbiter for the request with the given reply subject,
-// or that this node has responded to the request. If the table is full, no "gone" response
-// is sent and the requester times out.
+// Record updates the entry for the request with the given reply subject. It records whether
+// this node is the request's arbiter and whether this node has responded. If the table is
+// full, no "gone" response is sent and the requester times out.
 func (v *PendingDirects) Record(reply string, now time.Time, arbiter, answered bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -66,7 +67,8 @@ func (v *PendingDirects) Record(reply string, now time.Time, arbiter, answered b
 }
 
 // Expire removes the expired entries and calls the send function for each entry that
-// requires a "gone" response. It returns the next deadline, if any.
+// requires a "gone" (recipient not connected) response. It returns the next deadline, if
+// any.
 func (v *PendingDirects) Expire(now time.Time, send func(reply string)) (next time.Time, more bool) {
 	for {
 		d, next, more := v.popExpired(now)

@@ -12,26 +12,27 @@ import (
 	"hawser/cluster/fabric/status"
 )
 
-// confirmRetry is how long InterestLoop waits before it retries a failed round trip.
+// confirmRetry is how long InterestLoop waits before it retries a failed round trip to the
+// NATS server.
 const confirmRetry = 100 * time.Millisecond
 
 // interestWait is how long a subscriber waits for an unresponsive NATS server. It is well
 // below the clients' 10s command timeout.
 const interestWait = 5 * time.Second
 
-// A Lane is a data link together with its message queue and its subscriptions. It is used
-// by two goroutines: InterestLoop and the fabric's dispatchLoop. Fabric.Close waits for
-// both to exit.
+// A Lane is a NATS connection that receives messages, together with its message queue and
+// its subscriptions. It is used by two goroutines: InterestLoop and the fabric's
+// dispatchLoop. Fabric.Close waits for both to exit.
 type Lane struct {
 	// Immutable after NewLane.
 	Link       *Link
 	linger     time.Duration
-	wait       time.Duration // normally interestWait
+	wait       time.Duration // timeout for subscribing; normally interestWait
 	now        func() time.Time
 	count      *InterestCount  // shared by all lanes of the fabric
 	In         chan *nats.Msg  // never closed; a nil message stops dispatchLoop
 	kick       chan struct{}   // wakes InterestLoop; capacity 1, never closed
-	LastCanary atomic.Int64    // when the last canary arrived, in nanoseconds since the fabric started
+	LastCanary atomic.Int64    // when the last test message arrived, in nanoseconds since the fabric started
 	ctx        context.Context // stops InterestLoop when canceled
 	posts      taskQueue       // functions to run on dispatchLoop
 
@@ -40,20 +41,20 @@ type Lane struct {
 	// Owned by InterestLoop.
 	sent      []*interest // subscriptions sent to NATS but not yet confirmed
 	due       time.Time   // deadline for the server to confirm the subscriptions already sent
-	confirmed uint64      // value of Link.session when the link was last confirmed
+	confirmed uint64      // value of Link.session when the server last confirmed the subscriptions
 
 	mu        sync.Mutex
 	interests map[string]*interest // keyed by subject
-	unsent    []*interest          // subscriptions waiting for InterestLoop; at most len(interests)
-	idle      []idleEntry          // unused interests, oldest first; at most one entry per interest
+	unsent    []*interest          // subscriptions that InterestLoop has not sent yet; at most len(interests)
+	idle      []idleEntry          // unused subscriptions, oldest first; each appears at most once
 	slow      map[*nats.Subscription]uint64
-	dropped   uint64 // total of the drop counts collected so far
+	dropped   uint64 // number of dropped messages counted so far
 	closed    bool
 }
 
 // LaneConfig configures a Lane.
 type LaneConfig struct {
-	Linger  time.Duration // how long an interest is kept after its last subscriber leaves
+	Linger  time.Duration // how long a NATS subscription is kept after its last subscriber leaves
 	Wait    time.Duration // timeout for subscribing; if 0, interestWait is used
 	Pending int           // capacity of the message queue
 	Now     func() time.Time
@@ -62,24 +63,25 @@ type LaneConfig struct {
 // A HistoryHandler handles the channels with history on one lane. Its methods are called on
 // the lane's dispatch goroutine.
 type HistoryHandler interface {
-	// Receive handles a message on a live subject. The second result is true if the message
-	// did not come from one of hawser's streams. Both results are false if the channel is
-	// no longer tracked.
+	// Receive handles a live message for a channel with history. The second result is true
+	// if the message did not come from one of hawser's streams. Both results are false if
+	// the channel is no longer tracked.
 	Receive(m *nats.Msg) (taken, foreign bool)
 	// CheckAll compares every channel with its stream. It is called when messages may have
 	// been missed.
 	CheckAll()
-	// End fails all pending subscriptions. It is called when the lane stops.
+	// End returns an error to all pending subscribers. It is called when the lane stops.
 	End()
 }
 
 // A HistoryChannel is a channel with history. Its methods are called on the lane's dispatch
 // goroutine.
 type HistoryChannel interface {
-	// Track starts tracking the channel. It is called when the channel's interest (its NATS
-	// subscription) is created.
+	// Track starts tracking the channel. It is called when the channel's NATS subscription
+	// is created.
 	Track()
-	// Untrack stops tracking the channel. It is called after the interest has been removed.
+	// Untrack stops tracking the channel. It is called after the channel's NATS
+	// subscription has been removed.
 	Untrack()
 }
 
@@ -90,26 +92,26 @@ type interest struct {
 	channel   HistoryChannel     // nil if history is not enabled for the channel
 	sub       *nats.Subscription // owned by InterestLoop
 	refs      int
-	live      bool // confirmed by the server
-	queued    bool // has an entry in Lane.idle
+	live      bool // true once the server has confirmed the subscription
+	queued    bool // true if the subscription has an entry in Lane.idle
 	idleSince time.Time
-	waiting   []func(error) // callbacks waiting for confirmation
+	waiting   []func(error) // callbacks waiting for the server to confirm the subscription
 }
 
-// An idleEntry schedules an unused interest for removal.
+// An idleEntry schedules an unused NATS subscription for removal.
 type idleEntry struct {
 	interest *interest
 	due      time.Time
 }
 
-// InterestCount limits the total number of interests across all lanes.
+// InterestCount limits the total number of channel subscriptions across all lanes.
 type InterestCount struct {
 	Max     int64
 	current atomic.Int64
 	Refused atomic.Uint64
 }
 
-// Lanes holds all lanes of a node.
+// Lanes holds a node's receiving NATS connections and their queues.
 type Lanes []*Lane
 
 // IndexOf returns the index of the lane that carries subject. It hashes the subject with
@@ -126,8 +128,8 @@ func (ls Lanes) IndexOf(subject string) int {
 // Of returns the lane that carries subject.
 func (ls Lanes) Of(subject string) *Lane { return ls[ls.IndexOf(subject)] }
 
-// NewLane returns a lane for the link l, which must not be open yet. All lanes of a node
-// must share the same InterestCount. Canceling ctx stops InterestLoop.
+// NewLane returns a lane for the given link. The link must not be open yet. All lanes of a
+// node must share the same InterestCount. Canceling ctx stops InterestLoop.
 func NewLane(ctx context.Context, cfg LaneConfig, l *Link, count *InterestCount) *Lane {
 	n := &Lane{
 		Link:      l,
@@ -150,11 +152,11 @@ func NewLane(ctx context.Context, cfg LaneConfig, l *Link, count *InterestCount)
 // made immediately if the result is already known, and otherwise from InterestLoop.
 //
 // If NATS is down, the callback receives an error before Subscribe returns. If NATS goes
-// down while the subscription is pending, the subscription succeeds when NATS recovers. It
-// fails if the outage lasts longer than interestWait.
+// down while the subscription is pending, the subscription succeeds when NATS recovers. The
+// subscription fails if the outage lasts longer than interestWait.
 //
-// If this is the first subscription to subject, the lane starts tracking c. For a channel
-// without history, c is nil.
+// If this is the first subscription to subject, the lane starts tracking the channel c. For
+// a channel without history, c is nil.
 func (n *Lane) Subscribe(subject string, c HistoryChannel, ready func(error)) {
 	n.mu.Lock()
 	answered, err := n.addSubscriber(subject, c, ready)
@@ -197,7 +199,7 @@ func (n *Lane) addSubscriber(subject string, c HistoryChannel, ready func(error)
 	return false, nil
 }
 
-// startTracking makes dispatchLoop track the channel of a new interest. Tracking starts
+// startTracking makes dispatchLoop track the channel of a new subscription. Tracking starts
 // before the subscription is sent to NATS. The caller must hold mu.
 func (n *Lane) startTracking(it *interest) {
 	if it.channel != nil {
@@ -267,7 +269,7 @@ func (n *Lane) ConfirmInterests() bool {
 	session, connected := n.Link.state()
 	if !connected {
 		n.failOverdue()
-		return len(n.sent) == 0 // the loop is woken again when the link reconnects
+		return len(n.sent) == 0 // InterestLoop is woken again when the link reconnects
 	}
 	if len(n.sent) == 0 && n.Link.IsConfirmed() {
 		return true
@@ -287,7 +289,8 @@ func (n *Lane) ConfirmInterests() bool {
 	return true
 }
 
-// roundTrip waits until the server has processed everything sent so far, or until n.due.
+// roundTrip waits until the server has processed everything sent so far, or until the
+// deadline in n.due.
 func (n *Lane) roundTrip() error {
 	ctx, cancel := context.WithDeadline(n.ctx, n.due)
 	defer cancel()
@@ -319,8 +322,8 @@ func (n *Lane) checkAfterReconnect(session uint64) {
 	}
 }
 
-// sendNew creates the NATS subscriptions for new interests. While the link is down, nats.go
-// records them and sends them after it reconnects.
+// sendNew sends the newly requested subscriptions to NATS. While the link is down, nats.go
+// records the subscriptions and sends them after it reconnects.
 func (n *Lane) sendNew() {
 	n.mu.Lock()
 	fresh := n.unsent
@@ -344,7 +347,7 @@ func (n *Lane) subscribeInterest(it *interest) (err error) {
 	return err
 }
 
-// markLive marks the interests as confirmed and notifies their subscribers.
+// markLive marks the given subscriptions as confirmed and notifies their subscribers.
 func (n *Lane) markLive(sent []*interest) {
 	for _, it := range sent {
 		n.mu.Lock()
@@ -357,8 +360,8 @@ func (n *Lane) markLive(sent []*interest) {
 	}
 }
 
-// rejectInterest removes an interest that was never confirmed and reports the error to its
-// subscribers.
+// rejectInterest removes a NATS subscription that the server never confirmed, and reports
+// the error to the local subscribers.
 func (n *Lane) rejectInterest(it *interest, why *status.Error) {
 	if it.sub != nil {
 		_ = it.sub.Unsubscribe()
@@ -388,8 +391,8 @@ func (n *Lane) rejectAll() {
 	}
 }
 
-// expireIdle removes the interests whose linger time has elapsed. It returns the time until
-// the next interest expires.
+// expireIdle removes the subscriptions that have been unused for the linger time. It
+// returns the time until the next subscription expires.
 func (n *Lane) expireIdle(now time.Time) time.Duration {
 	const later = time.Hour
 	for {
@@ -416,8 +419,9 @@ func (n *Lane) expireIdle(now time.Time) time.Duration {
 	}
 }
 
-// removeIfIdle removes or reschedules an interest whose idle entry has expired. It reports
-// whether the interest was removed. The caller must hold mu.
+// removeIfIdle is called when a subscription's entry in the idle queue expires. It removes
+// the subscription or reschedules its removal, and reports whether the subscription was
+// removed. The caller must hold mu.
 func (n *Lane) removeIfIdle(it *interest, now time.Time) bool {
 	it.queued = false
 	if it.refs > 0 || n.interests[it.subject] != it {
@@ -425,8 +429,8 @@ func (n *Lane) removeIfIdle(it *interest, now time.Time) bool {
 	}
 	due := it.idleSince.Add(n.linger)
 	if due.After(now) || !it.live {
-		// The interest was used again in the meantime, or the server has not confirmed it
-		// yet.
+		// The subscription was used again in the meantime, or the server has not confirmed
+		// it yet.
 		if !due.After(now) {
 			due = now.Add(confirmRetry)
 		}
@@ -438,7 +442,7 @@ func (n *Lane) removeIfIdle(it *interest, now time.Time) bool {
 	return true
 }
 
-// removeInterest deletes an interest from the table. The caller must hold mu.
+// removeInterest deletes a subscription from the lane's table. The caller must hold mu.
 func (n *Lane) removeInterest(it *interest) {
 	if n.interests[it.subject] != it {
 		return
@@ -468,8 +472,8 @@ func (n *Lane) markSlow(sub *nats.Subscription) {
 	}
 }
 
-// collectDrops updates the lane's total with the number of messages that sub has dropped
-// since the previous call. The caller must hold mu.
+// collectDrops adds to the lane's count of dropped messages. It adds the messages that sub
+// has dropped since the previous call. The caller must hold mu.
 func (n *Lane) collectDrops(sub *nats.Subscription) {
 	count, err := sub.Dropped()
 	if err != nil || count < 0 {
@@ -489,8 +493,8 @@ func (n *Lane) Drops() uint64 {
 	return n.dropped
 }
 
-// Sizes returns the total number of interests and the number of interests without
-// subscribers.
+// Sizes returns the lane's total number of channel subscriptions, and how many of them have
+// no local subscribers.
 func (n *Lane) Sizes() (interests, lingering int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -502,8 +506,8 @@ func (n *Lane) Sizes() (interests, lingering int) {
 	return len(n.interests), lingering
 }
 
-// tryReserve reserves capacity for one interest. If the limit has been reached, it counts a
-// rejection and returns false.
+// tryReserve reserves capacity for one channel subscription. If the subscription limit has
+// been reached, it counts a rejection and returns false.
 func (c *InterestCount) tryReserve() bool {
 	if c.current.Add(1) <= c.Max {
 		return true

@@ -26,7 +26,7 @@ func (n *Lane) isAtSubscriptionLimit() bool {
 
 // probeSubscription reports whether the server accepts another subscription. To find out,
 // it creates a temporary subscription and sends a message to it. If the connection breaks,
-// the result is true, because all subscriptions are then sent again.
+// the result is true, because all subscriptions are sent again after a reconnect.
 func (n *Lane) probeSubscription() bool {
 	nc := n.Link.Connection
 	got := make(chan *nats.Msg, 1)
@@ -40,9 +40,9 @@ func (n *Lane) probeSubscription() bool {
 	return nc.Publish(subject, nil) != nil || n.Link.Flush(n.ctx) != nil || len(got) > 0
 }
 
-// sendEach resends the interests with one round trip each and rejects any that NATS does
-// not accept. Separate round trips are necessary because the error for a batch does not
-// identify the failed subscription. sendEach runs only if permissions are wrong or the
+// sendEach resends the subscriptions with one round trip each and rejects any that NATS
+// does not accept. Separate round trips are necessary because the error for a batch does
+// not identify the failed subscription. sendEach runs only if permissions are wrong or the
 // subscription limit is too low.
 func (n *Lane) sendEach(sent []*interest) (taken []*interest) {
 	for _, it := range sent {

@@ -34,12 +34,12 @@ type Link struct {
 	Log        *conditions.Log
 	Outage     *Outage // shared by all links; if nil, outages are not logged
 	Connection *nats.Conn
-	// InOrder is set if the link's subscriptions use the same connection as the messages
-	// that depend on them. Such a link does not need a round trip to the server and is
-	// confirmed as soon as it connects.
+	// InOrder is true if the messages that depend on this link's subscriptions are also
+	// sent over this link. Such a link does not need a round trip to the server to confirm
+	// its subscriptions, and is usable as soon as it connects.
 	InOrder   bool
 	OnConnect func()                   // called after each connect; must not block
-	OnDown    func()                   // called after a disconnect, if not nil; must not block
+	OnDown    func()                   // called after a disconnect; may be nil and must not block
 	OnSlow    func(*nats.Subscription) // called when a subscription starts to drop messages; must not block
 
 	Reconnects atomic.Uint64
@@ -49,7 +49,7 @@ type Link struct {
 	mu        sync.Mutex
 	session   uint64 // number of times that the link has connected
 	connected bool
-	confirmed bool // a round trip has completed since the last connect
+	confirmed bool // true if a round trip has completed since the link last connected
 	since     time.Time
 	lastErr   error
 	closing   bool
@@ -99,14 +99,16 @@ func (l *Link) Flush(ctx context.Context) error {
 	return l.Connection.FlushWithContext(ctx)
 }
 
-// state returns the current session number and whether the link is connected.
+// state returns the number of times that the link has connected, and whether it is
+// connected now.
 func (l *Link) state() (session uint64, connected bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.session, l.connected
 }
 
-// confirmRoundTrip records the completion of a round trip that started in the given session.
+// confirmRoundTrip records that a round trip to the server has completed. The argument is
+// the value of Link.session when the round trip started.
 func (l *Link) confirmRoundTrip(session uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -130,8 +132,8 @@ func (l *Link) IsConnected() bool {
 	return l.connected
 }
 
-// Ready returns nil if the link is connected and confirmed. Otherwise the error describes
-// the problem and when it started.
+// Ready returns nil if the link is connected and the server has responded since it
+// connected. Otherwise the error describes the problem and when it started.
 func (l *Link) Ready(now time.Time) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -205,7 +207,7 @@ func (l *Link) handleRetry(_ *nats.Conn, err error) {
 	l.lastErr = err
 	l.mu.Unlock()
 	if errors.Is(err, embedded.ErrHeld) {
-		return // the reason for the wait is logged elsewhere
+		return // the reason why the server has not started is logged elsewhere
 	}
 	l.Outage.markDown(l.Name, err)
 }

@@ -23,8 +23,8 @@ type ManualLane struct {
 	wire LaneWire
 
 	subscribed map[string]bool // subjects that are subscribed on the server
-	waiting    []*interest     // interests waiting for the current round trip
-	trip       int             // number of the current round trip, or 0 if none is in progress
+	waiting    []*interest     // subscriptions waiting for the current round trip to confirm them
+	trip       int             // ID of the current round trip, or 0 if none is in progress
 	lastTrip   int
 }
 
@@ -44,16 +44,17 @@ func (m *ManualLane) Connect() {
 	}
 }
 
-// Disconnect abandons the current round trip.
+// Disconnect simulates the loss of the NATS connection. It abandons any round trip in
+// progress.
 func (m *ManualLane) Disconnect() {
 	m.lane.sent = append(m.waiting, m.lane.sent...)
 	m.waiting, m.trip = nil, 0
 }
 
-// RunPosts runs the functions that have been posted to the lane.
+// RunPosts runs the functions that were queued with Lane.Post.
 func (m *ManualLane) RunPosts() { m.lane.RunPosts() }
 
-// IsPosted reports whether any posted functions are waiting to run.
+// IsPosted reports whether any functions queued with Lane.Post are waiting to run.
 func (m *ManualLane) IsPosted() bool { return m.lane.posts.pending.Load() }
 
 // ConfirmInterests is like Lane.ConfirmInterests, but it does not wait for the round trip
@@ -90,8 +91,8 @@ func (m *ManualLane) ConfirmInterests() {
 	})
 }
 
-// Expire removes the interests whose linger time has elapsed. It returns the time of the
-// next call to Expire.
+// Expire removes the subscriptions that have been unused for the linger time. It returns
+// the time when it should be called again.
 func (m *ManualLane) Expire(now time.Time) time.Time {
 	n := m.lane
 	before, _ := n.Sizes()

@@ -24,14 +24,14 @@ const maxInternal = 8192
 // pending calls.
 const maxNodeRequests = 1024
 
-// Nodes carries messages between the nodes of a cluster. Its subjects start with an
-// underscore followed by the prefix, as in "_hw". It uses the control link, which otherwise
-// carries only responses and outgoing messages. A flood of incoming publications therefore
-// does not delay messages between nodes.
+// Nodes carries messages between the members of a cluster. Its subjects start with an
+// underscore followed by the configured prefix, as in "_hw". It uses the control link,
+// which otherwise carries only responses and outgoing messages. A flood of incoming
+// publications therefore does not delay messages between nodes.
 type Nodes struct {
 	// Immutable after Open.
 	ctx       context.Context // canceled when the fabric closes
-	prefix    string          // for example "_hw."
+	prefix    string          // subject prefix, for example "_hw."
 	link      *Link
 	publisher *Publisher
 	Requests  *Requests
@@ -40,7 +40,7 @@ type Nodes struct {
 	mu        sync.Mutex
 	listeners map[*nats.Subscription]func(*nats.Msg)
 	closed    bool
-	dropped   uint64 // messages dropped by subscriptions that have since been removed
+	dropped   uint64 // number of messages dropped by subscriptions that have since been removed
 }
 
 // NewNodes returns a Nodes that uses the control link until ctx is canceled. Call Open
@@ -58,7 +58,7 @@ func NewNodes(ctx context.Context, prefix string, control *Link, p *Publisher) *
 	return n
 }
 
-// Open subscribes to the responses to Ask.
+// Open subscribes to the responses to requests sent with Ask.
 func (n *Nodes) Open() error {
 	inbox := n.link.Connection.NewInbox()
 	n.Requests.Inbox = inbox + "."
@@ -123,8 +123,8 @@ func (n *Nodes) Listen(subject, queue string, fn func(subject string, data []byt
 	return func() { n.unlisten(sub) }, err
 }
 
-// reply sends the response to an Ask. Only nodes should be able to publish on internal
-// subjects, but the reply subject is validated anyway. See IsInbox.
+// reply sends the response to another node's Ask call. Only nodes should be able to publish
+// on internal subjects, but the reply subject is validated anyway. See IsInbox.
 func (n *Nodes) reply(reply string, answer []byte) {
 	if IsInbox(reply) {
 		_ = n.publisher.Push(Outgoing{Subject: reply, Data: answer})

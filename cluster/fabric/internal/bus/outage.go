@@ -10,8 +10,8 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// Outage logs a single message for all links instead of one message per link, because the
-// links all fail together when NATS goes down.
+// Outage logs a NATS outage once instead of once per connection, because all of the node's
+// NATS connections fail together.
 type Outage struct {
 	condition *conditions.Condition
 

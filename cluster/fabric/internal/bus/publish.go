@@ -16,7 +16,7 @@ import (
 // user and the claims if the channel rule requires them. Backends may set the same headers
 // on their own publications.
 const (
-	HeaderUser    = "Hw-User"    // if the user is anonymous: omitted for backends, empty for subscribers
+	HeaderUser    = "Hw-User"    // for an anonymous user, omitted in messages to backends and empty in messages to subscribers
 	HeaderSession = "Hw-Session" // sent only to backends
 	HeaderClaims  = "Hw-Claims"  // omitted if the user has no public claims
 	HeaderPath    = "Hw-Path"    // sent only with RPCs from a client that connected to a custom URL path
@@ -27,17 +27,17 @@ const (
 // Outgoing is a message waiting to be sent on the control link.
 type Outgoing struct {
 	Subject, Reply string
-	User, Session  string      // header values; omitted if empty, but User is always sent if Client is set
+	User, Session  string      // header values, omitted if empty; User is always sent if Client is true
 	Claims, Tags   string      // header values; omitted if empty
 	Path           string      // header value; omitted if empty
 	Trace          string      // encoded trace context for the trace headers; omitted if empty
-	Client         bool        // the sender is a client, possibly anonymous
+	Client         bool        // true if the sender is a client, even an anonymous one
 	Header         nats.Header // if not nil, replaces the header fields above
 	Data           []byte      // copied by Publisher.Push
-	Echo           bool        // also send an empty message to Reply; see Requests.Deliver
+	Echo           bool        // if true, also send an empty message to the reply subject; see Requests.Deliver
 	Requests       *Requests   // table to notify if sending fails; nil if the message is not a request
-	Request        uint64      // ID of the request in Requests
-	Sent           func(error) // if not nil, called after the send attempt
+	Request        uint64      // ID of the request in the Requests table
+	Sent           func(error) // called after the attempt to send; may be nil
 }
 
 // AddHeader adds a header to o. The first call moves the individual header fields into
@@ -90,8 +90,8 @@ func (o *Outgoing) headerBytes() int {
 	return n
 }
 
-// A header is a single message header. It is omitted if its value is empty, unless
-// header.always is set.
+// A header is one name and value in a NATS message. It is omitted if its value is empty,
+// unless header.always is set.
 type header struct {
 	name, value string
 	always      bool
@@ -103,7 +103,7 @@ func (o *Outgoing) buildHeaders() [7]header {
 		{HeaderPath, o.Path, false}, {HeaderTrace, parent, false}, {trace.StateHeader, state, false}, {HeaderTags, o.Tags, false}}
 }
 
-// isPlain reports whether all of the headers of o, if any, are in o.Header.
+// isPlain reports whether o has no headers other than those in the o.Header map.
 func (o *Outgoing) isPlain() bool {
 	return o.Session == "" && !o.Client && o.Path == "" && o.Trace == "" && o.Tags == ""
 }

@@ -42,7 +42,7 @@ type Requests struct {
 	mu      sync.Mutex
 	next    uint64
 	pending map[uint64]*list.Element // the elements hold *call values
-	order   list.List                // oldest first, which is also deadline order
+	order   list.List                // pending calls, oldest first, which is also the order of their deadlines
 	closed  bool
 	// deliveries is the number of pending Deliver calls. These calls are limited separately
 	// from requests, so that slow services cannot block publications.
@@ -58,7 +58,7 @@ type call struct {
 	done     func([]byte, error)
 	fallback []byte // response to use if the deadline passes; guarded by Requests.mu
 
-	delivery bool // the call was made by Deliver
+	delivery bool // true if the call was made by Deliver
 }
 
 // NewRequests returns a table of requests with the given capacity and per-request timeout.
@@ -71,8 +71,8 @@ func NewRequests(p *Publisher, most int, timeout time.Duration, wake func()) *Re
 		errFull:      status.ErrRequestsFull,
 		timeout:      timeout,
 		NoResponders: func(method string) *status.Error { return status.Unavailable("no service is available for " + method) },
-		// The table can hold the maximum number of requests plus the same number of
-		// deliveries. The channel's capacity is twice that total, so that late or duplicate
+		// The table can hold the maximum number of requests plus the same number of Deliver
+		// calls. The channel's capacity is twice that total, so that late or duplicate
 		// replies do not displace valid replies.
 		Replies: make(chan *nats.Msg, 4*most),
 		wake:    wake,
@@ -223,8 +223,8 @@ func serviceError(method string, m *nats.Msg) *status.Error {
 }
 
 // serviceCode parses a service's error code. An invalid code is replaced with
-// status.CodeService. So is a code below 400, because the client protocol does not treat
-// such codes as errors.
+// status.CodeService. A code below 400 is also replaced, because the client protocol does
+// not treat such codes as errors.
 func serviceCode(s string) uint32 {
 	code, err := strconv.ParseUint(strings.TrimSpace(s), 10, 32)
 	if err != nil || code < 400 {

@@ -13,9 +13,9 @@ import (
 // Subjects builds and parses the NATS subjects under one prefix. It is immutable.
 type Subjects struct {
 	Fire, In, Rpc, User, Session string // subject prefixes, each with a trailing dot
-	Pub, Live                    string // prefixes for a history stream's input and output
-	Canary                       string // full subject for this node's canary messages
-	Stray                        string // prefix with a trailing dot; see Fabric.mapStrays
+	Pub, Live                    string // subject prefixes for messages into and out of a history stream
+	Canary                       string // full subject for the test messages that this node sends to itself
+	Stray                        string // subject prefix for misdirected publications, with a trailing dot; see Fabric.mapStrays
 	Stream                       string // prefix of the names of hawser's JetStream streams
 }
 

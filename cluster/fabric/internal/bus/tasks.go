@@ -7,15 +7,15 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// WakeMessage is an empty message that is queued on a lane to make its dispatchLoop run the
-// posted functions.
+// WakeMessage is an empty message that wakes a lane's dispatchLoop, so that the loop runs
+// the functions queued with Post.
 var WakeMessage = &nats.Msg{}
 
 // A taskQueue holds the functions that other goroutines have posted to a dispatchLoop. They
 // run in order, between messages. The queue holds at most a few functions for each channel
 // with history, plus one for each Fetch call.
 type taskQueue struct {
-	pending atomic.Bool // true if list is not empty
+	pending atomic.Bool // true if any functions are queued
 
 	mu    sync.Mutex
 	list  []func()
@@ -37,13 +37,14 @@ func (n *Lane) Post(fn func()) bool {
 	if !n.posts.pending.Swap(true) {
 		select {
 		case n.In <- WakeMessage:
-		default: // the queue is full, so the loop wakes up anyway
+		default: // the message queue is full, so dispatchLoop will wake up anyway
 		}
 	}
 	return true
 }
 
-// RunPosts runs the posted functions. dispatchLoop calls it before handling each message.
+// RunPosts runs the functions queued with Post. dispatchLoop calls it before handling each
+// message.
 func (n *Lane) RunPosts() {
 	if !n.posts.pending.Load() {
 		return
@@ -54,8 +55,8 @@ func (n *Lane) RunPosts() {
 	}
 }
 
-// takePosts removes and returns the posted functions. If end == true, subsequent calls to
-// Post fail.
+// takePosts removes and returns the functions queued with Post. If the argument is true,
+// subsequent calls to Post fail.
 func (n *Lane) takePosts(end bool) []func() {
 	n.posts.mu.Lock()
 	defer n.posts.mu.Unlock()
@@ -65,7 +66,7 @@ func (n *Lane) takePosts(end bool) []func() {
 	return list
 }
 
-// EndPosts runs the remaining posted functions and causes subsequent calls to Post to fail.
+// EndPosts runs the remaining queued functions and causes subsequent calls to Post to fail.
 // It is called when the lane stops.
 func (n *Lane) EndPosts() {
 	for _, fn := range n.takePosts(true) {
