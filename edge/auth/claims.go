@@ -18,7 +18,7 @@ import (
 // Limits on claims.
 const (
 	maxPatterns  = 64            // maximum number of subscribe and publish patterns combined
-	maxAudiences = 256           // maximum entries in aud or the tenant claim; Keycloak lists every client of a realm
+	maxAudiences = 256           // maximum number of entries in the aud or tenant claim; Keycloak lists every client of a realm
 	maxNumeric   = 253402300799. // latest accepted time, in Unix seconds (the end of the year 9999)
 )
 
@@ -34,13 +34,13 @@ type claims struct {
 	issuedAt           time.Time
 	subscribe, publish []string
 	ignored            error  // why an invalid pattern was dropped from subscribe or publish, or nil
-	unknownField       string // first unknown field of the permissions claim, in name order; only "sub" and "pub" are known
+	unknownField       string // alphabetically first field of the permissions claim that is not "sub" or "pub"
 }
 
 // claimNames holds the names of the custom claims that a provider uses for the tenant and
 // the permissions.
 type claimNames struct {
-	tenant      string // empty if no tenant claim is read
+	tenant      string // name of the tenant claim, or empty if no claim is used to select the tenant
 	permissions string
 }
 

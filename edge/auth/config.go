@@ -17,7 +17,7 @@ const (
 	DefaultJWKSMinInterval = 30 * time.Second
 	DefaultJWKSTimeout     = 5 * time.Second // shorter than the clients' connect timeout of 10s
 	DefaultLeeway          = 30 * time.Second
-	DefaultMaxTokenBytes   = 16 << 10 // fits a Microsoft Entra token that lists the maximum of 200 groups (11 KB)
+	DefaultMaxTokenBytes   = 16 << 10 // large enough for a Microsoft Entra token with the maximum of 200 groups (11 KB)
 )
 
 // Limits on Config.
@@ -37,8 +37,8 @@ type Config struct {
 	// HS512. Anyone who has the secret can mint tokens, so prefer a public key if the
 	// issuer is a third party. If HMACSecret is empty, HMAC tokens are rejected.
 	HMACSecret string
-	// HMACPrevious is the previous secret after a rotation. Tokens that were signed with it
-	// remain valid. Remove the previous secret once all of those tokens have expired.
+	// HMACPrevious is the secret that HMACSecret replaced. Tokens that were signed with the
+	// old secret remain valid. Clear this field once all of those tokens have expired.
 	HMACPrevious string
 
 	// PublicKeys lists up to 16 public keys. An RSA key verifies RS256 through PS512, an EC

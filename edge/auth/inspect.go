@@ -19,7 +19,7 @@ type Inspection struct {
 	Issuer    string     `json:"issuer,omitempty"`
 	User      string     `json:"user,omitempty"`
 	Audience  []string   `json:"audience,omitempty"`
-	Tenants   []string   `json:"tenants,omitempty"` // possible tenants, from aud and the tenant claim
+	Tenants   []string   `json:"tenants,omitempty"` // tenants that the token may be valid for, taken from the aud and tenant claims
 	IssuedAt  *time.Time `json:"issued_at,omitempty"`
 	NotBefore *time.Time `json:"not_before,omitempty"`
 	Expires   *time.Time `json:"expires,omitempty"`
@@ -37,7 +37,7 @@ type Inspection struct {
 	// failed.
 	Checks []Check `json:"checks,omitempty"`
 
-	ignored error // why a grant in the token is ignored, or nil
+	ignored error // why one of the token's channel patterns is ignored, or nil
 }
 
 // Check is one step of a verification.
@@ -84,7 +84,7 @@ func (v *Verifier) Inspect(ctx context.Context, tenant, text string) Inspection 
 		tenant = in.Tenants[0]
 	}
 	in.Verified = true
-	verdict := make(chan error, 1) // buffered, so that the callback never blocks
+	verdict := make(chan error, 1) // buffered, so that the verification callback never blocks
 	v.Verify(tenant, text, func(_ ports.Identity, err error) { verdict <- err })
 	select {
 	case err := <-verdict:

@@ -117,7 +117,7 @@ func parsePublicBlock(block *pem.Block) (crypto.PublicKey, error) {
 
 // keysForAlgorithm returns every key in the ring that supports the given algorithm.
 func (r keyring) keysForAlgorithm(alg string) []key {
-	if len(r) <= 1 { // common case with only HMAC secrets: avoid copying
+	if len(r) <= 1 { // usually the keyring contains only HMAC secrets, so avoid copying
 		for _, keys := range r {
 			return ofAlgorithm(keys, alg)
 		}

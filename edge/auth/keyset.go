@@ -37,7 +37,8 @@ const (
 type KeySetStats struct {
 	Keys    int       // number of usable keys from the last successful fetch
 	Fetched time.Time // time of the last successful fetch; zero if there was none
-	// Fetches and Failures are totals since New. Keys remain usable after a failed fetch.
+	// Fetches and Failures count all fetches and failed fetches since the Verifier was
+	// created. The previous keys remain usable after a failed fetch.
 	Fetches, Failures uint64
 	Waiting           int // verifications that are waiting for a fetch; at most 1024
 }
@@ -54,16 +55,16 @@ type remoteKeys struct {
 	minInterval time.Duration
 	timeout     time.Duration
 	client      *http.Client
-	ownClient   bool // whether newRemoteKeys created the client; if so, close closes its idle connections
+	ownClient   bool // true if newRemoteKeys created the HTTP client and must therefore clean up its idle connections on close
 	clock       ports.Clock
 	log         *slog.Logger
-	wake        chan struct{} // capacity 1, never closed; await uses it to request a fetch
+	wake        chan struct{} // awaitKey sends on this channel to request a fetch; capacity 1, never closed
 
-	current atomic.Pointer[keyring] // nil until the first successful fetch
+	current atomic.Pointer[keyring] // keys from the last successful fetch, or nil if no fetch has succeeded
 
 	mu sync.Mutex
 	// Guarded by mu.
-	waiting []waiter // at most maxWaiting; further verifications fail with ReasonOverflow
+	waiting []waiter // verifications waiting for a fetch; beyond maxWaiting, they fail with ReasonOverflow
 	// missing is a negative cache. It contains the key IDs that waiting verifications
 	// needed but that were absent from the last successful fetch. Each successful fetch
 	// replaces the whole map, so the map never exceeds maxWaiting entries.
@@ -81,8 +82,8 @@ type remoteKeys struct {
 // keyRequest identifies the key that a verification is waiting for.
 type keyRequest struct {
 	keyID string
-	// guess is true if the ID does not select a specific key. This happens if the token
-	// lacks a key ID, or if some of the keys do. The keys from the next fetch must then be
+	// guess is true if the token's key ID does not select a specific key. This happens if
+	// the token or some of the keys lack an ID. The keys from the next fetch must then be
 	// tried one by one.
 	guess bool
 }
@@ -176,12 +177,12 @@ func (r *remoteKeys) snapshot() KeySetStats {
 	return s
 }
 
-// awaitKey waits for a key and invokes the callback exactly once. If the callback receives a
-// nil error, the caller should look up the key again. Any other error is the reason for
+// awaitKey waits for a key and invokes the callback exactly once. If the callback receives
+// a nil error, the caller should look up the key again. A non-nil error is the reason for
 // rejecting the token. The callback's "settled" parameter is false if the fetched set might
 // be too old to contain the key.
 //
-// If a fetch is not needed or is not allowed yet, await invokes the callback before
+// If a fetch is not needed or is not allowed yet, awaitKey invokes the callback before
 // returning. Otherwise, refreshLoop invokes the callback after the fetch.
 func (r *remoteKeys) awaitKey(request keyRequest, then func(settled bool, err error)) {
 	r.mu.Lock()
@@ -209,7 +210,7 @@ func (r *remoteKeys) enqueue(request keyRequest, then func(settled bool, err err
 	case len(r.waiting) >= maxWaiting:
 		return false, temporaryError(ReasonOverflow, "too many tokens are waiting for the signing keys to be fetched; try again")
 	case r.due || r.running:
-		// Share the pending fetch.
+		// A fetch is already pending, so this verification waits for the same fetch.
 	case !open:
 		return false, tooSoon(loaded, r.minInterval-now.Sub(r.triggeredAt))
 	default:
@@ -237,8 +238,8 @@ func keysUnavailableError() *Error {
 }
 
 // refreshLoop fetches the key set immediately. It fetches the set again after each refresh
-// interval and whenever await requests a fetch. After a failure, it retries sooner. The
-// loop exits when ctx is canceled.
+// interval and whenever awaitKey requests a fetch. After a failure, it retries without
+// waiting for the full interval. The loop exits when ctx is canceled.
 func (r *remoteKeys) refreshLoop(ctx context.Context) {
 	defer close(r.doneCh)
 	timer := time.NewTimer(0)
@@ -334,10 +335,11 @@ func missingFrom(ring keyring, waiting []waiter) map[string]struct{} {
 	return missing
 }
 
-// completeWaiter passes the result of a fetch to a waiter. An issuer publishes a key before
-// signing with it. If the fetch started after the token arrived, a missing key therefore
-// does not exist. A fetch that was already in progress may have missed the key. In that
-// case, the verification waits for one more fetch if the rate limit allows it.
+// completeWaiter passes the result of a fetch to a waiting verification. An issuer always
+// publishes a key before signing tokens with it. So if the fetch started after the token
+// arrived and did not return the token's key, that key does not exist. A fetch that started
+// earlier may have missed the key. In that case, the verification waits for one more fetch
+// if the rate limit allows it.
 func (r *remoteKeys) completeWaiter(w waiter, ring keyring, err error) {
 	switch {
 	case err != nil:

@@ -73,14 +73,14 @@ func (v *Verifier) FiltersClaims() bool {
 	return len(r.PublicClaims)+len(r.AppClaims) > 0
 }
 
-// SplitClaims implements actors.ClaimFilter. A null value in the claims argument removes
-// the private claim of the same name.
+// SplitClaims implements actors.ClaimFilter. If a field of the "claims" argument is null,
+// the private claim with the same name is removed.
 func (v *Verifier) SplitClaims(claims, private []byte) (public, updated []byte) {
 	r := v.rules.Load()
 	public, omitted := selectClaims(r.PublicClaims, claims)
 	merged := make(object)
 	for _, raw := range [][]byte{private, claims} {
-		members, _ := parseObject(raw) // the private parameter may be nil
+		members, _ := parseObject(raw) // raw is nil if there are no private claims
 		maps.Copy(merged, members)
 	}
 	updated, more := merged.extractClaims(r.AppClaims)

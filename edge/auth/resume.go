@@ -55,8 +55,9 @@ type ResumeConfig struct {
 	// Secret signs new tokens and must be at least 32 bytes long. If it is empty, a random
 	// secret is used, so tokens are valid only in this process.
 	Secret string
-	// Previous is the previous secret after a rotation. Tokens that were signed with it
-	// remain valid. Remove the previous secret once the resume window has passed.
+	// Previous is the old value of Secret after a rotation. Tokens that were signed with
+	// the old secret remain valid. Clear this field once those tokens are too old to resume
+	// a session.
 	Previous string
 }
 
@@ -80,7 +81,7 @@ type ResumeClaims struct {
 	Tenant     string
 	User       string // empty for an anonymous client
 	Generation uint64 // the session's generation; a token with a later generation supersedes this token
-	Node       string // the issuing node, at most MaxNodeBytes; empty if unknown
+	Node       string // ID of the node that issued the token, or empty if unknown; at most MaxNodeBytes
 	Expires    time.Time
 }
 
@@ -102,7 +103,7 @@ func NewResumer(cfg ResumeConfig, clock ports.Clock) (*Resumer, error) {
 		clock = systemClock{}
 	}
 	if cfg.Secret == "" {
-		cfg.Secret = rand.Text() // 128 bits
+		cfg.Secret = rand.Text() // a random secret of 128 bits
 	}
 	r := &Resumer{clock: clock, signers: []*signer{newSigner(cfg.Secret)}}
 	if cfg.Previous != "" {

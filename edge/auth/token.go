@@ -17,7 +17,7 @@ type token struct {
 	header    header
 	signed    string // the header and payload as sent, which the signature covers
 	signature []byte
-	payload   []byte // JSON
+	payload   []byte // the token's claims, as JSON
 }
 
 // header holds the JOSE header fields that hawser reads. All other fields are ignored, in

@@ -29,8 +29,9 @@ type Options struct {
 	// Observe is called with the result of each verification, just before the done callback
 	// and on the same goroutine. Observe may be nil.
 	Observe func(Reason)
-	// Omitted is called with the number of claims that were omitted from a valid token
-	// because they were too large. See Config.PublicClaims. Omitted may be nil.
+	// Omitted is called when a valid token has claims that are too large to pass on. The
+	// argument is the number of such claims. See Config.PublicClaims. The callback may be
+	// nil.
 	Omitted func(claims int)
 }
 

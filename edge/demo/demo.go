@@ -81,7 +81,7 @@ func loadSDK() map[string]page.File {
 
 // Subjects holds the addresses that a backend uses to send messages to the demo page.
 type Subjects struct {
-	// Channel is the NATS subject for publishing to the channel.
+	// Channel is the NATS subject for publishing to the page's chat channel.
 	Channel string `json:"channel"`
 	// Session is the NATS subject prefix for direct messages. The page appends the session
 	// ID.

@@ -20,8 +20,8 @@ var (
 	_ appapi.Cluster = apiCluster{}
 )
 
-// appService is the "app" component of the application API's NATS subjects, which have the
-// form PREFIX.app.TENANT.METHOD.
+// appService is the second part of the application API's NATS subjects, which have the form
+// PREFIX.app.TENANT.METHOD.
 const appService = "app"
 
 // serveApp serves the application API over NATS and, if l is not nil, over HTTP and gRPC.
@@ -113,8 +113,8 @@ func (c apiCluster) Sessions(ctx context.Context, tenant, user, after string) (*
 	return response, nil
 }
 
-// InvalidateApprovals implements appapi.Cluster. Only nodes that use hooks or
-// authentication by RPC cache approvals, so it does nothing on other nodes.
+// InvalidateApprovals implements appapi.Cluster. Approvals are cached only if hooks or
+// authentication by RPC are in use, so the method does nothing otherwise.
 func (c apiCluster) InvalidateApprovals(ctx context.Context, tenant, user, session string) {
 	if c.node.hooks != nil || c.node.system.AuthenticatesByRPC() {
 		c.node.registry.Change(ctx, &clusterv1.ChangeAsk{Tenant: tenant, User: user, Session: session})

@@ -13,8 +13,8 @@ import (
 const capacityExpiry = 10 * time.Second
 
 // capacities holds the leader's latest capacity report, which shows whether each node can
-// accept new clients. Older releases do not send these reports. While the leader runs such
-// a release, load balancers continue to send clients to nodes that are full.
+// accept new clients. Older releases do not send these reports. If the leader runs an older
+// release, load balancers therefore continue to send clients to nodes that are full.
 type capacities struct {
 	mu       sync.Mutex
 	loads    *clusterv1.Loads // guarded by mu
@@ -38,7 +38,7 @@ func (c *capacities) nodeLoads(now time.Time) []*clusterv1.NodeLoad {
 	return c.loads.GetNodes()
 }
 
-// hasCapacityElsewhere reports whether a node other than self can accept new clients.
+// hasCapacityElsewhere reports whether any node other than this one can accept new clients.
 func (c *capacities) hasCapacityElsewhere(now time.Time, v *ring.View, self string) bool {
 	for _, load := range c.nodeLoads(now) {
 		if load.GetHasRoom() && load.GetNode() != self && v.Ring.Points(load.GetNode()) > 0 {

@@ -24,7 +24,7 @@ type balancing struct {
 	drops    map[balancer.Limit]*host.Failures
 	dropped  *prometheus.CounterVec
 	probe    *balancer.Probe // nil if edge.balancer_listen is not set or the machine is simulated
-	undrains atomic.Bool     // whether to clear HAProxy's drain state; see balancer.MayHaveDrained
+	undrains atomic.Bool     // whether to ask HAProxy to take this node out of drain mode; see balancer.MayHaveDrained
 
 	capacities capacities
 }
@@ -71,8 +71,8 @@ func (n *Node) serveBalancers(ctx context.Context, cfg config.Config, l listener
 	return server
 }
 
-// endUndrain waits until every HAProxy instance has had time to receive the request to
-// clear this node's drain state. It then stops sending the request and records in the data
+// endUndrain waits until every HAProxy instance has had time to receive the request to take
+// this node out of drain mode. It then stops sending the request and records in the data
 // directory that the request was sent.
 func (n *Node) endUndrain(ctx context.Context, dataDir string) {
 	if n.balancing.undrains.Load() {

@@ -12,9 +12,9 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// degradeInterval is how often the node checks whether it is degraded. The fabric sends a
-// test message through NATS every second and waits up to 3 seconds for it (CanaryTimeout).
-// Clients are therefore notified within 5 seconds of a failure.
+// degradeInterval is how often the node checks whether it can still deliver messages.
+// Package fabric sends a test message through NATS every second and waits up to 3 seconds
+// for it (CanaryTimeout). Clients are therefore notified within 5 seconds of a failure.
 const degradeInterval = 200 * time.Millisecond
 
 // degradeLoop notifies clients when this node becomes unable to deliver messages, and again

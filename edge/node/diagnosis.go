@@ -22,8 +22,8 @@ import (
 // waiting for its responses.
 const silentAfter = 2500 * time.Millisecond
 
-// diagnosis detects why clients or backends cannot use this node. It does not run on a
-// simulated machine.
+// diagnosis detects problems that prevent clients or backends from using this node. It does
+// not run in simulations.
 type diagnosis struct {
 	rejections host.Rejections
 	ports      host.Ports
@@ -83,9 +83,8 @@ func (n *Node) isSilent(node string) bool {
 	return slices.ContainsFunc(n.control.Fleet(), func(s health.Status) bool { return s.Node == node && s.Heartbeat != nil && s.Silence > silentAfter })
 }
 
-// countFileShortages returns a function that tries to open a file each time it is called.
-// That function returns the number of attempts so far that failed for lack of a file
-// descriptor.
+// countFileShortages returns a counter function. Each call to the counter tries to open a
+// file and returns how many such attempts have failed so far for lack of a file descriptor.
 func countFileShortages() func() uint64 {
 	var shortages uint64
 	return func() uint64 {

@@ -33,7 +33,7 @@ func (n *Node) drain(why error) {
 	level := slog.LevelInfo
 	if errors.Is(why, ErrAllStop) {
 		n.member.Abandon()
-		n.conditions.Close() // do not warn about the other nodes stopping
+		n.conditions.Close() // from here on, do not log warnings when other nodes stop
 		if n.system.Conns() == 0 {
 			level = slog.LevelDebug
 		}
@@ -51,7 +51,7 @@ func (n *Node) drain(why error) {
 			n.log.Info("cannot move sessions to another node; closing connections and asking clients to reconnect after a delay", "node", cfg.ID, "reason", err)
 		}
 		deadline, _ := ctx.Deadline()
-		cfg.DrainTimeout = time.Until(deadline) // the time left after waiting for a leader
+		cfg.DrainTimeout = time.Until(deadline) // the part of the timeout that remains after waiting for a leader
 		kickPaced(ctx, conns, drainRate(len(conns), cfg))
 		err = n.awaitEmpty(ctx)
 	}

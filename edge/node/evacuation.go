@@ -11,8 +11,9 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// newEvacuator returns the node's evacuator. The actor system and the transport server do
-// not exist yet at this point, so the evacuator accesses them through closures.
+// newEvacuator returns the component that moves clients off this node when it cannot serve
+// them. The actor system and the transport server do not exist yet at this point, so the
+// component accesses them through closures.
 func (n *Node) newEvacuator() *evacuate.Evacuator {
 	return evacuate.New(evacuate.Deps{Self: n.member.Self, View: n.member.View, Web: n.web, Log: n.log, Delivers: n.servesClients,
 		Conns:               func() []*actors.Conn { return n.system.Snapshot() },

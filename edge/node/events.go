@@ -15,7 +15,7 @@ type eventRelay struct {
 	leader string
 }
 
-// eventSink is the part of admin.Server that an eventRelay uses. Its methods must not
+// eventSink contains the methods of admin.Server that an eventRelay calls. They must not
 // block.
 type eventSink interface {
 	LeaderChanged(leader string)

@@ -50,7 +50,7 @@ func (n *Node) serveHistoryReady(w http.ResponseWriter, r *http.Request) {
 func (n *Node) peerServesHistory(ctx context.Context, node string, keys []string) bool {
 	base := strings.TrimSuffix(n.member.View().Node(node).GetAdminUrl(), "/")
 	status := n.getStatus(ctx, base+pathHistoryReady+"?"+url.Values{"stream": keys}.Encode())
-	if status == http.StatusNotFound { // older releases lack this path; their /readyz fails if history is unavailable
+	if status == http.StatusNotFound { // older releases lack this endpoint, but their /readyz fails if history is unavailable
 		status = n.getStatus(ctx, base+"/readyz")
 	}
 	return status == http.StatusOK

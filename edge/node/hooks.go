@@ -13,8 +13,8 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// openHooks creates the client that sends hook requests to the backend. It returns a nil
-// decider if hooks.url is not set.
+// openHooks creates and returns the client that sends hook requests to the backend. It
+// returns nil if hooks.url is not set.
 func (n *Node) openHooks(cfg config.Config, m *metrics.Metrics) (decider ports.Decider, err error) {
 	h := cfg.Hooks
 	if h.URL == "" {
@@ -50,7 +50,7 @@ func classifyNATSError(err error) error {
 		reason = hooks.Busy
 	case e == status.ErrDown:
 		reason = hooks.Unreachable
-	case e.Code == status.CodeUnavailable: // no responders
+	case e.Code == status.CodeUnavailable: // no service is subscribed to the NATS subject
 		reason = hooks.Unavailable
 	case e.Code == status.CodeTimeout:
 		reason = hooks.Timeout

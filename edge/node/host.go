@@ -16,8 +16,8 @@ import (
 )
 
 // Host provides a node's access to the network. The zero value uses the real machine's
-// network, and the simulator supplies its own functions. Dial is responsible for name
-// resolution. The node adds TLS on top of both real and simulated connections.
+// network. The simulator supplies its own Listen and Dial functions. Dial is responsible
+// for name resolution. The node adds TLS on top of both real and simulated connections.
 type Host struct {
 	// Listen opens a TCP listener. If it is nil, the operating system's network is used.
 	Listen func(network, address string) (net.Listener, error)
@@ -40,7 +40,7 @@ func (h Host) applyFileLimit(c config.Config, log *slog.Logger) config.Config {
 	if c.Edge.MaxConnections > most {
 		level := slog.LevelWarn
 		if c.Edge.MaxConnections == config.Default().Edge.MaxConnections {
-			level = slog.LevelInfo // the operator did not choose this value
+			level = slog.LevelInfo // the operator did not set edge.max_connections, so a warning is not needed
 		}
 		log.Log(context.Background(), level, "the open file limit is too low for edge.max_connections, so this node will accept fewer connections; raise the limit (ulimit -n or LimitNOFILE), or lower edge.max_connections",
 			"max_connections", c.Edge.MaxConnections, "open_files", files, "connections", most)
@@ -131,7 +131,7 @@ func (d dialer) Dial(network, address string) (net.Conn, error) {
 	return d(ctx, network, address)
 }
 
-// transport returns an adminTransport that connects through h.
+// transport is like adminTransport, but the returned transport connects through h.
 func (h Host) transport(c config.Cluster) *http.Transport {
 	transport := adminTransport(c)
 	if h.Dial != nil {

@@ -19,8 +19,9 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// sessionJournal implements ports.Journal on top of the fabric's journal. The fabric's
-// journal is opened after the actor system, but before the first client connects.
+// sessionJournal adapts the cluster's session journal to the ports.Journal interface. The
+// underlying journal is opened after the actor system, but before the first client
+// connects.
 type sessionJournal struct {
 	journal atomic.Pointer[journal.Journal]
 	probe   *ebpf.Probe // set before the first client connects; nil without eBPF
@@ -79,7 +80,8 @@ func (n *Node) newSessionJournal(cfg config.Config) ports.Journal {
 	return n.sessionJournal
 }
 
-// openJournal opens the session journal and starts the segment for this incarnation.
+// openJournal opens the session journal and starts a new journal segment for this run of
+// the node.
 func (n *Node) openJournal(cfg config.Config) error {
 	if n.sessionJournal == nil {
 		return nil
@@ -162,8 +164,8 @@ func (n *Node) journal() *journal.Journal {
 	return n.sessionJournal.journal.Load()
 }
 
-// reregisterLoop starts a new incarnation whenever another node seals the current
-// incarnation's journal segment. It runs until ctx is done.
+// reregisterLoop registers this node again whenever another node has treated it as failed
+// and sealed its journal segment. It runs until ctx is done.
 func (n *Node) reregisterLoop(ctx context.Context) {
 	for {
 		select {
@@ -177,10 +179,11 @@ func (n *Node) reregisterLoop(ctx context.Context) {
 	}
 }
 
-// reregister starts a new incarnation after another node has sealed this incarnation's
-// journal segment. It does nothing if the failure detector has already handled the
-// eviction. It also does nothing if the placement ring lists a later incarnation. In that
-// case, another process with the same node ID is about to replace this one.
+// reregister registers this node under a new incarnation number (restart count) after
+// another node has sealed its journal segment. It does nothing if the failure detector has
+// already handled the eviction. It also does nothing if the placement ring lists a higher
+// incarnation number. In that case, another process with the same node ID is about to
+// replace this one.
 func (n *Node) reregister(ctx context.Context, incarnation uint64) {
 	const grace = 3 * time.Second // three heartbeat intervals
 	if !ticks.Sleep(ctx, grace) || n.member.Incarnation() != incarnation || n.member.HasLeft() ||

@@ -45,7 +45,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	return runWithParts(n.buildParts(ctx, s), func() error { return n.serve(ctx, s) })
 }
 
-// startup holds the values that the parts share while the node starts.
+// startup holds the values that are passed between the steps of a node's startup.
 type startup struct {
 	cfg        config.Config
 	listeners  listeners
@@ -56,26 +56,27 @@ type startup struct {
 	membership  membership.Config         // set by loadStanding
 	standing    *membership.StartupStatus // set by loadStanding
 	inbox       *receiver                 // set by openFabric
-	unsubscribe func()                    // undoes subscribeToPeers
+	unsubscribe func()                    // ends the NATS subscriptions that subscribeToPeers created
 }
 
 // A part is one step of the node's startup, together with the step that undoes it.
 type part struct {
 	open  func() error
-	close func() // called only if open succeeded; may be nil
+	close func() // undoes the step; called only if the open function succeeded, and may be nil
 
-	// closeLate indicates that this part must be closed after all parts that do not set
-	// closeLate.
+	// closeLate delays closing this component until all components without this flag have
+	// been closed.
 	closeLate bool
 }
 
-// buildParts returns the node's parts in the order in which they are opened. Each part may
-// depend on earlier parts.
+// buildParts returns the node's components in the order in which they are opened. Each
+// component may depend on earlier ones.
 //
-// Parts are closed in reverse order, so the presence service and the journal can still use
-// NATS while they shut down. As an exception, the fabric must close before the actor
-// system, or it would deliver messages to stopped shards. The actor system and the parts
-// that must outlive it are therefore marked closeLate.
+// Components are closed in reverse order, so the presence service and the journal can still
+// use NATS while they shut down. As an exception, the NATS layer (package fabric) must
+// close before the actor system, or it would deliver messages to stopped shards. The
+// closeLate flag is therefore set on the actor system and on the components that must
+// outlive it.
 func (n *Node) buildParts(ctx context.Context, s *startup) []part {
 	cfg, m := s.cfg, s.metrics
 	return []part{
@@ -112,7 +113,7 @@ func (n *Node) buildParts(ctx context.Context, s *startup) []part {
 		{open: func() error { return n.openJournal(cfg) }, close: n.closeJournal},
 		{open: withNilError(func() { n.openProbe(cfg, s.listeners.edge, m) }), close: n.closeProbe},
 		{open: func() error { return n.openWebhooks(cfg) }, close: n.closeWebhooks},
-		{open: func() error { return n.openEdge(cfg, m) }}, // closed by serve
+		{open: func() error { return n.openEdge(cfg, m) }}, // Node.serve closes the transport server
 		{open: withNilError(func() { n.openDiagnosis(&s.listeners, s.collectors, m) })},
 		{
 			open: func() (err error) {
@@ -140,8 +141,9 @@ func withNilError(open func()) func() error {
 	}
 }
 
-// runWithParts opens the parts in order and then calls run. It stops at the first error.
-// It always closes the parts that it has opened, even after a panic.
+// runWithParts opens the node's components in order and then calls the run callback. It
+// stops at the first error. It always closes the components that it has opened, even after
+// a panic.
 func runWithParts(parts []part, run func() error) error {
 	opened := 0
 	defer func() { closeParts(parts[:opened]) }()
@@ -154,8 +156,8 @@ func runWithParts(parts []part, run func() error) error {
 	return run()
 }
 
-// closeParts closes the parts in reverse order. Parts that are marked closeLate are closed
-// in a second pass.
+// closeParts closes the node's components in reverse order. Components that are marked
+// closeLate are closed in a second pass.
 func closeParts(parts []part) {
 	for _, late := range []bool{false, true} {
 		for _, p := range slices.Backward(parts) {
@@ -166,11 +168,11 @@ func closeParts(parts []part) {
 	}
 }
 
-// closeTimeout limits the time that each part may take to close.
+// closeTimeout limits the time that each component may take to shut down.
 const closeTimeout = membership.CloseTimeout
 
-// closePart calls close with a timeout. It logs an error instead of returning it, because
-// shutdown must continue regardless.
+// closePart shuts down one component by calling the given function with a timeout. It logs
+// an error instead of returning it, because shutdown must continue regardless.
 func (n *Node) closePart(name string, close func(context.Context) error) {
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()

@@ -20,8 +20,8 @@ func membershipConfig(c config.Config, addrs Addrs, version string) membership.C
 		JoinToken: c.Cluster.JoinToken.Reveal(), BootstrapExpect: c.Cluster.BootstrapExpect, Voters: c.Cluster.Voters, LeaderTimeout: c.Cluster.LeaderTimeout}
 }
 
-// memberDeps returns the dependencies of the cluster member. The member is opened before
-// most other components, so these callbacks may run before the journal exists.
+// memberDeps returns the dependencies of package membership. That package is initialized
+// before most other components, so these callbacks may run before the journal exists.
 func (n *Node) memberDeps() membership.Deps {
 	return membership.Deps{Fabric: n.fabric, Web: n.web, Log: n.conditions, Leader: &n.leader, Listen: n.host.Listen, Dial: n.host.Dial,
 		OnLeader: n.events.LeaderChanged, OnEntered: func(ctx context.Context) {
@@ -53,10 +53,10 @@ func (n *Node) heartbeatStats() membership.HeartbeatStats {
 		TicketGeneration: n.tickets.Generation(), RoundTrips: trips, Opened: opened, Release: n.currentConfig().Node.Release}
 }
 
-// onEvicted is called when the node detects that the cluster has evicted it. Client
-// connections stay open. If a session has resumed on another node, that node tells this
-// node to close the old connection. catchUpLoop applies any other changes that this node
-// missed.
+// onEvicted is called when this node detects that the cluster has evicted it. Client
+// connections stay open. If a session has resumed elsewhere, its new node sends a request
+// to close the old connection. catchUpLoop applies any other changes that were missed
+// during the eviction.
 func (n *Node) onEvicted(reason string) {
 	n.log.Error("evicted while running; the node keeps its connections and registers again", "node", n.member.Self, "connections", n.system.Conns(), "reason", reason)
 }
@@ -71,9 +71,9 @@ func (n *Node) onReplaced(incarnation uint64) {
 	n.failed <- errors.New("another process has the same node ID")
 }
 
-// isForwarder reports whether this node is the cluster's forwarder. Each channel has two
-// possible NATS subjects, and the forwarder republishes the messages that were sent to the
-// wrong subject.
+// isForwarder reports whether this node is responsible for republishing messages that were
+// sent to the wrong NATS subject. Such mistakes are possible because each channel has two
+// possible subjects.
 func (n *Node) isForwarder() bool {
 	select {
 	case <-n.started:

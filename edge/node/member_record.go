@@ -10,16 +10,17 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// nodeRecord returns the record that this node registers in the placement ring.
+// nodeRecord returns the description of this node that is stored in the placement ring.
 func nodeRecord(c config.Config, addrs Addrs, version string) *clusterv1.Node {
 	return &clusterv1.Node{Id: c.Node.ID, PublicUrl: c.PublicURL(addrs.Edge), PeerAddr: c.Cluster.Advertise, AdminUrl: c.AdminURL(addrs.Admin),
 		Zone: c.Cluster.Zone, Program: version, Weight: uint32(c.Cluster.Weight), MaxSessions: uint32(c.Edge.MaxConnections),
 		VoterEligible: c.Cluster.Voter, CommandSet: ring.CommandSet, NatsRoute: c.NATSRoute()}
 }
 
-// natsRoutes returns the configured NATS routes plus the routes of the members in the last
-// stored placement ring. The stored routes are needed because the nodes listed in the
-// configuration may all have been replaced.
+// natsRoutes returns the addresses of the other NATS servers to connect to. It combines the
+// configured addresses with those of the members in the last stored placement ring. The
+// stored addresses are needed because the nodes listed in the configuration may all have
+// been replaced.
 func natsRoutes(c config.Config, last *ring.View) []string {
 	routes := slices.Clone(c.NATS.Routes)
 	if c.NATS.ClusterName == "" {

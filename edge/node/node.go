@@ -68,7 +68,7 @@ type Node struct {
 
 	// Optionally set before Run.
 	supervised bool
-	localNodes map[string]place.Listeners // nodes in this process; nil if this is the only node
+	localNodes map[string]place.Listeners // listeners of all nodes that run in this process; nil if this is the only one
 
 	lifecycle
 
@@ -83,7 +83,8 @@ type Node struct {
 	backendParts
 	monitors
 
-	// configuredMaxConns is edge.max_connections before the open file limit is applied.
+	// configuredMaxConns is the value of edge.max_connections before it is lowered to fit
+	// the open file limit.
 	configuredMaxConns atomic.Int64
 
 	mu     sync.Mutex
@@ -95,10 +96,10 @@ type Node struct {
 type lifecycle struct {
 	started  chan struct{}           // closed when the node starts serving
 	killed   context.Context         // canceled by Kill
-	kill     context.CancelCauseFunc // cancels killed
-	failed   chan error              // fatal errors; buffered for the five servers and onReplaced
+	kill     context.CancelCauseFunc // cancels the context in the "killed" field
+	failed   chan error              // receives fatal errors; has one buffer slot for each of the five servers and one for onReplaced
 	restarts chan struct{}           // restart requests from operators; capacity 1
-	fencedAt chan uint64             // incarnation whose journal segment was sealed by another node; capacity 1
+	fencedAt chan uint64             // receives this node's incarnation number when another node seals its journal segment; capacity 1
 	draining atomic.Bool             // set when shutdown begins
 	loops    sync.WaitGroup          // goroutines that Run waits for
 }
@@ -136,7 +137,7 @@ type backendParts struct {
 	hooks        *hooks.Client            // nil if hooks.url is not set
 	routes       *route.Table             // nil on a simulated machine
 	webhooks     *webhook.Service         // nil without a journal and on a simulated machine
-	marks        *journal.Marks           // webhook delivery progress; nil if webhooks is nil
+	marks        *journal.Marks           // stores webhook delivery progress; nil if the webhooks field is nil
 	heldPatterns atomic.Pointer[[]string] // channel patterns that webhooks subscribe to; may be nil
 }
 
@@ -150,7 +151,7 @@ type monitors struct {
 	clock            *host.Clock
 	disks            host.Disks
 	goroutines       *host.GoroutineBudget // nil on a simulated machine
-	largestLossGroup atomic.Int64          // see host.Losses
+	largestLossGroup atomic.Int64          // size of the largest group of connections that were lost with the same cause; see host.Losses
 	watchdog         watchdog
 	events           eventRelay
 	overview         overview
@@ -218,7 +219,7 @@ func (n *Node) Reload(next config.Config) error {
 	live, restart := n.config.Changed(next)
 	c := n.config.WithLive(next)
 	if !reflect.DeepEqual(n.streams, c.Streams()) {
-		restart = append(restart, "channels[].class") // this key also stands for the pattern and limits, which cannot change once the JetStream streams exist
+		restart = append(restart, "channels[].class") // this key is also reported for changes to a history rule's pattern or limits, which are fixed once the JetStream streams exist
 	}
 	verifier, err := c.Verifier()
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"hawser/proto/names"
 )
 
-// overview holds state that is used only by the console and the "hawser trace" command.
+// overview holds state that is used only by the web console and the "hawser trace" command.
 type overview struct {
 	traffic  traffic.History
 	tracer   *registry.TracePublisher

@@ -58,9 +58,9 @@ func rulesOf(c config.Config) []actors.Rule {
 	return rules
 }
 
-// accesses and slowPolicies map configuration values to the constants of package actors. A
-// value that is missing from a map yields zero, which means "deny access" and "disconnect
-// the slow client", respectively.
+// These two maps convert configuration values to the constants of package actors. An
+// unknown value yields zero. For an access setting, zero denies access. For a slow-client
+// policy, zero disconnects the client.
 var (
 	accesses     = map[config.Access]actors.Access{config.Allow: actors.Allow, config.ByToken: actors.ByToken, config.ByApp: actors.ByApp}
 	slowPolicies = map[config.SlowPolicy]actors.SlowPolicy{config.DropOldest: actors.SlowDropOldest, config.Conflate: actors.SlowConflate}

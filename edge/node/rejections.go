@@ -12,10 +12,10 @@ import (
 
 const rejectedRunbook = "clients-are-turned-away"
 
-// watchRejections registers the causes of rejected and closed connections that an operator
-// can fix. It omits decisions made by the backend, such as kicking a session or denying a
-// user. The node's own limits are registered first so that they take priority, because a
-// heartbeat can include at most 16 problem reports.
+// watchRejections tells r which counters of rejected and closed connections to monitor. It
+// includes only causes that an operator can fix, and omits decisions made by the backend,
+// such as kicking a session or denying a user. The node's own limits are added first so
+// that they take priority, because a heartbeat can include at most 16 problem reports.
 func (n *Node) watchRejections(r *host.Rejections, m *metrics.Metrics) {
 	add := func(runbook, message string, count, accepted func() uint64) {
 		r.Kinds = append(r.Kinds, host.Rejection{Message: message, Runbook: runbook, Count: count, Accepted: accepted})

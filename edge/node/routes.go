@@ -29,7 +29,7 @@ func (n *Node) openRoutes(cfg config.Config, m *metrics.Metrics, broker ports.Br
 		if n.hooks == nil {
 			return nil, broker, nil
 		}
-		table, err := route.New(nil, deps) // does not start any goroutines, so it does not need to be closed
+		table, err := route.New(nil, deps) // a table without routes does not start any goroutines, so it does not need to be closed
 		return table, broker, err
 	}
 	routes, err := cfg.RouteTable()
@@ -112,8 +112,8 @@ func (n *Node) reloadRoutes(c config.Config) error {
 	return n.routes.Reload(routes)
 }
 
-// fairBroker prevents a single user or tenant from using all of the node's NATS request
-// slots.
+// fairBroker prevents a single user or tenant from using up the node's limit on concurrent
+// NATS requests.
 type fairBroker struct {
 	ports.Broker
 	limiter *route.Limiter
@@ -126,8 +126,9 @@ func (b fairBroker) Request(tenant, method, user, session, path, trace string, d
 	}
 }
 
-// acquire reserves a request slot. It returns a function that releases the slot and then
-// calls done. If no slot is available, acquire calls done with the error and returns false.
+// acquire reserves capacity for one NATS request. It returns a function that releases the
+// capacity and then calls the done callback. If no capacity is available, acquire passes an
+// error to the callback and returns false.
 func (b fairBroker) acquire(c route.Caller, done func([]byte, error)) (finish func([]byte, error), ok bool) {
 	if err := b.limiter.Acquire(c); err != nil {
 		done(nil, err)

@@ -62,9 +62,9 @@ func adminRoots(caFile string) (*x509.CertPool, error) {
 // clientAuthorities holds the certificate authorities that are trusted for clients of
 // admin.listen.
 type clientAuthorities struct {
-	operators *x509.CertPool // admin.tls_client_ca_file
-	nodes     *x509.CertPool // cluster.tls_ca_file
-	all       *x509.CertPool // both sets, for the TLS handshake
+	operators *x509.CertPool // CAs for operators' certificates, from admin.tls_client_ca_file
+	nodes     *x509.CertPool // CAs for nodes' certificates, from cluster.tls_ca_file
+	all       *x509.CertPool // the CAs for both operators and nodes, for the TLS handshake
 }
 
 func loadClientAuthorities(c config.Config) (*clientAuthorities, error) {

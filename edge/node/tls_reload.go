@@ -50,7 +50,7 @@ func (c *certificateReloader) get(*tls.ClientHelloInfo) (*tls.Certificate, error
 	}
 	if err != nil {
 		if c.loaded != nil {
-			c.logReloadFailure(err) // an update may be in progress; keep using the old certificate
+			c.logReloadFailure(err) // the certificate files may be only partly updated, so keep using the old certificate
 			return c.loaded, nil
 		}
 		return nil, fmt.Errorf("%s.tls_cert_file: %w", c.section, err)

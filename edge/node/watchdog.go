@@ -11,8 +11,8 @@ import (
 // this long indicates a deadlock rather than high load.
 const maxTickStall = 10 * time.Second
 
-// watchdog records the time of the actor system's last tick. The zero value is disarmed,
-// which is correct for a node that has not started ticking.
+// watchdog records the time of the actor system's last tick. The zero value never reports a
+// stall, which is correct for a node that has not started ticking.
 type watchdog struct{ last atomic.Pointer[time.Time] }
 
 func (a *watchdog) recordTick(now time.Time) { a.last.Store(&now) }
@@ -25,7 +25,7 @@ func (a *watchdog) check(now time.Time) error {
 	if last == nil {
 		return nil
 	}
-	if still := now.Sub(*last); still > maxTickStall { // uses monotonic time; pausing the whole machine can also fail one check
+	if still := now.Sub(*last); still > maxTickStall { // the comparison uses monotonic time, but pausing the whole machine can still make one check fail
 		return fmt.Errorf("node: the actor system has made no progress for %v", still.Round(time.Millisecond))
 	}
 	return nil

@@ -89,13 +89,13 @@ func (n *Node) webhookStates(ctx context.Context) (*api.Webhooks, error) {
 	return webhookAdmin{Service: n.webhooks}.Webhooks(ctx)
 }
 
-// webhookFabric is the broker that the actors use. It wraps the fabric. Whenever the node
-// subscribes to or unsubscribes from a channel that a webhook watches, webhookFabric
-// records the change in the journal.
+// webhookFabric is the message broker that the actors use. It wraps the NATS layer (package
+// fabric). Whenever the node subscribes to or unsubscribes from a channel that a webhook
+// watches, the wrapper records the change in the journal.
 type webhookFabric struct {
 	*fabric.Fabric
-	Journal  func() *journal.Journal   // does not return nil once Patterns is set
-	Patterns *atomic.Pointer[[]string] // channels that webhooks watch; holds nil if there are none
+	Journal  func() *journal.Journal   // returns the session journal, which is never nil once Patterns is set
+	Patterns *atomic.Pointer[[]string] // patterns of the channels that webhooks watch; holds nil if there are none
 }
 
 // Subscribe implements ports.Broker.

@@ -23,7 +23,7 @@ func (n *Node) newSpreader() *zones.Spreader {
 func (n *Node) spreadReplicas(ctx context.Context) {
 	stop, err := n.fabric.Listen(subjectReplicasMoved, "", func(string, []byte, func([]byte)) { n.refreshStreams() })
 	if err != nil {
-		return // the fabric is closed
+		return // the NATS connection has been closed
 	}
 	defer stop()
 	n.spreader.Run(ctx)

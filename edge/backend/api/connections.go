@@ -18,15 +18,15 @@ const (
 	// minConnections is the minimum size of a connection pool.
 	minConnections = 64
 
-	// An HTTP/2 connection can carry many requests that do not occupy a call slot, such as
-	// rejected calls, health checks and reflection requests. Every connection may have up
-	// to streamsPerConnection such requests in progress. A connection may have more than
-	// that while the total across all connections is below sharedStreams.
+	// An HTTP/2 connection can carry many requests that do not count toward MaxCalls, such
+	// as rejected calls, health checks and reflection requests. Every connection may have
+	// up to streamsPerConnection such requests in progress. A connection may exceed this
+	// limit as long as the total across all connections is below sharedStreams.
 	streamsPerConnection = 4
 	sharedStreams        = 1024
 )
 
-// Eviction is the reason that a connection was closed to make room for a new connection.
+// Eviction is the reason that a connection was closed to make room for a new one.
 type Eviction string
 
 // Eviction reasons. The values are used as metric labels.
@@ -60,7 +60,7 @@ type connections struct {
 // connections.mu.
 type connection struct {
 	conn           net.Conn
-	element        *list.Element // entry in the unauthenticated or idle list; nil during a call and after removal
+	element        *list.Element // entry in the list of unauthenticated or idle connections; nil during a call and after removal from the pool
 	authenticated  bool
 	removed        bool
 	calls, streams int
@@ -141,9 +141,10 @@ func (cs *connections) beginCall(c *connection) (end func()) {
 	}
 }
 
-// beginStream registers a request that does not occupy a call slot. The request counts
-// toward the stream limit until the returned function is called. The "allowed" result is
-// false if too many such requests are already in progress.
+// beginStream registers a request that does not count toward MaxCalls, such as a health
+// check. The request counts toward the limit on HTTP/2 streams until the returned function
+// is called. The "allowed" result is false if too many such requests are already in
+// progress.
 func (cs *connections) beginStream(c *connection) (end func(), allowed bool) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -160,7 +161,8 @@ func (cs *connections) beginStream(c *connection) (end func(), allowed bool) {
 	}, true
 }
 
-// unlink removes c from its list. The caller must hold mu.
+// unlink removes c from the list of unauthenticated or idle connections. The caller must
+// hold mu.
 func (cs *connections) unlink(c *connection) {
 	switch {
 	case c.element == nil:

@@ -73,7 +73,7 @@ func supportedType(kind string, streaming bool) string {
 		return ""
 	case kind == jsonType, kind == "text/json", format == "json":
 		return jsonType
-	case kind == "", kind == "text/plain", kind == "application/x-www-form-urlencoded": // the default types of the fetch API and curl -d
+	case kind == "", kind == "text/plain", kind == "application/x-www-form-urlencoded": // the JavaScript fetch API and curl -d send these content types by default
 		return jsonType
 	case kind == protoType, kind == "application/protobuf", kind == "application/x-protobuf":
 		return protoType
@@ -175,9 +175,9 @@ func (e encoding) appendMessage(b []byte, m proto.Message) ([]byte, error) {
 // connect.Codec cannot vary by request, so the handler itself decodes the request and
 // chooses the encoding of the response.
 type payload struct {
-	raw []byte // set in a request
+	raw []byte // the undecoded body; set only for a request
 
-	message  proto.Message // set in a response
+	message  proto.Message // the message to encode; set only for a response
 	encoding encoding
 }
 

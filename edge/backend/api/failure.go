@@ -8,8 +8,8 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Failure is a kind of failure that requires an operator's attention if it persists. An
-// invalid request is not a Failure, because the response already explains how to correct
+// Failure classifies the API errors that require an operator's attention if they persist.
+// Invalid requests are not included, because the response already explains how to correct
 // the request.
 type Failure int
 
@@ -17,7 +17,7 @@ type Failure int
 const (
 	FailureUnauthenticated Failure = iota // 401: the key is missing or unknown
 	FailureForbidden                      // 403: the key or the channel's rule does not allow the call
-	FailureOverloaded                     // 503: all available call slots were in use
+	FailureOverloaded                     // 503: the limit on concurrent calls was reached
 	FailureUnavailable                    // 503 or 504 from NATS or other nodes, or a timeout
 	FailureInternal                       // 500: a bug in hawser
 	FailureEvicted                        // a connection was closed to make room for a new connection

@@ -21,13 +21,13 @@ import (
 // unknownMethod is the metric label for requests to a method that does not exist.
 const unknownMethod = "unknown"
 
-// shortWriteTimeout is the write timeout for health updates and for responses to requests
-// that do not occupy a call slot.
+// shortWriteTimeout is the write timeout for health updates. It also applies to responses
+// to requests that do not count toward MaxCalls.
 const shortWriteTimeout = 5 * time.Second
 
 // route describes the handler for one URL path.
 type route struct {
-	method    string // NAME in /v1/NAME; empty for health and reflection, which do not require a key
+	method    string // the API method, as in /v1/NAME; empty for health checks and reflection, which do not require an API key
 	streaming bool
 	handler   http.Handler
 }
@@ -125,8 +125,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// serveWithoutSlot runs the respond callback for a request that does not occupy a call
-// slot. If too many such requests are in progress, it resets the HTTP/2 stream instead.
+// serveWithoutSlot runs the respond callback for a request that does not count toward
+// MaxCalls, such as a health check. If too many such requests are in progress, it resets
+// the HTTP/2 stream instead.
 func (s *Server) serveWithoutSlot(w http.ResponseWriter, r *http.Request, respond func()) {
 	end, allowed := s.conns.beginStream(connectionOf(r.Context()))
 	if !allowed {
@@ -137,7 +138,7 @@ func (s *Server) serveWithoutSlot(w http.ResponseWriter, r *http.Request, respon
 	respond()
 	if r.ProtoMajor == 2 {
 		// The write blocks if the peer is not reading. Flush now, so that a blocked request
-		// still counts toward the stream limit.
+		// still counts toward the limit on HTTP/2 streams.
 		control := http.NewResponseController(w)
 		_ = control.SetWriteDeadline(time.Now().Add(shortWriteTimeout)) // always supported on HTTP/2
 		_ = control.Flush()                                             // fails if the peer has disconnected
@@ -183,7 +184,8 @@ func (s *Server) reject(x *exchange, r *http.Request, err error) {
 	_ = s.errors.Write(x, r, wireError(e)) // fails if the caller has disconnected
 }
 
-// admit checks the headers of a call. On success, it sets x.key and acquires x.slot.
+// admit checks the headers of an API call. On success, it stores the caller's API key in
+// x.key and reserves a concurrency slot in x.slot.
 func (s *Server) admit(x *exchange, r *http.Request, typeErr error) (err error) {
 	if r.Header.Get("Origin") != "" {
 		return newError(403, "requests from browsers are not allowed, because a web page would expose the API key to its visitors; call the API from your backend")

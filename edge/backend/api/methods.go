@@ -19,8 +19,8 @@ import (
 
 // Limits that apply to a single call.
 const (
-	MaxItems    = 1000 // maximum channels in a Broadcast call, or commands in a Batch call
-	MaxCounted  = 100  // maximum channels in a Count, Subscribe or Unsubscribe call
+	MaxItems    = 1000 // maximum number of channels in a Broadcast call, or of commands in a Batch call
+	MaxCounted  = 100  // maximum number of channels in a Count, Subscribe or Unsubscribe call
 	maxKeyBytes = 128  // maximum length of an idempotency key, which is sent in a NATS header
 
 	defaultPage, maxPage = 100, 1000 // default and maximum page size; the client protocol uses the same values
@@ -62,8 +62,8 @@ func await[T any](ctx context.Context, done <-chan result[T]) (T, error) {
 }
 
 // startRequest begins executing a request and returns without waiting for the result. For a
-// publication or a direct message, start may first block until the message fits within the
-// s.pending budget.
+// publication or a direct message, it may first block until the message fits within the
+// limit on pending bytes (s.pending).
 func (s *Server) startRequest(ctx context.Context, k *Key, q proto.Message) future {
 	if q, ok := q.(*appv1.BatchRequest); ok {
 		return s.startBatch(ctx, k, q)
@@ -107,7 +107,7 @@ func (s *Server) startRequest(ctx context.Context, k *Key, q proto.Message) futu
 	case *appv1.ChannelsRequest:
 		return s.listChannels(tenant, q)
 	}
-	return failedFuture(fmt.Errorf("api: no handler for request type %T", q)) // every method in the schema needs a case above
+	return failedFuture(fmt.Errorf("api: no handler for request type %T", q)) // every method in the schema needs a case in the switch above
 }
 
 // scopeOf returns the scope that a request requires. The request must not be a batch.
@@ -121,7 +121,7 @@ func scopeOf(q proto.Message) Scope {
 	return ScopeRead
 }
 
-// publication is the part that PublishRequest and BroadcastRequest have in common.
+// publication contains the methods that PublishRequest and BroadcastRequest have in common.
 type publication interface {
 	GetData() []byte
 	GetIdempotencyKey() string
@@ -157,7 +157,7 @@ func (s *Server) publish(ctx context.Context, tenant string, q *appv1.PublishReq
 	return s.publishTo(ctx, tenant, q.GetChannel(), q)
 }
 
-// publishTo starts a publication. The publication must already have passed
+// publishTo starts publishing q to a channel. The caller must already have validated q with
 // checkPublication.
 func (s *Server) publishTo(ctx context.Context, tenant, channel string, q publication) future {
 	if _, err := s.access.Load().rule(channel); err != nil {
@@ -278,7 +278,8 @@ func bodyOf(command *appv1.BatchRequest_Command) protoreflect.FieldDescriptor {
 	return m.WhichOneof(m.Descriptor().Oneofs().Get(0))
 }
 
-// requestOf returns the request in a command, or nil if the command is empty.
+// requestOf returns the request that a batch command contains, or nil if the command is
+// empty.
 func requestOf(command *appv1.BatchRequest_Command) proto.Message {
 	field := bodyOf(command)
 	if field == nil {

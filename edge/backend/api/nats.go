@@ -39,7 +39,7 @@ func (s *Server) ServeNATS(tenant, method, carrier string, data []byte, reply fu
 		ctx, cancel := context.WithTimeout(withCaller(trace.With(s.callCtx, carrier), c), callTimeout)
 		defer cancel()
 		done, err := s.executeJSON(ctx, c.key, request.New().Interface(), data)
-		slot.release() // release first, because the caller may send its next request as soon as it has the reply
+		slot.release() // release the slot before replying, because the caller may send its next request as soon as it has the reply
 		if err != nil {
 			s.recordFailure(c, err)
 			fail(err)

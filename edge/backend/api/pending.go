@@ -22,7 +22,7 @@ type pendingBudget struct {
 	mu      sync.Mutex
 	used    int
 	tenants map[string]*tenantBudget // tenants that are using part of the budget or are waiting for a reservation
-	turns   []*tenantBudget          // waiting tenants; the first is served next
+	turns   []*tenantBudget          // tenants that are waiting for a reservation, in the order in which they will be served
 }
 
 // tenantBudget holds one tenant's usage and wait queue. It is guarded by pendingBudget.mu.
@@ -32,7 +32,7 @@ type tenantBudget struct {
 	waiting list.List // list of *reservation, oldest first
 }
 
-// reservation is a request for a part of the budget.
+// reservation is a request for some of the bytes in a pendingBudget.
 type reservation struct {
 	cost    int
 	granted chan struct{} // closed, with pendingBudget.mu held, when the reservation is granted

@@ -9,9 +9,9 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Broker is the part of the fabric that the API uses. Each method calls its done callback
-// exactly once, on any goroutine, possibly before the method returns. The errors carry the
-// status to return to the caller.
+// Broker contains the messaging operations of package fabric that the API uses. Each method
+// calls its done callback exactly once, on any goroutine, possibly before the method
+// returns. Each error carries the status to return to the API client.
 type Broker interface {
 	// Publish sends p to the subscribers of its channel and then calls done. If history is
 	// enabled for the channel, done is called only after JetStream has stored p. In that
@@ -30,7 +30,7 @@ type Broker interface {
 // Cluster queries and modifies sessions across all nodes.
 type Cluster interface {
 	// Members lists the sessions in a channel that has presence enabled. It calls the done
-	// callback in the same way as the Broker methods do.
+	// callback exactly once, on any goroutine, possibly before Members returns.
 	Members(tenant, channel string, done func(members []*clientv1.Member, total int, err error))
 	// Sessions returns up to 1000 sessions of a user, sorted by ID, starting after the
 	// given ID. It queries all nodes and returns an error if any node does not respond.
@@ -69,7 +69,7 @@ type Recorder interface {
 	AppItemFailed(code int)
 	// AppCallRejected counts a request that exceeded a concurrency limit.
 	AppCallRejected(reason Rejection)
-	// AppConnectionEvicted counts a connection that was closed to make room for a new
-	// connection.
+	// AppConnectionEvicted counts an API connection that was closed to make room for a new
+	// one.
 	AppConnectionEvicted(reason Eviction)
 }

@@ -84,8 +84,8 @@ type Rule struct {
 	Bytes    bool // treat data as binary, even if it looks like text
 }
 
-// rule returns the rule for the given channel. It returns an error if the channel name is
-// invalid or does not match any rule.
+// rule returns the first channel rule that matches the given channel. It returns an error
+// if the channel name is invalid or if there is no match.
 func (a *Access) rule(channel string) (Rule, error) {
 	if err := names.CheckChannel(channel); err != nil {
 		return Rule{}, newError(400, err.Error())

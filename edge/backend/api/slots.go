@@ -10,18 +10,18 @@ type Rejection string
 
 // Rejection reasons. The values are used as metric labels.
 const (
-	RejectedNodeLimit   Rejection = "node_limit"   // all call slots were in use
-	RejectedShare       Rejection = "caller_share" // the key or tenant had used up its share of the slots
-	RejectedStreamLimit Rejection = "stream_limit" // see streamsPerConnection
+	RejectedNodeLimit   Rejection = "node_limit"   // the node's limit on concurrent calls was reached
+	RejectedShare       Rejection = "caller_share" // the API key or tenant had reached its share of the limit on concurrent calls
+	RejectedStreamLimit Rejection = "stream_limit" // too many HTTP/2 streams were open; see streamsPerConnection
 )
 
 // Rejections lists all reasons for a rejection.
 var Rejections = []Rejection{RejectedNodeLimit, RejectedShare, RejectedStreamLimit}
 
-// callSlots limits the number of calls in progress and prevents one caller from using all
-// slots. Each account is limited to a fixed multiple of the free slots. A busy caller
-// therefore always leaves slots for other callers. An account without any calls in progress
-// may always take a free slot.
+// callSlots limits the number of API calls in progress. Each call occupies one slot. To
+// prevent one caller from taking every slot, each API key and tenant is limited to a fixed
+// multiple of the number of free slots. A busy caller therefore always leaves slots for
+// other callers. A key or tenant without any calls in progress may always take a free slot.
 type callSlots struct {
 	limit int // immutable
 
@@ -30,7 +30,7 @@ type callSlots struct {
 	held map[account]int // slots in use per account; an entry is deleted when its count reaches zero
 }
 
-// account identifies a group of calls that share a quota of slots.
+// account identifies a group of API calls that share a concurrency quota.
 type account struct {
 	scope  accountScope
 	key    [sha256.Size]byte // hash of the API key; zero for calls over NATS
@@ -61,7 +61,7 @@ func (a account) slotsPerFreeSlot() int {
 type callSlot struct {
 	slots  *callSlots
 	key    [sha256.Size]byte
-	tenant string // AnyTenant until the request is decoded, if the key is valid for all tenants
+	tenant string // tenant that the call counts against; for a key that covers all tenants, AnyTenant until the request is decoded
 }
 
 func newCallSlots(limit int) *callSlots {

@@ -16,7 +16,7 @@ import (
 	"hawser/proto/names"
 )
 
-// maxBlock is the maximum duration of a block, which is one leap year.
+// maxBlock is the longest time for which a user can be blocked, which is one leap year.
 const maxBlock = 366 * 24 * time.Hour
 
 // maxSessionBytes is the maximum length of a session ID. The length is limited because the

@@ -20,7 +20,8 @@ const (
 	// maxOwnerEntries is the maximum number of cache entries for one user or one anonymous
 	// session.
 	maxOwnerEntries = 512
-	// entryBytes is the estimated memory overhead of a cache entry, excluding its decision.
+	// entryBytes is the estimated memory overhead of a cache entry, excluding the hook
+	// response that it stores.
 	entryBytes = 512
 )
 
@@ -46,7 +47,7 @@ type cache struct {
 
 type cacheKey [sha256.Size]byte
 
-// cacheSlot identifies where the decision for a request may be stored.
+// cacheSlot identifies where the backend's response to a hook request may be cached.
 type cacheSlot struct {
 	key       cacheKey
 	epoch     uint64
@@ -59,15 +60,15 @@ type tenantCache struct {
 	owners map[owner]map[*entry]struct{}
 }
 
-// owner is the user or anonymous session that a cache entry belongs to. Connect decisions
-// that do not specify a user belong to the zero value of owner.
+// owner is the user or anonymous session that a cache entry belongs to. If a connect hook's
+// response does not specify a user, its entry belongs to the zero value of this type.
 type owner struct{ user, session string }
 
 type entry struct {
 	key       cacheKey
 	tenant    string
 	requester requester
-	owners    []owner // two owners if the connect decision and the token specify different users
+	owners    []owner // has two elements if the connect hook's response and the token specify different users
 	decision  decision
 	at, until time.Time
 	bytes     int
@@ -257,8 +258,8 @@ func (c *cache) invalidate(tenant, user, session string) {
 		removeAll(owner{user: user})
 	case t.owners[owner{session: session}] != nil:
 		removeAll(owner{session: session})
-		removeAll(owner{}) // includes the connect decision that admitted the session
-	default: // the session may belong to any user
+		removeAll(owner{}) // also removes the connect hook's response that admitted the session
+	default: // the session's user is unknown, so it could be any user
 		for _, entries := range t.owners {
 			for e := range entries {
 				if e.decision.GetError() == nil {

@@ -59,7 +59,7 @@ type Client struct {
 	health    health
 
 	mu      sync.Mutex
-	closed  bool           // guarded by mu
+	closed  bool           // whether Close has been called; guarded by mu
 	running sync.WaitGroup // requests and probes in progress; see addRequest
 }
 

@@ -33,8 +33,8 @@ type Config struct {
 	// Claims returns a session's backend-only claims as a JSON object, or nil if the
 	// session does not have any. Claims may be nil.
 	Claims func(session string) []byte
-	// ClaimFilter filters the claims in connect decisions. If it is nil, all claims are
-	// public.
+	// ClaimFilter filters the claims that the connect hook returns. If it is nil, all
+	// claims are public.
 	ClaimFilter actors.ClaimFilter
 	// Headers lists the handshake headers to pass to the connect hook.
 	Headers []string
@@ -46,15 +46,15 @@ type Config struct {
 	Timeout time.Duration
 	// MaxInFlight is the maximum number of concurrent requests to the backend.
 	MaxInFlight int
-	// AllowOutage causes requests to be approved during an outage. It applies to
-	// subscriptions, to publications, and to connections that have a valid token. If
-	// AllowOutage is false, clients receive a temporary error and can retry.
+	// AllowOutage causes requests to be approved while the backend is down. It applies to
+	// subscriptions, to publications, and to connections that have a valid token. If the
+	// setting is false, clients receive a temporary error and can retry.
 	AllowOutage bool
 	// Log receives warnings about the backend's responses. The logger is responsible for
 	// rate-limiting the warnings. Log may be nil.
 	Log *slog.Logger
 
-	tls *tls.Config // for tests
+	tls *tls.Config // custom TLS settings, used only by tests
 }
 
 // CheckURL returns an error if text is not a valid hook URL.

@@ -10,7 +10,7 @@ import (
 	"hawser/proto/support/status"
 )
 
-// Reason classifies a failure.
+// Reason classifies why a hook request failed.
 type Reason string
 
 // Failure reasons. The values are used as metric labels.
@@ -20,14 +20,14 @@ const (
 	Timeout      Reason = "timeout"      // no response within Config.Timeout
 	Disconnected Reason = "disconnected" // the connection closed before a response began
 	Invalid      Reason = "invalid"      // an invalid response, or a configuration error
-	Busy         Reason = "busy"         // the request was not sent because the node reached a limit
+	Busy         Reason = "busy"         // the request was not sent because the node reached its limit on hook requests
 )
 
 // Reasons lists all failure reasons, so that their metrics can be created in advance.
 var Reasons = [...]Reason{Unreachable, Unavailable, Timeout, Disconnected, Invalid, Busy}
 
-// Failure describes a request that ended without a decision. Its message is intended for
-// operators, not for clients.
+// Failure describes a hook request that the backend neither approved nor denied. Its
+// message is intended for operators, not for clients.
 type Failure struct {
 	Reason Reason
 	Err    error

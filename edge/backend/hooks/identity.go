@@ -13,15 +13,17 @@ import (
 )
 
 const (
-	// maxGrants is the maximum length of each list in a connect decision.
+	// maxGrants is the maximum length of each list of channels in the connect hook's
+	// response.
 	maxGrants = 64
 	// maxExpiresMs is the upper limit for expires_ms. It is 100 years, which fits in a
 	// time.Duration.
 	maxExpiresMs = 100 * 365 * 24 * 3600 * 1000
 )
 
-// validate checks the values in a connect decision. If a grant contains an invalid channel
-// name, validate drops the grant instead of failing, so that the user can still connect.
+// validate checks the values in the connect hook's response. If a grant contains an invalid
+// channel name, the grant is dropped instead of causing an error, so that the user can
+// still connect.
 func (c *Client) validate(r *request, res result) result {
 	d, ok := res.decision.(*appv1.ConnectDecision)
 	if !ok || d.Error != nil {
@@ -67,7 +69,8 @@ func (c *Client) filtersClaims() bool {
 	return c.cfg.ClaimFilter != nil && c.cfg.ClaimFilter.FiltersClaims()
 }
 
-// mergeIdentity combines a connect decision with the identity from the client's token.
+// mergeIdentity combines the connect hook's response with the identity from the client's
+// token.
 func (c *Client) mergeIdentity(d *appv1.ConnectDecision, token ports.Identity) ports.Identity {
 	id := token
 	if d.User != "" {

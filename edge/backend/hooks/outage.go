@@ -12,22 +12,23 @@ const (
 	// largeRequestBytes is the size above which a request could plausibly make the backend
 	// fail.
 	largeRequestBytes = 4 << 10
-	// A requester is considered to be flooding the backend if its recent rate exceeds
-	// floodRequests per floodTime. A request that overlaps another request from the same
-	// requester counts as parallelWeight requests.
+	// A user or IP address is considered to be flooding the backend if its recent request
+	// rate exceeds floodRequests per floodTime. A request that overlaps another request
+	// from the same source counts as parallelWeight requests.
 	floodRequests, floodTime, parallelWeight = 50, time.Minute, 3
 	// Slow responses are treated as a sign of overload if at least overloadRequests
 	// requests are in flight.
 	overloadRequests = 16
-	// confirmedTime is the period after a failed probe during which the node treats an
-	// outage as confirmed.
+	// confirmedTime is how long the node considers the backend to be down after a probe
+	// request has failed.
 	confirmedTime = time.Minute
-	// slowTime is the period for which the node treats a requester as slow after one of its
-	// requests times out while the backend is responding to other requests. If a slow
-	// requester's request times out as an outage begins, it is treated as a possible cause
-	// of the outage.
+	// slowTime is how long a requester (a user or IP address) stays marked as slow. A
+	// requester is marked if its request times out while the backend is responding to other
+	// requests. If a marked requester's request later times out just as an outage begins,
+	// that request is treated as a possible cause of the outage.
 	slowTime = 10 * time.Minute
-	// maxRecords is the maximum number of requesters that are tracked.
+	// maxRecords is the maximum number of users and IP addresses that the outage detector
+	// tracks.
 	maxRecords = 1 << 17
 )
 
@@ -53,32 +54,32 @@ type outageDetector struct {
 	sendProbe func(done func(result)) // does not block, and calls done later
 
 	mu sync.Mutex // guards all other fields, and all attempts, probes and records
-	// clock is a logical clock that orders events. respondedAt is the clock's value when
-	// the latest response arrived. provenAt is the clock's value when the most recent of
-	// the answered requests was sent.
+	// clock is a counter that orders requests and responses. respondedAt is the counter's
+	// value when the latest response arrived. provenAt is the counter's value when the
+	// newest request that has received a response was sent.
 	clock, respondedAt, provenAt uint64
 	inFlight                     list.List // holds *attempt, oldest first
-	silent                       bool      // a request timed out, and the backend has not responded since that request was sent
+	silent                       bool      // true if a request timed out and the backend has not responded since that request was sent
 	probe                        *probe    // nil if no probe is in flight
 	confirmed                    Reason    // why the latest probe failed; reset to "" by any response
 	confirmedAt                  time.Time
-	largeLostAt                  uint64 // clock value when a large request last failed and may have caused an outage
+	largeLostAt                  uint64 // logical time of the last failure of a large request that may have caused an outage
 	overloadedUntil              time.Time
 	records                      map[requester]*record
 	pruneAt                      int       // expired entries are removed when the records map reaches this size
-	untrackedUntil               time.Time // end of the suspension of outage approval after the records map overflows
+	untrackedUntil               time.Time // after the records map overflows, outages do not cause requests to be approved until this time
 }
 
-// attempt is a request that has been sent.
+// attempt is a hook request that has been sent to the backend.
 type attempt struct {
-	// Immutable after begin.
+	// These fields do not change after outageDetector.begin returns.
 	*request
 	record          *record
 	began           time.Time
 	maxWait         time.Duration // how long to keep waiting for the response
 	sentAt          uint64
-	confirmedOutage Reason        // reason for the outage that was confirmed when the request was sent, or ""
-	parallel        bool          // whether the requester had another request in flight
+	confirmedOutage Reason        // cause of the confirmed backend outage at the time the request was sent, or "" if there was none
+	parallel        bool          // whether the same user or IP address had another request in flight
 	endedCh         chan struct{} // closed by outageDetector.end
 
 	element *list.Element
@@ -87,15 +88,15 @@ type attempt struct {
 }
 
 type probe struct {
-	reason  Reason        // "" while the probe is in flight; Invalid if the backend responded
+	reason  Reason        // why the probe failed; "" while it is in flight, and Invalid if the backend responded
 	endedCh chan struct{} // closed when reason is set
 }
 
-// record tracks the recent behavior of one requester.
+// record tracks the recent hook requests of one user or IP address.
 type record struct {
 	inFlight      int
 	lastSentAt    uint64
-	lostAt        uint64    // clock value when a request last failed outside a confirmed outage
+	lostAt        uint64    // logical time of the last request failure that occurred outside a confirmed outage
 	loadedUntil   time.Time // when the leaky bucket for flood detection will be empty
 	slowUntil     time.Time
 	excludedUntil time.Time
@@ -127,7 +128,7 @@ func (o *outageDetector) begin(r *request) *attempt {
 	return a
 }
 
-// end records the result of an attempt, even if the result arrives after the timeout.
+// end records the result of a hook request, even if the result arrives after the timeout.
 func (o *outageDetector) end(a *attempt, res result) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -151,7 +152,7 @@ func (o *outageDetector) end(a *attempt, res result) {
 	close(a.endedCh)
 }
 
-// expire records that an attempt has timed out.
+// expire records that a hook request has timed out.
 func (o *outageDetector) expire(a *attempt) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -299,7 +300,8 @@ func (o *outageDetector) awaitOthers(ctx context.Context, a *attempt, reason Rea
 	return false
 }
 
-// exclude disables outage approval for the given requester until the given time.
+// exclude prevents a user or IP address from being approved automatically during an outage,
+// until the given time.
 func (o *outageDetector) exclude(from requester, until time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -307,9 +309,10 @@ func (o *outageDetector) exclude(from requester, until time.Time) {
 	r.excludedUntil = laterOf(r.excludedUntil, until)
 }
 
-// recordOf returns the record for a requester, creating it if necessary. The record is not
-// stored if it cannot affect a decision. If too many requesters are tracked, recordOf
-// discards all records and suspends outage approval for maxCacheTime.
+// recordOf returns the request history of a user or IP address, creating it if necessary.
+// The history is not stored if it cannot affect a decision. If too many histories are
+// stored, recordOf discards all of them. Automatic approval during outages is then
+// suspended for maxCacheTime.
 func (o *outageDetector) recordOf(from requester, now time.Time) *record {
 	if r := o.records[from]; r != nil {
 		return r

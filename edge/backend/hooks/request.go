@@ -13,9 +13,10 @@ import (
 	"hawser/proto/trace"
 )
 
-// requester identifies whose limits a request counts against. For a user, the tenant and
-// user fields are set. For the anonymous sessions of a tenant, only the tenant field is
-// set. For a client that connects without a token, only the address field is set.
+// requester identifies the user or IP address that a hook request counts against. For an
+// authenticated client, the tenant and user fields are set. For the anonymous sessions of a
+// tenant, only the tenant field is set. For a client that connects without a token, only
+// the address field is set.
 type requester struct {
 	tenant, user string
 	address      netip.Prefix
@@ -49,11 +50,12 @@ type request struct {
 	optional bool
 	// fresh is true if the request must bypass the cache.
 	fresh bool
-	// done is called with either an approving decision or the error to send to the client.
-	// Both arguments are nil if the request was approved because of an outage.
+	// done is called with either the backend's approval or the error to send to the client.
+	// Both arguments are nil if the request was approved automatically because the backend
+	// is down.
 	done func(decision, error)
 
-	exchange exchange // updated by caller.call
+	exchange exchange // progress of the request, updated by caller.call
 }
 
 // submit serves a request from the cache or schedules it to be sent to the backend. It
@@ -93,9 +95,9 @@ func (c *Client) addRequest() bool {
 	return !c.closed
 }
 
-// send sends a request to the backend. After a timeout, it responds to the client but keeps
-// waiting for the backend. The backend is still working on the request, so the request must
-// continue to count toward the concurrency limits.
+// send delivers a hook request to the backend. After a timeout, it responds to the client
+// but keeps waiting for the backend. The backend is still working on the request, so the
+// request must continue to count toward the concurrency limits.
 func (c *Client) send(r *request, slot cacheSlot) {
 	r.forwarded = c.selectForwarded(r)
 	a := c.outages.begin(r)

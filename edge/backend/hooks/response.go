@@ -53,9 +53,9 @@ func newDenial(hook string, e *clientv1.Error) decision {
 	return &appv1.ConnectDecision{Error: e}
 }
 
-// result is the outcome of a request. It holds a decision, a failure, or both. For example,
-// a 500 response with an error object produces both: the request is denied, and the failure
-// is reported to the operator.
+// result is the outcome of a hook request. It holds the backend's decision, a failure, or
+// both. For example, a 500 response with an error object produces both: the request is
+// denied, and the failure is reported to the operator.
 type result struct {
 	decision decision
 	failure  *Failure
@@ -110,7 +110,7 @@ func readSuccess(hook string, body []byte) result {
 	return result{decision: d}
 }
 
-// decode decodes a decision strictly. An unknown field is an error, because it may be a
+// decode parses a hook response strictly. An unknown field is an error, because it may be a
 // misspelling of a field such as "error" or "expires_ms".
 func decode(hook string, body []byte) (decision, error) {
 	d := newDecision(hook)

@@ -10,9 +10,10 @@ import (
 const (
 	// maxPerSession is the maximum number of requests in flight for one session.
 	maxPerSession = 8
-	// These factors determine the queue sizes. The capacity of the node's queue is
-	// nodeQueueFactor times the node's limit on requests in flight. The capacity of a
-	// requester's queue is laneQueueFactor times that requester's limit.
+	// These factors determine how many hook requests can be queued. The capacity of the
+	// node's queue is nodeQueueFactor times the node's limit on requests in flight. The
+	// capacity for one user or IP address is laneQueueFactor times its own limit on
+	// requests in flight.
 	nodeQueueFactor, laneQueueFactor = 16, 32
 	// queueUnitBytes limits the memory that the queues use. A queued request counts as one
 	// additional request for every queueUnitBytes of its message.
@@ -43,12 +44,12 @@ type scheduler struct {
 	anonymous usage
 	tenants   map[string]*usage
 	lanes     map[requester]*lane
-	turns     list.List // lanes with queued tickets; the front lane is served next
+	turns     list.List // lanes that have queued requests, in the order in which they will be served
 }
 
 type usage struct{ inFlight, waiting int }
 
-// lane holds the requests of one requester.
+// lane holds the hook requests of one user or IP address.
 type lane struct {
 	usage
 	limit    int
@@ -57,14 +58,14 @@ type lane struct {
 	turn     *list.Element // this lane's element in scheduler.turns; nil if the queue is empty
 }
 
-// ticket is a request that is queued or in flight.
+// ticket is a hook request that is queued or in flight.
 type ticket struct {
 	*request
 	lane   *lane
-	pools  []*usage // the tenant's usage, plus scheduler.anonymous for an anonymous client
+	pools  []*usage // counters that the request is charged to: its tenant's counter and, for an anonymous client, scheduler.anonymous
 	start  func(release func())
 	reject func(*Failure)
-	timer  *time.Timer // nil unless the ticket is queued
+	timer  *time.Timer // limits the time in the queue; nil unless the request is queued
 }
 
 func newScheduler(capacity int, maxWait time.Duration) *scheduler {
@@ -111,12 +112,12 @@ func (s *scheduler) admit(t *ticket) *Failure {
 
 func (t *ticket) weight() int { return 1 + t.bytes/queueUnitBytes }
 
-// isFairShare reports whether a pool that is already using the given number of units may
-// take another free unit. A quarter of the units (at least one) is reserved for other
-// pools.
+// isFairShare reports whether a group of clients that already holds the given amount of
+// capacity may take one more unit. A quarter of the units (at least one) is reserved for
+// other groups.
 func isFairShare(held, free int) bool { return free > 0 && (held == 0 || held < 3*(free-1)) }
 
-// attach finds or creates the lane and the pools of a ticket.
+// attach links a request to its queue and its usage counters, creating them if necessary.
 func (s *scheduler) attach(t *ticket) {
 	if t.lane = s.lanes[t.requester]; t.lane == nil {
 		share := s.capacity / 32
@@ -184,8 +185,8 @@ func (s *scheduler) release(t *ticket) {
 	s.dispatch()
 }
 
-// dispatch starts as many queued tickets as the limits allow. Each time a ticket starts,
-// its lane moves to the back of s.turns.
+// dispatch starts as many queued requests as the limits allow. Each time a request starts,
+// its lane moves to the back of the round-robin list s.turns.
 func (s *scheduler) dispatch() {
 	for turn := s.turns.Front(); turn != nil; {
 		t := s.nextTicket(turn.Value.(*lane))
@@ -203,8 +204,8 @@ func (s *scheduler) dispatch() {
 	}
 }
 
-// nextTicket returns the oldest ticket of the session with the fewest requests in flight.
-// It returns nil if none of the lane's tickets can start.
+// nextTicket returns the oldest queued request of the session that has the fewest requests
+// in flight. It returns nil if none of the requests in l can start.
 func (s *scheduler) nextTicket(l *lane) (best *ticket) {
 	if !s.hasRoom(l.queue[0]) {
 		return nil
@@ -232,7 +233,7 @@ func (s *scheduler) dequeue(t *ticket) {
 	t.timer = nil
 }
 
-// expire rejects a ticket if it is still queued.
+// expire rejects a hook request if it is still queued.
 func (s *scheduler) expire(t *ticket) {
 	s.mu.Lock()
 	waits := t.timer != nil
@@ -246,7 +247,7 @@ func (s *scheduler) expire(t *ticket) {
 	}
 }
 
-// close rejects all queued tickets and any later requests.
+// close rejects all queued requests and any later requests.
 func (s *scheduler) close() {
 	var waiting []*ticket
 	s.mu.Lock()

@@ -34,7 +34,7 @@ func newCaller(cfg Config) (caller, *outbound.Transport, error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("hooks.url: %w", err)
 	}
-	u, _ := url.Parse(cfg.URL) // checked above
+	u, _ := url.Parse(cfg.URL) // the URL was validated above
 	client, base := observedClient{transport.Client()}, transport.Origin()+u.EscapedPath()
 	if strings.HasPrefix(u.Scheme, "grpc") {
 		return newGRPCCaller(client, strings.TrimSuffix(base, "/"), cfg.Token), transport, nil
@@ -48,7 +48,7 @@ func newCaller(cfg Config) (caller, *outbound.Transport, error) {
 type exchange struct {
 	sent     atomic.Bool           // whether the request was written at least once
 	received atomic.Bool           // whether the first byte of a response arrived
-	status   atomic.Int32          // 0 until the response headers are complete
+	status   atomic.Int32          // HTTP status code, or 0 until the response headers are complete
 	err      atomic.Pointer[error] // error from the HTTP client
 }
 

@@ -12,7 +12,8 @@ import (
 // responded to health checks for this long.
 const deadAfter = 10 * time.Second
 
-// checkKey is the context key that pins a health check's requests to one destination.
+// checkKey is the context key that directs a health check's requests to one specific
+// backend address.
 type checkKey struct{}
 
 // Check runs an application-level health check against all endpoints concurrently. The
@@ -48,8 +49,8 @@ func (t *Transport) Check(ctx context.Context, check func(context.Context) error
 	return healthy, errors.Join(failures...)
 }
 
-// suspectPools returns the retired pools that contain a possibly dead connection. The
-// caller must hold t.mu.
+// suspectPools returns the connection pools that no longer accept requests and that contain
+// a possibly dead connection. The caller must hold t.mu.
 func (t *Transport) suspectPools() (pools []*pool) {
 	for p := range t.retired {
 		for c := range p.conns {

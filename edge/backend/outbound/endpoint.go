@@ -23,13 +23,14 @@ const (
 	avoidFor = 10 * time.Second
 )
 
-// endpoint is one address of the origin. All fields except ip are guarded by Transport.mu.
+// endpoint is one IP address of the backend. All fields except ip are guarded by
+// Transport.mu.
 type endpoint struct {
 	ip         string    // empty if a proxy is used or the URL contains an IP address
-	pool       *pool     // created on demand by the next request
+	pool       *pool     // connections to this address; if nil, the next request creates the pool
 	removed    bool      // whether the host has stopped resolving to this address
 	unhealthy  bool      // whether the last health check failed
-	avoidUntil time.Time // zero if the last request received a response
+	avoidUntil time.Time // this address is tried last until this time; zero if the last request received a response
 }
 
 // resolve looks up the endpoints of t if they are missing or out of date. If a lookup

@@ -19,7 +19,7 @@ const (
 	// idleTimeout is how long an unused connection stays open. It is much shorter than
 	// pingAfter, so idle connections are not pinged.
 	idleTimeout  = time.Minute
-	maxIdleConns = 256 // per endpoint
+	maxIdleConns = 256 // maximum number of idle connections to each backend address
 	dialTimeout  = 10 * time.Second
 	// peerTimeout is how long the peer may leave TCP data or keepalive probes
 	// unacknowledged.
@@ -41,7 +41,7 @@ type pool struct {
 	endpoint *endpoint
 	http     *http.Transport
 
-	lastRead atomic.Int64 // time of the last read on any connection, from the now function
+	lastRead atomic.Int64 // time of the last read on any of the pool's connections, from monotonicNanos
 
 	// Guarded by Transport.mu.
 	conns    map[*conn]struct{}
@@ -168,8 +168,8 @@ type conn struct {
 	transport *Transport
 	pool      *pool
 
-	lastRead     atomic.Int64 // time of the last read, from the now function
-	suspectSince atomic.Int64 // time of the first timeout since the last read, or 0
+	lastRead     atomic.Int64 // time of the last read, from monotonicNanos
+	suspectSince atomic.Int64 // time of the first request timeout since the last read, or 0
 }
 
 // Read implements net.Conn.

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// destination identifies where a request is sent.
+// destination identifies the backend address and connection pool that a request is sent to.
 type destination struct {
 	endpoint *endpoint
 	pool     *pool // a retired pool that is being checked; nil selects the endpoint's current pool
@@ -23,7 +23,7 @@ type destination struct {
 type attempt struct {
 	transport *Transport
 	pool      *pool
-	probe     bool // whether the request checks a retired pool, which does not affect the endpoint's state
+	probe     bool // true if the request is a health check of a retired connection pool, so its result does not affect the endpoint's state
 	ctx       context.Context
 	began     int64
 
@@ -104,14 +104,14 @@ func (a *attempt) finish(complete bool) {
 		if deadline, ok := a.ctx.Deadline(); ok && !time.Now().Before(deadline) {
 			a.handleTimeout(c)
 		} else if time.Duration(monotonicNanos()-c.lastRead.Load()) >= pingAfter-idleTimeout {
-			a.transport.retire(a.pool) // net/http would ping the connection while it is idle
+			a.transport.retire(a.pool) // otherwise net/http would ping the connection while it is idle
 		}
 	})
 }
 
-// handleTimeout retires the pool if c did not receive any data during the second half of
-// the request's duration. Data that arrived in the first half is ignored, because the
-// connection may have died since then.
+// handleTimeout stops new requests from using the connection pool if c did not receive any
+// data during the second half of the timed-out request. Data that arrived in the first half
+// is ignored, because the connection may have died since then.
 func (a *attempt) handleTimeout(c *conn) {
 	end := monotonicNanos()
 	middle := a.began + (end-a.began)/2
@@ -128,7 +128,8 @@ func (a *attempt) handleTimeout(c *conn) {
 	a.transport.retire(a.pool)
 }
 
-// responseBody finishes an attempt when the response ends.
+// responseBody wraps the body of an HTTP response and calls attempt.finish when the body
+// ends.
 type responseBody struct {
 	io.ReadCloser
 	attempt *attempt

@@ -65,16 +65,16 @@ type Transport struct {
 	cancel    context.CancelFunc
 
 	connections atomic.Uint64
-	resolving   sync.WaitGroup // incremented only under mu and before ctx is canceled
+	resolving   sync.WaitGroup // running DNS lookups; incremented only while mu is held and before ctx is canceled
 
 	// Guarded by mu, as are the fields of endpoints and pools.
 	mu         sync.Mutex
-	endpoints  []*endpoint // the slice is replaced instead of modified
+	endpoints  []*endpoint // the backend's addresses; the slice is replaced instead of modified
 	retired    map[*pool]struct{}
 	turn       int
 	resolvedAt time.Time
 	resolveErr error
-	resolvedCh chan struct{} // closed when the current lookup ends; nil if no lookup is running
+	resolvedCh chan struct{} // closed when the current DNS lookup ends; nil if no lookup is running
 }
 
 var _ http.RoundTripper = (*Transport)(nil)

@@ -26,9 +26,9 @@ const (
 type backend struct {
 	// Immutable after newBackend.
 	transport  *outbound.Transport
-	httpClient *http.Client // uses transport
+	httpClient *http.Client // sends its requests through the transport field
 	token      bearer
-	report     func(error) // receives the result of each check
+	report     func(error) // receives the result of each health check
 	ctx        context.Context
 	stop       context.CancelFunc // stops the monitor goroutine
 	checkedCh  chan struct{}      // closed by monitor after the first health check
@@ -60,7 +60,8 @@ func newBackend(ctx context.Context, origin string, token bearer, report func(er
 	return b, nil
 }
 
-// setTargets sets the services and methods that monitor verifies.
+// setTargets sets the services and methods that the monitor goroutine expects the backend
+// to provide.
 func (b *backend) setTargets(targets []target) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -160,7 +161,7 @@ const minReflectionInterval = 5 * time.Second
 
 // reflectionResult caches the result of gRPC reflection for one service.
 type reflectionResult struct {
-	lock chan struct{} // capacity 1, never closed; acts as a mutex with a cancelable wait
+	lock chan struct{} // acts as a mutex whose wait can be canceled; capacity 1, never closed
 
 	// Guarded by lock.
 	schema      *schema

@@ -31,7 +31,7 @@ type call struct {
 	creditCh  chan struct{} // capacity 1, never closed; signals that the client has granted more credit
 
 	streaming atomic.Bool  // whether the method streams its responses
-	credit    atomic.Int64 // number of additional messages that the client will accept
+	credit    atomic.Int64 // number of additional response messages that the client will accept
 }
 
 func newCall(ctx context.Context, c ports.Call, e *entry) *call {

@@ -20,22 +20,23 @@ const (
 // Limits lists all limits, so that their metrics can be created in advance.
 var Limits = [...]Limit{LimitTotal, LimitUser, LimitAnonymous, LimitTenant}
 
-// These constants determine how many slots a group of callers may use for each slot that
-// remains free. On an otherwise idle node, a single user can take 1/2 of the slots. The
-// anonymous clients of a tenant can take 4/5, and a whole tenant can take 9/10.
+// These constants determine how many concurrent calls a group of callers may make for each
+// unit of capacity that remains free. On an otherwise idle node, a single user can take 1/2
+// of the capacity. The anonymous clients of a tenant can take 4/5, and a whole tenant can
+// take 9/10.
 const (
 	heldPerFreeAnonymous = 4
 	heldPerFreeTenant    = 9
-	// streamWeight multiplies the number of slots that must remain free for a streaming
-	// RPC, compared with a unary call. Streaming RPCs do not time out, so a stricter limit
-	// applies to them in order to leave room for the group's other calls.
+	// streamWeight is the factor by which a streaming RPC needs more free capacity than a
+	// unary call in order to start. Streaming RPCs do not time out, so this stricter limit
+	// leaves room for other calls from the same user or tenant.
 	streamWeight = 2
 )
 
 // Caller identifies the client that makes a call.
 type Caller struct{ Tenant, User, Session string }
 
-// group is a set of callers whose slots are counted together.
+// group is a set of callers whose concurrent calls are counted together.
 type group struct {
 	limit                 Limit
 	tenant, user, session string
@@ -51,8 +52,8 @@ func (c Caller) groups() []group {
 	return []group{{limit: LimitUser, tenant: c.Tenant, session: c.Session}, {limit: LimitAnonymous, tenant: c.Tenant}, tenant}
 }
 
-// Limiter limits concurrent calls so that no single user or tenant can take all slots. It
-// is safe for concurrent use.
+// Limiter limits concurrent calls so that no single user or tenant can use all of the
+// capacity. Each call occupies one slot. A Limiter is safe for concurrent use.
 type Limiter struct {
 	rejected func(Limit)
 

@@ -23,7 +23,7 @@ import (
 // schema describes the services and message types of a backend. It is immutable.
 type schema struct {
 	files *protoregistry.Files
-	types *dynamicpb.Types // the message types in files
+	types *dynamicpb.Types // the message types that the schema's files define
 }
 
 // readSchema reads a descriptor set file, as written by protoc.
@@ -50,7 +50,7 @@ func newSchema(files []*descriptorpb.FileDescriptorProto) (*schema, error) {
 	for _, f := range files {
 		byPath[f.GetName()] = true
 	}
-	for i := 0; i < len(files); i++ { // the loop appends to files
+	for i := 0; i < len(files); i++ { // the slice grows during the loop
 		for _, path := range files[i].Dependency {
 			if byPath[path] {
 				continue

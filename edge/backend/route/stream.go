@@ -83,10 +83,10 @@ const prefixBytes = 5
 // find the pacer.
 type pacerKey struct{}
 
-// pacer wraps the response body of a streaming RPC. After reading the prefix of a message,
-// the pacer waits until the client can accept that message. A stalled stream therefore
+// pacer wraps the response body of a streaming RPC. After reading the length prefix of a
+// message, it waits until the client can accept that message. A stalled stream therefore
 // buffers at most one HTTP/2 window instead of a whole message. The end of the stream is
-// delivered even if the client has run out of credit.
+// delivered even if the client has run out of flow-control credit.
 type pacer struct {
 	io.ReadCloser
 	call      *call
@@ -100,7 +100,7 @@ func (p *pacer) Read(b []byte) (int, error) {
 		return n, err
 	}
 	p.atMessage = false
-	size := maxResponseBytes // assume the maximum if the prefix is incomplete
+	size := maxResponseBytes // assume the maximum size if the length prefix is incomplete
 	if n >= prefixBytes {
 		size = int(min(binary.BigEndian.Uint32(b[1:]), maxResponseBytes))
 	}

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// stalledAfter applies to a user or tenant that has used up its share of the queue. If none
-// of its events are being delivered, that user or tenant may block the journal reader for
-// at most this long.
+// stalledAfter is how long a user or tenant may block the journal reader while none of its
+// events are being delivered. The limit applies once that user or tenant has used up its
+// share of the queue.
 const stalledAfter = 2 * time.Second
 
 // Names of the pseudo-users that represent a tenant's anonymous sessions and its channels.
@@ -18,11 +18,12 @@ const (
 	channelsUser  = "\x00channels"
 )
 
-// origin identifies the tenant, user and lane that an event belongs to.
+// origin identifies the tenant, the user and the lane (a session or channel) that an event
+// belongs to.
 type origin struct{ tenant, user, lane string }
 
-// scope is a level of the queue's hierarchy. A tenant contains users, and a user contains
-// lanes.
+// scope is a level of the queue's hierarchy. A tenant contains users. A user contains
+// lanes, each of which holds the events of one session or channel.
 type scope int
 
 const (
@@ -58,8 +59,9 @@ func (q *queue) checkRoom(o origin, narrowest scope, factor int, now time.Time) 
 		return false, laneScope
 	}
 	if u := t.users[o.user]; u != nil && narrowest >= userScope {
-		// A failing user is given a smaller share, so that the queue has room for several
-		// such users. The smaller share does not apply to the shared pseudo-users.
+		// A user whose deliveries are failing gets a smaller share of the queue, so that
+		// there is room for several such users. This does not apply to the pseudo-users
+		// that represent anonymous sessions and channels.
 		fails := !u.isShared() && (u.breaker.isOpen() || u.failedLanes >= openAfter)
 		if size := factor * u.size; fails && 4*size >= free || size >= free && q.isStuck(&u.group, now) {
 			return false, userScope
@@ -76,8 +78,8 @@ func (q *queue) checkRoom(o origin, narrowest scope, factor int, now time.Time) 
 	return false, noScope
 }
 
-// isStuck reports whether a group has stopped making progress. Waiting for such a group
-// would delay the deliverable events of other groups.
+// isStuck reports whether deliveries for a user or tenant have stopped making progress.
+// Waiting for those deliveries would delay other events that can be delivered.
 func (q *queue) isStuck(g *group, now time.Time) bool {
 	return !q.unreachable && (g.breaker.isOpen() || now.Sub(g.progress) >= stalledAfter)
 }

@@ -10,28 +10,29 @@ import (
 )
 
 const (
-	// maxBacklogs is the maximum number of backlogs per receiver. Backlogs for lanes may
-	// use up to half of this number, and backlogs for users may use up to three quarters.
-	// Beyond those limits, either the backlog is created for a wider scope or the journal
-	// reader waits.
+	// maxBacklogs is the maximum number of backlogs per receiver. Backlogs for single
+	// sessions or channels may use up to half of this number, and backlogs for users may
+	// use up to three quarters. Beyond those limits, either a backlog is created for the
+	// whole user or tenant, or the journal reader waits.
 	maxBacklogs = 100
-	// roomCheckInterval is how often a journal reader that is waiting for room checks
-	// whether a scope has stalled.
+	// roomCheckInterval is how often the journal reader checks for stalled deliveries while
+	// it waits for room in the queue.
 	roomCheckInterval = 100 * time.Millisecond
-	// The pause after a catch-up pass is four times the duration of that pass, clamped to
-	// these limits. Passes are spaced out because each pass reads the whole journal.
+	// The pause between two passes over the journal for backlogged events is four times the
+	// duration of the last pass, clamped to these limits. The pause is needed because each
+	// pass reads the whole journal.
 	minCatchUpPause, maxCatchUpPause = time.Second, time.Minute
 )
 
-// backlog represents the events of a failing tenant, user or lane that were left in the
-// journal so that they do not fill the queue. readLoop skips these events, and catchUpLoop
-// reads them when the scope has room again. An event belongs to the narrowest backlog that
-// contains it.
+// backlog represents events that were left in the journal so that they do not fill the
+// queue. The events belong to one tenant, user, session or channel whose deliveries are
+// failing. readLoop skips these events, and catchUpLoop reads them when the queue has room
+// for them again. If several backlogs cover an event, it belongs to the most specific one.
 type backlog struct {
-	from   position // position of the scope's first event that has not been queued
+	from   position // journal position of the first event in this backlog that has not been queued
 	scope  scope
-	origin *origin // origin of one of the events; origin and scope are unset until an event is read
-	active bool    // whether the current catch-up pass includes this backlog
+	origin *origin // source of one of the backlog's events; this field and the scope field are unset until an event is read
+	active bool    // whether the current pass over the journal is queuing this backlog's events
 }
 
 // findBacklog returns the backlog that an event belongs to, or nil. The "nested" result is
@@ -124,7 +125,7 @@ func (t *term) activateBacklogs(now time.Time) (found bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.read.compare(t.checkpoint.Next.position()) < 0 {
-		return false // readLoop must first queue the undelivered events that the checkpoint lists
+		return false // the main journal reader must first queue the undelivered events from the checkpoint
 	}
 	for _, b := range t.backlogs {
 		b.active = true
@@ -139,7 +140,7 @@ func (t *term) activateBacklogs(now time.Time) (found bool) {
 	return found
 }
 
-// errCaughtUp ends a catch-up pass.
+// errCaughtUp stops a pass over the journal for backlogged events.
 var errCaughtUp = errors.New("webhook: catch-up pass complete")
 
 // catchUp makes one pass over the journal. The pass stops early if no active backlogs
@@ -181,7 +182,7 @@ func (t *term) addFromBacklog(ctx context.Context, c candidate) error {
 	if b == nil || !b.active {
 		return nil
 	}
-	if nested { // the wider backlog would send these events a second time
+	if nested { // otherwise the enclosing user's or tenant's backlog would send these events a second time
 		b.active = false
 		return nil
 	}

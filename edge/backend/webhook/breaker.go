@@ -11,9 +11,10 @@ const (
 	// An open circuit breaker allows one probe after each pause. The pause starts at
 	// minProbePause and doubles up to maxProbePause.
 	minProbePause, maxProbePause = time.Second, time.Minute
-	// An event that is unrelated to the earlier failures will probably be accepted, so it
-	// can be sent as a probe after a shorter pause. The pause is at most probeNew if the
-	// event arrived after the last probe, and at most probeUntried otherwise.
+	// An event that is unrelated to the earlier failures will probably be accepted, so the
+	// circuit breaker lets it through as a probe after a shorter pause. The pause is at
+	// most probeNew if the event arrived after the last probe, and at most probeUntried
+	// otherwise.
 	probeNew, probeUntried = 2 * time.Second, 10 * time.Second
 )
 
@@ -21,14 +22,14 @@ const (
 // receiver while all of those requests are failing. Any success resets the breaker to its
 // zero value.
 type breaker struct {
-	// failures is the number of sessions, users or tenants that have started failing since
-	// the last success. A repeated failure is not counted, because it does not suggest that
-	// other sessions, users or tenants will fail.
+	// failures is the number of sessions, users or tenants whose deliveries have started
+	// failing since the last success. Each is counted only once, because a repeated failure
+	// does not suggest that other deliveries will fail.
 	failures int
 	since    time.Time // time of the first counted failure
 	probes   int       // number of probes since the breaker opened
 	probed   time.Time // when the last probe started, or when the breaker opened if no probe has started
-	retryAt  time.Time // end of the current pause
+	retryAt  time.Time // when the pause before the next probe ends
 }
 
 func (b *breaker) isOpen() bool { return b.failures >= openAfter }

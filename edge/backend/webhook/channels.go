@@ -9,8 +9,8 @@ import (
 	"hawser/proto/names"
 )
 
-// channels tracks which nodes have subscribers on each channel that matches the receiver's
-// patterns. It is not safe for concurrent use.
+// channels tracks which nodes have subscribers on each channel that the webhook receiver is
+// interested in. It is not safe for concurrent use.
 type channels struct {
 	patterns []string
 	nodes    map[channelKey]map[nodeIncarnation]bool
@@ -19,14 +19,14 @@ type channels struct {
 
 type channelKey struct{ tenant, channel string }
 
-// nodeIncarnation identifies one run of a node.
+// nodeIncarnation identifies one run of a node, from start to exit.
 type nodeIncarnation struct {
 	node        string
 	incarnation uint64
 }
 
-// change records that a channel became occupied or vacant. The index field is the event's
-// index in the batch, and is independent of the changes to other channels.
+// change records that a channel became occupied or vacant. Its index within the journal
+// batch does not depend on the changes to other channels.
 type change struct {
 	channelKey
 	kind  string
@@ -37,8 +37,9 @@ func newChannels(patterns []string) *channels {
 	return &channels{patterns: patterns, nodes: make(map[channelKey]map[nodeIncarnation]bool), held: make(map[nodeIncarnation]map[channelKey]bool)}
 }
 
-// add applies a journal batch and returns the resulting changes, sorted by index. When a
-// node's incarnation ends, the node is removed from every channel where it had subscribers.
+// add applies a journal batch and returns the resulting channel changes, sorted by index.
+// When a node's process ends, the node is removed from every channel where it had
+// subscribers.
 func (c *channels) add(b *clusterv1.JournalBatch) (all []change) {
 	if len(c.patterns) == 0 {
 		return nil

@@ -12,32 +12,33 @@ const (
 	// maxOwed is the maximum number of undelivered events that a checkpoint lists in its
 	// Owed field. If there are more such events, the checkpoint's Next field is moved back.
 	maxOwed = 1000
-	// maxOwedWithBacklogs is used instead of maxOwed if there are backlogs, so that the
-	// checkpoint stays within its size limit.
+	// maxOwedWithBacklogs is used instead of maxOwed if a checkpoint also lists backlogs,
+	// so that the checkpoint stays within its size limit.
 	maxOwedWithBacklogs = 750
 	// maxDead is the maximum number of dead-letter ranges in a checkpoint.
 	maxDead = 200
 )
 
-// checkpoint is the saved delivery state of a receiver. It is stored as JSON.
+// checkpoint is the saved delivery state of a webhook receiver. It is stored as JSON.
 type checkpoint struct {
 	// Stream identifies the journal's JetStream stream. Positions are valid only within
 	// that stream.
 	Stream string `json:"stream"`
-	// Next is the position where delivery resumes.
+	// Next is the journal position where delivery resumes.
 	Next storedPosition `json:"next"`
-	// Owed lists the events before Next that have not been delivered.
+	// Owed lists the undelivered events that precede the position in the Next field.
 	Owed []storedPosition `json:"owed,omitempty"`
-	// Exact supersedes the Next and Owed fields if there are backlogs. Next is then set to
-	// the first undelivered event. As a result, an earlier release that ignores Exact
-	// repeats some events but does not lose any.
+	// Exact supersedes the Next and Owed fields if there are backlogs. In that case, the
+	// Next field holds the position of the first undelivered event. As a result, an earlier
+	// release that ignores this field repeats some events but does not lose any.
 	Exact *progress `json:"exact,omitempty"`
 	// Dead lists the events whose delivery was abandoned. Replay lists the dead letters
 	// that an operator has asked to resend.
 	Dead   []deadRange `json:"dead,omitempty"`
 	Replay []deadRange `json:"replay,omitempty"`
 
-	// The remaining fields are status information for operators. Node is the sending node.
+	// The remaining fields are status information for operators. The first is the ID of the
+	// node that sends the webhooks.
 	Node      string    `json:"node"`
 	Saved     time.Time `json:"saved"`
 	Waiting   int       `json:"waiting"`
@@ -45,18 +46,20 @@ type checkpoint struct {
 	Down      string    `json:"down,omitempty"` // why the receiver is not accepting any events
 	DownSince time.Time `json:"down_since,omitzero"`
 	Failing   string    `json:"failing,omitempty"`  // describes the users whose events are failing, unless the receiver is down
-	Deferred  int       `json:"deferred,omitempty"` // number of backlogs
+	Deferred  int       `json:"deferred,omitempty"` // number of sessions, channels, users and tenants whose events were left in the journal
 }
 
-// progress identifies the undelivered events. These consist of all events from Next onward,
-// the events in Owed, and the events of each backlog from that backlog's position onward.
+// progress identifies the undelivered events. There are three sets: the events from
+// position Next onward, the events listed in Owed, and the events of each backlog, starting
+// at the position stored in Backlogs.
 type progress struct {
 	Next     storedPosition            `json:"next"`
 	Owed     []storedPosition          `json:"owed,omitempty"`
-	Backlogs map[string]storedPosition `json:"backlogs"` // keyed by origin.idOf
+	Backlogs map[string]storedPosition `json:"backlogs"` // position of each backlog's first undelivered event, keyed by the result of origin.idOf
 }
 
-// getProgress returns the most precise progress that the checkpoint contains.
+// getProgress returns the delivery progress stored in the checkpoint, preferring the Exact
+// field if it is set.
 func (m *checkpoint) getProgress() progress {
 	if m.Exact != nil {
 		return *m.Exact
@@ -82,15 +85,16 @@ func (l deadRange) contains(p position) bool {
 	return p.compare(l.From.position()) >= 0 && p.compare(l.To.position()) <= 0
 }
 
-// deadRange is a range of consecutive dead letters. Both ends are inclusive.
+// deadRange is a range of consecutive events whose delivery was abandoned (dead letters).
+// Both ends are inclusive.
 type deadRange struct {
 	From   storedPosition `json:"from"`
 	To     storedPosition `json:"to"`
 	Events int            `json:"events"`
 	First  time.Time      `json:"first"`          // when the oldest event occurred
-	Asked  time.Time      `json:"asked,omitzero"` // when the replay was requested
+	Asked  time.Time      `json:"asked,omitzero"` // when an operator requested a replay of these events
 
-	last uint64 // event.number of the event at To; valid only in the term that created the range
+	last uint64 // sequence number of the range's last event; valid only until this node stops sending
 }
 
 func parseCheckpoint(text []byte) (*checkpoint, error) {

@@ -53,7 +53,7 @@ type event struct {
 	// These fields are managed by the queue.
 	element *list.Element
 	tries   int
-	number  uint64 // sequence number of the event within the term
+	number  uint64 // sequence number of the event, counted from when this node began sending
 }
 
 // message is the JSON body of a session event, in the form that the Standard Webhooks
@@ -87,7 +87,7 @@ type session struct {
 	User       string `json:"user,omitempty"`
 	Generation uint64 `json:"generation"`
 	Node       string `json:"node"`
-	// AppClaims holds the token claims that auth.app_claims selects.
+	// AppClaims holds the token claims that are listed in the auth.app_claims setting.
 	AppClaims json.RawMessage `json:"app_claims,omitempty"`
 	// These fields are set for session.opened and session.moved.
 	Resumed bool   `json:"resumed,omitempty"`
@@ -95,8 +95,8 @@ type session struct {
 	Remote  string `json:"remote,omitempty"`
 	Client  string `json:"client,omitempty"`
 	Version string `json:"version,omitempty"`
-	// Restored is set for session.opened if the connection was reported as node_lost but
-	// had actually stayed open.
+	// Restored is set in a session.opened event if the connection was previously reported
+	// as closed with cause node_lost, but had actually stayed open.
 	Restored bool `json:"restored,omitempty"`
 	// These fields are set for session.closed and session.replaced.
 	Cause string `json:"cause,omitempty"`

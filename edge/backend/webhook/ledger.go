@@ -7,9 +7,9 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// ledger tracks the newest connection of each session in order to determine the event type
-// of each record. It must be fed all records from the beginning of the journal. It is not
-// safe for concurrent use.
+// ledger tracks the newest connection of each session in order to determine which event
+// type each journal record produces. It must be fed all records from the beginning of the
+// journal. It is not safe for concurrent use.
 type ledger struct {
 	seed     maphash.Seed
 	sessions map[uint64]sessionState // keyed by a hash of tenant and session to save memory, as there may be millions of sessions
@@ -17,7 +17,7 @@ type ledger struct {
 
 // sessionState is the state of a session that has at least one open connection.
 type sessionState struct {
-	newest     uint64 // hash of the newest connection, or 0 if that connection has ended
+	newest     uint64 // hash that identifies the session's newest connection, or 0 if that connection has ended
 	generation uint64 // generation of the newest connection
 	open       int    // number of connections whose close record has not been read yet
 }

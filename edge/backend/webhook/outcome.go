@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// The retry delay of a failed lane starts at minLaneRetry and doubles up to
-	// maxLaneRetry.
+	// When delivery for a session or channel fails, the retry delay starts at minLaneRetry
+	// and doubles up to maxLaneRetry.
 	minLaneRetry, maxLaneRetry = 2 * time.Second, 5 * time.Minute
 	// maxRetryAfter is the longest delay that a receiver can request with Retry-After.
 	maxRetryAfter = time.Hour
@@ -34,7 +34,8 @@ func (q *queue) recordSuccess(r *request, now time.Time) {
 }
 
 // recordFailure returns the events of a failed request to the queue. It attributes the
-// failure to the smallest scope that explains it: a lane, a user, a tenant or the receiver.
+// failure to the smallest scope that explains it: a session or channel, a user, a tenant or
+// the whole receiver.
 func (q *queue) recordFailure(r *request, f *failure, now time.Time) {
 	q.countInFlight(r, -1)
 	if q.unreachable = f.unreachable; f.unreachable {

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// A checkpoint can record a user or tenant as a backlog instead of listing its events
-	// individually. The user or tenant must have at least minSummarized undelivered events.
+	// minSummarized is the number of undelivered events at which a checkpoint may summarize
+	// a user's or tenant's events as one backlog instead of listing them individually.
 	minSummarized = 20
 	// maxStatusBytes is the maximum length of each error message in a checkpoint.
 	maxStatusBytes = 600
@@ -20,7 +20,7 @@ func (t *term) snapshot(now time.Time) *checkpoint {
 	m := *t.checkpoint
 	if t.read.compare(m.Next.position()) >= 0 {
 		m.Next = storePosition(t.read)
-		clear(t.owed) // any remaining events are no longer in the journal
+		clear(t.owed) // any events that are still in the map have been discarded from the journal
 		if t.replays == 0 {
 			t.checkpoint.Replay, m.Replay = nil, nil
 		}
@@ -62,8 +62,9 @@ func (t *term) progress(next storedPosition, now time.Time) progress {
 	if len(p.Backlogs)+len(summarized) > 0 {
 		limit = maxOwedWithBacklogs
 	}
-	// If an event does not fit in the Owed list, move Next back to that event. All later
-	// events will then be sent again if this node fails.
+	// If an event does not fit in the checkpoint's list of undelivered events, move the
+	// resume position back to that event. All later events will then be sent again if this
+	// node fails.
 	owe := func(at position) {
 		if len(p.Owed) < limit {
 			p.Owed = append(p.Owed, storePosition(at))

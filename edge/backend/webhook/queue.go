@@ -9,9 +9,9 @@ import (
 // events stay in the journal.
 const maxWaiting = 10_000
 
-// queue holds the undelivered events of one receiver, grouped by tenant, user and lane. It
-// does not read the clock or acquire locks. The caller must pass in the current time and is
-// responsible for locking.
+// queue holds the undelivered events of one webhook receiver, grouped by tenant, then by
+// user, then by session or channel. It does not read the clock or acquire locks. The caller
+// must pass in the current time and is responsible for locking.
 type queue struct {
 	concurrency, batch int
 	capacity           int // maximum number of events
@@ -21,29 +21,29 @@ type queue struct {
 	pushed   uint64
 	tenants  map[string]*tenant
 	lanes    map[string]*lane
-	ready    list.List // list of *tenant with at least one ready user, in round-robin order
+	ready    list.List // list of *tenant that have events ready to send, in round-robin order
 	retrying list.List // list of *lane that are waiting for a retry
-	wakeAt   time.Time // no lane in q.retrying is due before wakeAt
+	wakeAt   time.Time // no retry is due before this time
 	inFlight int       // requests in flight
-	suspects int       // number of requests in flight for failing lanes or users
+	suspects int       // number of requests in flight for sessions, channels or users whose deliveries are failing
 
 	breaker     breaker
 	hold        time.Time // earliest start time for the next request
 	unreachable bool      // whether the last request failed to connect
 	succeeded   time.Time // when the last request succeeded
-	hasUsers    bool      // whether an event has been queued for a real user, as opposed to a pseudo-user
+	hasUsers    bool      // whether any event has been queued for an authenticated user
 	down        error     // why the receiver is not accepting any events, or nil
 	downSince   time.Time
-	failing     map[*user]bool // users with at least one failed lane
+	failing     map[*user]bool // users with at least one session or channel whose delivery is failing
 }
 
-// group holds the state that is common to tenants and users.
+// group holds the queue state that is tracked for each tenant and for each user.
 type group struct {
 	name     string
 	size     int           // events in the queue
 	inFlight int           // requests in flight
-	turn     *list.Element // element of the parent's ready list; nil if the group is not ready
-	progress time.Time     // time of the group's last successful request, or else of its creation
+	turn     *list.Element // this group's place in the round-robin order; nil if it has no events ready to send
+	progress time.Time     // time of the group's last successful request, or its creation time if no request has succeeded
 	breaker  breaker
 	hold     time.Time // earliest start time for the group's next request
 }
@@ -51,16 +51,17 @@ type group struct {
 type tenant struct {
 	group
 	users map[string]*user
-	ready list.List // list of *user with at least one ready lane, in round-robin order
+	ready list.List // list of *user that have events ready to send, in round-robin order
 }
 
-// user holds the lanes of one user. The anonymous sessions of a tenant share one
-// pseudo-user, and the channels of a tenant share another.
+// user holds the event queues (lanes) of one user's sessions. All anonymous sessions of a
+// tenant are grouped under one pseudo-user, and all of the tenant's channels are grouped
+// under a second one.
 type user struct {
 	group
 	tenant         *tenant
-	fresh, retries list.List // lanes that are ready to send; u.retries holds the failed lanes, and u.fresh holds the rest
-	retryNext      bool      // whether the retries list is served next; the two lists take turns
+	fresh, retries list.List // lanes that are ready to send, split into those that have not failed and those that have
+	retryNext      bool      // whether the next request comes from the retries list, which alternates with the fresh list
 	failedLanes    int
 	failedSince    time.Time // when failedLanes last became nonzero
 	lastFailed     bool      // whether the last request with this user's events failed
@@ -74,12 +75,12 @@ func (u *user) isShared() bool { return u.name == anonymousUser || u.name == cha
 type lane struct {
 	user    *user
 	events  []*event
-	list    *list.List // the list that holds the lane; nil while a request is in flight
+	list    *list.List // the scheduling list that this lane is currently in; nil while a request is in flight
 	element *list.Element
 	arrived time.Time // when the lane was created
 	retryAt time.Time // when the lane's next retry is due
 	failed  bool      // whether the lane's last single-event request failed
-	alone   bool      // set if the lane was part of a failed batch; its next event is then sent alone
+	alone   bool      // set if the lane's events were in a failed batch, so that its next event is sent without batching
 }
 
 func newQueue(concurrency, batch int) *queue {
@@ -116,7 +117,7 @@ func (q *queue) push(e *event, now time.Time) {
 }
 
 // insertInOrder adds an event to q.waiting, keeping the list in journal order. Only events
-// from a backlog arrive out of order.
+// that were left in the journal and reread later arrive out of order.
 func (q *queue) insertInOrder(e *event) {
 	isBefore := func(at *list.Element) bool { return at.Value.(*event).at.compare(e.at) <= 0 }
 	if last := q.waiting.Back(); last == nil || isBefore(last) {
@@ -146,8 +147,9 @@ func (q *queue) userOf(o origin, now time.Time) *user {
 	return t.users[o.user]
 }
 
-// preferAsProbe selects a new lane as the next probe for each open circuit breaker. The new
-// lane then does not wait behind the lanes whose failures opened the breaker.
+// preferAsProbe schedules a new lane as the next trial request of each open circuit
+// breaker. The new lane's events then do not wait behind the failing events that opened the
+// breaker.
 func (q *queue) preferAsProbe(l *lane) {
 	u, t := l.user, l.user.tenant
 	if u.breaker.isOpen() {
@@ -173,7 +175,7 @@ func (l *lane) isSuspect() bool {
 }
 
 // move removes a lane from its current list and appends it to the given list, which may be
-// nil. It also updates the ready lists.
+// nil. It also updates the lists of users and tenants that are ready to send.
 func (q *queue) move(l *lane, to *list.List) {
 	if l.list != nil {
 		l.list.Remove(l.element)
@@ -186,8 +188,9 @@ func (q *queue) move(l *lane, to *list.List) {
 	t.setReady(&q.ready, t, t.ready.Len() > 0)
 }
 
-// setReady adds owner to the given list if the ready parameter is true, and removes it from
-// the list otherwise. The owner is the tenant or user that embeds g.
+// setReady adds a tenant or user to the given round-robin list if the "ready" parameter is
+// true, and removes it otherwise. The "owner" parameter is the tenant or user that embeds
+// g.
 func (g *group) setReady(turns *list.List, owner any, ready bool) {
 	switch {
 	case ready && g.turn == nil:
@@ -268,7 +271,7 @@ func (q *queue) removeExpired(before time.Time) (expired []*event) {
 		}
 		expired = append(expired, e)
 		if q.drop(e); len(l.events) > 0 {
-			q.requeue(l) // the next event may succeed
+			q.requeue(l) // the lane's next event may be delivered successfully
 		}
 	}
 	return expired

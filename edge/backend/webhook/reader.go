@@ -6,8 +6,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// candidate is an event that has passed the receiver's filters. Its body has not been built
-// yet.
+// candidate is an event that has passed the webhook receiver's filters but has not been
+// encoded as JSON yet.
 type candidate struct {
 	origin
 	at    position

@@ -19,7 +19,7 @@ type request struct {
 	events  []*event
 	lanes   []*lane
 	users   []*user
-	suspect bool // whether the request is counted in queue.suspects
+	suspect bool // whether the request is expected to fail and is therefore counted in queue.suspects
 }
 
 // nextRequest starts the next request. Tenants are served in round-robin order, and so are
@@ -61,9 +61,9 @@ func (q *queue) nextRequest(now time.Time) (r *request, next time.Time) {
 // The following concurrency limits apply even before any request has failed, because a
 // request that hangs occupies its slot until it times out.
 
-// slotsOf returns the number of requests that a tenant may have in flight. One slot is
-// reserved for other tenants, unless the remaining slots would be too few to isolate the
-// tenant's own users from each other.
+// slotsOf returns the number of requests that a tenant may have in flight. Capacity for one
+// request is reserved for other tenants, unless the remainder would be too small to isolate
+// the tenant's own users from each other.
 func (q *queue) slotsOf(t *tenant) int {
 	switch {
 	case t.breaker.isOpen() && q.concurrency >= 4:
@@ -75,8 +75,8 @@ func (q *queue) slotsOf(t *tenant) int {
 }
 
 // hasSlot reports whether a user may start another request. A real user may take at most
-// half of the slots that the tenant's other users are not using. A shared pseudo-user may
-// take all slots except one.
+// half of the request slots that the tenant's other users are not using. A pseudo-user,
+// which represents anonymous sessions or channels, may take all slots except one.
 func (q *queue) hasSlot(u *user) bool {
 	slots := q.slotsOf(u.tenant)
 	if u.isShared() {
@@ -120,10 +120,10 @@ func (q *queue) allowedFrom(l *lane) (from time.Time, possible bool) {
 	}
 	arrived := l.arrived
 	if t.breaker.isOpen() && len(q.tenants) > 1 {
-		arrived = time.Time{} // new events from other tenants make better probes
+		arrived = time.Time{} // new events from other tenants are a better test of whether the receiver has recovered
 	}
-	// If there are no other users, the new sessions of a failing user are the best
-	// available probes.
+	// If there are no other users, events from a failing user's new sessions are the best
+	// available test of whether the receiver has recovered.
 	suspect := l.failed || l.isSuspect() && (len(q.tenants) > 1 || len(t.users) > 1)
 	from, possible = u.hold, true
 	check := func(b *breaker, inFlight int, arrived time.Time, suspect bool) {
@@ -164,8 +164,8 @@ func (q *queue) startRequest(first *lane, now time.Time) *request {
 	return r
 }
 
-// fillBatch fills a request with more lanes of the first user, and then with lanes of the
-// tenant's other users.
+// fillBatch adds more events to a batch request. It takes events from the given user first,
+// and then from the tenant's other users.
 func (q *queue) fillBatch(r *request, first *user) {
 	budget := lookAhead * q.batch
 	addLanes := func(u *user) {

@@ -17,7 +17,7 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// Extent describes the current contents of the journal.
+// Extent describes the range of batches that the journal currently contains.
 type Extent struct {
 	Stream      string // identifies the JetStream stream, and changes if the stream is recreated
 	First, Last uint64 // numbers of the first and last batch
@@ -56,17 +56,17 @@ type Condition interface {
 // Deps holds the dependencies of a Service. All exported fields are required.
 type Deps struct {
 	Node        string      // ID of this node
-	IsLeader    func() bool // reports whether this node is the sender
+	IsLeader    func() bool // reports whether this node is the cluster leader, which sends all webhooks
 	Journal     Journal
 	Checkpoints CheckpointStore
-	// Condition creates a Condition for the given receiver. The "began" parameter is the
-	// message to log when the problem begins.
+	// Condition creates a tracker for an ongoing problem with the given receiver. The
+	// "began" parameter is the message to log when the problem begins.
 	Condition func(began, receiver string) Condition
 	Logger    *slog.Logger // must rate-limit repeated lines
 
 	// These fields are for tests.
-	capacity int         // capacity of each queue; 0 selects maxWaiting
-	tls      *tls.Config // nil selects the system's root certificates
+	capacity int         // maximum number of events in each receiver's queue; if 0, maxWaiting is used
+	tls      *tls.Config // TLS settings; if nil, the system's root certificates are used
 }
 
 // Service delivers events to the receivers while this node is the cluster leader. It is
@@ -77,10 +77,11 @@ type Service struct {
 
 	mu        sync.Mutex
 	receivers []Receiver         // guarded by mu
-	senders   map[string]*sender // guarded by mu; keyed by name, and includes removed receivers
+	senders   map[string]*sender // guarded by mu; keyed by receiver name, including receivers that have been removed from the configuration
 }
 
-// sender delivers events to one receiver, across any number of terms.
+// sender delivers events to one receiver. It is reused each time this node becomes the
+// leader.
 type sender struct {
 	receiver Receiver
 	node     string
@@ -95,11 +96,12 @@ type sender struct {
 	receiverDown, usersFailing, readFailing, saveFailing Condition
 }
 
-// counts holds a receiver's counters for all terms on this node.
+// counts holds this node's cumulative delivery counters for one receiver.
 type counts struct{ sent, failed, dead, lost atomic.Uint64 }
 
 // leaderCheckInterval is how often Run checks whether this node is the leader.
-// termRetryDelay is the delay before a new term starts after a term has failed.
+// termRetryDelay is the delay before delivery to a receiver restarts after an error has
+// stopped it.
 const (
 	leaderCheckInterval = ticks.Step
 	termRetryDelay      = time.Second
@@ -201,12 +203,12 @@ func (s *Service) Run(ctx context.Context) {
 	}
 }
 
-// run starts a new term each time the previous term ends, until ctx is canceled.
+// run delivers events until ctx is canceled, restarting delivery whenever it stops.
 func (s *sender) run(ctx context.Context) {
 	for {
 		err := s.serve(ctx)
 		if ctx.Err() != nil {
-			s.receiverDown.Report(nil) // the next sender reports any problem that persists
+			s.receiverDown.Report(nil) // if the problem persists, the node that takes over delivery will report it
 			s.usersFailing.Report(nil)
 			s.readFailing.Report(nil)
 			s.saveFailing.Report(nil)
@@ -228,13 +230,13 @@ func (s *sender) run(ctx context.Context) {
 type Stats struct {
 	Sent     uint64        // events that a receiver accepted
 	Failed   uint64        // requests that failed
-	Dead     uint64        // events that became dead letters
+	Dead     uint64        // events whose delivery was abandoned (dead letters)
 	Lost     uint64        // batches that the journal discarded before they were read
 	Waiting  int           // undelivered events in memory
 	Oldest   time.Duration // age of the oldest undelivered event in memory
 	Down     int           // receivers that are not accepting any events
 	Failing  int           // users whose events are failing
-	Backlogs int           // failing sessions, users or tenants with events left in the journal
+	Backlogs int           // number of sessions, users or tenants whose events were left in the journal because delivery is failing
 }
 
 // Stats returns the current totals.
@@ -273,7 +275,7 @@ type Status struct {
 	Down      string    // why the receiver is not accepting any events; empty if it is healthy
 	DownSince time.Time
 	Failing   string // describes the users whose events are failing, unless the receiver is down
-	Backlogs  int    // failing sessions, users or tenants with events left in the journal
+	Backlogs  int    // number of sessions, users or tenants whose events were left in the journal because delivery is failing
 	Dead      int    // number of dead letters
 	Replaying int    // number of dead letters that are being replayed
 }

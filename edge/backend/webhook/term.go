@@ -19,12 +19,12 @@ const (
 	// are sent again.
 	saveInterval = 200 * time.Millisecond
 	saveAfter    = 200 // number of delivered events that triggers an early save
-	// idleCheckInterval is how often the loops run when they are idle. On each such run,
-	// sendLoop checks for expired events, and saveLoop checks whether another node has
+	// idleCheckInterval is how often sendLoop and saveLoop wake up when they are idle.
+	// sendLoop then checks for expired events, and saveLoop checks whether another node has
 	// changed the checkpoint.
 	idleCheckInterval = time.Second
-	// shutdownGrace is how long requests in flight may continue after a term ends. It is
-	// also the timeout for the final save.
+	// shutdownGrace is how long requests in flight may continue after this node stops
+	// delivering events. It is also the timeout for saving the final checkpoint.
 	shutdownGrace = 3 * time.Second
 )
 
@@ -34,23 +34,23 @@ type term struct {
 	client    *http.Client
 	wake      chan struct{} // wakes sendLoop; capacity 1, never closed
 	due       chan struct{} // wakes saveLoop; capacity 1, never closed
-	room      chan struct{} // wakes a journal reader that is waiting for room; capacity 1, never closed
+	room      chan struct{} // wakes a journal reader that is waiting for room in the queue; capacity 1, never closed
 	posts     sync.WaitGroup
-	checkedAt time.Time // last check for changes by another node; owned by saveLoop
+	checkedAt time.Time // when saveLoop last checked whether another node had changed the checkpoint; used only by saveLoop
 
 	mu         sync.Mutex
 	queue      *queue              // this and all following fields are guarded by mu
-	checkpoint *checkpoint         // the loaded checkpoint; Dead and Replay are kept current, and Next is copied from Exact if set
-	number     uint64              // revision of the checkpoint, for the next Save
-	read       position            // every event before this position is delivered, abandoned, queued, or tracked in owed or backlogs
+	checkpoint *checkpoint         // the checkpoint that was loaded, with Next taken from Exact if present; only Dead and Replay are updated afterward
+	number     uint64              // revision number to pass when the checkpoint is next saved
+	read       position            // how far the journal has been read; each earlier event is delivered, abandoned, queued, or tracked in the owed or backlogs field
 	owed       map[position]bool   // undelivered events from the checkpoint that have not been reread yet
 	replays    int                 // number of replayed dead letters in the queue
 	changed    bool                // whether the state has changed since the last Save
 	unsaved    int                 // events delivered since the last Save
-	backlogs   map[string]*backlog // keyed by origin.idOf
+	backlogs   map[string]*backlog // events left in the journal, keyed by the result of origin.idOf
 }
 
-// serve runs one term. It delivers events until ctx is canceled or an error ends the term.
+// serve delivers events to the receiver until ctx is canceled or an error stops delivery.
 func (s *sender) serve(ctx context.Context) error {
 	transport, err := outbound.New(outbound.Config{URL: s.receiver.URL, Proxy: http.ProxyFromEnvironment, TLS: s.tls})
 	if err != nil {
@@ -82,7 +82,7 @@ func (s *sender) serve(ctx context.Context) error {
 	if cause := context.Cause(ctx); !errors.Is(cause, ErrConflict) {
 		last, done := context.WithTimeout(context.WithoutCancel(ctx), shutdownGrace)
 		defer done()
-		_ = t.save(last) // a failure only causes the next term to resend more events
+		_ = t.save(last) // if saving fails, the only effect is that more events are sent again later
 	}
 	return context.Cause(ctx)
 }
@@ -197,7 +197,7 @@ func (t *term) add(ctx context.Context, c candidate) error {
 		if err != nil {
 			return err
 		}
-		// A catch-up pass may have started a backlog while mu was released.
+		// catchUpLoop may have created a backlog for this event while mu was released.
 		switch b, _ := t.findBacklog(c.origin, c.at); {
 		case b != nil:
 		case overflowing != noScope:
@@ -276,7 +276,7 @@ func (t *term) deliver(ctx context.Context, r *request) {
 	events := r.events
 	f := post(ctx, t.client, t.receiver, events)
 	if f != nil && ctx.Err() != nil {
-		return // the request was aborted because the term has ended
+		return // the request was aborted because this node has stopped delivering events
 	}
 	now := time.Now()
 	t.mu.Lock()
@@ -299,8 +299,8 @@ func (t *term) deliver(ctx context.Context, r *request) {
 	notify(t.wake)
 }
 
-// reportState updates the logged conditions after a request has ended. The parameter f is
-// nil unless the request failed. The caller must hold mu.
+// reportState logs any change in the receiver's health after a request has ended. The
+// parameter f is nil unless the request failed. The caller must hold mu.
 func (t *term) reportState(f *failure) {
 	q := t.queue
 	t.receiverDown.Report(q.down)
@@ -311,8 +311,8 @@ func (t *term) reportState(f *failure) {
 	}
 }
 
-// saveLoop saves the checkpoint periodically until ctx is canceled. It ends the term if
-// another node has changed the checkpoint.
+// saveLoop saves the checkpoint periodically until ctx is canceled. It stops delivery on
+// this node if another node has changed the checkpoint.
 func (t *term) saveLoop(ctx context.Context, end context.CancelCauseFunc) {
 	ticker := time.NewTicker(saveInterval)
 	defer ticker.Stop()
@@ -334,8 +334,8 @@ func (t *term) saveLoop(ctx context.Context, end context.CancelCauseFunc) {
 	}
 }
 
-// save saves the checkpoint if the state has changed. Otherwise, it occasionally checks
-// whether another node has changed the stored checkpoint.
+// save stores the checkpoint if the delivery state has changed. Otherwise, it occasionally
+// checks whether another node has changed the stored checkpoint.
 func (t *term) save(ctx context.Context) error {
 	t.mu.Lock()
 	if !t.changed && t.number > 0 {

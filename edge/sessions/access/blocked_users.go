@@ -17,18 +17,19 @@ const blocksFile = "blocked.jsonl" // in node.data_dir
 // rejected with error 429.
 type blockLimits struct {
 	perTenant int
-	// Once the total number of blocks in the cluster reaches the "shared" limit, only
-	// tenants with fewer blocks than the "reserved" limit can add more. This prevents a few
-	// large tenants from filling the whole list.
+	// "shared" is a cluster-wide threshold on the number of blocked users. Once it is
+	// reached, a tenant can block another user only if it has fewer than "reserved" blocks.
+	// This prevents a few large tenants from filling the whole list.
 	shared, reserved int
 	total            int
 }
 
 var defaultBlockLimits = blockLimits{perTenant: 10_000, shared: 100_000, reserved: 100, total: 150_000}
 
-// blockedUsers is the list of blocked users. A lifted block stays in the list so that the
-// change reaches the other nodes. It is removed at its original expiry time, or earlier if
-// the space is needed.
+// blockedUsers lists the users who are not allowed to connect. When a user is unblocked,
+// the entry is marked as lifted and stays in the list so that the change reaches the other
+// nodes. The entry is removed at its original expiry time, or earlier if the space is
+// needed.
 type blockedUsers struct {
 	blockList
 	limits blockLimits
@@ -83,8 +84,8 @@ func (l *blockedUsers) merge(blocks []*clusterv1.Block, now time.Time) (stored [
 	return stored
 }
 
-// makeRoom removes lifted blocks if the list is full, and reports whether the tenant can
-// add an entry. The caller holds mu.
+// makeRoom removes the entries of unblocked users if the list is full, and reports whether
+// the tenant can add an entry. The caller holds mu.
 func (l *blockedUsers) makeRoom(tenant string) bool {
 	for name, t := range l.tenants {
 		if l.size < l.capacity {
@@ -98,7 +99,8 @@ func (l *blockedUsers) makeRoom(tenant string) bool {
 	return l.size < l.capacity && l.sizeOf(tenant) < l.perTenant
 }
 
-// removeOldestLifted removes the older half of a tenant's lifted blocks.
+// removeOldestLifted removes the older half of a tenant's entries for users who have been
+// unblocked.
 func (l *blockedUsers) removeOldestLifted(tenant string, t *tenantEntries) {
 	if t.lifted == 0 {
 		return

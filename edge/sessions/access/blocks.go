@@ -6,11 +6,11 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Block blocks a user on this node until the given time. It returns the entry to send to
-// all nodes, and the number of connections that were closed. It fails with error 429 if a
-// limit has been reached.
+// Block prevents a user from connecting to this node until the given time. It returns the
+// list entry to send to all nodes, and the number of connections that were closed. It fails
+// with error 429 if too many users are already blocked.
 func (a *Lists) Block(tenant, user string, until time.Time) (b *clusterv1.Block, sessions int, err error) {
-	a.blocking.Lock() // so that concurrent calls cannot exceed the limits
+	a.blocking.Lock() // locked so that concurrent calls cannot exceed the limits on blocked users
 	b, err = a.blocks.newBlock(tenant, user, until, time.Now())
 	if err == nil {
 		sessions = a.enforceBlocks(a.blocks.merge([]*clusterv1.Block{b}, time.Now()))
@@ -34,8 +34,8 @@ func (a *Lists) Blocked(tenant, after string, limit int) (blocks []*clusterv1.Bl
 	return a.blocks.list(tenant, after, limit, time.Now())
 }
 
-// applyBlocks merges blocks into the list and enforces them. It returns the number of
-// connections that it closed.
+// applyBlocks merges entries into the list of blocked users and enforces them. It returns
+// the number of connections that it closed.
 func (a *Lists) applyBlocks(blocks []*clusterv1.Block) (sessions int) {
 	a.blocking.Lock()
 	defer a.blocking.Unlock()

@@ -11,9 +11,11 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Sealer signs and verifies grants. Package auth implements it.
+// Sealer signs and verifies grants, which prove that the backend subscribed a session to a
+// channel. Package auth implements it.
 type Sealer interface {
-	// Grant returns a signed grant that embeds the "since" timestamp.
+	// Grant returns signed proof of the session's subscription to the channel. The proof
+	// includes the "since" timestamp.
 	Grant(tenant, session, channel string, since int64) string
 	// VerifyGrant returns the timestamp that is embedded in the grant. The "ok" result is
 	// false if the grant is not valid for the given session and channel.
@@ -25,11 +27,11 @@ type Sealer interface {
 // kicked sessions, even if the client was offline at the time of the revocation.
 type Grants struct {
 	sealer  Sealer
-	window  time.Duration // auth.resume_window
+	window  time.Duration // how long a disconnected session can be resumed (auth.resume_window)
 	revoked *revocationList
 	kicked  *revocationList
 	// trustedMs records when this node last accepted an expired resume token without
-	// consulting the issuing node. The value is in Unix milliseconds.
+	// checking with the node that issued it. The value is in Unix milliseconds.
 	trustedMs atomic.Int64
 }
 
@@ -50,9 +52,10 @@ func NewGrants(sealer Sealer, window time.Duration, dir string) *Grants {
 		revoked: newRevocationList("revoked subscriptions", dir, revocationsFile), kicked: newRevocationList("kicked sessions", dir, kicksFile)}
 }
 
-// Grant implements ports.Grants. The grant's timestamp is derived from earlier revocations
-// rather than from the clock, so clock skew cannot cause the grant to survive a later
-// revocation. A grant from an RPC login stores the bitwise complement of that timestamp.
+// Grant implements ports.Grants. The timestamp in the result is derived from earlier
+// revocations rather than from the clock, so clock skew cannot make a later revocation
+// ineffective. If the subscription comes from an RPC login, the bitwise complement of the
+// timestamp is stored instead.
 func (g *Grants) Grant(s ports.GrantScope) string {
 	_, since := g.revocationTimes(s)
 	if s.ByLogin {
@@ -72,8 +75,8 @@ func (g *Grants) IsGranted(s ports.GrantScope, grant string) bool {
 }
 
 // revocationTimes returns two timestamps for a subscription. The first is the time of the
-// latest applicable revocation or cutoff, or 0 if there is none. The second is the
-// timestamp to use for a new grant.
+// latest revocation that applies to it, including a tenant-wide cutoff, or 0 if there is
+// none. The second is the timestamp to use for a new grant.
 func (g *Grants) revocationTimes(s ports.GrantScope) (revoked, issued int64) {
 	l := g.revoked
 	l.mu.Lock()
@@ -86,9 +89,9 @@ func (g *Grants) revocationTimes(s ports.GrantScope) (revoked, issued int64) {
 	cutoff := l.cutoffsOf(s.Tenant).grant
 	revoked = max(ofSession.since, ofUser.since, cutoff)
 	if t := l.tenants[s.Tenant]; t != nil && cutoff > 0 {
-		// Use the midpoint between the cutoff and the newest revocation. That time is later
-		// than the other nodes' cutoffs, but earlier than any revocation that this node has
-		// yet to receive.
+		// Use the midpoint between the tenant's cutoff time and its newest revocation. The
+		// midpoint is later than the cutoff times on other nodes, but earlier than any
+		// revocation that this node has yet to receive.
 		return revoked, max(revoked, cutoff+(t.newest-cutoff)/2)
 	}
 	return revoked, revoked
@@ -110,14 +113,14 @@ func (g *Grants) newRevocations(ask *clusterv1.ChangeAsk, now time.Time) (all []
 	return all
 }
 
-// sessionFinder is the part of actors.System that extendRevocations needs.
+// sessionFinder contains the methods of actors.System that extendRevocations needs.
 type sessionFinder interface {
 	Sessions(q actors.SessionQuery) (found []actors.SessionInfo, more bool)
 	AbsentSessions() []ports.SessionRef
 }
 
-// extendRevocations extends each revocation that affects a session on this node. This
-// includes sessions that are disconnected but can still be resumed.
+// extendRevocations extends the lifetime of each revocation that affects a session on this
+// node. This includes sessions that are disconnected but can still be resumed.
 func (g *Grants) extendRevocations(sessions sessionFinder, now time.Time) {
 	from, to := now.UnixMilli(), now.Add(g.activeFor()/2).UnixMilli()
 	if now.Sub(time.UnixMilli(g.trustedMs.Load())) < 3*syncInterval {
@@ -205,9 +208,9 @@ func (r guardedResumer) Open(token string) (ports.ResumeState, error) {
 		return ports.ResumeState{}, errKicked
 	}
 	if _, cutoff := g.revoked.checkSession(s.Tenant, s.Session); s.Issued.UnixMilli() <= max(cutoff, kickCutoff) {
-		// The session may have been revoked. Allow it to resume only if this node or the
-		// token's issuer still has a record of it. Such a record exists during a drain, for
-		// example.
+		// The session may have been revoked. Allow it to resume only if it is still known
+		// to this node or to the node that issued the token. That is the case during a
+		// drain, for example.
 		s.Stale, s.CheckIssuer, s.MustConfirm = true, s.CheckIssuer || !s.Stale, true
 	}
 	if now := time.Now(); !s.Stale && now.Sub(s.Issued) > g.window {
@@ -216,8 +219,8 @@ func (r guardedResumer) Open(token string) (ports.ResumeState, error) {
 	return s, nil
 }
 
-// checkSession reports whether the session has been kicked. It also returns the tenant's
-// resume cutoff.
+// checkSession reports whether the session has been kicked. It also returns the time before
+// which the tenant's resume tokens need confirmation from a node (see resumeCutoff).
 func (l *revocationList) checkSession(tenant, session string) (kicked bool, cutoff int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

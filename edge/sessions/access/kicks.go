@@ -17,8 +17,8 @@ import (
 
 const (
 	kicksFile = "kicked.jsonl" // in node.data_dir
-	// kickMargin allows for clock skew between nodes. The timestamp of a session's last
-	// resume token may be up to this much later than the time of the kick.
+	// kickMargin allows for clock skew between nodes. The timestamp in a session's last
+	// resume token may be up to this much later than the time when the session was kicked.
 	kickMargin = 5 * time.Second
 )
 
@@ -47,7 +47,7 @@ func (a *Lists) HandleKicks(ask *clusterv1.BlocksAsk) *clusterv1.BlocksAnswer {
 	return a.Grants.kicked.handleSync(ask)
 }
 
-// applyMissedKicks merges kicks from another node's list. It ends the affected sessions,
+// applyMissedKicks merges another node's list of kicked sessions. It ends those sessions,
 // which this node may have kept or resumed in the meantime.
 func (a *Lists) applyMissedKicks(blocks []*clusterv1.Block) {
 	if a.Grants == nil {
@@ -60,12 +60,13 @@ func (a *Lists) applyMissedKicks(blocks []*clusterv1.Block) {
 	}
 }
 
-// Earlier releases store and exchange kicks as a snapshot, which is a JSON array of the
-// newest kicks. To support upgrades and downgrades, this release still reads and writes the
-// snapshot.
+// Earlier releases store and exchange a snapshot of the most recently kicked sessions,
+// encoded as a JSON array. To support upgrades and downgrades, this release still reads and
+// writes that snapshot.
 const (
 	snapshotFile = "kicked.json" // in node.data_dir
-	// maxSnapshotKicks keeps a snapshot below the NATS message size limit.
+	// maxSnapshotKicks limits the number of kicked sessions in a snapshot, so that it stays
+	// below the NATS message size limit.
 	maxSnapshotKicks = 5000
 )
 
@@ -78,8 +79,9 @@ type kickedRecord struct {
 
 func (a *Lists) snapshotPath() string { return filepath.Join(a.DataDir, snapshotFile) }
 
-// KickSnapshot returns the newest kicks within the resume window, in the snapshot format of
-// earlier releases. The node sends this snapshot in response to a request on SnapshotTopic.
+// KickSnapshot returns the sessions that were most recently kicked within the resume
+// window, in the JSON format of earlier releases. The node sends this snapshot in response
+// to a request on SnapshotTopic.
 func (a *Lists) KickSnapshot() []byte {
 	records := []kickedRecord{}
 	if g := a.Grants; g != nil {

@@ -24,7 +24,7 @@ const blocksPage = 1000
 // size limits.
 type blockList struct {
 	// Immutable after construction.
-	name                string // used in log messages
+	name                string // name of the list in log messages
 	perTenant, capacity int    // maximum number of entries per tenant and in total
 	file                listFile
 
@@ -32,7 +32,7 @@ type blockList struct {
 	tenants  map[string]*tenantEntries // guarded by mu, as are all fields below
 	size     int                       // number of entries across all tenants
 	sum      [sha256.Size]byte         // XOR of the hashes of all entries
-	newest   int64                     // highest SinceMs value ever stored in the list
+	newest   int64                     // latest timestamp (SinceMs) of any entry that the list has ever held
 	unsaved  []*clusterv1.Block        // entries added since the last save
 	overflow overflowLog
 }
@@ -40,12 +40,13 @@ type blockList struct {
 // tenantEntries holds the entries of one tenant.
 type tenantEntries struct {
 	byKey  map[string]entry // keyed by the result of keyInTenant
-	lifted int              // number of entries for blocks that have been lifted
+	lifted int              // number of entries for users who have been unblocked
 	newest int64            // latest timestamp (entry.since) among the entries
 	sorted []string         // sorted keys, cached while another node fetches the list page by page
 }
 
-// entry is a clusterv1.Block without its key. Times are Unix milliseconds.
+// entry holds the fields of a clusterv1.Block that are not part of its key. Times are Unix
+// milliseconds.
 type entry struct {
 	since, until int64
 	lifted       bool
@@ -220,7 +221,7 @@ func (l *blockList) page(after string) (blocks []*clusterv1.Block, more bool) {
 // warning per minute.
 type overflowLog struct {
 	entries uint64
-	tenant  string // tenant of the latest overflow; empty once it has been logged
+	tenant  string // tenant whose entries most recently did not fit; empty once the warning has been logged
 	logged  time.Time
 }
 
@@ -228,8 +229,8 @@ func (o *overflowLog) add(tenant string, entries int) {
 	o.entries, o.tenant = o.entries+uint64(entries), tenant
 }
 
-// takeOverflow returns the tenant whose overflow should be logged now, or "" if there is
-// none.
+// takeOverflow returns the tenant to name in a warning that the list is full, or "" if no
+// warning is due.
 func (l *blockList) takeOverflow(now time.Time) (tenant string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

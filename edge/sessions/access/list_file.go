@@ -25,9 +25,9 @@ type listFile struct {
 	path string
 
 	mu     sync.Mutex // held during a write; acquired before blockList.mu
-	lines  int        // guarded by mu
-	exists bool       // guarded by mu
-	broken bool       // guarded by mu; true if entries may be missing or the last line is incomplete
+	lines  int        // number of lines in the file; guarded by mu
+	exists bool       // whether the file exists; guarded by mu
+	broken bool       // true if the file may lack entries or end with an incomplete line; guarded by mu
 }
 
 // blockRecord is one line of a listFile.

@@ -28,9 +28,9 @@ const (
 // Nodes use these topics to exchange their lists. Each topic is appended to the NATS
 // subject node.<id>.
 const (
-	BlocksTopic   = ".blocks" // request BlocksAsk, response BlocksAnswer; blocks and revocations
-	KicksTopic    = ".kicks"  // request BlocksAsk with a digest, response BlocksAnswer
-	SnapshotTopic = ".kicked" // empty request; the response is a KickSnapshot
+	BlocksTopic   = ".blocks" // exchanges blocked users and revocations; the request is a BlocksAsk and the response is a BlocksAnswer
+	KicksTopic    = ".kicks"  // exchanges kicked sessions; the request is a BlocksAsk with a digest, and the response is a BlocksAnswer
+	SnapshotTopic = ".kicked" // the request is empty, and the response is the result of KickSnapshot
 )
 
 // Peers sends requests to the other nodes of the cluster.
@@ -49,7 +49,8 @@ type Deps struct {
 	System  *actors.System
 	Grants  *Grants // nil if session resumption is disabled
 	Logger  *slog.Logger
-	// ClearDecisions clears the cached backend decisions about a user or an anonymous session.
+	// ClearDecisions discards the backend's cached authorization decisions for a user or an
+	// anonymous session.
 	ClearDecisions func(tenant, user, session string)
 }
 
@@ -59,7 +60,7 @@ type Lists struct {
 	Deps
 
 	blocks   *blockedUsers
-	blocking sync.Mutex // held while blocks are applied to System, to keep them in order
+	blocking sync.Mutex // held while user blocks are applied to the actor system, to keep them in order
 
 	saveErrors        atomic.Uint64
 	saveErrorLoggedMs atomic.Int64 // when the last write error was logged, in Unix milliseconds
@@ -142,7 +143,8 @@ func (a *Lists) Run(ctx context.Context, peers Peers) {
 		}
 		a.saveLists()
 	}
-	// Earlier releases expect one line for each entry, and read kicks from the snapshot.
+	// Earlier releases expect each entry to appear only once in a file, and they read
+	// kicked sessions from a separate snapshot file.
 	for _, l := range a.activeLists() {
 		a.checkSaved(l.file.path, l.compact())
 	}
@@ -214,9 +216,9 @@ func (l *blockList) handleSync(ask *clusterv1.BlocksAsk) *clusterv1.BlocksAnswer
 // Stats describes the access lists of one node.
 type Stats struct {
 	Blocks, Revocations, Kicks int    // number of entries in each list
-	BlocksRejected             uint64 // blocks rejected because a limit was reached
-	RevocationsReplaced        uint64 // recent revocations and kicks that were replaced by a cutoff
-	SaveErrors                 uint64 // failed writes
+	BlocksRejected             uint64 // number of requests to block a user that were rejected because too many users were blocked
+	RevocationsReplaced        uint64 // number of recent entries for revocations and kicked sessions that were replaced by a single cutoff time to save space
+	SaveErrors                 uint64 // number of failed writes to the list files
 }
 
 // Stats returns the current sizes and counters.

@@ -15,28 +15,30 @@ import (
 )
 
 // Size limits of a revocationList. When a limit is exceeded, the oldest entries are
-// replaced by a cutoff.
+// replaced by a single cutoff time that covers all of them.
 const (
 	maxRevocationsPerTenant = 50_000
 	maxRevocations          = 200_000
 	// minShare is the minimum number of entries that each tenant retains when the list is
-	// full. There may be too many tenants to allow this minimum. In that case, cutoffs that
-	// apply to all tenants replace the entries of the least recently active tenants.
+	// full. There may be too many tenants to allow this minimum. In that case, the entries
+	// of the least recently active tenants are replaced by cutoff times that apply to all
+	// tenants.
 	minShare = 4
 )
 
 // maxSessionBytes is the maximum length of a session ID in a resume token.
 const maxSessionBytes = 64
 
-// A cutoff is an entry without a user or session. Its SinceMs value never decreases.
-// Cutoffs are stored and replicated like other entries, but earlier releases ignore them.
+// A cutoff is a list entry that stands in for all entries older than a given time. It does
+// not name a user or session, and its SinceMs value never decreases. Cutoffs are stored and
+// replicated like other entries, but earlier releases ignore them.
 const (
-	// grantCutoff is the key of the cutoff that replaces all subscription revocations up to
-	// a given time. All of the tenant's grants that are older than the cutoff are rejected.
+	// grantCutoff is the key of the entry that replaces all subscription revocations up to
+	// a given time. All of the tenant's grants from before that time are rejected.
 	grantCutoff = "\x00\x00>"
-	// resumeCutoff is the key of the cutoff that replaces the entries for sessions that
-	// ended before a given time. A resume token that is older than the cutoff is accepted
-	// only if a node still has a record of the session.
+	// resumeCutoff is the key of the entry that replaces the individual entries for
+	// sessions that ended before a given time. A resume token from before that time is
+	// accepted only if a node still has a record of the session.
 	resumeCutoff = "\x00\x00*"
 	// allTenants is the tenant name for cutoffs that apply to every tenant.
 	allTenants = "*"
@@ -90,8 +92,8 @@ func (l *revocationList) load(now time.Time) error {
 	return err
 }
 
-// merge stores the entries that are new and returns the new revocations. The result
-// excludes cutoffs and entries that merely extend an existing entry.
+// merge stores the entries that are new and returns the new revocations. The result omits
+// entries that merely extend an existing entry, and it also omits cutoffs.
 func (l *revocationList) merge(blocks []*clusterv1.Block, now time.Time) (revoked []*clusterv1.Block) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -111,7 +113,9 @@ func (l *revocationList) merge(blocks []*clusterv1.Block, now time.Time) (revoke
 	return revoked
 }
 
-// cutoffs holds the times of a tenant's cutoffs in Unix milliseconds. Zero means no cutoff.
+// cutoffs holds the times up to which a tenant's individual revocations have been replaced
+// by a single entry. The times are in Unix milliseconds, and zero means that nothing has
+// been replaced.
 type cutoffs struct{ grant, resume int64 }
 
 // cutoffsOf returns the cutoffs that apply to a tenant. The caller holds mu.
@@ -220,7 +224,7 @@ func (l *revocationList) shrink(tenant string, keep int, now time.Time) {
 	slices.Sort(inactive)
 	slices.Sort(active)
 	var c cutoffs
-	excess := len(inactive) + len(active) + 2 - keep // leave room for the two cutoffs
+	excess := len(inactive) + len(active) + 2 - keep // leave room for the grantCutoff and resumeCutoff entries
 	if n := min(excess, len(inactive)); n > 0 {
 		c.resume = inactive[n-1]
 	}
@@ -235,9 +239,9 @@ func (l *revocationList) shrink(tenant string, keep int, now time.Time) {
 	}
 }
 
-// recentCutoff determines whether a new resume cutoff is reported as an overflow. Only
-// cutoffs younger than recentCutoff are reported. Replacing older entries is routine and
-// affects only connections that have been open for at least that long.
+// recentCutoff is the age below which replacing entries with a resumeCutoff entry is
+// reported as an overflow. Replacing older entries is routine and affects only connections
+// that have been open for at least that long.
 const recentCutoff = 24 * time.Hour
 
 // removeIdleTenants removes the least recently active tenants until the list has shrunk to

@@ -22,7 +22,7 @@ type Deps struct {
 	View     func() *ring.View
 	Delivers func() bool
 	Conns    func() []*actors.Conn
-	Within   func() time.Duration // cluster.move_within
+	Within   func() time.Duration // returns the cluster.move_within setting
 	Web      *http.Client         // client for the admin endpoints of other nodes
 	Log      *slog.Logger
 
@@ -30,19 +30,20 @@ type Deps struct {
 	ReleaseApplications func() (int, error)
 	// Probe returns nil if a node responds on its peer port.
 	Probe func(ctx context.Context, node, addr string) error
-	// RelayHomes returns the home nodes that this node relays clients to. CloseRelays
-	// disconnects the clients that are relayed to the given node.
+	// RelayHomes returns the IDs of the nodes to which this node relays clients.
+	// CloseRelays disconnects the clients that are relayed to the given node.
 	RelayHomes  func() []string
 	CloseRelays func(node string)
 }
 
-// Stats holds the evacuation state and the counters since the node started.
+// Stats reports whether an evacuation is in progress, along with totals since the node
+// started.
 type Stats struct {
 	Active       bool   // true while an evacuation is in progress
-	Invitations  uint64 // number of times a client was asked to move
-	Closed       uint64 // connections closed because the client did not move when asked
+	Invitations  uint64 // number of times a client was asked to move to another node
+	Closed       uint64 // number of connections closed because the client did not move to another node when asked
 	Rejected     uint64 // rejected attempts to resume a session on this node
-	Applications uint64 // backend NATS connections closed
+	Applications uint64 // number of backend connections to NATS that were closed
 }
 
 // Evacuator moves clients off a node that cannot deliver messages. Its methods are safe for
@@ -123,8 +124,8 @@ func (e *Evacuator) step(delivers bool) {
 	}
 }
 
-// MoveClients carries out a plan by inviting the listed clients to move or by disconnecting
-// them.
+// MoveClients carries out an evacuation plan. Each listed client is either asked to move to
+// another node or disconnected.
 func MoveClients(p home.Plan[*actors.Conn], within time.Duration) {
 	for _, o := range p.Invite {
 		o.Conn.Invite(&clientv1.Move{Url: o.To.URL, Node: o.To.Node, WithinMs: uint32(within.Milliseconds()), Reason: home.MoveDegraded})

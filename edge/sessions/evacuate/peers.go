@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// maxChecks limits the number of concurrent checks, because every node checks all other
-	// nodes when NATS fails.
+	// maxChecks limits the number of concurrent health checks, because every node checks
+	// all other nodes when NATS fails.
 	maxChecks = 16
 	// relayProbeTimeout is how long a node may take to respond to a probe. If the probe
 	// times out, the connections that are relayed to that node are closed.

@@ -16,10 +16,10 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-// Fence implements ports.Fence over NATS. When a session resumes on this node, the fence
-// notifies the session's previous node, which then closes the old connection. The fence
-// also receives such notifications from other nodes and acknowledges them. The sender
-// repeats a notification until it is acknowledged.
+// Fence implements ports.Fence over NATS. When a session resumes on this node, it notifies
+// the session's previous node, which then closes the old connection. It also receives such
+// notifications from other nodes and acknowledges them. The sender repeats a notification
+// until it is acknowledged.
 type Fence struct {
 	Node    string
 	Fabric  *fabric.Fabric
@@ -34,15 +34,15 @@ var _ ports.Fence = (*Fence)(nil)
 // These suffixes are appended to the NATS subject node.<id>.
 const (
 	takeoverSubject = ".takeover" // carries a Takeover message
-	knownSubject    = ".known"    // request KnownAsk, response KnownAnswer
+	knownSubject    = ".known"    // checks whether a node has a session; the request is a KnownAsk and the response is a KnownAnswer
 )
 
 // knownTimeout limits how long a resuming client waits for another node to confirm the
 // session. The limit is needed because a node that has crashed never responds.
 const knownTimeout = 500 * time.Millisecond
 
-// CheckSession implements ports.Fence. If the fabric's request limit has been reached,
-// CheckSession behaves as if the other node had not responded.
+// CheckSession implements ports.Fence. If the limit on concurrent NATS requests has been
+// reached, it behaves as if the other node had not responded.
 func (f *Fence) CheckSession(node, tenant, session string, ifSilent bool, done func(bool)) {
 	f.Pending.Go(func() {
 		ctx, cancel := context.WithTimeout(f.Context, knownTimeout)

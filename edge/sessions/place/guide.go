@@ -20,9 +20,9 @@ type Guide struct {
 	View   func() *ring.View
 	Loads  *Loads
 	Guests func() []transport.Guest
-	Within func() time.Duration // cluster.move_within
+	Within func() time.Duration // returns the cluster.move_within setting
 
-	rules home.Guide[*actors.Conn] // owned by Run
+	rules home.Guide[*actors.Conn] // used only by the Run goroutine
 }
 
 // Run periodically checks the clients that are relayed to this node, until ctx is done.

@@ -21,31 +21,31 @@ import (
 type Mover struct {
 	// Immutable.
 	Self        string
-	Incarnation func() uint64 // returns the node's current incarnation
+	Incarnation func() uint64 // returns the node's current incarnation number (restart count)
 	System      *actors.System
 	View        func() *ring.View
 	Changed     func() <-chan struct{} // returns a channel that is closed when the ring changes
 	Loads       *Loads
-	Within      func() time.Duration // cluster.move_within
+	Within      func() time.Duration // returns the cluster.move_within setting
 	// Tunnels returns the number of clients that this node relays to their home nodes.
 	Tunnels       func() int
 	Guests        func() []transport.Guest // clients that other nodes relay to this node; may be nil
 	Report        func(ctx context.Context, id string, t []*clusterv1.Transfer) error
-	Leave         func(ctx context.Context) bool // reports that this node has left the ring; returns false if the call must be retried
+	Leave         func(ctx context.Context) bool // tells the cluster that this node has left the ring; returns false if the call must be retried
 	Log           *slog.Logger
 	ReportFailure *conditions.Condition // logs failures to report rebalance progress
 
-	Pending atomic.Int64                         // sessions still to be moved, plus clients still relayed through this node
+	Pending atomic.Int64                         // number of sessions that still have to move, plus the number of clients still relayed through this node
 	Done    atomic.Int64                         // sessions moved since the node started
-	Drained atomic.Int64                         // sessions moved by the current drain, or by the final drain if the node has left
-	Status  atomic.Pointer[clusterv1.MoveStatus] // sent with heartbeats; nil before the first step
+	Drained atomic.Int64                         // number of sessions moved off this node by the current drain, or by the last drain if the node has left the ring
+	Status  atomic.Pointer[clusterv1.MoveStatus] // progress of the session moves, sent with heartbeats; nil until Run first updates it
 
-	// Owned by Run.
+	// The following fields are used only by the Run goroutine.
 	rules     *home.Mover[*actors.Conn]
-	ring      *ring.View // placement ring used in the current step
+	ring      *ring.View // placement ring that the current call to step is using
 	previous  home.Progress
 	level     slog.Level // log level for drain messages
-	hasLeft   bool       // the cluster has recorded that this node is empty and has left
+	hasLeft   bool       // whether the cluster has recorded that this node has no sessions and has left the ring
 	lastLeave time.Time  // time of the last call to Leave
 }
 
@@ -71,8 +71,8 @@ func (m *Mover) Run(ctx context.Context) {
 	}
 }
 
-// leaveRetryInterval is the minimum time between attempts to report that the node has left.
-// The report fails while the cluster has no leader.
+// leaveRetryInterval is the minimum time between attempts to report that the node has left
+// the placement ring. The report fails while the cluster has no leader.
 const leaveRetryInterval = time.Second
 
 func (m *Mover) step(ctx context.Context, v *ring.View, now time.Time) {

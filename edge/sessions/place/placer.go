@@ -19,9 +19,10 @@ type Placer struct {
 	View  func() *ring.View
 	Loads *Loads
 	Open  func(token string) (ports.ResumeState, error)
-	// Redirects is true if clients are redirected rather than relayed. In that case, this
-	// node redirects a client only after reaching its own load limit. The reason is that
-	// the target node may calculate each node's share of the load differently.
+	// Redirects is true if clients are sent to their home node instead of being relayed to
+	// it. In that case, this node redirects a client only after reaching its own load
+	// limit. The reason is that the target node may calculate each node's share of the load
+	// differently.
 	Redirects bool
 }
 
@@ -54,8 +55,8 @@ func (p *Placer) Place(tenant, resumeToken string) transport.Placement {
 	return p.placeOn(v, p.Loads.placeSession(v, s, draw), fresh)
 }
 
-// placeOn returns a placement on the given node. If that node is not in the ring, the
-// session stays on this node.
+// placeOn returns a Placement that assigns a session to the given node. If that node is not
+// in the ring, the session stays on the local node.
 func (p *Placer) placeOn(v *ring.View, node string, fresh bool) transport.Placement {
 	record := v.Node(node)
 	if node == "" || node == p.Self || record == nil {

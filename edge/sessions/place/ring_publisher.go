@@ -19,9 +19,9 @@ import (
 // resolveInterval is the interval between DNS lookups of the nodes' host names.
 const resolveInterval = 30 * time.Second
 
-// Listeners holds a node's host:port addresses for traffic from load balancers. An empty
-// string means that there is no such listener. If the host is not a specific IP address,
-// the node's peer address is used instead.
+// Listeners holds the host:port addresses on which a node accepts traffic from load
+// balancers. An empty string means that the port is not open. If the host is not a specific
+// IP address, the node's peer address is used instead.
 type Listeners struct{ Clients, Applications string }
 
 // RingPublisher sends the placement ring to load balancers that use xDS.

@@ -42,7 +42,8 @@ func auditOf(accounts []*journal.SegmentReport, view *ring.View) *api.Audit {
 	return a
 }
 
-// listAccountProblems lists the reasons why the connection counts in the given account may be inexact.
+// listAccountProblems lists the reasons why the journal's connection counts for one run of
+// a node may be inexact.
 func listAccountProblems(a api.Account) (all []string) {
 	name := fmt.Sprintf("%s/%d", a.Node, a.Incarnation)
 	for _, fault := range a.Faults {

@@ -95,7 +95,7 @@ func openedText(e api.AutopsyEntry) string {
 func closedText(e api.AutopsyEntry, row cause.Cause, end cause.End, tcp cause.Break) string {
 	text := fmt.Sprintf("closed on %s: %s", e.Node, row.Sentence)
 	switch {
-	case row.Code == cause.PeerLost && end != cause.EndUnknown: // the generic description only lists possible causes
+	case row.Code == cause.PeerLost && end != cause.EndUnknown: // use the specific cause, because the description of PeerLost only lists possibilities
 		text = fmt.Sprintf("closed on %s: %s", e.Node, end.Of().Sentence)
 	case end.Of().Abnormal && end != cause.EndNodeLost:
 		text += " " + end.Of().Sentence

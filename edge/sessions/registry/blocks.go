@@ -11,9 +11,9 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Block blocks a user on all nodes until the given time. It returns the number of closed
-// connections and a list of the nodes that did not respond. Those nodes receive the block
-// the next time they sync their access lists.
+// Block prevents a user from connecting to any node until the given time. It returns the
+// number of closed connections and a list of the nodes that did not respond. Those nodes
+// receive the block the next time they sync their access lists.
 func (r *Registry) Block(ctx context.Context, tenant, user string, until time.Time) (sessions int, unanswered []string, err error) {
 	b, sessions, err := r.Access.Block(tenant, user, until)
 	if err != nil {
@@ -31,10 +31,10 @@ func (r *Registry) Unblock(ctx context.Context, tenant, user string) (blocked bo
 		return false, nil
 	}
 	_, unanswered = r.sendBlock(ctx, b)
-	return blocked, slices.DeleteFunc(unanswered, r.isOlder) // older releases do not support blocks
+	return blocked, slices.DeleteFunc(unanswered, r.isOlder) // older releases do not support blocking users
 }
 
-// sendBlock sends an entry to all nodes, including this one.
+// sendBlock sends an entry that blocks or unblocks a user to all nodes, including this one.
 func (r *Registry) sendBlock(ctx context.Context, b *clusterv1.Block) (sessions int, unanswered []string) {
 	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), access.BlocksTopic, &clusterv1.BlocksAsk{Blocks: []*clusterv1.Block{b}}, decode[*clusterv1.BlocksAnswer])
 	for _, a := range answers {

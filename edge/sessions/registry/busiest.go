@@ -10,7 +10,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// busiestTopic carries a BusiestAsk. The response is a BusiestAnswer.
+// busiestTopic is the NATS subject suffix for requesting a node's busiest channels. The
+// request is a BusiestAsk, and the response is a BusiestAnswer.
 const busiestTopic = ".busiest"
 
 // maxBusiest is the maximum number of channels in one response.

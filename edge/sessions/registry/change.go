@@ -15,8 +15,8 @@ import (
 
 // Topics for changing sessions and for listing channels.
 const (
-	changeTopic   = ".change"   // request ChangeAsk, response ChangeAnswer
-	channelsTopic = ".channels" // request ChannelsAsk, response ChannelsAnswer
+	changeTopic   = ".change"   // the request is a ChangeAsk and the response is a ChangeAnswer
+	channelsTopic = ".channels" // the request is a ChannelsAsk and the response is a ChannelsAnswer
 )
 
 const (
@@ -28,12 +28,12 @@ const (
 	maxRefusals = 100
 )
 
-// Change applies a change to the matching sessions on all nodes. It returns the merged
-// result and the nodes that did not respond. An empty change has no effect except to clear
-// the cached backend decisions about the user.
+// Change updates the matching sessions on all nodes as the request specifies. It returns
+// the merged result and the nodes that did not respond. A request without any updates only
+// clears the backend's cached authorization decisions for the user.
 func (r *Registry) Change(ctx context.Context, ask *clusterv1.ChangeAsk) (all *clusterv1.ChangeAnswer, unanswered []string) {
 	if ask.GetSession() != "" && len(ask.GetSubscribe()) == 0 && r.usesApprovals() {
-		ask.User = r.findUser(ctx, ask.GetTenant(), ask.GetSession()) // any node may have cached decisions about the user
+		ask.User = r.findUser(ctx, ask.GetTenant(), ask.GetSession()) // any node may have cached the backend's authorization decisions for the user
 	}
 	ask.Withdrawn = r.Access.NewRevocations(ask)
 	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), changeTopic, ask, decode[*clusterv1.ChangeAnswer])
@@ -79,7 +79,7 @@ func (r *Registry) handleChange(ask *clusterv1.ChangeAsk) *clusterv1.ChangeAnswe
 	if ask.GetRefresh() {
 		change.Renew = &actors.Renewal{Claims: ask.GetClaims(), Expires: time.Duration(min(ask.GetExpiresMs(), math.MaxInt64/uint64(time.Millisecond))) * time.Millisecond}
 	}
-	if len(ask.GetSubscribe()) == 0 { // the backend's earlier decisions may no longer apply
+	if len(ask.GetSubscribe()) == 0 { // the backend's earlier authorization decisions may no longer apply
 		r.ClearDecisions(ask.GetTenant(), ask.GetUser(), ask.GetSession())
 	}
 	// Revoke the grant before ending the subscription, because the client may
@@ -115,7 +115,7 @@ func (r *Registry) handleChannels(ask *clusterv1.ChannelsAsk) *clusterv1.Channel
 func (r *Registry) Channels(ctx context.Context, ask *clusterv1.ChannelsAsk) (all *clusterv1.ChannelsAnswer, unanswered []string) {
 	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), channelsTopic, ask, decode[*clusterv1.ChannelsAnswer])
 	all = &clusterv1.ChannelsAnswer{}
-	end := "" // the result stops at this channel if any node's page was truncated
+	end := "" // if any node truncated its list, the merged list must stop at this channel
 	subscribers := make(map[string]uint32)
 	for _, a := range answers {
 		for _, c := range a.GetChannels() {

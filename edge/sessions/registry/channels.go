@@ -15,7 +15,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// channelTopic carries a ChannelAsk. The response is a ChannelAnswer.
+// channelTopic is the NATS subject suffix for requesting the state of a channel on a node.
+// The request is a ChannelAsk, and the response is a ChannelAnswer.
 const channelTopic = ".channel"
 
 // Values of api.ChannelRule.Class and api.ChannelRule.Subscribe.
@@ -135,8 +136,8 @@ func channelNotes(c *api.Channel, answers []*clusterv1.ChannelAnswer, lost error
 	return notes
 }
 
-// otherSubject returns the NATS subject that the channel would use if its history setting
-// were reversed. Backends sometimes publish to this subject by mistake.
+// otherSubject returns the NATS subject that the channel would use if history were disabled
+// instead of enabled, or vice versa. Backends sometimes publish to this subject by mistake.
 func otherSubject(c *api.Channel) string {
 	was, is := ".fire.", ".pub."
 	if c.Rule.Class == classHistory {

@@ -20,13 +20,13 @@ import (
 // sessions.
 func (r *Registry) isOlder(node string) bool {
 	n := r.View().Node(node)
-	return n != nil && n.GetCommandSet() < ring.TicketSet // the release that added TicketSet also added the newer requests
+	return n != nil && n.GetCommandSet() < ring.TicketSet // the newer requests were added in the same release as ring.TicketSet
 }
 
 // findOnOlderNodes looks for matching sessions on the nodes in the "unanswered" list that
-// run an older release. It also returns the nodes that still have not responded. These are
-// the up-to-date nodes in the list and any older nodes that did not respond to this query
-// either.
+// run an older release. It also returns the nodes that still have not responded. That
+// result contains any older nodes that fail to respond to this query, plus all listed nodes
+// that run the current release.
 func (r *Registry) findOnOlderNodes(ctx context.Context, unanswered []string, ask *clusterv1.SessionsAsk) (sessions []*clusterv1.SessionsAnswer, left []string) {
 	older := slices.DeleteFunc(slices.Clone(unanswered), func(node string) bool { return !r.isOlder(node) })
 	if len(older) == 0 {
@@ -61,8 +61,9 @@ func (r *Registry) changeOlder(ctx context.Context, ask *clusterv1.ChangeAsk, un
 	return refusals, left
 }
 
-// kickOlder kicks a user's sessions on older nodes and returns the number of kicked
-// sessions. Older nodes do not support blocks, so the user can reconnect to them.
+// kickOlder kicks a user's sessions on nodes that run an older release, and returns the
+// number of kicked sessions. Those nodes cannot block users, so the user can reconnect to
+// them.
 func (r *Registry) kickOlder(ctx context.Context, tenant, user string, unanswered []string) (sessions int) {
 	found, _ := r.findOnOlderNodes(ctx, unanswered, &clusterv1.SessionsAsk{Tenant: tenant, User: user})
 	for _, a := range found {

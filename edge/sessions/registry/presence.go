@@ -14,7 +14,7 @@ const presenceService = "presence"
 
 // memberList is the successful response of the presence service.
 type memberList struct {
-	Members []member `json:"members"` // sorted by session; at most 1000
+	Members []member `json:"members"` // at most 1000 members, sorted by session ID
 	Total   int      `json:"total"`
 }
 
@@ -27,7 +27,8 @@ type presenceError struct {
 type member struct {
 	Session string `json:"session"`
 	User    string `json:"user,omitempty"`
-	// Claims is a JSON object that contains the claims listed in auth.public_claims.
+	// Claims is a JSON object with the token claims that are listed in the
+	// auth.public_claims setting.
 	Claims json.RawMessage `json:"claims,omitempty"`
 }
 

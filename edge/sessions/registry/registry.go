@@ -26,7 +26,7 @@ type Deps struct {
 	Fabric         *fabric.Fabric
 	Presence       *presence.Service
 	Journal        func() *journal.Journal            // returns nil if the journal is disabled
-	ClearDecisions func(tenant, user, session string) // clears cached backend decisions about a user or an anonymous session
+	ClearDecisions func(tenant, user, session string) // discards the backend's cached authorization decisions for a user or an anonymous session
 	Access         *access.Lists
 
 	// These functions read the node's current configuration.
@@ -39,7 +39,7 @@ type Deps struct {
 // Overview holds the data sources for the console and the "hawser trace" command.
 type Overview struct {
 	Steps    func(length time.Duration, after int64) []*clusterv1.TrafficStep // this node's traffic history
-	Links    func() *clusterv1.LinksAnswer                                    // this node's connections to other components
+	Links    func() *clusterv1.LinksAnswer                                    // returns this node's connections to clients, NATS, load balancers and backends
 	NATS     func() *api.NATS                                                 // returns nil if the state of NATS is unknown
 	Webhooks func(context.Context) (*api.Webhooks, error)                     // state of the webhook receivers
 	Tracer   *TracePublisher                                                  // sends this node's trace events
@@ -53,8 +53,8 @@ type Registry struct {
 	handlers map[string]func(request []byte) (answer []byte) // keyed by topic; if a handler returns nil, no response is sent
 	queue    chan func()                                     // read-only requests from other nodes; never closed
 
-	changeSlots chan struct{}  // semaphore for changes requested by other nodes; never closed
-	changes     sync.WaitGroup // tracks the changes that are in progress
+	changeSlots chan struct{}  // limits how many session changes from other nodes run at once; never closed
+	changes     sync.WaitGroup // tracks the session changes that are in progress
 }
 
 // New returns a registry. The registry responds to other nodes only after both Listen and
@@ -108,8 +108,8 @@ func (r *Registry) Listen() (stop func(), err error) {
 	return membership.ListenAll(listens...)
 }
 
-// enqueue queues a request for Run, so that only one scan of all connections runs at a
-// time. It returns false if the queue is full.
+// enqueue adds a request to the queue that Run processes, so that only one scan of all
+// connections runs at a time. It returns false if the queue is full.
 func (r *Registry) enqueue(answer func()) bool {
 	select {
 	case r.queue <- answer:

@@ -72,7 +72,8 @@ func requestAll[A any](ctx context.Context, r *Registry, nodes []string, topic s
 	return answers, silent
 }
 
-// request sends a request to one node, which may be this node, and returns the response.
+// request sends a message to one node, which may be the local node, and returns the
+// response.
 func (r *Registry) request(ctx context.Context, node, topic string, request proto.Message) ([]byte, error) {
 	data, err := proto.Marshal(request)
 	if err != nil {

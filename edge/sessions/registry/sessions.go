@@ -17,8 +17,8 @@ import (
 
 // Topics for listing and kicking sessions.
 const (
-	sessionsTopic = ".sessions" // request SessionsAsk, response SessionsAnswer
-	kickTopic     = ".kick"     // request KickAsk, response KickAnswer
+	sessionsTopic = ".sessions" // the request is a SessionsAsk and the response is a SessionsAnswer
+	kickTopic     = ".kick"     // the request is a KickAsk and the response is a KickAnswer
 )
 
 var _ admin.Sessions = (*Registry)(nil)

@@ -13,20 +13,20 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// linksTopic carries a LinksAsk. The response is a LinksAnswer.
+// linksTopic is the NATS subject suffix for requesting a node's connections to other
+// components. The request is a LinksAsk, and the response is a LinksAnswer.
 const linksTopic = ".links"
 
 const (
 	// maxRelayLinks limits the number of node-to-node relay links in one response. A
 	// cluster of 100 nodes can have about 10,000 such links.
 	maxRelayLinks = 100
-	// balancerSilence is a warning threshold. The topology shows a warning for a load
-	// balancer that has not sent a health check for this long. Checks normally arrive every
-	// few seconds.
+	// balancerSilence is how long a load balancer can go without sending a health check
+	// before the topology view shows a warning. Checks normally arrive every few seconds.
 	balancerSilence = time.Minute
 )
 
-// IDs of the parts that appear only once in a topology.
+// IDs of the components that appear only once in the topology view.
 const (
 	clientsPart = "clients"
 	natsPart    = "nats"
@@ -40,7 +40,7 @@ func nodePart(id string) string { return "node/" + id }
 func (r *Registry) Topology(ctx context.Context) (*api.Topology, error) {
 	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), linksTopic, new(clusterv1.LinksAsk), decode[*clusterv1.LinksAnswer])
 	t := &topology{nodes: r.View().State.GetNodes(), answers: answers, silent: unanswered, nats: r.NATS()}
-	if all, err := r.Webhooks(ctx); err == nil { // errors are ignored because the NATS part already shows unavailable JetStream streams
+	if all, err := r.Webhooks(ctx); err == nil { // errors are ignored, because the topology view already shows unavailable JetStream streams under NATS
 		t.webhooks = all.Webhooks
 	}
 	return t.build(), nil
@@ -106,12 +106,12 @@ func (t *topology) addNode(n *clusterv1.Node) {
 
 func (t *topology) addLink(l api.Link) { t.out.Links = append(t.out.Links, l) }
 
-// addRelays adds the links over which entry nodes relay clients to their home nodes.
+// addRelays adds a link for each pair of nodes where one node relays clients to the other.
 func (t *topology) addRelays() {
 	var all []api.Link
 	for home, a := range t.answers {
 		for entry, n := range a.GetRelayed() {
-			if t.answers[entry] != nil { // skip entry nodes that are gone or not responding
+			if t.answers[entry] != nil { // skip relaying nodes that are gone or not responding
 				all = append(all, api.Link{From: nodePart(entry), To: nodePart(home), Kind: "clients", State: api.StateOK, Count: n})
 			}
 		}
@@ -125,7 +125,7 @@ func (t *topology) addRelays() {
 
 // addBalancers adds the load balancers that have sent health checks.
 func (t *topology) addBalancers() {
-	asks := map[string]time.Duration{} // time since the latest check, by address
+	asks := map[string]time.Duration{} // time since each load balancer's latest health check, keyed by address
 	for _, id := range slices.Sorted(maps.Keys(t.answers)) {
 		for _, b := range t.answers[id].GetBalancers() {
 			silence := time.Duration(b.GetSilentMs()) * time.Millisecond
@@ -153,8 +153,8 @@ func balancerState(silence time.Duration) (state, text string) {
 	return api.StateOK, "sends health checks"
 }
 
-// natsServers returns the NATS part of the topology. Its state reflects the most severe
-// known problem.
+// natsServers returns the component that represents NATS in the topology view. Its state
+// reflects the most severe known problem.
 func (t *topology) natsServers() api.Part {
 	part := api.Part{ID: natsPart, Kind: "nats", Name: "NATS", State: api.StateOK}
 	if t.nats == nil {

@@ -23,9 +23,9 @@ import (
 var _ admin.Tracer = (*Registry)(nil)
 
 const (
-	followTopic        = ".follow"   // request FollowAsk, response FollowAnswer
+	followTopic        = ".follow"   // starts, renews or stops a trace; the request is a FollowAsk and the response is a FollowAnswer
 	traceEventsSubject = "follow."   // subject prefix for FollowNews messages; the trace ID is appended
-	maxQueuedBatches   = 64          // further batches are dropped, and their events are counted as omitted
+	maxQueuedBatches   = 64          // maximum number of queued batches of trace events; events in further batches are dropped and counted as omitted
 	traceStopTimeout   = time.Second // if a node misses the stop request, its trace expires anyway
 )
 
@@ -33,7 +33,7 @@ const (
 func NewTraceSender(f *fabric.Fabric) func(id string, news *clusterv1.FollowNews) {
 	return func(id string, news *clusterv1.FollowNews) {
 		if data, err := proto.Marshal(news); err == nil {
-			_ = f.Tell(traceEventsSubject+id, data) // if NATS is down, the requester reports this node as unresponsive
+			_ = f.Tell(traceEventsSubject+id, data) // if NATS is down, the node that requested the trace reports this node as unresponsive
 		}
 	}
 }
@@ -57,13 +57,13 @@ func (r *Registry) Follow(ctx context.Context, q api.TraceQuery, show func(api.T
 type traceRequest struct {
 	registry *Registry
 	ask      *clusterv1.FollowAsk
-	batches  chan *clusterv1.FollowNews // never closed
+	batches  chan *clusterv1.FollowNews // trace events received from the nodes; never closed
 	omitted  atomic.Uint64              // number of dropped events that have not been reported yet
-	renewed  chan []api.TraceEvent      // result of each renewal; capacity 1; never closed
-	tasks    sync.WaitGroup             // the renewal in progress, if any
+	renewed  chan []api.TraceEvent      // receives the result each time the trace is renewed; capacity 1, never closed
+	tasks    sync.WaitGroup             // tracks the goroutine that is renewing the trace, if any
 
-	// The following fields are owned by the run method, except while a renewal is in
-	// progress.
+	// The following fields are used only by the run method, except while the trace is being
+	// renewed.
 	nodes string // the list of participating nodes that was last shown to the operator
 }
 

@@ -10,7 +10,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// fateTopic carries a FateAsk. The response is a FateAnswer.
+// fateTopic is the NATS subject suffix for requesting a publication's delivery outcome on a
+// node. The request is a FateAsk, and the response is a FateAnswer.
 const fateTopic = ".fate"
 
 // handleFate returns the delivery outcome of a publication on this node.

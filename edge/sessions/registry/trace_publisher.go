@@ -38,8 +38,8 @@ const (
 type TracePublisher struct {
 	// Immutable.
 	node   string
-	follow func([]ports.LiveTrace)                     // actors.System.Follow
-	send   func(id string, news *clusterv1.FollowNews) // must not block
+	follow func([]ports.LiveTrace)                     // set to actors.System.Follow, which selects the users, sessions and channels to trace
+	send   func(id string, news *clusterv1.FollowNews) // sends a batch of trace events; must not block
 	wake   chan struct{}                               // capacity 1; never closed
 
 	mu     sync.Mutex
@@ -50,7 +50,7 @@ type TracePublisher struct {
 type activeTrace struct {
 	target  ports.TraceTarget
 	until   time.Time
-	events  []*clusterv1.Happening // at most maxBufferedEvents
+	events  []*clusterv1.Happening // trace events waiting to be sent; at most maxBufferedEvents
 	omitted uint64
 }
 
@@ -112,8 +112,8 @@ func (t *TracePublisher) recordEvent(f *activeTrace, h ports.TraceEvent) {
 }
 
 // merge looks for a recent event that records another shard's delivery of the same
-// publication. If it finds such an event, merge adds h to it and returns true. Events are
-// matched by offset, so they are never merged for channels without history.
+// publication. If there is one, it combines h with that event and returns true. Events are
+// matched by offset, so they are never combined for channels without history.
 func (f *activeTrace) merge(h ports.TraceEvent) bool {
 	if h.Seq == 0 || h.Session != "" {
 		return false

@@ -15,7 +15,8 @@ import (
 
 var _ admin.Overview = (*Registry)(nil)
 
-// trafficTopic carries a TrafficAsk. The response is a TrafficAnswer.
+// trafficTopic is the NATS subject suffix for requesting a node's traffic history. The
+// request is a TrafficAsk, and the response is a TrafficAnswer.
 const trafficTopic = ".traffic"
 
 // stepGrace is how long to wait before showing a completed interval of the traffic history.
