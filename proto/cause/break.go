@@ -54,7 +54,7 @@ func BreakNumber(n uint32) Break {
 	return BreakNone
 }
 
-// Of returns the entry for b in Breaks.
+// Of returns the name and description of b from the Breaks table.
 func (b Break) Of() Breaking { return Breaks[BreakNumber(uint32(b))] }
 
 // String returns the name of b.

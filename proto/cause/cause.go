@@ -15,7 +15,7 @@ type Who string
 const (
 	Client  Who = "client"
 	Server  Who = "server"
-	Network Who = "network" // neither side chose to close; the network or a process failed
+	Network Who = "network" // neither the client nor the server chose to close; the network or a process failed
 )
 
 // Advice specifies whether and how a client should reconnect after a close.
@@ -31,7 +31,7 @@ const (
 // Code is a WebSocket close code, as defined in RFC 6455 §7.4.
 type Code uint16
 
-// The close codes. The All function returns their descriptions.
+// The WebSocket close codes. The All function returns their descriptions.
 const (
 	ClientClosed   Code = 1000
 	ClientGone     Code = 1001
@@ -57,10 +57,11 @@ const (
 	SessionLimit   Code = 4430
 	ConnectTimeout Code = 4440
 	// NodeLost appears only in records and metrics, because a lost node cannot send a close
-	// frame. It is outside the range that RFC 6455 §7.4.2 defines, which ends at 4999.
+	// frame. The value is outside the range of close codes that RFC 6455 §7.4.2 defines,
+	// which ends at 4999.
 	NodeLost Code = 5006
-	// AuthUnavailable appears only in records and metrics. The client receives Overload
-	// instead.
+	// AuthUnavailable appears only in records and metrics. The client receives the Overload
+	// close code instead.
 	AuthUnavailable Code = 5013
 )
 
@@ -74,9 +75,9 @@ type Cause struct {
 	Sentence string // human-readable description and remedy
 }
 
-// Table lists the causes that a client can see, plus NodeLost, sorted by code. The list is
-// incomplete because the length of an array is part of its type, so adding entries would
-// break compatibility. Use All to get every cause.
+// Table lists the close causes that a client can see, plus NodeLost, sorted by code. Newer
+// causes are not included, because an array's length is part of its type and adding entries
+// would break compatibility. Use the All function to get every cause.
 var Table = [...]Cause{
 	{ClientClosed, "client_closed", Client, Stop, true, "The client closed the connection normally."},
 	{ClientGone, "client_gone", Client, Retry, true, "The page was closed or the app was suspended. The client reconnects when it is active again."},
@@ -110,8 +111,8 @@ var all = append(Table[:len(Table):len(Table)],
 // All returns every cause, sorted by code.
 func All() []Cause { return slices.Clone(all) }
 
-// Of returns the Cause for c. A client may send any code in its close frame, so unknown
-// codes map to ClientClosed.
+// Of returns the description of the close code c. A client may send any code in its close
+// frame, so unknown codes map to ClientClosed.
 func Of(c Code) Cause {
 	for _, row := range all {
 		if row.Code == c {

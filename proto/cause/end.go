@@ -1,8 +1,9 @@
 package cause
 
 // End describes which side ended a connection and how, as observed by the node. It is
-// reported in the ended_by field, next to the cause. If a load balancer is in front of the
-// node, "client" refers to the load balancer, because it is the node's TCP peer.
+// reported in the ended_by field, next to the close cause. If a load balancer is in front
+// of the node, "client" refers to the load balancer, because the load balancer is the
+// node's TCP peer.
 //
 // The numeric values are stored in the session journal and must never change.
 type End uint8
@@ -24,7 +25,7 @@ const (
 	EndNodeLost    End = 12
 )
 
-// Ending describes an End.
+// Ending holds the name and description of one way that a connection can end (see End).
 type Ending struct {
 	End      End
 	Name     string // metric label and value of the ended_by field; matches [a-z_]+
@@ -32,7 +33,8 @@ type Ending struct {
 	Sentence string // human-readable description
 }
 
-// Ends describes every End, in numeric order.
+// Ends describes every way that a connection can end, in the numeric order of the End
+// values.
 var Ends = [...]Ending{
 	{EndUnknown, "unknown", false, "It is not known how the connection ended."},
 	{EndClose, "client_close", false, "The client sent a close frame."},
@@ -58,15 +60,16 @@ func EndNumber(n uint32) End {
 	return EndUnknown
 }
 
-// Of returns the entry for e in Ends.
+// Of returns the name and description of e from the Ends table.
 func (e End) Of() Ending { return Ends[EndNumber(uint32(e))] }
 
 // String returns the name of e.
 func (e End) String() string { return e.Of().Name }
 
-// ClosedBy returns the End for a connection that the node closed with code c. The argument
-// is the End that was observed on the socket. If the client stopped sending or reading, the
-// argument distinguishes a network failure from an unresponsive application.
+// ClosedBy returns the End value to record for a connection that the node closed with code
+// c. The argument describes what the node observed on the socket. If the client stopped
+// sending or reading, the argument distinguishes a network failure from an unresponsive
+// application.
 func (c Code) ClosedBy(saw End) End {
 	switch c {
 	case Kicked:
@@ -76,7 +79,7 @@ func (c Code) ClosedBy(saw End) End {
 		case saw == EndUnacked, saw == EndKeepalive, saw == EndUnreachable:
 			return saw
 		case c == SlowConsumer:
-		case saw == EndRelay: // only the entry node can observe the client's socket
+		case saw == EndRelay: // only the node that accepted the client's socket can observe that socket
 			return EndUnknown
 		default:
 			return EndSilence

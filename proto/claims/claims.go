@@ -14,11 +14,11 @@ import (
 // Prefix is the prefix of every claim header name.
 const Prefix = "Hw-Claim-"
 
-// Header is a claim in header form.
+// Header is a token claim expressed as a header name and value.
 type Header struct{ Name, Value string }
 
-// Object returns the claims as a value that can be embedded in JSON. It returns nil if the
-// claims are empty or invalid.
+// Object returns the given claims as a raw value that can be embedded in a JSON document.
+// It returns nil if the claims are empty or are not valid JSON.
 func Object(object []byte) json.RawMessage {
 	if len(object) == 0 || !json.Valid(object) { // the claims may come from a node that runs another version of hawser
 		return nil
@@ -35,7 +35,7 @@ func Headers(object []byte) []Header {
 	}
 	var members map[string]json.RawMessage
 	if json.Unmarshal(object, &members) != nil {
-		return nil // unreachable, because the token verifier produced the object
+		return nil // unreachable, because the token verifier always produces a valid JSON object
 	}
 	all := make([]Header, 0, len(members))
 	for _, name := range slices.Sorted(maps.Keys(members)) {
@@ -56,7 +56,8 @@ func isPlain(text string) bool {
 	return text != "" && !strings.ContainsRune(`"[{`, rune(text[0])) && strings.TrimSpace(text) == text && !strings.ContainsFunc(text, func(r rune) bool { return !names.IsPlain(r) })
 }
 
-// nameRune replaces r with a hyphen unless it is valid in NATS, gRPC and HTTP header names.
+// nameRune returns r if r is valid in NATS, gRPC and HTTP header names. Otherwise it
+// returns a hyphen.
 func nameRune(r rune) rune {
 	if names.IsToken(string(r)) || r == '.' {
 		return r

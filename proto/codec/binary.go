@@ -113,10 +113,10 @@ func serverType(m *clientv1.ServerMessage) byte {
 	return TypeUnknown
 }
 
-// appendRecord appends a type byte, a varint length and the message. Protobuf rejects
-// invalid UTF-8 in strings, so invalid bytes are replaced with U+FFFD, as in the JSON
-// encoding. This matters because a backend's error text can contain any bytes and must not
-// cause a disconnect.
+// appendRecord appends a type byte, a varint length and the encoded message. Protobuf
+// rejects invalid UTF-8 in strings, so invalid bytes are replaced with U+FFFD, as in the
+// JSON encoding. The replacement is needed because a backend's error text can contain any
+// bytes and must not cause a disconnect.
 func appendRecord(dst []byte, kind byte, m proto.Message) []byte {
 	record, err := tryAppendRecord(dst, kind, m)
 	if err != nil {
@@ -135,7 +135,7 @@ func tryAppendRecord(dst []byte, kind byte, m proto.Message) ([]byte, error) {
 	return proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(dst, m)
 }
 
-// withValidText returns a copy of m with all invalid UTF-8 replaced.
+// withValidText returns a copy of m in which invalid UTF-8 is replaced with U+FFFD.
 func withValidText(m proto.Message) proto.Message {
 	m = proto.Clone(m)
 	repairUTF8(m.ProtoReflect())

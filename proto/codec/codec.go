@@ -19,16 +19,16 @@ type Protocol uint8
 // The supported subprotocols.
 const (
 	JSON  Protocol = iota // text frames that hold an object or an array of objects
-	Proto                 // binary frames that hold records of type byte, length and message
+	Proto                 // binary frames that hold records, each with a type byte, a length and a message
 	Typed                 // binary frames that hold a type byte and a google.protobuf.Any; RPC only
 )
 
-// All lists the protocols that support every message type. If a client offers several, the
-// client's order of preference applies.
+// All lists the subprotocols that support every message type. If a client offers several of
+// them, the server follows the client's order of preference.
 var All = [...]Protocol{Proto, JSON}
 
-// Count is the number of protocols in the All array. Each of them has a value less than
-// Count.
+// Count is the number of subprotocols in the All array. Their numeric values are all less
+// than this constant.
 const Count = int(Typed)
 
 // Subprotocol returns the name used in the Sec-WebSocket-Protocol header.
@@ -60,8 +60,8 @@ func Parse(subprotocol string) (Protocol, bool) {
 // required to process one frame.
 const MaxMessagesPerFrame = 128
 
-// ErrMalformed is wrapped by every decoding error. The server responds to it by closing the
-// connection with cause.BadRequest.
+// ErrMalformed is wrapped by every decoding error. The server responds to such an error by
+// closing the connection with cause.BadRequest.
 var ErrMalformed = errors.New("malformed message")
 
 func malformedError(format string, args ...any) error {
@@ -81,8 +81,8 @@ func DecodeClient(p Protocol, frame []byte) ([]*clientv1.ClientMessage, error) {
 	return decodeJSON(frame, clientFromJSON)
 }
 
-// DecodeServer decodes the responses and pushes in a frame. An unknown message is returned
-// with a nil Body and should be ignored.
+// DecodeServer decodes the responses and push messages in a frame. An unknown message is
+// returned with a nil Body and should be ignored.
 func DecodeServer(p Protocol, frame []byte) ([]*clientv1.ServerMessage, error) {
 	if p == Proto {
 		return decodeRecords(frame, serverType, func() *clientv1.ServerMessage { return new(clientv1.ServerMessage) })

@@ -3,20 +3,20 @@ package codec
 import "encoding/json"
 
 // MaxDataDepth is the maximum JSON nesting depth of application data and claims. The
-// protocol adds up to six levels, so no frame is more than 64 levels deep. That is the
-// limit of System.Text.Json, the strictest common parser (Ruby allows 100 levels and
-// serde_json allows 128). Without MaxDataDepth, a single publication could disconnect every
+// protocol adds up to six levels, so no frame is more than 64 levels deep. The strictest
+// common parser, System.Text.Json, allows 64 levels (Ruby allows 100 and serde_json allows
+// 128). Without MaxDataDepth, a single deeply nested publication could disconnect every
 // subscriber of its channel.
 const MaxDataDepth = 58
 
 // IsTooDeep reports whether data is valid JSON that is nested deeper than MaxDataDepth. It
-// returns immediately for short data.
+// returns false immediately if data is too short to be nested that deeply.
 func IsTooDeep(data []byte) bool { return nestsBeyond(data, MaxDataDepth) && json.Valid(data) }
 
 // nestsBeyond reports whether data, interpreted as JSON, is nested deeper than the given
 // number of levels.
 func nestsBeyond(data []byte, most int) bool {
-	if len(data) <= 2*most { // each level has an opening and a closing byte
+	if len(data) <= 2*most { // each nesting level needs two bytes: an opening and a closing bracket
 		return false
 	}
 	depth, inText := 0, false

@@ -11,13 +11,13 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Invalid maps each command with an invalid value to the resulting error. Such a command
-// has an id but no body. The map is nil if all commands are valid.
+// Invalid maps each command that contains a bad value to its decoding error. Such a command
+// has an id but no body. The map is nil if all commands were decoded successfully.
 type Invalid map[*clientv1.ClientMessage]error
 
 // DecodeCommands is the server's variant of DecodeClient. If a JSON command contains a
-// value of the wrong type, the rest of the frame is still decoded. The command is listed in
-// the invalid result, so that the server can reject only that command.
+// value of the wrong type, the rest of the frame is still decoded. That command is listed
+// in the second result, so that the server can reject it without rejecting the others.
 func DecodeCommands(p Protocol, frame []byte) (commands []*clientv1.ClientMessage, invalid Invalid, err error) {
 	if p != JSON {
 		commands, err = DecodeClient(p, frame)
@@ -29,9 +29,9 @@ func DecodeCommands(p Protocol, frame []byte) (commands []*clientv1.ClientMessag
 		if reason == nil {
 			return j.proto()
 		}
-		// An error response requires a valid id. A "stream" command can never receive an
-		// error response, because it shares its id with a running RPC. The client would
-		// treat that RPC as failed.
+		// An error response requires a valid command id. The server never sends an error
+		// response to a "stream" command, because that command shares its id with a running
+		// RPC. The client would treat that RPC as failed.
 		var head struct {
 			ID     uint32          `json:"id"`
 			Stream json.RawMessage `json:"stream"`

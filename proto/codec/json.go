@@ -178,7 +178,7 @@ func (m *jsonMember) proto() *clientv1.Member {
 	return &clientv1.Member{Session: m.Session, User: m.User, Claims: m.Claims}
 }
 
-// jsonPresent is the body of a join or leave message.
+// jsonPresent is the body of a presence "join" or "leave" message.
 type jsonPresent struct {
 	Channel string      `json:"channel"`
 	Member  *jsonMember `json:"member"`
@@ -580,7 +580,8 @@ func appendMember(b []byte, m *clientv1.Member) []byte {
 	return append(o.b, '}')
 }
 
-// appendPresent appends the fields and closing brace of a join or leave message.
+// appendPresent appends the fields and closing brace of a presence "join" or "leave"
+// message.
 func appendPresent(b []byte, channel string, m *clientv1.Member) []byte {
 	o := object{b: b}
 	o.writeText("channel", channel)
@@ -591,7 +592,8 @@ func appendPresent(b []byte, channel string, m *clientv1.Member) []byte {
 	return append(o.b, '}')
 }
 
-// appendList appends an array member. It omits an empty array.
+// appendList writes the items as an array-valued member of the JSON object o. It writes
+// nothing if there are no items.
 func appendList[T any](o *object, name string, items []T, one func([]byte, T) []byte) {
 	if len(items) == 0 {
 		return
@@ -607,8 +609,8 @@ func appendList[T any](o *object, name string, items []T, one func([]byte, T) []
 	o.b = append(o.b, ']')
 }
 
-// appendID opens the message object. If id is nonzero, it also writes the id and a comma.
-// The caller must append a body, or the JSON will be invalid.
+// appendID appends the opening brace of a message. If id is nonzero, it also writes the id
+// and a comma. The caller must append the message body, or the JSON will be invalid.
 func appendID(b []byte, id uint32) []byte {
 	if id == 0 {
 		return append(b, '{')
@@ -634,7 +636,8 @@ func appendError(b []byte, e *clientv1.Error) []byte {
 	return append(b, '}')
 }
 
-// object writes the members of a JSON object, omitting zero values.
+// object is a helper for writing the members of a JSON object. It omits members with zero
+// values.
 type object struct {
 	b    []byte
 	some bool
@@ -702,7 +705,7 @@ func (o *object) writeData(data []byte) {
 	}
 }
 
-// base64 writes application data as data_base64, even if it is empty.
+// base64 writes application data as the data_base64 member, even if the data is empty.
 func (o *object) base64(data []byte) {
 	o.writeName("data_base64")
 	o.b = append(o.b, '"')

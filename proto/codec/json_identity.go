@@ -10,7 +10,7 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// This file encodes connection limits and public claims, which were added in protocol
+// This file encodes connection limits and public claims. Both were added in protocol
 // version 1.2.
 
 type jsonLimits struct {
@@ -77,8 +77,8 @@ func (o *object) writeSender(name string, s *clientv1.Sender) {
 	o.b = append(in.b, '}')
 }
 
-// writeClaims writes the raw argument unchanged if it is a JSON object, and omits it otherwise.
-// This check prevents one member's invalid claims from corrupting the whole frame.
+// writeClaims writes the given claims unchanged if they form a JSON object, and omits them
+// otherwise. This check prevents one user's invalid claims from corrupting the whole frame.
 func (o *object) writeClaims(name string, raw []byte) {
 	if IsObject(raw) {
 		o.writeName(name)
@@ -90,8 +90,8 @@ func (o *object) writeClaims(name string, raw []byte) {
 // publication and presence entry.
 const MaxClaimsBytes = 1024
 
-// CheckClaims returns an error if raw is not valid as the claims of a Sender or Member.
-// Empty claims are valid.
+// CheckClaims returns an error unless its argument can be used as the claims of a Sender or
+// Member. Empty claims are valid.
 func CheckClaims(raw []byte) error {
 	switch {
 	case len(raw) > MaxClaimsBytes:

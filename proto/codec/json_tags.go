@@ -26,7 +26,8 @@ func (t *jsonTags) UnmarshalJSON(raw []byte) (err error) {
 	return err
 }
 
-// jsonFilter is a list of conditions, sorted by tag and then by operator.
+// jsonFilter is a subscription filter. It lists the filter's conditions, sorted by tag and
+// then by operator.
 type jsonFilter []*clientv1.Condition
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -45,7 +46,7 @@ func (f *jsonFilter) UnmarshalJSON(raw []byte) error {
 		if err := json.Unmarshal(value, &byComparison); err != nil {
 			return fmt.Errorf("filter on tag %s: %w", names.Clip(tag), err)
 		}
-		if len(byComparison) == 0 { // e.g. {gte: undefined} in JavaScript; keep the condition so that validation fails, because an empty filter would match everything
+		if len(byComparison) == 0 { // e.g. {gte: undefined} in JavaScript; keep the condition so that validation rejects it, because a filter without conditions would match everything
 			*f = append(*f, &clientv1.Condition{Tag: tag})
 		}
 		for _, is := range slices.Sorted(maps.Keys(byComparison)) {
@@ -87,7 +88,7 @@ func (v *jsonValues) add(raw []byte) error {
 
 func (v jsonValues) toCondition(tag, is string) *clientv1.Condition {
 	c := &clientv1.Condition{Tag: tag, Is: is, Values: v.all}
-	if is == tags.In || is == tags.Not { // the other operators treat numbers and strings alike
+	if is == tags.In || is == tags.Not { // only these two operators distinguish numbers from strings
 		c.Numbers = v.numbers
 	}
 	return c
@@ -146,7 +147,8 @@ func (o *object) writeFilter(name string, all []*clientv1.Condition) {
 	o.b = append(in.b, '}')
 }
 
-// appendValues appends the values of c in the form that jsonValues decodes.
+// appendValues appends the values of the condition c in the JSON form that jsonValues
+// decodes.
 func appendValues(b []byte, c *clientv1.Condition) []byte {
 	values := c.GetValues()
 	if len(values) != 1 {
@@ -168,7 +170,8 @@ func appendValues(b []byte, c *clientv1.Condition) []byte {
 	return b
 }
 
-// writeEscapedName is like writeName, but escapes its argument, which comes from user input.
+// writeEscapedName is like writeName, but escapes the name. It is used for names that come
+// from user input.
 func (o *object) writeEscapedName(name string) {
 	if o.some {
 		o.b = append(o.b, ',')

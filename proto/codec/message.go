@@ -30,8 +30,8 @@ func AppendMessage(b []byte, m proto.Message) []byte {
 }
 
 // appendReflected appends m as a JSON object. If asBytes is true, publication data is
-// always base64-encoded. If a message has a field named "bytes", that field overrides
-// asBytes within the message.
+// always base64-encoded. If a message has a field named "bytes", that field's value
+// overrides asBytes within the message.
 func appendReflected(b []byte, m protoreflect.Message, asBytes bool) []byte {
 	switch known := m.Interface().(type) {
 	case *clientv1.Publication:
@@ -101,7 +101,7 @@ func appendValue(b []byte, field protoreflect.FieldDescriptor, value protoreflec
 	case protoreflect.BoolKind:
 		return strconv.AppendBool(b, value.Bool())
 	}
-	return strconv.AppendUint(b, value.Uint(), 10) // the schema uses no other kinds
+	return strconv.AppendUint(b, value.Uint(), 10) // all remaining field kinds in the schema are unsigned integers
 }
 
 // UnmarshalMessage decodes a JSON object into m, which must be empty. It returns an
@@ -126,8 +126,8 @@ func UnmarshalMessage(raw []byte, m proto.Message) error {
 	return readMessage(value, m.ProtoReflect(), "")
 }
 
-// readMessage decodes an object from valid JSON. path is the prefix for member names in
-// errors, and is either empty or ends with a dot.
+// readMessage decodes a JSON object into m. The input must be valid JSON. The path argument
+// is the prefix for member names in error messages, and is either empty or ends with a dot.
 func readMessage(raw []byte, m protoreflect.Message, path string) error {
 	if isEmptyArray(raw) {
 		return nil
@@ -137,7 +137,7 @@ func readMessage(raw []byte, m protoreflect.Message, path string) error {
 	}
 	fields := m.Descriptor().Fields()
 	var (
-		values  = make([][]byte, fields.Len()) // by field index; the last duplicate wins
+		values  = make([][]byte, fields.Len()) // raw JSON values by field index; if a member is repeated, its last value is used
 		encoded []byte                         // the value of data_base64
 		unknown []string
 	)
@@ -196,8 +196,8 @@ func unknownMember(name string, fields protoreflect.FieldDescriptors, path strin
 	return e
 }
 
-// readField decodes raw, the value of the JSON member with the given name, into the given
-// field of m. path is used in error messages.
+// readField decodes the raw value of the named JSON member into the given field of m. The
+// path argument is used in error messages.
 func readField(raw []byte, m protoreflect.Message, field protoreflect.FieldDescriptor, name, path string) error {
 	if field.IsMap() {
 		return readTexts(raw, m.Mutable(field).Map(), path)
@@ -238,7 +238,8 @@ func readTexts(raw []byte, all protoreflect.Map, path string) error {
 	return nil
 }
 
-// isFilter reports whether a field is a list of conditions.
+// isFilter reports whether a protobuf field holds a subscription filter, which is a list of
+// conditions.
 func isFilter(field protoreflect.FieldDescriptor) bool {
 	return field.IsList() && field.Message() == (*clientv1.Condition)(nil).ProtoReflect().Descriptor()
 }
@@ -256,8 +257,8 @@ func readFilter(raw []byte, list protoreflect.List, path string) error {
 }
 
 // idFields lists the string fields that also accept an integer, because applications often
-// use database row ids as their values. The "after" field contains a user id in requests
-// that list blocked users.
+// store database row ids in these fields. The "after" field is included because it contains
+// a user id in requests that list blocked users.
 var idFields = []string{"user", "after", "idempotency_key"}
 
 // integerText returns the integer part of a JSON number such as 17 or 17.0. It returns ""
@@ -316,10 +317,12 @@ func unquote(raw []byte) string {
 	return text
 }
 
-// isClaims reports whether the named bytes field holds claims rather than data.
+// isClaims reports whether the protobuf bytes field with the given name holds claims rather
+// than application data.
 func isClaims(name string) bool { return name == "claims" || name == "app_claims" }
 
-// readBytes decodes a data, data_base64 or claims member.
+// readBytes decodes the value of a JSON member that holds application data ("data" or
+// "data_base64") or claims.
 func readBytes(raw []byte, name, path string) ([]byte, error) {
 	switch {
 	case isClaims(name) && isEmptyArray(raw):

@@ -2,10 +2,10 @@ package codec
 
 import "iter"
 
-// jsonElements iterates over the members of a JSON object or the elements of an array. Member
-// names are yielded with their quotes. For an array, the names are nil. raw must be valid
-// JSON that starts with the opening bracket. jsonElements is faster than encoding/json, which
-// validates the text again at every nesting level.
+// jsonElements iterates over the members of a JSON object or the elements of an array.
+// Member names are yielded with their quotes. For an array, the names are nil. The input
+// must be valid JSON that starts with the opening brace or bracket. This function is faster
+// than encoding/json, which validates the text again at every nesting level.
 func jsonElements(raw []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func(name, value []byte) bool) {
 		isObject := raw[0] == '{'
@@ -41,7 +41,7 @@ func cutValue(b []byte) (value, rest []byte) {
 			depth--
 			end++
 		default:
-			if end++; depth == 0 { // a number, true, false or null
+			if end++; depth == 0 { // the value is a number, true, false or null
 				for end < len(b) && !endsWord(b[end]) {
 					end++
 				}

@@ -11,16 +11,18 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// TypeOther is the type byte of hawser's own messages on hawser.typed.v1. A service's
-// response uses the type byte of its request instead.
+// TypeOther is the type byte of the messages that hawser itself generates on the
+// hawser.typed.v1 subprotocol. A response from a gRPC service instead uses the same type
+// byte as the request.
 const TypeOther byte = 0x7f
 
 // TypedMethod returns the RPC method name for a typed frame with the given type byte.
 func TypedMethod(kind byte) string { return fmt.Sprintf("frame.0x%02x", kind) }
 
-// decodeTyped decodes a frame that holds a type byte and an Any. The result is a streaming
-// RPC whose id is the type byte and whose window is unlimited. A frame of type 0x01, which
-// must come first, also produces a connect command.
+// decodeTyped decodes a frame that holds a type byte and a google.protobuf.Any. The result
+// is a streaming RPC that uses the type byte as its id and has an unlimited flow control
+// window. A frame of type 0x01, which must be the connection's first frame, also produces a
+// connect command.
 func decodeTyped(frame []byte) ([]*clientv1.ClientMessage, error) {
 	if len(frame) < 2 || frame[0] == TypeUnknown || frame[0] >= TypeOther {
 		return nil, malformedError("expected a type byte from 0x01 to 0x7e followed by a google.protobuf.Any")
@@ -33,8 +35,9 @@ func decodeTyped(frame []byte) ([]*clientv1.ClientMessage, error) {
 	return []*clientv1.ClientMessage{{Body: &clientv1.ClientMessage_Connect{Connect: new(clientv1.Connect)}}, rpc}, nil
 }
 
-// appendTyped encodes m as a typed frame. A service's response is written unchanged after
-// the request's type byte. Any other message is wrapped in an Any.
+// appendTyped encodes m as a hawser.typed.v1 frame. A service's response is written
+// unchanged after the request's type byte. Any other message is wrapped in a
+// google.protobuf.Any.
 func appendTyped(dst []byte, m *clientv1.ServerMessage) []byte {
 	if rpc := m.GetRpc(); rpc != nil {
 		return append(append(dst, byte(m.Id)), rpc.Data...)

@@ -57,7 +57,7 @@ func (h *Histogram) Total() uint64 { return h.total }
 // Max returns the longest recorded duration.
 func (h *Histogram) Max() time.Duration { return h.max }
 
-// Merge adds the counts of other to h.
+// Merge adds the counts from another histogram to h.
 func (h *Histogram) Merge(other *Histogram) {
 	for i, n := range other.counts {
 		h.counts[i] += n

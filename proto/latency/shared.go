@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Shared and Sum measure durations in units of 65.5 µs and use 16 buckets per power of two.
-// The longest duration is about one minute.
+// The Shared and Sum histograms measure durations in units of 65.5 µs and use 16 buckets
+// per power of two. The longest duration that they can record is about one minute.
 const (
 	sharedBits = 4
 	unitBits   = 16 // one unit is 2^16 ns
@@ -57,7 +57,8 @@ func (s *Shared) Since(m *Mark) (pairs []uint32) {
 	return pairs
 }
 
-// Sum is a weighted sum of Shared histograms. The zero value is empty.
+// Sum is a histogram that combines several Shared histograms, each with a weight. The zero
+// value is empty.
 type Sum struct {
 	counts [sharedSize]float64
 	total  float64
@@ -76,7 +77,7 @@ func (s *Sum) AddPairs(pairs []uint32) {
 	}
 }
 
-// Merge multiplies the counts of other by weight and adds them to s.
+// Merge adds the counts from another histogram to s, after multiplying them by weight.
 func (s *Sum) Merge(other *Sum, weight float64) {
 	for i, n := range other.counts {
 		s.counts[i] += n * weight
@@ -100,8 +101,8 @@ func (s *Sum) Quantile(q float64) time.Duration {
 	return 0
 }
 
-// AtLeast returns the number of durations greater than or equal to d, accurate to the width
-// of a bucket.
+// AtLeast returns the number of recorded durations that are greater than or equal to d. The
+// threshold is accurate to the width of a bucket.
 func (s *Sum) AtLeast(d time.Duration) (n float64) {
 	for i := len(s.counts) - 1; i >= 0 && sharedEnd(i) >= d; i-- {
 		n += s.counts[i]
@@ -109,8 +110,9 @@ func (s *Sum) AtLeast(d time.Duration) (n float64) {
 	return n
 }
 
-// UpTo returns the cumulative count for each of the bounds, which must be in ascending
-// order. It also returns the total count and the approximate sum of all durations.
+// UpTo returns, for each of the given bounds, the number of durations up to that bound. The
+// bounds must be in ascending order. UpTo also returns the total count and the approximate
+// sum of all durations.
 func (m *Mark) UpTo(bounds []time.Duration) (counts []uint64, total uint64, sum time.Duration) {
 	counts = make([]uint64, len(bounds))
 	next := 0

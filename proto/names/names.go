@@ -12,17 +12,17 @@ import (
 	"unicode/utf8"
 )
 
-// Size limits for names. They keep subjects short, which bounds the cost of NATS
-// subscription matching and of the journal index.
+// Size limits for names. They keep NATS subjects short, which bounds the cost of matching
+// subscriptions and of indexing the session journal.
 const (
 	MaxTenantBytes   = 64
 	MaxChannelBytes  = 200
 	MaxChannelTokens = 12
 	MaxMethodBytes   = 128
-	MaxUserBytes     = 255 // limit of the sub claim (OpenID Connect Core 1.0 §2)
+	MaxUserBytes     = 255 // maximum length of the "sub" claim (OpenID Connect Core 1.0 §2)
 )
 
-// Reserved cannot be used as a tenant name, because /ws/health is the health endpoint.
+// Reserved is a name that tenants cannot use, because /ws/health is the health endpoint.
 const Reserved = "health"
 
 // CheckTenant returns an error if s is not a valid tenant name. A tenant name consists of

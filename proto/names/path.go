@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// MaxPathBytes limits the part of a client's URL path that follows the tenant.
+// MaxPathBytes is the maximum length of the part of a client's URL path that follows the
+// tenant name.
 const MaxPathBytes = 512
 
 // MatchPath is like Match, but for a slash-separated path without a leading slash. A path

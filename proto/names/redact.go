@@ -40,8 +40,8 @@ func redactURL(text string) string {
 	return scheme + name + ":" + masked + rest[at:]
 }
 
-// maskPort masks a port that is not numeric. Such a port may really be the start of a
-// password that contains a comma, because the URL list is split at commas.
+// maskPort hides the port in an address if the port is not numeric. The URL list is split
+// at commas, so such a "port" may really be the start of a password that contains a comma.
 func maskPort(address string) string {
 	colon := strings.LastIndexByte(address, ':')
 	port, _, _ := strings.Cut(address[colon+1:], "/")

@@ -15,14 +15,14 @@ import (
 	"strings"
 )
 
-// Null represents an opaque origin. Browsers send it for sandboxed frames of any site. Most
-// browsers send it for local files too.
+// Null represents an opaque origin. Browsers send this origin for sandboxed frames,
+// whichever site they belong to. Most browsers send it for local files too.
 var Null = Origin{Scheme: "null"}
 
 // Origin is the scheme, host and port of a web page. The zero value is not a valid origin.
 type Origin struct {
-	Scheme string // lower case; "null" for Null
-	Host   string // lower case, without brackets; "" for file:// and Null
+	Scheme string // in lower case; the Null origin uses "null"
+	Host   string // in lower case, without IPv6 brackets; empty for file:// and for the Null origin
 	Port   string // "" for the default port of the scheme
 }
 
@@ -78,23 +78,23 @@ func (o Origin) SameHost(header string) bool {
 
 // SameName reports whether the Host header omits the port and matches the origin's host.
 // The origin's port is ignored, because many proxies remove the port from the header. For
-// example, nginx does so when it is configured with $host.
+// example, nginx removes the port when it is configured with $host.
 func (o Origin) SameName(header string) bool {
 	host, port := splitHost(header)
 	return o.Host != "" && host == o.Host && port == ""
 }
 
 // LocalHost reports whether a Host header refers to this machine. On a loopback listener,
-// any other name indicates a DNS rebinding attack. The attacker points a domain at this
-// machine to pass the same-host check.
+// any other host name indicates a DNS rebinding attack. In such an attack, the attacker
+// points a domain at this machine to pass the check in Origin.SameHost.
 func LocalHost(header string) bool {
 	host, _ := splitHost(header)
 	return isLocal(host)
 }
 
 // isLocal reports whether host is a loopback address, a localhost name (RFC 6761 §6.3) or
-// an unspecified address. Unspecified addresses are included because servers often print
-// them in their own URLs.
+// an unspecified address such as 0.0.0.0. Unspecified addresses are included because
+// servers often show them in the URLs that they print.
 func isLocal(host string) bool {
 	name := strings.TrimSuffix(host, ".")
 	if name == "localhost" || strings.HasSuffix(name, ".localhost") {

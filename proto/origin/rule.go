@@ -22,13 +22,13 @@ const (
 type Rule struct {
 	word       string // the keyword Any or Local, or "" if the rule is an origin
 	origin     Origin // used if the rule is not a keyword
-	subdomains bool   // match subdomains of origin.Host, but not the host itself
+	subdomains bool   // if true, the rule matches subdomains of origin.Host but not that host itself
 }
 
 // example is the origin shown in error messages if no better suggestion is available.
 const example = "https://app.example.org"
 
-// errStar is returned for a misplaced "*".
+// errStar is returned for a rule that has a "*" in an unsupported position.
 var errStar = fmt.Errorf(`%q for any origin, %s for pages served by this machine, or a name with the prefix "*." for its subdomains, such as https://*.example.org`, Any, Local)
 
 // ParseRule parses one entry of a list of allowed origins. The entry is an origin, a
@@ -82,7 +82,7 @@ func parseHost(scheme, host string, below bool) (Rule, error) {
 	return Rule{origin: o, subdomains: below}, nil
 }
 
-// suggestRule returns the most likely intended form of a rule that has no scheme.
+// suggestRule guesses the origin that the operator meant by a rule that has no scheme.
 func suggestRule(s string) string {
 	host, _, _ := strings.Cut(s, "/")
 	for _, scheme := range []string{"http", "https"} {
@@ -107,9 +107,9 @@ func (r Rule) Allows(o Origin) bool {
 	return o != Origin{} && o == r.origin
 }
 
-// Names reports whether r is Any or specifies a host name. It returns false for Local and
-// for origins without a host. An example of such an origin is Null, which any site can
-// cause a browser to send.
+// Names reports whether r specifies a host name or is the Any rule. It returns false for
+// the Local rule and for origins without a host. One such origin is Null, which any site
+// can cause a browser to send.
 func (r Rule) Names() bool { return r.word == Any || r.word == "" && r.origin.Host != "" }
 
 // Secure reports whether r allows only pages loaded over HTTPS.

@@ -84,8 +84,9 @@ func (f File) Serve(w http.ResponseWriter, r *http.Request, policy string) {
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Referrer-Policy", "no-referrer")
 	h.Set("Cross-Origin-Opener-Policy", "same-origin")
-	// File names are not versioned, so browsers must revalidate on every request. This
-	// prevents mixing files from different releases. The ETag allows a 304 response.
+	// File names do not include a version, so browsers must revalidate their cached copy on
+	// every request. This prevents mixing files from different releases. The ETag allows a
+	// 304 response.
 	h.Set("Cache-Control", "no-cache")
 	h.Set("ETag", f.etag)
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(f.Body))

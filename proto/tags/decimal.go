@@ -11,11 +11,11 @@ import (
 // precision for ids with more than 15 digits.
 type decimal struct {
 	sign int // -1, 0 or 1
-	// digits holds the significant digits, without leading or trailing zeros. It is a
-	// substring of the parsed text, so it may contain a decimal point.
+	// digits holds the significant part of the number, without leading or trailing zeros.
+	// It is a substring of the parsed text, so it may contain a decimal point.
 	digits string
-	// magnitude is the exponent in 0.digits × 10^magnitude. An infinite value is
-	// represented by the constant "infinite".
+	// magnitude is the exponent when the number is written as 0.digits × 10^magnitude. For
+	// an infinite number, it is set to the constant named "infinite".
 	magnitude int64
 }
 
@@ -61,7 +61,8 @@ func isDigits(text string) bool {
 	return !strings.ContainsFunc(text, func(r rune) bool { return r < '0' || r > '9' })
 }
 
-// compare returns -1, 0 or 1 if d is less than, equal to or greater than other.
+// compare returns -1 if d is less than the argument, 0 if they are equal, and 1 if d is
+// greater.
 func (d decimal) compare(other decimal) int {
 	if d.sign != other.sign {
 		return cmp.Compare(d.sign, other.sign)

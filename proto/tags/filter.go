@@ -11,12 +11,12 @@ import (
 	"hawser/proto/names"
 )
 
-// Size limits for a filter. They bound the cost of evaluating it. A filter is evaluated
-// once per publication, however many subscribers share it.
+// These size limits bound the cost of evaluating a filter. A filter is evaluated once per
+// publication, regardless of how many subscribers share it.
 const (
 	MaxConditions  = 16
-	MaxValues      = 64   // per condition
-	MaxFilterBytes = 2048 // total size of names and values
+	MaxValues      = 64   // maximum number of values in one condition
+	MaxFilterBytes = 2048 // maximum total size of the tag names and values in a filter
 )
 
 // The operators that are valid in Condition.Is.
@@ -24,13 +24,13 @@ const (
 	In      = "in"     // the tag equals one of the values
 	Not     = "not"    // the tag is absent or equals none of the values
 	Prefix  = "prefix" // the tag starts with one of the values
-	Less    = "lt"     // this operator and the next three compare the tag numerically
+	Less    = "lt"     // this operator and the next three compare the tag's value as a number
 	AtMost  = "lte"
 	Greater = "gt"
 	AtLeast = "gte"
 )
 
-// comparisons lists the operators for error messages.
+// comparisons lists the valid filter operators, formatted for use in error messages.
 const comparisons = `"in", "not", "prefix", "lt", "lte", "gt" or "gte"`
 
 // Filter is a validated list of conditions. A nil Filter matches everything.
@@ -41,14 +41,14 @@ type Filter struct {
 
 type condition struct {
 	tag, is string
-	values  []string  // sorted
-	numbers []string  // sorted; the values that match numerically
-	equals  []decimal // the numbers field, parsed as decimals
+	values  []string  // the values to compare the tag with, sorted
+	numbers []string  // the values that are compared as numbers, sorted
+	equals  []decimal // the entries of c.numbers, parsed as decimals
 	number  decimal   // operand of a numeric comparison
 }
 
-// Compile validates the conditions and returns their Filter. It returns nil if there are no
-// conditions.
+// Compile validates the conditions and returns a Filter that applies them. It returns nil
+// if there are no conditions.
 func Compile(all []*clientv1.Condition) (*Filter, error) {
 	if len(all) == 0 {
 		return nil, nil
@@ -111,7 +111,8 @@ func compileCondition(c *clientv1.Condition) (one condition, err error) {
 	return one, err
 }
 
-// addNumbers marks some of the values as numbers.
+// addNumbers marks the given values of the condition as numbers, so that they are compared
+// numerically.
 func (c *condition) addNumbers(numbers []string) error {
 	c.numbers = slices.Compact(slices.Sorted(slices.Values(numbers)))
 	for _, text := range c.numbers {
@@ -188,7 +189,8 @@ func (c *condition) isSatisfiedBy(all map[string]string) bool {
 	return order >= 0
 }
 
-// hasNumber reports whether text is a number that equals one of the condition's numbers.
+// hasNumber reports whether text is numerically equal to one of the condition's numeric
+// values.
 func (c *condition) hasNumber(text string) bool {
 	if len(c.equals) == 0 {
 		return false

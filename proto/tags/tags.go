@@ -12,15 +12,16 @@ import (
 	"hawser/proto/names"
 )
 
-// Size limits for the tags of a publication, which are sent to every subscriber.
+// These constants limit the size of a publication's tags, because the tags are sent to
+// every subscriber.
 const (
 	MaxTags      = 16
 	MaxNameBytes = 64
-	MaxBytes     = 1024 // total size of names and values
+	MaxBytes     = 1024 // maximum total size of a publication's tag names and values
 )
 
-// Check returns an error if the tags are invalid or exceed the limits. An empty set is
-// valid.
+// Check returns an error if the tags are invalid or exceed the size limits. An empty set of
+// tags is valid.
 func Check(all map[string]string) error {
 	if len(all) > MaxTags {
 		return fmt.Errorf("the publication has %d tags, but the maximum is %d", len(all), MaxTags)
@@ -72,7 +73,7 @@ func (t *Text) UnmarshalJSON(raw []byte) error {
 	return nil
 }
 
-// Read decodes tags from a JSON object and checks their limits.
+// Read decodes tags from a JSON object and checks them against the size limits.
 func Read(raw []byte) (map[string]string, error) {
 	all, err := Decode(raw)
 	if err != nil {
@@ -81,9 +82,9 @@ func Read(raw []byte) (map[string]string, error) {
 	return all, Check(all)
 }
 
-// Decode is like Read but does not check the limits. Values are decoded as Text, and tags
-// with a null value are omitted. An empty array is accepted, because PHP encodes an empty
-// object as [].
+// Decode is like Read but does not check the size limits. Each value is decoded as a Text,
+// and tags with a null value are omitted. An empty array is accepted, because PHP encodes
+// an empty object as [].
 func Decode(raw []byte) (map[string]string, error) {
 	var values map[string]json.RawMessage
 	if json.Unmarshal(raw, &values) != nil && string(bytes.Join(bytes.Fields(raw), nil)) != "[]" {
@@ -108,7 +109,7 @@ func Decode(raw []byte) (map[string]string, error) {
 
 // Append appends the tags to b as a JSON object, sorted by name.
 func Append(b []byte, all map[string]string) []byte {
-	text, err := json.Marshal(all) // sorts the keys
+	text, err := json.Marshal(all) // json.Marshal sorts the map keys
 	if err != nil {
 		panic("tags: " + err.Error()) // a map of strings always marshals
 	}

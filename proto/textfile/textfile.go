@@ -69,7 +69,8 @@ func KeyPair(certFile, keyFile string) (tls.Certificate, error) {
 	return tls.X509KeyPair([]byte(cert), []byte(key))
 }
 
-// AddAuthorities adds the certificates in a PEM file to each of the pools.
+// AddAuthorities adds the CA certificates in a PEM file to each of the given certificate
+// pools.
 func AddAuthorities(file string, pools ...*x509.CertPool) error {
 	text, err := Read(file)
 	if err != nil {

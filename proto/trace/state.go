@@ -11,18 +11,19 @@ import (
 // traceparent.
 const StateHeader = "tracestate"
 
-// Limits of a tracestate, from W3C Trace Context §3.3.1.5.
+// Size limits for the tracestate header, from W3C Trace Context §3.3.1.5.
 const (
 	maxStateMembers = 32
 	maxStateBytes   = 512 // the specification asks vendors to propagate at least this many bytes
-	longMemberBytes = 128 // members longer than this are removed first
+	longMemberBytes = 128 // when a tracestate is truncated, members longer than this are removed first
 )
 
-// stateMember is the grammar of one key=value member, from W3C Trace Context Level 2 §3.3.2.2.
+// stateMember matches one key=value member of a tracestate, as defined in W3C Trace Context
+// Level 2 §3.3.2.2.
 var stateMember = regexp.MustCompile(`^[a-z0-9][a-z0-9_*/@-]{0,255}=[ -+\--<>-~]{1,256}$`)
 
 // cleanState returns a tracestate that is safe to use in a header. It returns "" if text is
-// invalid. Otherwise it truncates the list of members to maxStateBytes, as the
+// invalid. Otherwise it removes members until the result fits in maxStateBytes, as the W3C
 // specification describes.
 func cleanState(text string) string {
 	var members []string
@@ -61,14 +62,13 @@ func Join(parent, state string) string {
 	return c.Carrier()
 }
 
-// Split returns the traceparent and the tracestate in carrier, which has the format that
-// Join returns.
+// Split separates a string returned by Join into its traceparent and tracestate.
 func Split(carrier string) (parent, state string) {
 	parent, state, _ = strings.Cut(carrier, " ")
 	return parent, state
 }
 
-// Carrier encodes c as one string that includes its tracestate. It returns "" if c is not
+// Carrier encodes c's traceparent and tracestate as one string. It returns "" if c is not
 // valid.
 func (c Context) Carrier() string {
 	if c.State == "" || !c.IsValid() {
@@ -77,7 +77,8 @@ func (c Context) Carrier() string {
 	return c.String() + " " + c.State
 }
 
-// Inject calls set for each trace header in carrier. It does nothing if carrier is empty.
+// Inject calls the given function with the name and value of each trace header in the
+// carrier string (see Join). It does nothing if the string is empty.
 func Inject(carrier string, set func(name, value string)) {
 	parent, state := Split(carrier)
 	if parent != "" {
@@ -88,8 +89,8 @@ func Inject(carrier string, set func(name, value string)) {
 	}
 }
 
-// Extract returns a request's traceparent and tracestate headers as a carrier string. The
-// function argument must return all values of a header, like http.Header.Values.
+// Extract combines a request's traceparent and tracestate headers into one string (see
+// Join). The function argument must return all values of a header, like http.Header.Values.
 func Extract(values func(name string) []string) string {
 	parents := values(Header)
 	if len(parents) == 0 {
@@ -104,8 +105,8 @@ func WithHeaders(ctx context.Context, values func(name string) []string) context
 	return withCarrier(ctx, Extract(values))
 }
 
-// CarrierOf returns the trace context in ctx as a carrier string, or "" if ctx has no
-// trace.
+// CarrierOf returns the traceparent and tracestate in ctx as one string (see Join), or ""
+// if ctx has no trace.
 func CarrierOf(ctx context.Context) string {
 	carrier, _ := ctx.Value(key{}).(string)
 	return carrier

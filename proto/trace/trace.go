@@ -31,11 +31,11 @@ type Context struct {
 	// Random is the Trace Context Level 2 flag that indicates a randomly generated trace
 	// ID.
 	Random bool
-	// State is the tracestate, or "".
+	// State is the value of the tracestate header, or "" if there is none.
 	State string
 }
 
-// The trace flags that the specification defines. All others must be cleared.
+// The trace flags that W3C Trace Context defines. All other flag bits must be cleared.
 const (
 	flagSampled = 1
 	flagRandom  = 2
@@ -62,9 +62,9 @@ func (c Context) String() string {
 	return string(append(b, '-', '0', '0'+flags))
 }
 
-// Parse parses a carrier or a traceparent of version 00 or later. For any other text it
-// returns an invalid Context. The specification then requires the caller to start a new
-// trace.
+// Parse parses a traceparent of version 00 or later, optionally followed by a tracestate
+// (see Join). For any other text, it returns an invalid Context. The W3C specification then
+// requires the caller to start a new trace.
 func Parse(text string) Context {
 	parent, state := Split(text)
 	c := parseParent(parent)
@@ -90,7 +90,8 @@ func parseParent(text string) Context {
 	return c
 }
 
-// decode is like hex.Decode, but rejects upper-case digits, as the specification requires.
+// decode is like hex.Decode, but rejects upper-case hex digits, as the W3C specification
+// requires.
 func decode(to []byte, text string) bool {
 	for i := range len(text) {
 		if text[i] >= 'A' && text[i] <= 'F' {
@@ -105,8 +106,8 @@ func decode(to []byte, text string) bool {
 // Join to preserve the tracestate as well.
 func Clean(text string) string { return Join(text, "") }
 
-// Sampled returns text if it is the traceparent or carrier of a sampled trace, and ""
-// otherwise.
+// Sampled returns text if it identifies a trace that is being recorded, and "" otherwise.
+// The text is a traceparent or a string returned by Join.
 func Sampled(text string) string {
 	if parent, _ := Split(text); parent == "" || !parseParent(parent).Sampled {
 		return ""
@@ -116,8 +117,8 @@ func Sampled(text string) string {
 
 type key struct{}
 
-// With returns a copy of ctx that contains the traceparent or carrier in text. It returns
-// ctx unchanged if text is invalid.
+// With returns a copy of ctx that contains the trace context in text, which is a
+// traceparent or a string returned by Join. It returns ctx unchanged if text is invalid.
 func With(ctx context.Context, text string) context.Context {
 	return withCarrier(ctx, Parse(text).Carrier())
 }

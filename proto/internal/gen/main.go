@@ -38,7 +38,7 @@ func main() {
 func run(root string) error {
 	compiler := protocompile.Compiler{
 		Resolver:       protocompile.WithStandardImports(&protocompile.SourceResolver{ImportPaths: []string{root}}),
-		SourceInfoMode: protocompile.SourceInfoStandard, // comments become doc comments
+		SourceInfoMode: protocompile.SourceInfoStandard, // keep the .proto comments, which become Go doc comments
 	}
 	parsed, err := compiler.Compile(context.Background(), files...)
 	if err != nil {
@@ -70,8 +70,8 @@ func run(root string) error {
 	return nil
 }
 
-// addFile adds f to the request after its imports, which is the order that the plugin
-// requires.
+// addFile adds f to the code generator request. It adds the files that f imports first,
+// because the generator requires that order.
 func addFile(request *pluginpb.CodeGeneratorRequest, f protoreflect.FileDescriptor) {
 	if slices.ContainsFunc(request.ProtoFile, func(d *descriptorpb.FileDescriptorProto) bool { return d.GetName() == f.Path() }) {
 		return

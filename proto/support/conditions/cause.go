@@ -29,8 +29,8 @@ func isPermanent(err error) bool {
 // such as node-2.
 var word = regexp.MustCompile(`[A-Za-z0-9_.:+-]*[0-9](?:[A-Za-z0-9_.:+-]*[A-Za-z0-9_])?`)
 
-// Cause returns the text of err without its variable parts. Errors with the same cause are
-// logged only once.
+// Cause returns the text of err without its variable parts, such as times and counts.
+// Errors with the same resulting text are logged only once.
 func Cause(err error) string { return causeOf(err.Error()) }
 
 // port matches the numeric suffix of a name, as in localhost:4222 or cid:17.

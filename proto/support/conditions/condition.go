@@ -5,24 +5,24 @@ import (
 	"time"
 )
 
-// Kind defines a condition's log messages and when they are written.
+// Kind defines the log messages for a type of fault and when those messages are written.
 type Kind struct {
-	// Began is the warning message that is logged for the condition.
+	// Began is the warning message that is logged to report the fault.
 	Began string
-	// Over is the message logged when the condition is resolved. The default is "resolved: "
-	// followed by Began.
+	// Over is the message that is logged when the fault is resolved. The default is
+	// "resolved: " followed by the Began message.
 	Over string
 	// Brief is the message logged if the condition clears within its grace period. If Brief
 	// is empty, nothing is logged.
 	Brief string
 	// Level is the log level of the Began message. The default is slog.LevelWarn.
 	Level slog.Level
-	// Grace sets how long the condition may last before it logs a warning. If it is 0, the
-	// warning is logged immediately, even during Log.Hold.
+	// Grace is how long the fault may last before a warning is logged. If it is 0, the
+	// warning is logged immediately, even while Log.Hold is delaying other warnings.
 	Grace time.Duration
-	// Quiet resolves the condition automatically if the caller has not reported it for this
-	// long. It is intended for callers that never report a nil error. If Quiet is 0, the
-	// condition is resolved only when the caller reports a nil error.
+	// Quiet is the time without a report after which the fault is considered resolved. It
+	// is intended for callers that never report a nil error. If Quiet is 0, the fault is
+	// resolved only when the caller reports a nil error.
 	Quiet time.Duration
 }
 
@@ -33,11 +33,12 @@ const DefaultGrace = 10 * time.Second
 const (
 	// repeatAfter is the minimum interval between warnings with the same cause.
 	repeatAfter = time.Hour
-	// maxCauses limits the number of distinct causes logged for a condition within
-	// repeatAfter.
+	// maxCauses limits the number of distinct error causes that are logged for one
+	// Condition during each repeatAfter interval.
 	maxCauses = 8
-	// A condition that begins more than maxFlaps times within repeatAfter is flapping. It
-	// must then stay clear for flapCooldown before it is considered resolved.
+	// A fault that begins more than maxFlaps times within the repeatAfter interval is
+	// considered to be flapping. It must then stay clear for flapCooldown before it is
+	// considered resolved.
 	maxFlaps     = 3
 	flapCooldown = 20 * time.Minute
 )
@@ -48,24 +49,24 @@ type Condition struct {
 	log   *Log
 	kind  Kind
 	attrs []any
-	event bool // created by Log.Event
+	event bool // true if the Condition was created by Log.Event
 
 	// Guarded by log.mu.
 	failing     bool      // the last report was a failure
-	since       time.Time // start of the fault; zero if there is no fault and no message is pending
+	since       time.Time // when the fault began; zero if there is no fault and no log message is pending
 	last        time.Time // when the last failure was reported, or when the fault cleared
 	err         error     // error from the last report
-	reportAttrs []any     // attributes from the last report
+	reportAttrs []any     // log attributes from the last report
 	times       int       // number of reports since the fault began
-	warned      bool      // a warning was logged, and its resolution has not been logged yet
+	warned      bool      // a warning was logged for the fault, and the "resolved" message has not been logged yet
 	causes      map[string]time.Time
-	flaps       []time.Time // times of recent Began and Brief messages
+	flaps       []time.Time // when the recent Kind.Began and Kind.Brief messages were logged
 	timer       *time.Timer // nil if no timer is running
-	due         time.Time   // when timer fires
+	due         time.Time   // when c.timer fires
 }
 
-// New returns a Condition that is initially clear. The attributes in attrs are added to all
-// of its log messages.
+// New returns a Condition that initially has no fault. The given attributes are added to
+// all of its log messages.
 func (l *Log) New(k Kind, attrs ...any) *Condition {
 	if k.Over == "" {
 		k.Over = "resolved: " + k.Began
@@ -93,7 +94,7 @@ func (c *Condition) Report(err error, attrs ...any) {
 	}
 }
 
-// report records one occurrence of an error or event.
+// report records one occurrence of an error or a log event.
 func (c *Condition) report(now time.Time, err error, attrs []any) {
 	if c.since.IsZero() {
 		c.since, c.times = now, 0
@@ -108,7 +109,8 @@ func (c *Condition) report(now time.Time, err error, attrs []any) {
 	}
 }
 
-// evaluate writes any log message that is due and schedules the next evaluation.
+// evaluate writes any log message that is due and schedules the next check for due
+// messages.
 func (c *Condition) evaluate(now time.Time) {
 	if c.failing && c.kind.Quiet > 0 && now.Sub(c.last) >= c.kind.Quiet {
 		c.failing = false
@@ -131,7 +133,7 @@ func (c *Condition) lastObserved(now time.Time) time.Time {
 	return now
 }
 
-// graceEnds returns the end of the grace period, when the fault should be logged as a
+// graceEnds returns the time when the grace period ends and the fault should be logged as a
 // warning.
 func (c *Condition) graceEnds(now time.Time) time.Time {
 	if c.kind.Grace == 0 || isPermanent(c.err) || c.kind.Brief != "" && c.countRecentFlaps(now) >= maxFlaps {
@@ -167,8 +169,8 @@ func (c *Condition) begin(now time.Time) {
 	c.logCause(now)
 }
 
-// logCause logs the current cause. It uses debug level if the cause was logged recently or
-// maxCauses has been reached.
+// logCause logs the current cause of the fault. It uses debug level if the same cause was
+// logged recently or if maxCauses different causes have already been logged.
 func (c *Condition) logCause(now time.Time) {
 	cause := causeOf(textOf(c.err, c.reportAttrs))
 	for known, at := range c.causes {
@@ -205,8 +207,8 @@ func (c *Condition) warningAttrs(now time.Time) []any {
 	return attrs
 }
 
-// end resets the condition. It logs the Over message if a warning was logged, and otherwise
-// the Brief message if there is one.
+// end resets the Condition. If a warning was logged, it logs the Kind.Over message.
+// Otherwise it logs the Kind.Brief message, if there is one.
 func (c *Condition) end(now time.Time) {
 	lasted := c.last.Sub(c.since)
 	attrs := append(c.attrs[:len(c.attrs):len(c.attrs)], "lasted", lasted.Round(time.Millisecond).String())
@@ -240,7 +242,7 @@ func (c *Condition) scheduleEvaluation(now time.Time) {
 		return // nothing changes until the next report
 	}
 	if c.timer != nil && !c.due.After(next) {
-		return // the running timer fires first and will reschedule
+		return // the existing timer fires earlier and will schedule the next one
 	}
 	if c.timer != nil {
 		c.timer.Stop()

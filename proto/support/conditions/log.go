@@ -9,8 +9,9 @@ import (
 	"time"
 )
 
-// Log writes the conditions and events of one node. Its methods are safe for concurrent
-// use. They hold a lock while writing, so the slog.Handler must not call back into the Log.
+// Log reports one node's persistent faults (conditions) and one-off events. Its methods are
+// safe for concurrent use. They hold a lock while writing, so the slog.Handler must not
+// call back into the Log.
 type Log struct {
 	out *slog.Logger
 	*shared
@@ -20,13 +21,13 @@ type Log struct {
 // method.
 type shared struct {
 	mu        sync.Mutex // also guards every Condition
-	heldUntil time.Time  // grace periods do not expire before heldUntil
+	heldUntil time.Time  // no grace period expires before this time; see Log.Hold
 	closed    bool
-	events    map[string]*Condition // by key; at most maxEvents
+	events    map[string]*Condition // log events by key; at most maxEvents entries
 }
 
-// maxEvents limits the number of distinct events that are tracked. The Raft and NATS
-// libraries have a few hundred different messages.
+// maxEvents limits the number of distinct log events that are tracked to suppress repeats.
+// The Raft and NATS libraries have a few hundred different messages.
 const maxEvents = 512
 
 // NewLog returns a Log that writes to out. If out is nil, all messages are discarded.
@@ -37,8 +38,8 @@ func NewLog(out *slog.Logger) *Log {
 	return &Log{out, &shared{events: make(map[string]*Condition)}}
 }
 
-// With returns a Log that adds attrs to every message. Calling Hold or Close on either Log
-// affects both.
+// With returns a Log that adds attrs to every message. Calling Hold or Close on either l or
+// the returned Log affects both.
 func (l *Log) With(attrs ...any) *Log { return &Log{l.out.With(attrs...), l.shared} }
 
 // Of returns l if it is not nil. Otherwise it returns a new Log that writes to out, which
@@ -84,7 +85,7 @@ func (l *Log) Debug(message string, attrs ...any) { l.out.Debug(message, attrs..
 // Info logs a message at info level.
 func (l *Log) Info(message string, attrs ...any) { l.Log(slog.LevelInfo, message, attrs...) }
 
-// Log logs a message on every call, without suppressing repeats. Use it for messages that
+// Log writes a message on every call, without suppressing repeats. Use it for messages that
 // establish the timeline of an incident.
 func (l *Log) Log(level slog.Level, message string, attrs ...any) {
 	l.mu.Lock()
@@ -107,11 +108,12 @@ func (l *Log) Error(message string, attrs ...any) {
 	l.Event(slog.LevelError, message, message, attrs...)
 }
 
-// eventQuiet is the time without a repeat after which the Log treats an event as resolved.
+// eventQuiet is how long a log event must go without repeating before it is treated as
+// resolved.
 const eventQuiet = time.Minute
 
-// Event logs an event and treats events with the same key as repeats. It is intended for
-// messages from third-party libraries, whose text can vary.
+// Event logs a message and treats later messages with the same key as repeats. It is
+// intended for messages from third-party libraries, whose text can vary.
 func (l *Log) Event(level slog.Level, key, message string, attrs ...any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -135,13 +137,14 @@ func (l *Log) write(level slog.Level, message string, attrs []any) {
 	l.out.Log(context.Background(), level, message, attrs...)
 }
 
-// Detail returns an attribute that is ignored when causes are compared. Use it for values
-// that differ in every report, such as a request ID.
+// Detail returns a log attribute that is ignored when deciding whether two reports have the
+// same cause. Use it for values that differ in every report, such as a request ID.
 func Detail(key, value string) slog.Attr { return slog.Any(key, detail(value)) }
 
 type detail string
 
-// textOf returns the text of a report in the form that is passed to causeOf.
+// textOf combines a reported error and its log attributes into the text that is passed to
+// causeOf.
 func textOf(err error, attrs []any) string {
 	var b strings.Builder
 	for _, a := range attrs {

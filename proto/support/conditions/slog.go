@@ -5,8 +5,9 @@ import (
 	"log/slog"
 )
 
-// Slog returns a standard logger for components that do not use this package. Warnings and
-// errors are logged as events. All other records are passed through unchanged.
+// Slog returns a standard logger for components that do not use this package. Repeated
+// warnings and errors are suppressed, as in Log.Event. All other records are passed through
+// unchanged.
 func (l *Log) Slog() *slog.Logger { return slog.New(handler{l}) }
 
 type handler struct{ log *Log }
@@ -16,8 +17,8 @@ func (h handler) Enabled(_ context.Context, level slog.Level) bool { return h.lo
 
 // Handle implements slog.Handler.
 func (h handler) Handle(ctx context.Context, r slog.Record) error {
-	// An error during shutdown is a real failure rather than a side effect of stopping
-	// other components, so keep its level.
+	// An error that is logged during shutdown is a real failure rather than a side effect
+	// of stopping other components, so do not lower it to debug level.
 	if r.Level < slog.LevelWarn || r.Level >= slog.LevelError && h.log.isClosed() {
 		return h.log.out.Handler().Handle(ctx, r)
 	}

@@ -9,13 +9,13 @@ import (
 	"strconv"
 )
 
-// The port range is below the ephemeral ports, which start at 32768 on Linux and 49152 on
-// macOS. An ephemeral port is unsuitable because an outgoing connection could take it
-// before the server starts.
+// Ports are picked from a range below the ephemeral ports, which start at 32768 on Linux
+// and 49152 on macOS. An ephemeral port is unsuitable because an outgoing connection could
+// take it before the server starts.
 const first, last = 10_000, 32_767
 
 // Hold listens on a free port outside the ephemeral range. The host must be an IP address.
-// Close the listener before starting a server on its address.
+// Close the returned listener before starting a server on the same address.
 func Hold(host string) (l net.Listener, err error) {
 	for range 100 {
 		l, err = net.Listen("tcp", net.JoinHostPort(host, strconv.Itoa(first+rand.N(last-first+1))))

@@ -23,8 +23,8 @@ const (
 	proxySignatureAt = len(proxySignature)
 )
 
-// MaxBytes is the maximum size of a PROXY header. It equals the default TCP segment
-// size.
+// MaxBytes is the maximum size of a PROXY protocol header. It equals the default TCP
+// segment size.
 const MaxBytes = 536
 
 // ErrInvalid is returned if the input does not start with a valid header.

@@ -12,7 +12,8 @@ const (
 	v1MaxBytes = 107
 )
 
-// parseV1 implements Parse for input that starts with v1Prefix or is a prefix of it.
+// parseV1 implements Parse for a version 1 header. The input either starts with v1Prefix or
+// contains only the first part of v1Prefix.
 func parseV1(b []byte) (client netip.Addr, size int, err error) {
 	line, _, complete := bytes.Cut(b[:min(len(b), v1MaxBytes)], []byte("\r\n"))
 	switch {

@@ -3,8 +3,8 @@
 package spell
 
 // Nearest returns the candidate that is most similar to word, or "" if none is close
-// enough. It allows one edit for every three bytes of word, and always at least one edit.
-// That catches typos without matching unrelated words.
+// enough. A candidate may differ by one edit for every three bytes of word, and one edit is
+// always allowed. This threshold catches typos without matching unrelated words.
 func Nearest(word string, candidates []string) string {
 	best, least := "", max(len(word)/3, 1)+1
 	for _, c := range candidates {

@@ -20,8 +20,8 @@ const (
 	Timeout         = 504
 )
 
-// Error is an error that can be sent to a client. Two Errors are equal if their fields are
-// equal.
+// Error describes a failure in a form that can be sent to a client. Two values of this type
+// are equal if their fields are equal.
 type Error struct {
 	Code      uint32
 	Message   string // shown to the client, so it must not reveal internals
@@ -41,7 +41,7 @@ func Temporary(code uint32, message string) Error {
 // Error returns e.Message.
 func (e Error) Error() string { return e.Message }
 
-// Status returns the fields to send to the client.
+// Status returns the code, message and retry flag to send to the client.
 func (e Error) Status() (code uint32, message string, temporary bool) {
 	return e.Code, e.Message, e.Temporary
 }

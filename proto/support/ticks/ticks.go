@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// Step is the base interval. All tickers are aligned to it.
+// Step is the base interval for tickers. All tickers fire at times that are aligned to this
+// interval.
 const Step = 200 * time.Millisecond
 
 // Ticker is like time.Ticker, but it ticks when the wall clock reaches a multiple of its
@@ -63,8 +64,8 @@ func (t *Ticker) Stop() {
 	}
 }
 
-// Within rounds down the delay d so that it ends at an instant when the tickers fire. It
-// returns d unchanged if d is less than Step.
+// Within shortens the delay d so that it ends at an instant when this package's tickers
+// fire. It returns d unchanged if d is less than Step.
 func Within(d time.Duration) time.Duration {
 	if d < Step {
 		return d
