@@ -19,10 +19,10 @@ type Placer struct {
 	View  func() *ring.View
 	Loads *Loads
 	Open  func(token string) (ports.ResumeState, error)
-	// Redirects is true if clients are sent to their home node instead of being relayed to
-	// it. In that case, this node redirects a client only after reaching its own load
-	// limit. The reason is that the target node may calculate each node's share of the load
-	// differently.
+	// Redirects is true if this node tells clients to reconnect to their home node instead
+	// of relaying them. In that case, it redirects a client only after reaching its own
+	// load limit. The reason is that the target node may calculate each node's share of the
+	// load differently.
 	Redirects bool
 }
 

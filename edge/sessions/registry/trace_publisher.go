@@ -38,7 +38,7 @@ const (
 type TracePublisher struct {
 	// Immutable.
 	node   string
-	follow func([]ports.LiveTrace)                     // set to actors.System.Follow, which selects the users, sessions and channels to trace
+	follow func([]ports.LiveTrace)                     // set to actors.System.SetLiveTraces, which selects the users, sessions and channels to trace
 	send   func(id string, news *clusterv1.FollowNews) // sends a batch of trace events; must not block
 	wake   chan struct{}                               // capacity 1; never closed
 
