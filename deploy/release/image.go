@@ -19,10 +19,10 @@ const (
 	imageBinary = "/usr/local/bin/hawser"
 	imageConfig = "/etc/hawser/hawser.yml"
 	imageData   = "/data"
-	imageUser   = 65532 // the distroless nonroot user; Kubernetes' runAsNonRoot needs a numeric ID
+	imageUser   = 65532 // UID of distroless's "nonroot" user; Kubernetes' runAsNonRoot needs a number
 )
 
-// image is a single-layer container image for one platform.
+// image holds the contents of a single-layer container image for one platform.
 type image struct {
 	platform
 	name   string // such as hawser:0.1.0
@@ -112,7 +112,7 @@ func newImage(b *build) (*image, error) {
 			Volumes:      map[string]struct{}{imageData: {}},
 			WorkingDir:   imageData, // the default node.data_dir is relative to this directory
 			Labels:       labels,
-			StopSignal:   "SIGTERM", // makes the node drain before it exits
+			StopSignal:   "SIGTERM", // on SIGTERM, the node drains its connections before it exits
 			Healthcheck: healthcheck{Test: []string{"CMD", imageBinary, "ready", "--config", imageConfig},
 				Interval: 10 * time.Second, Timeout: 10 * time.Second, StartPeriod: time.Minute, Retries: 3},
 		},

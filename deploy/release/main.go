@@ -39,11 +39,11 @@ func main() {
 	}
 }
 
-// options holds the command-line flags.
+// options holds the values of the command-line flags.
 type options struct {
 	out       string // output directory
 	platforms []platform
-	binary    string // path of a prebuilt binary; if empty, a binary is built for each platform
+	binary    string // path of a prebuilt hawser executable; if empty, one is compiled for each platform
 	images    bool
 }
 
@@ -75,7 +75,7 @@ func parse(args []string) (options, error) {
 	return o, nil
 }
 
-// run builds the release and prints the checksum and name of each file.
+// run builds the release files and prints the checksum and name of each file.
 func run(ctx context.Context, args []string, stdout io.Writer) error {
 	o, err := parse(args)
 	if err != nil {

@@ -29,13 +29,14 @@ import (
 // apiKey is the API key that the benchmark uses with both hawser and Centrifugo.
 const apiKey = "bench"
 
-// apiBatch is the number of publications per request in the batched case.
+// apiBatch is the number of publications in each request when the benchmark uses the batch
+// API.
 const apiBatch = 100
 
 // apiOptions holds the flags of `hawser bench api`.
 type apiOptions struct {
 	options
-	centrifugo string // path of the binary; empty disables the comparison
+	centrifugo string // path of the Centrifugo binary; if empty, Centrifugo is not measured
 }
 
 func newAPICommand(o *options, launch server.Launcher) *cobra.Command {
@@ -61,14 +62,14 @@ func newAPICommand(o *options, launch server.Launcher) *cobra.Command {
 type apiTarget struct {
 	name    string
 	address string // host:port of the API
-	path    string // URL path for a single publication
-	batch   string // URL path for a batch
+	path    string // URL path for publishing a single message
+	batch   string // URL path for publishing a batch of messages
 	header  string // header line that carries the API key
 	meters  []server.Meter
 	close   func()
 }
 
-// runAPI measures hawser and, if requested, Centrifugo.
+// runAPI measures the HTTP API of hawser and, if --centrifugo is set, that of Centrifugo.
 func runAPI(ctx context.Context, out, progress io.Writer, o apiOptions, launch server.Launcher) error {
 	ctx, stop := withInterrupt(ctx)
 	defer stop()
@@ -112,8 +113,8 @@ func openHawserAPI(ctx context.Context, launch server.Launcher, _ apiOptions) (*
 		meters: []server.Meter{server.NewMeter("http://"+c.Addrs.Admin, 0)}, close: c.Stop}, nil
 }
 
-// openCentrifugoAPI starts one Centrifugo server. Its broker is the embedded NATS server of
-// an otherwise idle hawser node.
+// openCentrifugoAPI starts one Centrifugo server. It also starts a hawser node, whose only
+// purpose is to provide an embedded NATS server as Centrifugo's broker.
 func openCentrifugoAPI(ctx context.Context, launch server.Launcher, o apiOptions) (*apiTarget, error) {
 	broker, err := server.StartHawser(ctx, launch)
 	if err != nil {
@@ -166,7 +167,8 @@ func (t *apiTarget) encodeRequest(publications, payload int) []byte {
 		path, t.address, t.header, len(text), text)
 }
 
-// measure publishes over all connections for the duration of one case.
+// measure publishes over all HTTP connections for --duration, with the given number of
+// publications in each request.
 func (t *apiTarget) measure(ctx context.Context, o apiOptions, publications int) (Run, error) {
 	run := Run{Target: t.name, Scenario: "api", Case: fmt.Sprint(publications), Conns: o.conns}
 	request := t.encodeRequest(publications, o.payload)
@@ -213,9 +215,9 @@ func (t *apiTarget) cpuTime(ctx context.Context) (sum time.Duration, err error) 
 	return sum, nil
 }
 
-// post sends request repeatedly on one connection until the end time. It always sends at
-// least one request. It does not use http.Client, in order to leave more CPU time for a
-// server on the same machine.
+// post sends the same request repeatedly on one connection until the end time, and always
+// at least once. It avoids http.Client in order to leave more CPU time for a server on the
+// same machine.
 func (t *apiTarget) post(ctx context.Context, request []byte, end time.Time, times *latency.Histogram) error {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", t.address)
 	if err != nil {

@@ -20,7 +20,7 @@ const (
 	// clusterTimeout limits the duration of the whole command.
 	clusterTimeout = 40 * time.Minute
 	maxChannels    = 100_000 // upper limit for --channels
-	maxWeight      = 10_000  // same limit as cluster.weight
+	maxWeight      = 10_000  // upper limit for --weights, the same as for the cluster.weight setting
 )
 
 // clusterOptions are the flags of `hawser bench cluster`.
@@ -30,7 +30,7 @@ type clusterOptions struct {
 	channels  int
 	weights   []int
 	placement string
-	other     string // "", "accept" or "centrifugo"
+	other     string // value of --compare: "", "accept" or "centrifugo"
 	// centrifugo is the path of the Centrifugo binary.
 	centrifugo string
 	phases     []string
@@ -79,9 +79,10 @@ func (o clusterOptions) validate() error {
 	if o.conns < clusterNodes {
 		return fmt.Errorf("--conns %d: must be at least %d, one for each node", o.conns, clusterNodes)
 	}
-	// While one node is down, each of the two remaining nodes may accept half of the
-	// clients and relay all of them. Each node may also be the home node for the other
-	// half, which its peer relays.
+	// Allow three file descriptors for every two clients. While one node is down, each
+	// remaining node may accept half of the clients and relay them all to its peer (two
+	// descriptors each). It may also be the home node for the other half (one descriptor
+	// each).
 	if err := checkFiles(o.conns * 3 / 2); err != nil {
 		return fmt.Errorf("a cluster node needs up to 3 file descriptors for every 2 clients: %w", err)
 	}
@@ -122,7 +123,7 @@ func (o clusterOptions) validate() error {
 	return nil
 }
 
-// channel returns the channel that the given client subscribes to.
+// channel returns the name of the channel that the given client subscribes to.
 func (o clusterOptions) channel(client int) string {
 	return "bench.cluster." + strconv.Itoa(client%o.channels)
 }

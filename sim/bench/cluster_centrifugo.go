@@ -18,13 +18,14 @@ import (
 // not a module dependency.
 const centrifugoBuild = "GOBIN=$HOME/bin go install github.com/centrifugal/centrifugo/v6@v6.9.1"
 
-// centrifugoPhases lists the phases that do not require resumable sessions.
+// centrifugoPhases lists the benchmark phases that can run on Centrifugo, because they do
+// not require resumable sessions.
 var centrifugoPhases = []string{"connect", "deliver", "reconnect", "kill"}
 
-// openCentrifugoCluster starts the Centrifugo servers. Their broker is the embedded NATS
-// server of an otherwise idle hawser node. The servers subscribe to hawser's publish
-// subjects, so the same publisher works for both products. The caller must close the
-// cluster even if an error is returned.
+// openCentrifugoCluster starts the Centrifugo servers. It also starts a hawser node, whose
+// only purpose is to provide an embedded NATS server as their broker. Centrifugo subscribes
+// to the same NATS subjects as hawser, so one publisher works for both products. The caller
+// must close the cluster even if an error is returned.
 func openCentrifugoCluster(ctx context.Context, launch server.Launcher, name string, o clusterOptions) (*cluster, error) {
 	c := &cluster{name: name, path: "/connection/websocket?cf_protocol=protobuf", dialect: centrifugal{},
 		phases:       centrifugoPhases,

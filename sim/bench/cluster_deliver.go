@@ -8,8 +8,8 @@ import (
 	"hawser/cluster/fabric"
 )
 
-// runDeliver publishes to every channel through NATS and waits for each client to receive
-// its message. It repeats this for --duration.
+// runDeliver publishes a message to every channel through NATS and waits until every client
+// has received one. It repeats these steps for the time given by --duration.
 func runDeliver(ctx context.Context, s *clusterRun, r *Run) error {
 	p, err := fabric.DialPublisher(s.cluster.nats, "")
 	if err != nil {
@@ -24,7 +24,7 @@ func runDeliver(ctx context.Context, s *clusterRun, r *Run) error {
 		}
 	})
 	payload := newStampedPayload(s.options.payload)
-	if err := s.runRound(ctx, p, payload); err != nil { // warm-up
+	if err := s.runRound(ctx, p, payload); err != nil { // warm-up round, not measured
 		return err
 	}
 	s.swarm.takeCounts()
@@ -58,7 +58,7 @@ func runDeliver(ctx context.Context, s *clusterRun, r *Run) error {
 
 // awaitLate waits up to socketTimeout for outstanding messages. It does not wait for
 // clients that moved to another node. The first result is the total number of missing
-// messages, and the second is the part of that total missed by clients that moved.
+// messages. The second result counts only the messages missed by clients that moved.
 func (s *clusterRun) awaitLate(ctx context.Context) (lost, inMoves int, err error) {
 	_, err = s.swarm.await(ctx, 0, socketTimeout, func() int {
 		lost, inMoves = s.swarm.lossBreakdown(s.number)
@@ -67,9 +67,9 @@ func (s *clusterRun) awaitLate(ctx context.Context) (lost, inMoves int, err erro
 	return lost, inMoves, err
 }
 
-// lateMessage is how long a round of publications waits for the next delivery before giving
-// up. Without this timeout, a round could hang, because a client that changes nodes can
-// miss a message on a channel without history.
+// lateMessage is how long runRound waits for the next delivery before giving up. Without
+// this timeout, runRound could hang, because a client that changes nodes can miss a message
+// on a channel without history.
 const lateMessage = time.Second
 
 // runRound publishes one message to each channel. It returns when every client has received

@@ -12,9 +12,11 @@ import (
 )
 
 const (
-	// singleDrops is the number of disconnects in the drop phase.
+	// singleDrops is the number of times that the benchmark's "drop" phase closes a
+	// client's connection.
 	singleDrops = 200
-	// droppedClients is the number of clients that the drop phase disconnects in turn.
+	// droppedClients is the number of clients that the benchmark's "drop" phase disconnects
+	// in turn.
 	droppedClients = 10
 )
 
@@ -63,7 +65,7 @@ func (s *clusterRun) newDroppable(ctx context.Context, channel string) (*droppab
 	d.client, err = client.New(client.Config{
 		URL: "ws://balancer/ws/demo",
 		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
-			if _, ours := s.clients.nodeAt("ws://" + address); !ours { // a redirect specifies a node, so dial that node directly
+			if _, ours := s.clients.nodeAt("ws://" + address); !ours { // after a redirect, bypass the load balancer and dial the specified node
 				address = s.clients.nextNode().String()
 			}
 			conn, err := new(net.Dialer).DialContext(ctx, network, address)
@@ -104,7 +106,7 @@ func (d *droppable) drop(ctx context.Context) (time.Duration, error) {
 	began := time.Now()
 	d.mu.Lock()
 	for _, conn := range d.conns {
-		_ = conn.Close() // may already be closed
+		_ = conn.Close() // the connection may already be closed
 	}
 	d.conns = nil
 	d.mu.Unlock()

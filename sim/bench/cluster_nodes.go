@@ -22,14 +22,14 @@ const clusterNodes = 3
 type cluster struct {
 	// Immutable.
 	name         string
-	dir          string // parent of the nodes' data directories
+	dir          string // directory that contains the nodes' data directories
 	servers      []*server.Server
 	seesAllNodes func(metrics map[string]float64) bool // reports whether a node's metrics show all cluster members
 	nats         string                                // NATS URL for publishing
-	broker       *server.Process                       // nil if the nodes embed NATS
-	path         string                                // path and query of the client URL
-	dialect      dialect                               // nil for the hawser protocol
-	phases       []string                              // supported phases
+	broker       *server.Process                       // process that runs NATS; nil if the nodes embed NATS
+	path         string                                // path and query of the WebSocket URL that clients dial
+	dialect      dialect                               // client protocol of another product; nil for hawser
+	phases       []string                              // benchmark phases that this cluster supports
 }
 
 // openHawserCluster bootstraps a cluster with embedded NATS and waits until all nodes are
@@ -94,7 +94,7 @@ func (c *cluster) close() {
 	_ = os.RemoveAll(c.dir)
 }
 
-// clientAddrs returns the client addresses of the nodes.
+// clientAddrs returns the addresses on which the nodes accept clients.
 func (c *cluster) clientAddrs() (all []netip.AddrPort) {
 	for _, m := range c.servers {
 		all = append(all, m.Edge)
@@ -102,8 +102,8 @@ func (c *cluster) clientAddrs() (all []netip.AddrPort) {
 	return all
 }
 
-// meters returns a meter for every process, including a separate NATS server if there is
-// one. Including that server keeps comparisons fair.
+// meters returns a CPU and memory meter for every server process. If NATS runs in a
+// separate process, that process is included to keep comparisons fair.
 func (c *cluster) meters() (all server.Meters) {
 	for _, m := range c.servers {
 		all = append(all, m.Meter)
@@ -122,7 +122,7 @@ func freeAddresses(n int) (all []string, err error) {
 		if err != nil {
 			return nil, fmt.Errorf("bench: %w", err)
 		}
-		defer l.Close() // hold the port until all have been chosen
+		defer l.Close() // keep this port reserved until all n ports have been chosen
 		all = append(all, l.Addr().String())
 	}
 	return all, nil

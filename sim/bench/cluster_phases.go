@@ -98,7 +98,7 @@ func runKill(ctx context.Context, s *clusterRun, r *Run) error {
 	return s.addPlaces(ctx, r)
 }
 
-// addCuts records how many clients were disconnected and for how long.
+// addCuts records in r how many clients were disconnected and for how long.
 func (s *clusterRun) addCuts(r *Run, count clientStats) {
 	r.add("cut_percent", 100*float64(count.cuts)/float64(s.options.conns))
 	if count.cuts > 0 {

@@ -19,22 +19,22 @@ type roamer struct {
 	channel string
 
 	// Guarded by loop.mu.
-	token      string         // latest resume token; empty before the first connection
-	active     *peer          // subscribed connection; nil while disconnected
-	next       *peer          // pending connection for a reconnect or move
+	token      string         // latest resume token, or "" if the client has never connected
+	active     *peer          // the client's subscribed connection, or nil while disconnected
+	next       *peer          // connection being opened in order to reconnect or to move to another node
 	moving     bool           // true if the server has asked the client to move to another node
-	redirect   netip.AddrPort // address provided by the server; if zero, dial the load balancer
+	redirect   netip.AddrPort // address that the server redirected the client to; if zero, dial the load balancer
 	retryAfter time.Duration  // minimum retry delay given by the server
-	lost       time.Duration  // time of the disconnect
-	failures   int            // consecutive failed attempts
-	refusals   int            // consecutive refused connections
-	order      stampOrder     // sequence numbers received so far, saved while disconnected
+	lost       time.Duration  // time at which the client was disconnected
+	failures   int            // number of consecutive failed connection attempts
+	refusals   int            // number of consecutive connection attempts that were refused
+	order      stampOrder     // tracks the sequence numbers received so far; kept here while disconnected
 	moved      bool           // true if the client has changed nodes since message counting began
 }
 
 // visit is one connection of a roamer (a reconnecting client). Callers of its methods must
-// hold the loop's mu. The methods accept a nil receiver, because peers in other scenarios
-// do not have a visit.
+// hold loop.mu. The methods accept a nil receiver, because only connections in the cluster
+// benchmark have a visit.
 type visit struct {
 	client *roamer
 	to     netip.AddrPort
@@ -56,7 +56,7 @@ func (v *visit) resumeToken() string {
 	return v.client.token
 }
 
-// handleMessage processes the connected, move and disconnect messages.
+// handleMessage processes the server's "connected", "move" and "disconnect" messages.
 func (v *visit) handleMessage(m *clientv1.ServerMessage) {
 	if v == nil {
 		return
@@ -72,7 +72,7 @@ func (v *visit) handleMessage(m *clientv1.ServerMessage) {
 			r.all.scheduleDial(r, 0)
 		}
 	case *clientv1.ServerMessage_Disconnect:
-		if r.next == nil { // if a move is pending, the new connection will replace this one
+		if r.next == nil { // if the client is already moving to another node, the new connection will replace this one
 			r.redirect, _ = r.all.nodeAt(body.Disconnect.Url)
 			r.retryAfter = time.Duration(body.Disconnect.RetryAfterMs) * time.Millisecond
 		}
@@ -96,13 +96,13 @@ func (v *visit) handleJoined(p *peer) {
 		r.all.countBack(r.all.swarm.now() - r.lost)
 	}
 	r.active, r.next, r.failures, r.refusals = p, nil, 0, 0
-	if r.moving { // another move was requested in the meantime
+	if r.moving { // the server asked the client to move again in the meantime
 		r.all.scheduleDial(r, 0)
 	}
 }
 
-// handleEnded schedules a reconnect unless the client has another connection. A failed move
-// does not affect the active connection.
+// handleEnded schedules a reconnect unless the client has another connection. If an attempt
+// to move to another node fails, the active connection is unaffected.
 func (v *visit) handleEnded(p *peer, err error) {
 	if v == nil {
 		return
@@ -151,8 +151,8 @@ func (r *roamer) reconnect(err error) {
 	r.all.scheduleDial(r, wait+time.Duration(r.loop.masks.Int64N(int64(most))))
 }
 
-// dial opens the scheduled connection. The caller must hold a slot in swarm.slots, which
-// limits concurrent attempts.
+// dial opens the connection that was scheduled for this client. The caller must hold a slot
+// in the semaphore swarm.slots, which limits concurrent connection attempts.
 func (r *roamer) dial() {
 	l := r.loop
 	l.mu.Lock()

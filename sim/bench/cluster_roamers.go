@@ -14,12 +14,12 @@ import (
 	"hawser/proto/latency"
 )
 
-// roamers holds all clients of a cluster. It also acts as their load balancer, assigning
-// connections to nodes round-robin without health checks.
+// roamers holds all clients of the cluster benchmark. It also simulates a load balancer
+// that assigns connections to nodes round-robin, without health checks.
 type roamers struct {
 	// Immutable after newRoamers.
 	swarm *swarm
-	nodes []netip.AddrPort // client address of each node
+	nodes []netip.AddrPort // address on which each node accepts clients
 	all   []*roamer
 	stop  context.CancelFunc
 	loops sync.WaitGroup // waits for dialLoop and expireLoop
@@ -36,12 +36,12 @@ type roamers struct {
 
 // clientStats counts client events since the last call to takeCounts.
 type clientStats struct {
-	up    int               // clients currently connected; not reset by takeCounts
-	moves int               // completed moves to another node
-	cuts  int               // lost connections, excluding those that the benchmark closed deliberately
-	last  time.Time         // time of the last reconnect, move, disconnect or reset
+	up    int               // number of clients currently connected; not reset by takeCounts
+	moves int               // number of times that a client moved to another node
+	cuts  int               // number of lost connections, excluding those that the benchmark closed deliberately
+	last  time.Time         // when a client last reconnected, moved or disconnected, or the counters were reset
 	back  latency.Histogram // time from disconnect to resubscription
-	first error             // cause of the first lost connection
+	first error             // error that caused the first lost connection
 }
 
 // newRoamers creates n clients spread over the channels. It does not connect them.
@@ -57,7 +57,7 @@ func newRoamers(s *swarm, nodes []netip.AddrPort, n int, channel func(index int)
 	return r
 }
 
-// close stops dialing. Open connections belong to the swarm, which closes them.
+// close stops dialing new connections. It leaves open connections for swarm.close to close.
 func (r *roamers) close() {
 	r.stop()
 	r.loops.Wait()
@@ -68,8 +68,8 @@ func (r *roamers) nextNode() netip.AddrPort {
 	return r.nodes[int(r.turns.Add(1)-1)%len(r.nodes)]
 }
 
-// nextDialIndex returns the index of the next connection, which determines its source
-// address. See sourcePorts.
+// nextDialIndex returns the index of the next connection. The index determines the
+// connection's source address (see sourcePorts).
 func (r *roamers) nextDialIndex() int { return int(r.dialed.Add(1) - 1) }
 
 // nodeAt extracts the address from a URL that the server sent. The second result reports
@@ -98,7 +98,7 @@ func (r *roamers) connect() {
 	}
 }
 
-// drop closes all connections simultaneously.
+// drop closes the connections of all clients simultaneously.
 func (r *roamers) drop() {
 	for _, client := range r.all {
 		client.drop()
@@ -161,12 +161,13 @@ func (r *roamers) dialLoop(ctx context.Context) {
 				return
 			}
 		}
-		r.swarm.slots <- struct{}{} // only this goroutine acquires slots
+		r.swarm.slots <- struct{}{} // a slot is still free, because only this goroutine acquires slots
 		client.dial()
 	}
 }
 
-// expireLoop aborts attempts that have timed out, which frees their slots.
+// expireLoop aborts connection attempts that have timed out, so that they no longer count
+// toward the limit on concurrent attempts.
 func (r *roamers) expireLoop(ctx context.Context) {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()

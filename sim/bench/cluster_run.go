@@ -14,8 +14,8 @@ import (
 	"hawser/sim/bench/server"
 )
 
-// clusterRun holds the cluster and the clients that the phases operate on. It is owned by
-// the command's goroutine.
+// clusterRun holds the cluster and the clients that the benchmark phases operate on. Only
+// the goroutine that runs the command may use it.
 type clusterRun struct {
 	// Immutable after newClusterRun.
 	cluster  *cluster
@@ -23,7 +23,7 @@ type clusterRun struct {
 	progress io.Writer
 	swarm    *swarm
 	clients  *roamers
-	empty    clusterWeight // baseline usage without clients
+	empty    clusterWeight // resource usage of the nodes before any client connects
 
 	number uint32 // sequence number of the next message on each channel
 }
@@ -31,7 +31,8 @@ type clusterRun struct {
 func newClusterRun(ctx context.Context, c *cluster, o clusterOptions, progress io.Writer) (*clusterRun, error) {
 	s := &clusterRun{cluster: c, options: o, progress: progress}
 	var err error
-	// Take a baseline so that cluster startup is not attributed to clients.
+	// Measure memory before any client connects, so that memory allocated during startup is
+	// not attributed to clients.
 	if s.empty, err = c.measureMemory(ctx, o.rest); err != nil {
 		return nil, err
 	}
@@ -72,8 +73,9 @@ type clusterWeight struct {
 }
 
 // measureMemory forces a garbage collection on all nodes, waits for the given idle time,
-// and reads their memory usage. It triggers the collection by requesting a heap profile.
-// The idle time lets the nodes release the 10 MB that the profile uses.
+// and reads the nodes' memory usage. It triggers the collection by requesting a heap
+// profile. During the idle time, the nodes release the 10 MB that they allocated for the
+// profile.
 func (c *cluster) measureMemory(ctx context.Context, rest time.Duration) (w clusterWeight, err error) {
 	all := c.meters()
 	all.Collect(ctx)
@@ -117,10 +119,11 @@ func (s *clusterRun) addWeight(ctx context.Context, r *Run) error {
 // metrics.
 const sessionsSettle = 5 * time.Second
 
-// addPlaces records the percentage of sessions that are relayed. It takes one measurement
-// immediately and another after an idle period, during which relayed clients may move to
-// their home nodes. It also records each node's share of the sessions. It does nothing for
-// other products, which do not relay connections.
+// addPlaces records the percentage of sessions that are relayed from one node to another.
+// It takes one measurement immediately and another after an idle period, during which
+// relayed clients may move to their home nodes. It also records each node's share of the
+// sessions. It does nothing if the servers are not hawser nodes, because other products do
+// not relay connections.
 func (s *clusterRun) addPlaces(ctx context.Context, r *Run) error {
 	if s.cluster.dialect != nil {
 		return nil
@@ -149,14 +152,14 @@ func (s *clusterRun) addPlaces(ctx context.Context, r *Run) error {
 		off = max(off, math.Abs(share/due-1))
 	}
 	r.add("off_weight_percent", 100*off)
-	r.add("least_health_percent", 100*p.health) // below 100 if a node's weight was reduced
+	r.add("least_health_percent", 100*p.health) // below 100 if any node's placement weight was reduced
 	return nil
 }
 
 // clusterPlaces describes how sessions are distributed over the nodes.
 type clusterPlaces struct {
 	sessions []float64 // number of sessions on each node
-	health   float64   // lowest health ratio of any node
+	health   float64   // lowest health ratio that any node reports in its metrics
 	total    float64
 	relayed  float64
 }

@@ -108,18 +108,18 @@ func runCommand(ctx context.Context, out, progress io.Writer, o options, launch 
 	return errors.Join(err, r.report.write(out, o.format))
 }
 
-// runner holds the state of one invocation.
+// runner holds the state of one invocation of a benchmark command.
 type runner struct {
 	options  options
 	launch   server.Launcher
 	progress io.Writer
 	report   *Report
-	source   int // index of the next swarm's first source address; see swarm.source
+	source   int // index of the first 127.0.0.x source address for the next scenario; see swarm.source
 }
 
-// run runs one scenario on all targets. Spawned servers are restarted for each scenario,
-// because memory left over from earlier connections would make new connections look cheaper
-// than they are.
+// run executes one scenario against all target servers. Servers that the benchmark started
+// are restarted for each scenario. Otherwise, memory left over from earlier connections
+// would make new connections look cheaper than they are.
 func (r *runner) run(ctx context.Context, s scenario) error {
 	targets, err := openTargets(ctx, r.options, r.launch)
 	defer func() {

@@ -14,14 +14,14 @@ import (
 	"hawser/sim/bench/server"
 )
 
-// Limits of the crowd benchmark.
+// Limits of the `hawser bench crowd` command.
 const (
 	maxServers   = 64
 	crowdTimeout = 20 * time.Minute // timeout for the whole command
 	crowdJoining = 5 * time.Minute  // timeout for opening all connections
-	// crowdBytes is the memory budget for both ends of one connection. The crowd benchmark
-	// measured about 9.5 KB in the kernel and 3 KB in the client and server processes
-	// together. The remainder is a safety margin.
+	// crowdBytes is the memory budget for one connection, including both of its ends.
+	// `hawser bench crowd` measured about 9.5 KB in the kernel, plus a total of 3 KB in the
+	// client and server processes. The rest of the budget is a safety margin.
 	crowdBytes = 20 << 10
 )
 
@@ -59,8 +59,8 @@ func (o options) validateCrowd() error {
 	return nil
 }
 
-// runCrowd runs the crowd benchmark and prints the report. If some connections did not
-// respond, it still prints the report and returns an error.
+// runCrowd runs `hawser bench crowd` and prints the report. If some connections did not
+// respond to a ping, it prints the report and then returns an error.
 func runCrowd(ctx context.Context, out, progress io.Writer, o options, launch server.Launcher) error {
 	ctx, stop := withInterrupt(ctx)
 	defer stop()
@@ -80,8 +80,8 @@ func runCrowd(ctx context.Context, out, progress io.Writer, o options, launch se
 	return errors.Join(err, report.write(out, o.format))
 }
 
-// crowd manages the server and client child processes. It is owned by the command's
-// goroutine.
+// crowd manages the child processes of `hawser bench crowd`, both servers and clients. Only
+// the goroutine that runs the command may use it.
 type crowd struct {
 	// Immutable.
 	options  options
@@ -89,7 +89,7 @@ type crowd struct {
 	progress io.Writer
 
 	servers []*target
-	clients []*crowdClient // one per server, added when started
+	clients []*crowdClient // one client process per server, appended as each process starts
 }
 
 // close stops all child processes. It stops the clients first so that the servers do not
@@ -106,8 +106,8 @@ func (c *crowd) close() {
 	ending.Wait()
 }
 
-// measure opens the connections, keeps them open for --duration, measures memory usage, and
-// pings every connection.
+// measure opens the client connections, keeps them open for --duration, measures memory
+// usage, and pings every connection.
 func (c *crowd) measure(ctx context.Context) (Run, error) {
 	total := c.options.servers * c.options.conns
 	r := Run{Target: "hawser", Scenario: "crowd", Case: strconv.Itoa(c.options.servers) + " servers", Conns: total}
@@ -218,11 +218,11 @@ func (c *crowd) collectReports(ctx context.Context, most time.Duration) (sum cro
 	return sum, nil
 }
 
-// weight is the memory usage of all servers and of the kernel.
+// weight holds the memory usage of all server processes and of the kernel.
 type weight struct {
 	servers server.Usage
 	kernel  server.Memory
-	known   bool // whether weight.kernel is valid
+	known   bool // true if the kernel's memory usage could be read
 }
 
 // measureMemory forces a garbage collection on all servers and reads their memory usage.

@@ -15,14 +15,14 @@ import (
 )
 
 // crowdReport is one line of output from a client process. The process writes its first
-// report when all connection attempts have finished. It writes another report after each
-// ping command.
+// report when all connection attempts have finished. It writes another report each time the
+// parent process instructs it to ping its connections.
 type crowdReport struct {
 	Crowd    bool   `json:"crowd"` // always true; identifies the line as a report
 	Joined   int    `json:"joined"`
 	Answered int    `json:"answered"`
-	Failed   int    `json:"failed"`          // connections that closed or never subscribed
-	Error    string `json:"error,omitempty"` // cause of the first failure
+	Failed   int    `json:"failed"`          // number of connections that closed or never subscribed
+	Error    string `json:"error,omitempty"` // cause of the first connection failure
 }
 
 // add merges another report into r.
@@ -35,9 +35,10 @@ func (r *crowdReport) add(other crowdReport) {
 	}
 }
 
-// newCrowdClientCommand returns the hidden command that maintains the connections to one
-// server in the crowd benchmark. The process reads one instruction per line and exits at
-// the end of its input, so it also exits if its parent is killed.
+// newCrowdClientCommand returns the hidden command that `hawser bench crowd` runs as a
+// child process. Each child keeps client connections open to one server and reads one
+// instruction per line of input. The child exits at the end of its input, so it also exits
+// if its parent is killed.
 func newCrowdClientCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{Use: "crowd-client", Hidden: true, Args: cobra.NoArgs,
 		Short:   "Maintain the connections to one server for \"hawser bench crowd\"",
@@ -49,8 +50,8 @@ func newCrowdClientCommand(o *options) *cobra.Command {
 	return cmd
 }
 
-// serveCrowdClient opens the connections. It then pings every connection each time it reads
-// a line of input.
+// serveCrowdClient opens the client connections to one server. It then pings every
+// connection each time it reads a line of input.
 func serveCrowdClient(ctx context.Context, in io.Reader, out io.Writer, o options) error {
 	u, addr, err := resolve(ctx, o.url, false)
 	if err != nil {
@@ -81,7 +82,7 @@ func serveCrowdClient(ctx context.Context, in io.Reader, out io.Writer, o option
 	return nil
 }
 
-// crowdReport returns the counts since the previous report.
+// crowdReport returns the connection statistics collected since the previous call.
 func (s *swarm) crowdReport() crowdReport {
 	t := s.takeCounts()
 	r := crowdReport{Crowd: true, Joined: t.joined, Answered: t.answered, Failed: t.failed}
@@ -118,7 +119,7 @@ func (s *swarm) pingResponseCount() int {
 	return n
 }
 
-// crowdClient is the parent's handle to a client process.
+// crowdClient is the handle through which the parent process controls a client process.
 type crowdClient struct {
 	*server.Process
 	orders  io.WriteCloser
@@ -145,9 +146,9 @@ func startCrowdClient(launch server.Launcher, o options, t *target, source int) 
 	return c, nil
 }
 
-// handleLine parses a line of the client's output. It drops a report if the queue is full.
-// Only an unsolicited report can find the queue full, because the client reports once per
-// command and the parent waits for each report.
+// handleLine parses a line of the client process's output as a report and queues it. If the
+// queue is full, the report is dropped. This can happen only to an unsolicited report,
+// because the client reports once per command and the parent waits for each report.
 func (c *crowdClient) handleLine(line string) {
 	var r crowdReport
 	if json.Unmarshal([]byte(line), &r) != nil || !r.Crowd {
@@ -180,8 +181,9 @@ func (c *crowdClient) report(ctx context.Context) (crowdReport, error) {
 	}
 }
 
-// close closes the client's input and then stops the process with a signal.
+// close closes the standard input of the client process and then stops the process with a
+// signal.
 func (c *crowdClient) close() {
-	_ = c.orders.Close() // the process may have exited
+	_ = c.orders.Close() // the process may have exited already
 	c.Stop()
 }

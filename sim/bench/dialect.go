@@ -10,13 +10,14 @@ import (
 	"hawser/edge/frame"
 )
 
-// dialect is the client protocol of another product. Its methods are called with the loop's
-// mu held.
+// dialect implements the client protocol of a product other than hawser. Its methods are
+// called with loop.mu held.
 type dialect interface {
-	// encodeHello returns a message with the connect command and a subscribe command for the
-	// peer's channel.
+	// encodeHello returns a single message that contains two commands: connect, and
+	// subscribe to the peer's channel.
 	encodeHello(p *peer) []byte
-	// handleMessage processes the payload of one message. An error closes the peer.
+	// handleMessage processes the payload of one message. If it returns an error, the
+	// connection is closed.
 	handleMessage(p *peer, payload []byte) error
 }
 
@@ -28,15 +29,15 @@ var _ dialect = centrifugal{}
 
 // Field numbers from client.proto in github.com/centrifugal/protocol.
 const (
-	centrifugoID              = 1 // in Command
+	centrifugoID              = 1 // field of the Command message
 	centrifugoConnect         = 4
 	centrifugoSubscribe       = 5
-	centrifugoChannel         = 1 // in SubscribeRequest
-	centrifugoError           = 2 // in Reply
+	centrifugoChannel         = 1 // field of the SubscribeRequest message
+	centrifugoError           = 2 // field of the Reply message
 	centrifugoPush            = 4
 	centrifugoSubscribeResult = 6
-	centrifugoPub             = 4 // in Push
-	centrifugoData            = 4 // in Publication
+	centrifugoPub             = 4 // field of the Push message
+	centrifugoData            = 4 // field of the Publication message
 )
 
 func (centrifugal) encodeHello(p *peer) []byte {

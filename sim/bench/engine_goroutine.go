@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// socketTimeout limits dials and blocked writes.
+// socketTimeout is the timeout for dialing and for a blocked write.
 const socketTimeout = 10 * time.Second
 
 // goroutineEngine reads each connection on a separate goroutine. It is portable but uses
-// more resources than the server under test, so it is meant for systems where the poll
-// engine is unavailable.
+// more resources than the server under test, so it is meant for systems where the
+// epoll-based pollEngine is unavailable.
 type goroutineEngine struct {
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -69,13 +69,15 @@ func (e *goroutineEngine) read(p *peer, s *goroutineSocket) {
 	}
 }
 
-// goroutineSocket is guarded by the mu of its peer's loop.
+// goroutineSocket is a connection opened by goroutineEngine. Its fields are guarded by
+// loop.mu.
 type goroutineSocket struct {
-	conn   net.Conn // nil until dialed
+	conn   net.Conn // nil until the dial has succeeded
 	closed bool
 }
 
-// write implements socket. It blocks the loop if the server stops reading.
+// write implements the socket interface. It blocks the event loop if the server stops
+// reading.
 func (s *goroutineSocket) write(b []byte) error {
 	if err := s.conn.SetWriteDeadline(time.Now().Add(socketTimeout)); err != nil {
 		return err

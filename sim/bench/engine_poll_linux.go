@@ -19,7 +19,8 @@ const pollOffered = true
 const pollWait = 50
 
 // pollEngine uses one epoll instance and one thread per event loop. An idle connection
-// requires only a struct, so the load generator has little effect on the results.
+// needs only a struct, not a goroutine, so the load generator has little effect on the
+// results.
 type pollEngine struct {
 	swarm *swarm
 	polls []*poll
@@ -27,7 +28,7 @@ type pollEngine struct {
 	loops sync.WaitGroup
 }
 
-// poll is the epoll instance of one loop.
+// poll is the epoll instance of one event loop.
 type poll struct {
 	// Immutable after newPollEngine.
 	engine *pollEngine
@@ -38,7 +39,7 @@ type poll struct {
 	sockets []*pollSocket // indexed by file descriptor
 	last    int32         // generation number of the newest socket, used to detect reused descriptors
 
-	// Owned by the run method.
+	// Accessed only by the run method.
 	events []unix.EpollEvent
 	buf    []byte
 }
@@ -139,7 +140,7 @@ func (p *poll) add(s *pollSocket) error {
 	return nil
 }
 
-// run waits for events until the engine stops.
+// run waits for epoll events and handles them until the engine stops.
 func (p *poll) run() {
 	for !p.engine.stop.Load() {
 		n, err := unix.EpollWait(p.fd, p.events, pollWait)
@@ -154,14 +155,15 @@ func (p *poll) run() {
 	}
 }
 
-// handle processes one event. A socket may have been closed and its descriptor reused since
-// epoll_wait returned. The generation check discards events for such a socket.
+// handle processes one epoll event. Since epoll_wait returned, the socket may have been
+// closed and its descriptor reused. handle detects this case by comparing generation
+// numbers, and discards the event.
 func (p *poll) handle(event *unix.EpollEvent) {
 	s := p.sockets[event.Fd]
 	if s == nil || s.generation != event.Pad {
 		return
 	}
-	if s.stalled { // a stalled socket reports only close events
+	if s.stalled { // a socket that has stopped reading gets an event only when the connection closes
 		p.loop.fail(s.peer, io.ErrUnexpectedEOF)
 		return
 	}
@@ -175,14 +177,14 @@ func (p *poll) handle(event *unix.EpollEvent) {
 	}
 }
 
-// pollSocket is guarded by the mu of its peer's loop.
+// pollSocket is a connection opened by pollEngine. Its fields are guarded by loop.mu.
 type pollSocket struct {
 	peer       *peer
 	poll       *poll
 	fd         int
 	generation int32
 	open       bool   // true once the TCP connection is established
-	writing    bool   // waiting for the socket to become writable
+	writing    bool   // true while waiting for the socket to become writable
 	stalled    bool   // true if the socket no longer reads and is only waiting to be closed
 	out        []byte // unsent bytes, or nil
 }
@@ -255,12 +257,14 @@ func (s *pollSocket) watchWritable(writing bool) error {
 	return os.NewSyscallError("epoll_ctl", unix.EpollCtl(s.poll.fd, unix.EPOLL_CTL_MOD, s.fd, &event))
 }
 
-// stallBuffer is the receive buffer size of a stalled peer, in bytes. The kernel doubles
-// this value. It is small so that the server detects the stall quickly.
+// stallBuffer is the receive buffer size, in bytes, of a client that has stopped reading.
+// The kernel doubles this value. The buffer is small so that the server quickly detects
+// that the client is not reading.
 const stallBuffer = 4 << 10
 
-// stall implements staller. A stalled socket detects a reset immediately, but it does not
-// detect a FIN, which remains queued behind the unread data.
+// stall stops reading from the socket and implements the staller interface. The socket
+// still detects a TCP reset immediately. It does not detect a FIN, which remains queued
+// behind the unread data.
 func (s *pollSocket) stall() error {
 	if err := unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUF, stallBuffer); err != nil {
 		return os.NewSyscallError("setsockopt", err)

@@ -12,24 +12,24 @@ import (
 	"hawser/proto/latency"
 )
 
-// socket is a peer's connection as implemented by an engine. Its methods are called with
-// the loop's mu held.
+// socket is a client's network connection, as provided by an I/O engine. Its methods are
+// called with loop.mu held.
 type socket interface {
 	// write sends b and buffers any bytes that the kernel does not accept.
 	write(b []byte) error
-	// close closes the socket. No further events are delivered for it.
+	// close closes the connection. The engine delivers no further events for it.
 	close()
 }
 
-// script handles the messages that a scenario's peers receive. Its methods are called with
-// the loop's mu held and must not block.
+// script handles the messages that clients receive during a scenario. Its methods are
+// called with loop.mu held and must not block.
 type script interface {
 	handlePublication(p *peer, data []byte)
 	handleError(p *peer, e *clientv1.Error)
 }
 
-// loop holds a subset of a swarm's peers. Both the engine and the command's goroutine
-// access it directly while holding mu.
+// loop is an event loop that serves a subset of a scenario's client connections. The I/O
+// engine and the goroutine that runs the command both access it while holding mu.
 type loop struct {
 	// Immutable after newSwarm.
 	swarm  *swarm
@@ -38,27 +38,28 @@ type loop struct {
 
 	mu     sync.Mutex
 	peers  []*peer    // guarded by mu
-	script script     // guarded by mu; if nil, messages are only counted
+	script script     // guarded by mu; handles received messages, which are only counted if it is nil
 	tally  tally      // guarded by mu
-	masks  *rand.Rand // guarded by mu; frame masks need not be secure in a benchmark
+	masks  *rand.Rand // guarded by mu; generates WebSocket masks, which need not be secure in a benchmark
 	out    []byte     // guarded by mu; the frame being built
 	body   []byte     // guarded by mu; the message being built
 }
 
-// tally holds a loop's counters since the last call to takeCounts.
+// tally holds the statistics that an event loop has collected since the last call to
+// takeCounts.
 type tally struct {
 	joins      latency.Histogram // time from dial to subscription
-	deliveries latency.Histogram // time from send to receipt
+	deliveries latency.Histogram // time from sending a message to receiving it
 	joined     int
-	failed     int // peers that closed early or never subscribed
-	ready      int // peers currently subscribed; not reset by takeCounts
+	failed     int // number of connections that closed early or never subscribed
+	ready      int // number of connections currently subscribed; not reset by takeCounts
 	received   int
-	unstamped  int // publications without a valid sequence number and send time
+	unstamped  int // number of publications that lacked a valid sequence number and send time
 	duplicated int
 	reordered  int
-	refused    int // error responses
-	answered   int // responses to sendPing
-	cut        int // stalled peers closed by the server
+	refused    int // number of error responses
+	answered   int // number of responses to ping commands
+	cut        int // number of connections that the server closed after they stopped reading
 	firstError error
 }
 
@@ -171,7 +172,8 @@ func (l *loop) recordJoined(p *peer) {
 	p.visit.handleJoined(p)
 }
 
-// handlePublication passes a publication to the script. The caller must hold mu.
+// handlePublication passes a publication to the scenario's message handler, l.script. The
+// caller must hold mu.
 func (l *loop) handlePublication(p *peer, data []byte) {
 	l.tally.received++
 	if l.script != nil {
@@ -187,8 +189,8 @@ func (l *loop) handleError(p *peer, e *clientv1.Error) {
 	}
 }
 
-// recordStamp parses the sequence number and send time in a message, and records the
-// message's order and latency. The caller must hold mu.
+// recordStamp parses the sequence number and send time in a message. It records the
+// message's latency and whether it arrived in order. The caller must hold mu.
 func (l *loop) recordStamp(p *peer, data []byte) (sent time.Duration, ok bool) {
 	number, sent, ok := readStamp(data)
 	if !ok {
@@ -206,12 +208,12 @@ func (l *loop) recordStamp(p *peer, data []byte) (sent time.Duration, ok bool) {
 	return sent, true
 }
 
-// fail closes a peer after an error. The caller must hold mu.
+// fail closes a peer's connection after an error. The caller must hold mu.
 func (l *loop) fail(p *peer, err error) {
 	if p.phase == gone {
 		return
 	}
-	if p.phase == stalled { // the server is allowed to close a stalled peer
+	if p.phase == stalled { // the server is allowed to disconnect a client that has stopped reading
 		l.tally.cut++
 		l.closePeer(p)
 		return

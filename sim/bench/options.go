@@ -27,9 +27,9 @@ type options struct {
 	token  string
 	own    bool // allow a target with a non-loopback address
 	spawn  bool
-	other  string // "", "bare-gws" or "bare-epoll"
+	other  string // value of --compare: "", "bare-gws" or "bare-epoll"
 
-	// Flags that describe the load.
+	// Flags that describe the load to generate.
 	conns     int
 	duration  time.Duration // duration of each measurement
 	bursts    []int
@@ -40,9 +40,9 @@ type options struct {
 	engine    string
 	format    string
 	tolerance time.Duration // how long to wait for a message before counting it as lost
-	stall     string        // fanout only: percentage of stalled clients, such as "1%"
-	servers   int           // used only by the crowd benchmark
-	source    int           // used only by crowd client processes; see swarm.source
+	stall     string        // percentage of clients that stop reading in the fanout scenario, such as "1%"
+	servers   int           // number of server processes; used only by `hawser bench crowd`
+	source    int           // index of the first source address; used only by the client processes of `hawser bench crowd`
 }
 
 // Upper limits for the flags.

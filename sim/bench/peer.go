@@ -19,13 +19,13 @@ import (
 	"hawser/sim/bench/bare"
 )
 
-// peer is the protocol state of one connection. Input is passed to peer.handleData, and
-// output goes through loop.send. A peer is guarded by its loop's mu.
+// peer holds the protocol state of one client connection. Received bytes are passed to
+// peer.handleData, and frames are sent with loop.send. All fields are guarded by loop.mu.
 type peer struct {
 	loop        *loop
-	index       int    // position in the swarm
+	index       int    // index of this connection among all connections of the scenario
 	channel     string // channel to subscribe to
-	socket      socket // provided by the engine
+	socket      socket // network connection, provided by the I/O engine
 	began       time.Duration
 	phase       phase
 	order       stampOrder
@@ -33,8 +33,8 @@ type peer struct {
 	text        []byte // fragments of an incomplete message, or nil
 	number      uint32 // sequence number of the next message in the echo scenario
 	waits       bool   // in the echo scenario, true if the last publication was rejected and must be retried
-	pingPending bool   // in the crowd benchmark, true while a ping command is outstanding
-	visit       *visit // link to the owning client in the cluster benchmark; otherwise nil
+	pingPending bool   // true while a ping command awaits its response; used by `hawser bench crowd`
+	visit       *visit // links this connection to its client in the cluster benchmark; nil in other benchmarks
 }
 
 // phase is the state of a peer's connection.
@@ -45,8 +45,8 @@ const (
 	connecting              // the connect and subscribe commands were sent
 	joining                 // connected but not yet subscribed
 	ready                   // subscribed
-	stalled                 // subscribed but no longer reading
-	gone                    // closed by either side
+	stalled                 // subscribed, but the client has deliberately stopped reading
+	gone                    // closed by the client or the server
 )
 
 const (
@@ -54,14 +54,16 @@ const (
 	maxMessage = 8 << 20  // size limit of a received message, in bytes
 )
 
-// upgradeRequest returns the HTTP upgrade request that all peers in a swarm send.
+// upgradeRequest returns the HTTP upgrade request, which is the same for all connections of
+// a scenario.
 func upgradeRequest(u *url.URL, p codec.Protocol) []byte {
 	return fmt.Appendf(nil, "GET %s HTTP/1.1\r\nHost: %s\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"+
 		"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: %s\r\nSec-WebSocket-Protocol: %s\r\n\r\n",
 		u.RequestURI(), u.Host, bare.Key, p.Subprotocol())
 }
 
-// handleData processes the next bytes from the socket. An error closes the peer.
+// handleData processes the next bytes from the socket. If it returns an error, the
+// connection is closed.
 func (p *peer) handleData(b []byte) error {
 	whole := b
 	if p.in != nil {
@@ -75,7 +77,7 @@ func (p *peer) handleData(b []byte) error {
 	case len(rest) == 0:
 		p.in = nil
 	case p.in == nil || len(rest) != len(p.in):
-		p.in = append([]byte(nil), rest...) // copy, because the loop reuses b
+		p.in = append([]byte(nil), rest...) // copy the bytes, because the event loop reuses b
 	}
 	return nil
 }
@@ -158,8 +160,8 @@ func closeError(payload []byte) error {
 	return fmt.Errorf("closed by the server: %d %s", code, payload[2:])
 }
 
-// handleMessage processes the payload of one message. Binary publications make up almost
-// all traffic, so they take a fast path that avoids full decoding.
+// handleMessage processes the payload of one message. Almost all messages are protobuf
+// publications, so these are handled by a fast path that avoids full decoding.
 func (p *peer) handleMessage(payload []byte) error {
 	if d := p.loop.swarm.dialect; d != nil {
 		return d.handleMessage(p, payload)
@@ -214,12 +216,12 @@ func (p *peer) handleServerMessage(m *clientv1.ServerMessage) error {
 
 // Field numbers from client.proto that publicationData uses.
 const (
-	fieldPublication = 10 // in ServerMessage
-	fieldData        = 3  // in Publication
+	fieldPublication = 10 // field of the ServerMessage message
+	fieldData        = 3  // field of the Publication message
 )
 
-// publicationData returns the data and total size of the publication record at the start of
-// b. The size is 0 if b does not start with a complete publication.
+// publicationData parses the encoded publication at the start of b and returns its data and
+// its total encoded size. The size is 0 if b does not start with a complete publication.
 func publicationData(b []byte) (data []byte, size int) {
 	if b[0] != codec.TypePublication {
 		return nil, 0

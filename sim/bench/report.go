@@ -13,8 +13,8 @@ import (
 	"hawser/proto/latency"
 )
 
-// Report is the result of one command. Programs consume its JSON form, so the meaning of a
-// field or measurement name must never change.
+// Report holds the results of one benchmark command. Programs consume its JSON form, so the
+// meaning of its fields and measurement names must never change.
 type Report struct {
 	Machine  Machine  `json:"machine"`
 	Protocol string   `json:"protocol"`
@@ -24,8 +24,8 @@ type Report struct {
 	Notes    []string `json:"notes,omitempty"`
 }
 
-// Machine describes the host that generated the load. If the target used a loopback
-// address, the target also ran on this host.
+// Machine describes the host that generated the load. If the server under test had a
+// loopback address, it ran on this host too.
 type Machine struct {
 	OS   string `json:"os"`
 	Arch string `json:"arch"`
@@ -33,8 +33,8 @@ type Machine struct {
 	Go   string `json:"go"`
 }
 
-// Run holds the results of running one case of a scenario, such as "burst 16", against one
-// target.
+// Run holds the measurements from one case of a scenario, such as "burst 16", on one
+// server.
 type Run struct {
 	Target   string  `json:"target"`
 	Scenario string  `json:"scenario"`
@@ -49,8 +49,8 @@ type Value struct {
 	Value float64 `json:"value"`
 }
 
-// Ratio is a measurement of the comparison server divided by the same measurement of the
-// target.
+// Ratio is a value measured on the comparison server, divided by the same value measured on
+// the server under test.
 type Ratio struct {
 	Scenario string  `json:"scenario"`
 	Case     string  `json:"case,omitempty"`
@@ -66,7 +66,7 @@ func newReport(o options) *Report {
 	}
 }
 
-// add appends a value.
+// add appends a named measurement to r.
 func (r *Run) add(name string, value float64) { r.Values = append(r.Values, Value{name, value}) }
 
 // addLatency appends the quantiles and the maximum of a latency histogram.
@@ -101,8 +101,8 @@ func (r *Run) value(name string) (float64, bool) {
 var compared = []string{"server_cpu_us_per_connection", "server_cpu_ns_per_delivery", "server_cpu_us_per_echo", "server_cpu_us_per_publication",
 	"user_bytes_per_connection", "rss_bytes_per_connection"}
 
-// computeRatios fills in Ratios by dividing the second target's costs by those of the first
-// target.
+// computeRatios fills in Ratios by dividing the comparison server's resource usage by that
+// of the server under test.
 func (r *Report) computeRatios() {
 	for _, own := range r.Runs {
 		for _, other := range r.Runs {
@@ -131,8 +131,8 @@ func (r *Report) write(w io.Writer, format string) error {
 	return r.writeTable(w)
 }
 
-// writeTable prints one table per scenario, with a row for each measurement and a column
-// for each case and target.
+// writeTable prints one table per scenario. Each table has a row for each measurement and a
+// column for each combination of test case and server.
 func (r *Report) writeTable(w io.Writer) error {
 	fmt.Fprintf(w, "%s/%s, %d CPUs, %s; %s, payload %d bytes\n",
 		r.Machine.OS, r.Machine.Arch, r.Machine.CPUs, r.Machine.Go, r.Protocol, r.Payload)
@@ -182,10 +182,10 @@ func distinctNames[T any](list []T, name func(T) string) []string {
 	return names
 }
 
-// columnRuns returns the runs of a scenario, grouped by case.
+// columnRuns returns the results of a scenario, grouped by test case.
 func (r *Report) columnRuns(scenario string) []Run {
 	var runs []Run
-	first := make(map[string]int) // index of each case's first run
+	first := make(map[string]int) // maps each test case to the index of its first Run
 	for i, run := range r.Runs {
 		if run.Scenario == scenario {
 			runs = append(runs, run)

@@ -11,14 +11,14 @@ import (
 	"hawser/sim/bench/server"
 )
 
-// scenario is a benchmark that runs against a single target.
+// scenario is a benchmark that runs against a single server.
 type scenario struct {
 	name string
 	help string
 	run  func(ctx context.Context, t *target, o options) ([]Run, error)
 }
 
-// scenarios lists the scenarios in the order that `bench all` runs them.
+// scenarios lists the single-server benchmarks in the order that `bench all` runs them.
 var scenarios = []scenario{
 	{"connect", "Measure the connection rate and the time from dial to subscription", runConnect},
 	{"idle", "Measure the memory used by an idle connection", runIdle},
@@ -103,9 +103,9 @@ func runIdle(ctx context.Context, t *target, o options) ([]Run, error) {
 }
 
 // settleQuiet is how long the resident set size must go without decreasing before it is
-// considered stable. It must exceed 10 s, because JetStream caches journal writes for 10 s
-// after a burst of connections (CacheExpire in nats-server). That cache uses up to 4 MB
-// regardless of the number of connections. Tests shorten settleQuiet.
+// considered stable. The value must exceed 10 s, because JetStream caches journal writes
+// for 10 s after a burst of connections (CacheExpire in nats-server). That cache uses up to
+// 4 MB regardless of the number of connections. Tests shorten settleQuiet.
 var settleQuiet = 13 * time.Second
 
 const (
@@ -156,7 +156,8 @@ func warmUp(ctx context.Context, t *target, o options) error {
 	return err
 }
 
-// counter is a script that records the order and latency of publications.
+// counter is a message handler that records the latency of publications and whether they
+// arrive in order.
 type counter struct{ loop *loop }
 
 func (c counter) handlePublication(p *peer, data []byte) { c.loop.recordStamp(p, data) }
@@ -178,7 +179,7 @@ func runFanout(ctx context.Context, t *target, o options) ([]Run, error) {
 	defer publisher.close()
 	s.setScript(func(l *loop) script { return counter{l} })
 	f := &fanout{target: t, options: o, swarm: s, publisher: publisher, payload: newStampedPayload(o.payload)}
-	if _, err := f.runRound(ctx, o.bursts[0]); err != nil { // warm-up
+	if _, err := f.runRound(ctx, o.bursts[0]); err != nil { // warm-up round, not measured
 		return nil, err
 	}
 	s.takeCounts()
@@ -203,8 +204,8 @@ func runFanout(ctx context.Context, t *target, o options) ([]Run, error) {
 
 const fanoutChannel = "bench.fanout"
 
-// fanout publishes in rounds. Each round sends a burst and waits until every peer has
-// received it.
+// fanout holds the state of the fanout scenario, which publishes in rounds. Each round
+// sends a burst of messages and waits until every client has received them.
 type fanout struct {
 	target    *target
 	options   options
@@ -212,17 +213,18 @@ type fanout struct {
 	publisher publisher
 	payload   []byte
 	number    uint32 // sequence number of the next message
-	stalled   int    // number of stalled peers
+	stalled   int    // number of clients that have stopped reading
 }
 
-// measure runs rounds of one burst size for --duration.
+// measure repeatedly publishes bursts of the given size for --duration and returns the
+// results.
 func (f *fanout) measure(ctx context.Context, burst int) (Run, error) {
 	lostBefore := f.swarm.lostCount(f.number)
 	messages, stuck := 0, false
 	var took time.Duration
 	sum := new(tally)
 	before, after, known, err := f.target.measureUsage(ctx, func() error {
-		begin := f.swarm.now() // exclude the time spent reading the meter
+		begin := f.swarm.now() // exclude the time spent reading the server's resource usage
 		defer func() { took = f.swarm.now() - begin }()
 		for f.swarm.now()-begin < f.options.duration && !stuck {
 			complete, err := f.runRound(ctx, burst)
@@ -246,7 +248,7 @@ func (f *fanout) measure(ctx context.Context, burst int) (Run, error) {
 	r.add("lost_count", float64(f.swarm.lostCount(f.number)-lostBefore))
 	r.add("duplicated_count", float64(sum.duplicated))
 	r.add("reordered_count", float64(sum.reordered))
-	r.add("failed_count", float64(sum.failed)) // counts connections, not messages
+	r.add("failed_count", float64(sum.failed)) // the number of failed connections, not of failed messages
 	r.add("deliveries_per_second", float64(deliveries)/took.Seconds())
 	r.addLatency("delivery", &sum.deliveries)
 	r.addCPU(before, after, known, time.Nanosecond, "server_cpu_ns_per_delivery", deliveries)
@@ -300,7 +302,7 @@ func (s *swarm) await(ctx context.Context, want int, most time.Duration, count f
 	return true, nil
 }
 
-// echo is the script of the echo scenario.
+// echo is the message handler of the echo scenario.
 type echo struct {
 	loop    *loop
 	closed  bool   // if true, send the next message only after the previous message is echoed
@@ -309,8 +311,8 @@ type echo struct {
 	echoes  int
 }
 
-// send publishes a peer's next message, stamped with its scheduled time. It returns false
-// if the scenario has stopped or the peer is not subscribed.
+// send publishes a peer's next message, using the time at which the message was due as its
+// timestamp. It returns false if the scenario has stopped or the peer is not subscribed.
 func (e *echo) send(p *peer, due time.Duration) bool {
 	if e.stopped || p.phase != ready {
 		return false
@@ -331,8 +333,8 @@ func (e *echo) handlePublication(p *peer, data []byte) {
 	}
 }
 
-// handleError schedules a retry for the next tick, which gives the server's rate limiter
-// time to refill.
+// handleError schedules the rejected publication to be retried on the next tick. The delay
+// gives the server's rate limiter time to refill.
 func (e *echo) handleError(p *peer, _ *clientv1.Error) { p.waits = true }
 
 func runEcho(ctx context.Context, t *target, o options) ([]Run, error) {
@@ -378,7 +380,8 @@ func runEcho(ctx context.Context, t *target, o options) ([]Run, error) {
 // echoTick is how often the echo scenario checks for messages to send.
 const echoTick = time.Millisecond
 
-// closedLoop keeps one message per peer in flight.
+// closedLoop sends messages for the duration d, keeping one message in flight on each
+// connection.
 func (s *swarm) closedLoop(ctx context.Context, d time.Duration) error {
 	begin := s.now()
 	s.eachPeer(func(e *echo, p *peer) { e.send(p, s.now()) })

@@ -9,10 +9,10 @@ import (
 	"strings"
 )
 
-// staller is a socket that can stop reading and still detect that the server has closed it.
-// Only the poll engine's sockets implement it.
+// staller is a socket that can stop reading and still detect that the server has closed the
+// connection. Only pollSocket implements this interface.
 type staller interface {
-	// stall stops reading permanently. It is called with the loop's mu held.
+	// stall permanently stops reading from the socket. It is called with loop.mu held.
 	stall() error
 }
 
@@ -48,8 +48,8 @@ func (o options) validateStall() error {
 	return nil
 }
 
-// stallCount returns the number of connections to stall. The result is at least 1 and less
-// than the total number of connections.
+// stallCount returns the number of connections that should stop reading. The result is at
+// least 1 and less than the total number of connections.
 func (o options) stallCount() int {
 	share, err := o.stallShare()
 	if err != nil {
@@ -58,9 +58,9 @@ func (o options) stallCount() int {
 	return min(int(math.Ceil(float64(o.conns)*share/100)), o.conns-1)
 }
 
-// measureStalled repeats a measurement with some peers stalled and reports the change in
-// latency for the other peers. It then replaces the stalled peers so that the next burst
-// size starts from the same state.
+// measureStalled repeats a measurement while some clients have stopped reading, and reports
+// how the latency of the other clients changes. It then replaces the stalled clients, so
+// that the measurement of the next burst size starts from the same state.
 func (f *fanout) measureStalled(ctx context.Context, burst int, healthy Run) (Run, error) {
 	n := f.options.stallCount()
 	if err := f.swarm.stall(n); err != nil {
@@ -83,7 +83,8 @@ func (f *fanout) measureStalled(ctx context.Context, burst int, healthy Run) (Ru
 	return r, f.swarm.replaceStalled(ctx, n, f.number)
 }
 
-// stall stops reading on n subscribed peers, spread evenly over the loops.
+// stall makes n subscribed clients stop reading. They are spread evenly over the event
+// loops.
 func (s *swarm) stall(n int) error {
 	var err error
 	for i, l := range s.loops {
@@ -100,7 +101,7 @@ func (s *swarm) stall(n int) error {
 	return err
 }
 
-// stall stops reading on a subscribed peer. The caller must hold mu.
+// stall makes a subscribed client stop reading. The caller must hold mu.
 func (l *loop) stall(p *peer) error {
 	l.tally.ready--
 	p.phase = stalled

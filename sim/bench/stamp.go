@@ -6,16 +6,17 @@ import (
 	"time"
 )
 
-// Every payload starts with a stamp: a sequence number and a timestamp in fixed-width
-// hexadecimal. The payload is a JSON string, so the same bytes are valid in both
-// subprotocols.
+// Every payload starts with a stamp, which consists of a sequence number and a timestamp in
+// fixed-width hexadecimal. The payload is a JSON string, so the same bytes are valid in the
+// JSON and protobuf subprotocols.
 //
 //	"0000002a 000000012a05f200 xxxx…"
 const (
 	numberAt = 1 // offset just past the opening quote
 	timeAt   = numberAt + 8 + 1
 	stampEnd = timeAt + 16
-	// minPayload is the size of a payload that holds only a stamp and the quotes.
+	// minPayload is the size of a payload that holds only the sequence number, the
+	// timestamp and the enclosing quotes.
 	minPayload = stampEnd + 1
 )
 
@@ -66,10 +67,10 @@ func putHex(dst []byte, v uint64) {
 // lost, reordered and duplicated messages. The zero value expects sequence number 0.
 type stampOrder struct {
 	next    uint32              // next expected sequence number
-	missing map[uint32]struct{} // skipped sequence numbers that are still outstanding
+	missing map[uint32]struct{} // sequence numbers that were skipped and have not arrived yet
 }
 
-// arrival classifies a received sequence number.
+// arrival indicates whether a message arrived in order, late or twice.
 type arrival uint8
 
 const (
@@ -78,7 +79,8 @@ const (
 	arrivedTwice           // the sequence number was already received
 )
 
-// observe records and classifies a received sequence number.
+// observe records a received sequence number and returns whether it arrived in order, late
+// or twice.
 func (o *stampOrder) observe(n uint32) arrival {
 	switch {
 	case n == o.next:

@@ -15,34 +15,34 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// engine opens and reads the sockets of a swarm, using either epoll or one goroutine per
-// connection.
+// engine opens and reads the client sockets of a scenario, using either epoll or one
+// goroutine per connection.
 type engine interface {
-	// dial starts a connection and is called with the loop's mu held. The engine later
-	// calls loop.handleOpened, loop.handleData and loop.fail for the peer.
+	// dial starts a connection. It is called with loop.mu held. The engine later calls
+	// loop.handleOpened, loop.handleData and loop.fail for the peer.
 	dial(p *peer) (socket, error)
 	// close stops reading and waits for the engine's goroutines to exit.
 	close()
 }
 
-// swarm holds the connections of one scenario.
+// swarm holds all client connections of one benchmark scenario.
 type swarm struct {
 	// Immutable after newSwarm.
-	addr    netip.AddrPort // address of the target
+	addr    netip.AddrPort // address of the server under test
 	token   string
 	request []byte
-	dialect dialect   // nil for the hawser protocol
-	epoch   time.Time // origin of all timestamps and durations
+	dialect dialect   // client protocol of another product; nil for hawser
+	epoch   time.Time // reference time from which all timestamps and durations are measured
 	source  int       // index of the first 127.0.0.x source address
 	engine  engine
 	loops   []*loop
 	slots   chan struct{} // semaphore for pending connection attempts; never closed
 
-	// Owned by the command's goroutine.
+	// Accessed only by the goroutine that runs the command.
 	dialed int
 }
 
-// swarmConfig holds the parameters of a swarm.
+// swarmConfig holds the parameters for newSwarm.
 type swarmConfig struct {
 	url    *url.URL
 	addr   netip.AddrPort
@@ -50,8 +50,9 @@ type swarmConfig struct {
 	codec  codec.Protocol
 	engine string // "poll", "goroutine", or "auto"
 	window int    // limit on concurrent connection attempts
-	source int    // see swarm.source
-	// dialect is the server's protocol, or nil for the hawser protocol.
+	source int    // index of the first 127.0.0.x source address
+	// dialect is the client protocol to use if the server is another product. It is nil for
+	// hawser.
 	dialect dialect
 }
 
@@ -102,13 +103,14 @@ func newEngine(name string, s *swarm) (engine, error) {
 // now returns the current time on the clock that is used for payload timestamps.
 func (s *swarm) now() time.Duration { return time.Since(s.epoch) }
 
-// releaseSlot frees the connection attempt slot of a peer that has subscribed or failed.
+// releaseSlot allows another connection attempt to start. It is called when a peer has
+// subscribed or failed.
 func (s *swarm) releaseSlot() { <-s.slots }
 
-// connect adds n peers and waits until all of them have subscribed or failed. It limits
-// concurrent attempts to the window size. The rate parameter is the maximum number of
-// attempts per second, or 0 for no limit. The channel callback returns the channel for each
-// peer.
+// connect opens n connections and waits until all of them have subscribed or failed. The
+// --window flag limits the number of concurrent attempts. The rate parameter is the maximum
+// number of attempts per second, or 0 for no limit. The "channel" callback returns the name
+// of the channel that each connection subscribes to.
 func (s *swarm) connect(ctx context.Context, n, rate int, channel func(index int) string) error {
 	begin := s.now()
 	for i := range n {
@@ -147,7 +149,7 @@ func (s *swarm) waitForAttempts(ctx context.Context) error {
 	return nil
 }
 
-// forEachLoop calls the "do" callback for each loop while holding that loop's mutex.
+// forEachLoop calls the "do" callback for each event loop while holding that loop's mutex.
 func (s *swarm) forEachLoop(do func(*loop)) {
 	for _, l := range s.loops {
 		l.mu.Lock()
@@ -156,12 +158,13 @@ func (s *swarm) forEachLoop(do func(*loop)) {
 	}
 }
 
-// setScript installs a script in each loop, using the given function to create it.
+// setScript installs a message handler in each event loop, using the given function to
+// create the handler.
 func (s *swarm) setScript(make func(*loop) script) {
 	s.forEachLoop(func(l *loop) { l.script = make(l) })
 }
 
-// takeCounts returns the combined counters of all loops and resets them.
+// takeCounts returns the combined counters of all event loops and resets those counters.
 func (s *swarm) takeCounts() *tally {
 	sum := new(tally)
 	for _, l := range s.loops {
@@ -224,8 +227,8 @@ func (s *swarm) close() {
 
 var errNoneJoined = errors.New("bench: cannot connect and subscribe")
 
-// join connects n peers. It returns an error if any peer fails, because results for a
-// partial swarm would be misleading.
+// join connects n clients. It returns an error if any client fails to connect, because
+// results with fewer clients would be misleading.
 func (s *swarm) join(ctx context.Context, n int, channel func(int) string) (*tally, error) {
 	if err := s.connect(ctx, n, 0, channel); err != nil {
 		return nil, err

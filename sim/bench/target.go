@@ -11,22 +11,23 @@ import (
 	"hawser/sim/bench/server"
 )
 
-// target is a server under load.
+// target is a server that the benchmark measures.
 type target struct {
-	// Immutable after open.
+	// Immutable once the target has been opened.
 	name  string
 	url   *url.URL
 	addr  netip.AddrPort
-	nats  string // if empty, publish over a WebSocket
+	nats  string // NATS URL to publish to; if empty, publish over a WebSocket
 	meter server.Meter
-	child *server.Process // nil if the server was not spawned
+	child *server.Process // the server's process; nil if this command did not start the server
 
-	// Owned by the command's goroutine.
-	source int // index of the next swarm's first source address; see swarm.source
+	// Accessed only by the goroutine that runs the command.
+	source int // index of the first 127.0.0.x source address for the next set of clients
 }
 
-// openTargets starts or resolves the servers to measure, with hawser first. The caller must
-// close the returned targets even if there is an error.
+// openTargets starts the servers to measure, or resolves their addresses if they are
+// already running. hawser is first in the result. The caller must close the returned
+// targets even if there is an error.
 func openTargets(ctx context.Context, o options, launch server.Launcher) (targets []*target, err error) {
 	own, err := openHawser(ctx, o, launch)
 	if err != nil {
@@ -60,7 +61,7 @@ func openHawser(ctx context.Context, o options, launch server.Launcher) (*target
 			return nil, err
 		}
 		if o.nats == "" {
-			t.nats = "" // publish over a WebSocket, as the benchmark does for a bare server
+			t.nats = "" // publish over a WebSocket, as the benchmark does for the minimal comparison servers
 		}
 		return t, nil
 	}
@@ -71,8 +72,8 @@ func openHawser(ctx context.Context, o options, launch server.Launcher) (*target
 	return &target{name: "hawser", url: u, addr: addr, nats: o.nats, meter: server.NewMeter(o.admin, o.pid)}, nil
 }
 
-// childTarget returns the target for a spawned server. All spawned servers are measured
-// through /metrics so that their results are comparable.
+// childTarget returns the target for a server that this command started. All such servers
+// are measured through /metrics so that their results are comparable.
 func childTarget(ctx context.Context, c *server.Process) (*target, error) {
 	u, addr, err := resolve(ctx, "ws://"+c.Addrs.Edge+"/ws/demo", false)
 	if err != nil {
@@ -89,8 +90,8 @@ func (t *target) close() {
 }
 
 func (t *target) swarmConfig(o options) swarmConfig {
-	// Give each swarm new source addresses where possible, because the previous swarm's
-	// ports stay in TIME_WAIT for a minute.
+	// Give each set of clients new source addresses where possible, because the ports of
+	// the previous set stay in TIME_WAIT for a minute.
 	source := t.source
 	t.source += sourceAddrCount(o.conns)
 	return swarmConfig{url: t.url, addr: t.addr, token: o.token, codec: o.codec(), engine: o.engine, window: o.window, source: source}
@@ -104,7 +105,7 @@ func (t *target) publisher(ctx context.Context, o options, channel string) (publ
 }
 
 // measureUsage returns the server's resource usage before and after calling the "do"
-// callback. The third result is false if the target does not have a meter.
+// callback. The third result is false if the server's usage cannot be measured.
 func (t *target) measureUsage(ctx context.Context, do func() error) (before, after server.Usage, known bool, err error) {
 	before, err = t.meter.Read(ctx)
 	known = !errors.Is(err, server.ErrNoMeter)
@@ -121,7 +122,7 @@ func (t *target) measureUsage(ctx context.Context, do func() error) (before, aft
 	return before, after, true, err
 }
 
-// addCPU records the server's CPU time divided by n operations, in the given unit.
+// addCPU records the server's average CPU time for each of n operations, in the given unit.
 func (r *Run) addCPU(before, after server.Usage, known bool, unit time.Duration, name string, n int) {
 	if known && n > 0 {
 		r.add(name, float64(after.CPU-before.CPU)/float64(unit)/float64(n))

@@ -12,8 +12,8 @@ import (
 	"hawser/sim/fault"
 )
 
-// brokersOf returns the NATS servers that a fault affects: all servers, a random server, or
-// the leader of the history stream.
+// brokersOf returns the NATS servers that a fault affects. Depending on the fault, the
+// result is all servers, one random server, or the server that leads the history stream.
 func (w *world) brokersOf(ctx context.Context, f *fault.Fault, which string) ([]*broker, error) {
 	switch which {
 	case "all":
@@ -71,7 +71,8 @@ func (w *world) startBrokers(context.Context, *fault.Fault) error {
 	return nil
 }
 
-// splitBrokers partitions one NATS server from the others. Nodes can still reach it.
+// splitBrokers partitions one NATS server from the other NATS servers. The hawser nodes can
+// still reach it.
 func (w *world) splitBrokers(_ context.Context, f *fault.Fault) error {
 	lost := int(f.Seed % uint64(len(w.brokers)))
 	var one, others []string
@@ -91,7 +92,7 @@ func (w *world) splitBrokers(_ context.Context, f *fault.Fault) error {
 // streamWithin is the timeout for JetStream lookups and leader changes.
 const streamWithin = 20 * time.Second
 
-// moveStreams forces the leader of each history stream to step down.
+// moveStreams forces the leader of each JetStream history stream to step down.
 func (w *world) moveStreams(ctx context.Context, _ *fault.Fault) error {
 	ctx, cancel := context.WithTimeout(ctx, streamWithin)
 	defer cancel()

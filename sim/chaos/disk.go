@@ -29,8 +29,8 @@ func (m *machine) damageDisk(how string) error {
 // backupDir returns the path of the disk copy taken at the start of the run.
 func (m *machine) backupDir() string { return filepath.Join(m.dir, "backup") }
 
-// replaceDir replaces dir with a copy of the source directory. If no source is given, it
-// leaves dir empty.
+// replaceDir replaces dir with a copy of the directory given by the second argument. If
+// that argument is "", dir is left empty.
 func replaceDir(dir, by string) error {
 	if err := os.RemoveAll(dir); err != nil {
 		return err
@@ -41,8 +41,9 @@ func replaceDir(dir, by string) error {
 	return os.CopyFS(dir, os.DirFS(by))
 }
 
-// truncateLastLine truncates a file in the middle of its last line, which simulates the
-// effect of a power failure on unsynced appends. Nodes sync all their other files.
+// truncateLastLine truncates a file in the middle of its last line, as a power failure
+// might if appended data had not been synced. Only this file needs to be damaged, because
+// nodes sync all their other files.
 func truncateLastLine(file string) error {
 	info, err := os.Stat(file)
 	if errors.Is(err, os.ErrNotExist) {
@@ -51,7 +52,7 @@ func truncateLastLine(file string) error {
 	if err != nil {
 		return err
 	}
-	const half = 40 // bytes to remove, which is less than one line
+	const half = 40 // number of bytes to remove, which is less than the length of a line
 	return os.Truncate(file, max(0, info.Size()-half))
 }
 
@@ -70,7 +71,8 @@ func (w *world) backUp() error {
 	return nil
 }
 
-// copyDisk pauses the process and copies its disk, like a virtual machine snapshot.
+// copyDisk pauses the node's process and copies the node's disk, like a virtual machine
+// snapshot.
 func (m *machine) copyDisk(to string) error {
 	if err := m.process.Pause(); err != nil {
 		return err

@@ -7,8 +7,9 @@ import (
 	"hawser/sim/scenario"
 )
 
-// Fit returns a copy of s with its timeline scaled to the given length. The settle period
-// after the last fault is not scaled, because it depends on hawser's own timeouts.
+// Fit returns a copy of s with its timeline scaled to the given length. The recovery period
+// after the last fault (s.Settle) is not scaled, because it depends on hawser's own
+// timeouts.
 func Fit(s *scenario.Scenario, length time.Duration) (*scenario.Scenario, error) {
 	heal := length - s.Settle
 	if heal < time.Second {

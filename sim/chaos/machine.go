@@ -14,18 +14,19 @@ import (
 	"hawser/sim/driver"
 )
 
-// machine runs the processes of a node. It implements driver.Machine.
+// machine runs one node as a local process and can restart it on the same disk. It
+// implements driver.Machine.
 type machine struct {
 	// Immutable after the first Start.
 	w      *world
 	id     string
-	dir    string // directory that contains hawser.yml, the disk and copies of the disk
+	dir    string // directory that contains hawser.yml, the node's data directory and copies of that directory
 	config *config.Config
 	log    *Tail
 
 	// driver.Node serializes access to these fields.
 	process *Process // current or most recent process
-	binary  string   // binary for the next start
+	binary  string   // path of the binary to run the next time the node starts
 }
 
 func (w *world) newMachine(id string, c *config.Config) *machine {
@@ -99,8 +100,8 @@ func (p *nodeProcess) Ready() string {
 	return ""
 }
 
-// Terminate implements driver.Process. The node restarts with Programs.Next, as in an
-// upgrade.
+// Terminate implements driver.Process. When the node restarts, it runs the binary in
+// Programs.Next, as it would after an upgrade.
 func (p *nodeProcess) Terminate() {
 	p.m.binary = p.m.w.programs.Next
 	_ = p.Signal(syscall.SIGTERM) // fails if the process has already exited

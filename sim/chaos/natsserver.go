@@ -19,12 +19,12 @@ import (
 	"hawser/proto/support/freeport"
 )
 
-// NATSServer configures a nats-server process. It is passed as a JSON argument to the
-// command that calls ServeNATS.
+// NATSServer configures a nats-server process. The configuration is passed as a JSON
+// argument to the program that calls ServeNATS.
 type NATSServer struct {
 	Name   string   `json:"name"`
-	Listen string   `json:"listen"` // client listen address
-	Route  string   `json:"route"`  // cluster listen address
+	Listen string   `json:"listen"` // address on which the server accepts NATS clients
+	Route  string   `json:"route"`  // address on which the server accepts other NATS servers
 	Routes []string `json:"routes"` // cluster addresses of the other servers
 	Store  string   `json:"store"`  // JetStream storage directory
 }
@@ -64,9 +64,9 @@ func (s NATSServer) options() (*server.Options, error) {
 	if o.Host, o.Port, err = hostPort(s.Listen); err != nil || s.Route == "" {
 		return o, err
 	}
-	// Hide the real addresses so that all traffic goes through the proxies. The servers
-	// advertise an unused address to each other, so they can connect only through their
-	// configured routes.
+	// Hide the real addresses so that all traffic goes through the proxies. Each NATS
+	// server advertises an unused address, so the servers can reach each other only through
+	// their configured routes.
 	o.Cluster = server.ClusterOpts{Name: "sim", NoAdvertise: true, Advertise: "127.0.0.1:1"}
 	if o.Cluster.Host, o.Cluster.Port, err = hostPort(s.Route); err != nil {
 		return nil, err
@@ -91,7 +91,7 @@ type broker struct {
 	spec    NATSServer
 	command []string
 
-	// Owned by the goroutine of fault.Drive.
+	// Accessed only by the goroutine that runs fault.Drive.
 	process *Process
 	log     *Tail
 }
@@ -113,7 +113,7 @@ func (w *world) NATS(name string) (*nats.Conn, error) {
 		nats.ReconnectWait(100*time.Millisecond), nats.ReconnectJitter(50*time.Millisecond, 0), nats.ReconnectBufSize(-1), nats.PingInterval(2*time.Second))
 }
 
-// startNATS runs a cluster of n servers.
+// startNATS starts a cluster of n NATS servers.
 func (w *world) startNATS(n int) error {
 	brokers, err := w.planBrokers(n)
 	if err != nil {
@@ -129,8 +129,8 @@ func (w *world) startNATS(n int) error {
 	return nil
 }
 
-// planBrokers assigns addresses to n servers. Each route goes through its own proxy port on
-// the Network.
+// planBrokers assigns addresses to n NATS servers. Each route between two servers goes
+// through its own proxy port on the Network.
 func (w *world) planBrokers(n int) (all []*broker, err error) {
 	var free freeport.Reservation
 	defer free.Release()

@@ -14,16 +14,16 @@ import (
 	"hawser/sim/scenario"
 )
 
-// Network proxies connections between named endpoints and applies the matching rules to
-// each direction. Clients are named "c0", "c1" and so on. Node names start at "n1", and
-// NATS server names at "nats1". All methods are safe for concurrent use.
+// Network proxies connections between named endpoints and impairs each direction according
+// to the rules that match it. Clients are named "c0", "c1" and so on. Node names start at
+// "n1", and NATS server names at "nats1". All methods are safe for concurrent use.
 type Network struct {
-	random func() *rand.Rand // returns a new generator for one direction of a stream
+	random func() *rand.Rand // returns a new random number generator for one direction of a connection
 	group  sync.WaitGroup    // waits for acceptLoop and the goroutines of each proxied connection
 
 	mu        sync.Mutex
-	links     []rule // baseline conditions; the last matching rule applies
-	faults    []rule // every matching rule applies on top of the baseline
+	links     []rule // baseline network conditions; if several rules match, the last one applies
+	faults    []rule // injected faults; all matching rules apply, in addition to the baseline conditions
 	changed   chan struct{}
 	streams   map[*stream]bool
 	listeners []net.Listener
@@ -48,14 +48,14 @@ func NewNetwork(seed uint64) *Network {
 }
 
 // Link sets the baseline conditions for traffic from one group of endpoints to another. If
-// several links match, the last one applies. A group is a list of patterns in the syntax of
-// scenario.MatchesHost.
+// several calls match the same traffic, the last call applies. A group is a list of
+// patterns in the syntax of scenario.MatchesHost.
 func (n *Network) Link(from, to []string, t Toxic) {
 	n.add(&n.links, rule{from: from, to: to, toxic: t})
 }
 
-// Break adds a fault in one direction, in addition to any existing faults. To remove the
-// fault, pass id to Mend. Several rules may share an ID.
+// Break impairs the traffic from one group of endpoints to another, in addition to any
+// existing faults. To remove the fault, pass id to Mend. Several faults may share an ID.
 func (n *Network) Break(id string, from, to []string, t Toxic) {
 	n.add(&n.faults, rule{id: id, from: from, to: to, toxic: t})
 }
@@ -81,8 +81,8 @@ func (n *Network) Mend(id string) {
 	n.notifyChange()
 }
 
-// notifyChange wakes the streams that are waiting for a rule change. The caller must hold
-// mu.
+// notifyChange wakes the proxied connections that are waiting for the network rules to
+// change. The caller must hold mu.
 func (n *Network) notifyChange() {
 	close(n.changed)
 	n.changed = make(chan struct{})
@@ -158,7 +158,7 @@ func (n *Network) handshake(ctx context.Context, from, to string) error {
 }
 
 // Listen opens a proxy port for the endpoint that listens on address. For each connection,
-// the sender callback identifies the originating endpoint. Any bytes that the callback
+// the "sender" callback identifies the endpoint that dialed. Any bytes that the callback
 // reads are still forwarded.
 func (n *Network) Listen(host, to, address string, sender func(net.Conn) (from string, read []byte, err error)) (string, error) {
 	l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
@@ -176,7 +176,8 @@ func (n *Network) Listen(host, to, address string, sender func(net.Conn) (from s
 	return l.Addr().String(), nil
 }
 
-// From returns a sender function for Listen that always reports the given endpoint.
+// From returns a callback for Listen that attributes every connection to the given
+// endpoint.
 func From(end string) func(net.Conn) (string, []byte, error) {
 	return func(net.Conn) (string, []byte, error) { return end, nil, nil }
 }
@@ -203,12 +204,13 @@ func (n *Network) acceptLoop(l net.Listener, to, address string, sender func(net
 	}
 }
 
-// startForwarding starts forwarding a stream. It returns false if the network is closed.
+// startForwarding starts forwarding the data of a proxied connection. It returns false if
+// the network is closed.
 func (n *Network) startForwarding(s *stream, dial func(context.Context) (net.Conn, error)) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.closed {
-		_ = s.near.Close() // no data was forwarded
+		_ = s.near.Close() // closing cannot lose data, because none was forwarded
 		return false
 	}
 	n.streams[s] = true
@@ -231,8 +233,8 @@ const (
 	Silent Ending = "silent" // traffic stops and neither endpoint is notified
 )
 
-// Drop closes all connections between two groups, no matter which side dialed. It returns
-// the number of connections affected.
+// Drop closes all connections between two groups of endpoints, no matter which side dialed.
+// It returns the number of connections affected.
 func (n *Network) Drop(some, others []string, how Ending) (dropped int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -12,16 +12,16 @@ import (
 	"hawser/sim/chaos/suspend"
 )
 
-// Process is a child process. The Kill method waits for awaitExit and for the exec.Cmd
-// goroutines that copy the output.
+// Process manages a child process. The Kill method waits for the awaitExit goroutine and
+// for the exec.Cmd goroutines that copy the child's output.
 type Process struct {
 	// Immutable after StartProcess.
 	Name    string
 	command *exec.Cmd
-	stdin   io.Closer // closed when the parent exits, which the child can detect on any OS
+	stdin   io.Closer // closed when the parent exits, so the child can detect that exit on any OS
 	exited  chan struct{}
 
-	code int // written before the "exited" channel is closed
+	code int // exit code; set before the "exited" channel is closed
 }
 
 // StartProcess starts the given command and writes its output to out. On Linux, the child
@@ -59,7 +59,7 @@ func (p *Process) Pause() error { return suspend.Process(p.command.Process) }
 // has been copied.
 func (p *Process) Exited() <-chan struct{} { return p.exited }
 
-// Running reports whether the process has not yet exited.
+// Running reports whether the process is still alive.
 func (p *Process) Running() bool {
 	select {
 	case <-p.exited:
@@ -96,8 +96,8 @@ type Tail struct {
 	part []byte // guarded by mu; the incomplete last line
 }
 
-// NewTail returns a Tail that passes each complete line to the given callback, without the
-// newline. The callback must not retain the slice.
+// NewTail returns a Tail that passes each complete line, without its newline, to the given
+// callback. The callback must not retain the slice.
 func NewTail(line func([]byte)) *Tail { return &Tail{line: line} }
 
 // Write implements io.Writer.

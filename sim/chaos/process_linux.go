@@ -16,9 +16,9 @@ func bindToParent(command *exec.Cmd) {
 
 // loopback returns the i-th loopback address. Each node has its own address, so outgoing
 // connections cannot take the node's ports during a restart. Every address except the first
-// also depends on the process ID (modulo 64,000). As a result, a concurrent run cannot take
-// a port that this run has chosen but not yet bound. Ports on the first address are
-// protected by keeping them open.
+// also depends on the process ID (modulo 64,000). As a result, another simulation on the
+// same machine cannot take a port that this one has chosen but not yet bound. Ports on the
+// first address are protected by keeping them open.
 func loopback(i int) string {
 	if i == 0 {
 		return "127.0.0.1"

@@ -12,6 +12,6 @@ import (
 // when its parent exits.
 func bindToParent(command *exec.Cmd) { command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} }
 
-// loopback returns 127.0.0.1, the only loopback address that other systems configure by
-// default.
+// loopback returns 127.0.0.1, the only loopback address that systems other than Linux
+// configure by default.
 func loopback(int) string { return "127.0.0.1" }

@@ -15,23 +15,24 @@ import (
 	"hawser/sim/scenario"
 )
 
-// Programs specifies the binaries that a run starts. The zero value uses the current
+// Programs specifies the binaries that a simulation starts. The zero value uses the current
 // executable for everything.
 type Programs struct {
 	// Hawser is the path of the node binary. The default is the current executable.
 	Hawser string
-	// Next is the path of the binary that nodes restart with, to simulate an upgrade. The
-	// default is Hawser.
+	// Next is the path of the binary that nodes run after a graceful restart, to simulate
+	// an upgrade. It defaults to the value of the Hawser field.
 	Next string
 	// NATS is the command line of a program that calls ServeNATS. The server's
 	// configuration is appended as the last argument. The default is the current executable
 	// with the arguments "sim nats-server".
 	NATS []string
-	// Embedded runs the NATS servers inside the nodes. NATS faults are then unavailable,
-	// because the servers advertise addresses that bypass the Network.
+	// If Embedded is true, the NATS servers run inside the nodes. NATS faults are then
+	// unavailable, because the servers advertise addresses that bypass the Network.
 	Embedded bool
-	// The caller closes Settled to end the settle (recovery) period early, after verifying
-	// that the cluster has recovered. If Settled is nil, the run waits for the full period.
+	// Settled lets the caller cut short the recovery period after the last fault. The
+	// caller closes the channel once it has verified that the cluster has recovered. If
+	// Settled is nil, the simulation waits for the full period.
 	Settled <-chan struct{}
 }
 
@@ -40,12 +41,13 @@ func Run(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Conf
 	return Programs{}.Run(ctx, s, seed, cfg, log)
 }
 
-// Run runs a scenario in real time on loopback and returns after all its processes have
-// exited. cfg is the node configuration; Run overrides the machine-specific settings and
-// the channel rules. The seed determines the targets and timing of faults, but not the
-// kernel's behavior.
+// Run executes a scenario in real time on loopback addresses and returns after all child
+// processes have exited. cfg is the node configuration. Its machine-specific settings and
+// its channel rules are overridden. The seed determines the targets and timing of faults,
+// but not the kernel's behavior.
 //
-// An error indicates that the run is invalid, not that the cluster violated a guarantee.
+// An error indicates that the simulation is invalid, not that the cluster violated a
+// guarantee.
 func (p Programs) Run(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log) (err error) {
 	if err := p.setDefaults(); err != nil {
 		return err
@@ -79,7 +81,8 @@ func (p Programs) Run(ctx context.Context, s *scenario.Scenario, seed uint64, cf
 	return w.driver.Play()
 }
 
-// restartAfter matches RestartSec in the systemd unit in deploy.
+// restartAfter is the delay before restarting a node that exited unexpectedly. It matches
+// RestartSec in the systemd unit in the deploy directory.
 const restartAfter = 2 * time.Second
 
 func newTransport() *http.Transport { return &http.Transport{MaxIdleConnsPerHost: 2} }

@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 )
 
-// stream is one connection through the Network. stream.near is the side that dialed. The
-// run method starts a reader and a writer goroutine for each direction and waits for them
-// to exit.
+// stream is one connection that the Network proxies. The "near" field is the socket that
+// faces the dialing endpoint. The run method starts a reader and a writer goroutine for
+// each direction and waits for them to exit.
 type stream struct {
 	// Immutable after newStream.
 	network *Network
@@ -20,14 +20,14 @@ type stream struct {
 	from, to string
 
 	gone   atomic.Int32  // number of directions whose reader has finished
-	over   chan struct{} // closed when both readers have finished
-	silent chan struct{} // closed by drop(Silent)
-	done   chan struct{} // closed when the stream is dropped in any other way
+	over   chan struct{} // closed when the reader goroutines of both directions have finished
+	silent chan struct{} // closed when the connection is dropped with the Silent option
+	done   chan struct{} // closed when the connection is dropped with any option except Silent
 	once   sync.Once     // ensures that stream.done is closed only once
 	hush   sync.Once     // ensures that stream.silent is closed only once
 
 	mu  sync.Mutex
-	far net.Conn // guarded by mu; nil until it is dialed
+	far net.Conn // guarded by mu; socket to the destination, or nil until it has been dialed
 }
 
 func newStream(n *Network, from, to string, near net.Conn) *stream {
@@ -35,8 +35,8 @@ func newStream(n *Network, from, to string, near net.Conn) *stream {
 		over: make(chan struct{}), silent: make(chan struct{}), done: make(chan struct{})}
 }
 
-// drop closes both sides of the stream. With Silent, it stops traffic but leaves the
-// sockets open. Repeated calls have no effect.
+// drop closes both sides of the proxied connection. If the argument is Silent, it stops
+// traffic but leaves the sockets open. Repeated calls have no effect.
 func (s *stream) drop(how Ending) {
 	if how == Silent {
 		s.hush.Do(func() { close(s.silent) })
@@ -60,8 +60,8 @@ func closeConn(c net.Conn, how Ending) {
 	_ = c.Close() // the connection may already be closed
 }
 
-// setFar stores the dialed connection. If the stream has already ended, it resets the
-// connection and returns false.
+// setFar stores the socket that leads to the destination. If the proxied connection has
+// already ended, setFar resets the socket and returns false.
 func (s *stream) setFar(far net.Conn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -75,7 +75,7 @@ func (s *stream) setFar(far net.Conn) bool {
 	}
 }
 
-// run forwards data until both sides have closed or the stream is dropped.
+// run forwards data until both sides have closed or the connection is dropped.
 func (s *stream) run(dial func(context.Context) (net.Conn, error)) {
 	defer s.drop(Reset)
 	var first []byte
@@ -117,5 +117,5 @@ func (s *stream) run(dial func(context.Context) (net.Conn, error)) {
 	writers.Go(func() { there.write(far) })
 	writers.Go(func() { back.write(s.near) })
 	writers.Wait()
-	s.drop(Finish) // a reset could discard data that is still in flight
+	s.drop(Finish) // close with a FIN, because a reset could discard data that is still in flight
 }

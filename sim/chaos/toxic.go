@@ -18,17 +18,18 @@ type Toxic struct {
 	Loss float64
 	// Bandwidth is the rate limit in bytes per second. 0 means no limit.
 	Bandwidth int
-	// Slicer splits writes into pieces of this many bytes, which are sent SlicerDelay
-	// apart. A value of 0 disables splitting.
+	// Slicer is a size in bytes. Writes are split into pieces of this size, with a pause of
+	// SlicerDelay between pieces. A value of 0 disables splitting.
 	Slicer      int
 	SlicerDelay time.Duration
-	// SlowClose delays the delivery of a connection close.
+	// SlowClose is the delay before one side learns that the other side has closed the
+	// connection.
 	SlowClose time.Duration
-	// Cut blocks data and connection closes for as long as it is set, so both sides still
-	// appear connected. It corresponds to a timeout of 0 in toxiproxy.
+	// While Cut is true, the link delivers neither data nor close notifications, so both
+	// sides still appear connected. It corresponds to a timeout of 0 in toxiproxy.
 	Cut bool
-	// Timeout blocks traffic as Cut does and closes the connection after this duration. A
-	// value of 0 disables the timeout.
+	// If Timeout is positive, the link blocks traffic as it does for Cut, and connections
+	// are closed after this duration.
 	Timeout time.Duration
 	// ResetPeer resets connections after this duration. A value of 0 disables the reset.
 	ResetPeer time.Duration
@@ -64,10 +65,10 @@ func (t Toxic) isBlocking() bool { return t.Cut || t.Timeout > 0 }
 const (
 	segmentBytes       = 1448                   // TCP segment size on Ethernet with timestamps
 	retransmission     = 200 * time.Millisecond // minimum retransmission timeout on Linux
-	maxRetransmissions = 6                      // use Cut to model a longer outage
+	maxRetransmissions = 6                      // limit for each segment; use Toxic.Cut to model a longer outage
 )
 
-// delay returns a random transit time for size bytes.
+// delay returns a random transit time for the given number of bytes.
 func (t Toxic) delay(size int, random *rand.Rand) time.Duration {
 	d := t.Latency
 	if t.Jitter > 0 {

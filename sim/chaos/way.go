@@ -9,11 +9,11 @@ import (
 	"time"
 )
 
-// chunk is the result of one read: either data or the end of the stream.
+// chunk is the result of one read from a socket: either data or the end of the input.
 type chunk struct {
 	data []byte
-	due  time.Time // delivery time
-	end  error     // non-nil in the final chunk
+	due  time.Time // when the chunk should be delivered
+	end  error     // error that ended the input; non-nil only in the final chunk
 }
 
 const (
@@ -21,12 +21,12 @@ const (
 	waysChunks = 32       // number of chunks that can be in flight before the sender blocks
 )
 
-// way is one direction of a stream.
+// way is one direction of a proxied connection.
 type way struct {
 	// Immutable after newWay.
 	stream   *stream
 	from, to string
-	chunks   chan chunk    // never closed; the final chunk has a non-nil chunk.end
+	chunks   chan chunk    // never closed; the last chunk sent has a non-nil "end" field
 	ended    chan struct{} // closed when the read method returns
 
 	reader, writer ruleCache // owned by the read and write goroutines, respectively
@@ -58,7 +58,7 @@ func (w *way) currentToxic(l *ruleCache) Toxic {
 	return l.toxic
 }
 
-// read queues data from src until src closes.
+// read queues the data that it receives from src, until src closes.
 func (w *way) read(src net.Conn) {
 	defer func() {
 		close(w.ended)
@@ -98,7 +98,7 @@ func (w *way) send(c chunk) bool {
 	}
 }
 
-// write delivers queued chunks to dst until the stream ends.
+// write delivers queued chunks to dst until the connection ends.
 func (w *way) write(dst net.Conn) {
 	for {
 		var c chunk
@@ -122,7 +122,7 @@ func (w *way) write(dst net.Conn) {
 	}
 }
 
-// finish forwards the end of the stream to dst.
+// finish signals to dst that no more data will arrive.
 func (w *way) finish(dst net.Conn, why error) {
 	if errors.Is(why, syscall.ECONNRESET) {
 		w.stream.drop(Reset)
@@ -169,8 +169,8 @@ func (w *way) awaitDelivery(due time.Time) bool {
 const forever = time.Duration(1<<63 - 1)
 
 // wait returns true after d has elapsed or the "changed" channel is closed. It returns
-// false if the stream is dropped. If d is unlimited, it also returns false when both sides
-// have closed.
+// false if the connection is dropped. If there is no time limit, it also returns false when
+// both sides have closed.
 func (w *way) wait(d time.Duration, changed <-chan struct{}) bool {
 	if d <= 0 {
 		return true
@@ -193,14 +193,15 @@ func (w *way) wait(d time.Duration, changed <-chan struct{}) bool {
 	}
 }
 
-// writeShaped writes data to dst, applying the link's bandwidth limit and slicing.
+// writeShaped writes data to dst, applying the link's bandwidth limit and splitting the
+// data as Toxic.Slicer specifies.
 func (w *way) writeShaped(dst net.Conn, data []byte) error {
 	for len(data) > 0 {
 		t, piece := w.currentToxic(&w.writer), data
 		if t.Slicer > 0 {
 			piece = data[:min(t.Slicer, len(data))]
 		}
-		if t.Bandwidth > 0 { // write 50 ms of data at a time so that rule changes apply quickly
+		if t.Bandwidth > 0 { // write 50 ms worth of data at a time, so that a new bandwidth limit takes effect quickly
 			piece = piece[:min(len(piece), max(1, t.Bandwidth/20))]
 			if !w.wait(time.Duration(len(piece))*time.Second/time.Duration(t.Bandwidth), nil) {
 				return net.ErrClosed

@@ -25,11 +25,11 @@ type world struct {
 	web      *http.Client  // client for /readyz requests
 	base     config.Config // configuration shared by all nodes
 	brokers  []*broker     // empty if Programs.Embedded is set
-	natsURLs []string      // direct URLs that bypass the network
+	natsURLs []string      // URLs that reach the NATS servers directly, bypassing the proxies
 	driver   *driver.Driver
-	binary   string   // binary for new machines; Programs.Next once the cluster has formed
-	routes   []string // routes between embedded NATS servers
-	founders []string // admin endpoints of the bootstrap nodes
+	binary   string   // binary that new nodes run; set to Programs.Next once the cluster has formed
+	routes   []string // addresses at which the embedded NATS servers connect to each other
+	founders []string // admin endpoints of the nodes that bootstrap the cluster
 }
 
 var _ driver.Tier = (*world)(nil)
@@ -49,7 +49,8 @@ func (w *world) verbs() map[string]driver.Verb {
 	}
 }
 
-// impair applies a network fault to all traffic between the fault's two sides.
+// impair applies a network fault to all traffic between the two groups of hosts that the
+// fault specifies.
 func (w *world) impair(_ context.Context, f *fault.Fault) error {
 	t := toxicOf(f)
 	w.network.Break(f.ID, f.Nodes, f.Others, t)
@@ -85,14 +86,15 @@ func (w *world) dropClients(_ context.Context, f *fault.Fault) error {
 	return nil
 }
 
-// takeOffline resets the clients' connections and blocks their new dials.
+// takeOffline resets the connections of the affected clients and prevents them from
+// reconnecting.
 func (w *world) takeOffline(_ context.Context, f *fault.Fault) error {
 	w.network.Break(f.ID, w.driver.HitClients(f), everyEnd, Toxic{Cut: true})
 	w.network.Drop(w.driver.HitClients(f), everyEnd, Reset)
 	return nil
 }
 
-// stallClients blocks traffic to the clients. The clients can still send data.
+// stallClients blocks traffic to the affected clients. The clients can still send data.
 func (w *world) stallClients(_ context.Context, f *fault.Fault) error {
 	w.network.Break(f.ID, everyEnd, w.driver.HitClients(f), Toxic{Cut: true})
 	return nil
@@ -138,8 +140,8 @@ func (w *world) newNode(number int, free *freeport.Reservation) (*driver.Node, e
 	return n, replaceDir(m.diskDir(), "")
 }
 
-// pickAddresses assigns free ports to a node process and advertises a proxy for its peer
-// port.
+// pickAddresses assigns free ports to a node process. It configures the node to advertise a
+// proxy's address in place of its own peer port.
 func (w *world) pickAddresses(id string, c *config.Config, host string, free *freeport.Reservation) (err error) {
 	if err := pickAll(free, host, &c.Edge.Listen, &c.Admin.Listen, &c.Cluster.Listen); err != nil {
 		return err

@@ -18,8 +18,9 @@ import (
 	"hawser/sim/scenario"
 )
 
-// app is a backend that publishes through NATS. If history is enabled for the channel, the
-// backend retries with the same message ID until JetStream acknowledges the publication.
+// app is a simulated backend that publishes through NATS. On a channel with history, it
+// retries each publication with the same message ID until JetStream acknowledges the
+// publication.
 type app struct {
 	// Immutable after startApp.
 	cfg     *Config
@@ -75,8 +76,8 @@ func (c *Config) startApp(number int, plan scenario.App) (*app, error) {
 	return a, nil
 }
 
-// write runs one writer goroutine. Each of the backend's writers publishes to a different
-// set of channels. To preserve order, the writer waits for each acknowledgment before it
+// write is the body of one publishing goroutine. Each of these goroutines publishes to a
+// different set of channels. To preserve order, it waits for each acknowledgment before it
 // continues.
 func (a *app) write(ctx context.Context, writer int, targets []Target, rate float64, random *rand.Rand) {
 	next := time.Now()
@@ -104,15 +105,14 @@ func (a *app) write(ctx context.Context, writer int, targets []Target, rate floa
 }
 
 // ackWithin is the time to wait for an acknowledgment before retrying. lastWithin is how
-// long retries continue after the run has ended.
+// long retries continue after the simulation has ended.
 const (
 	ackWithin  = 2 * time.Second
 	lastWithin = 10 * time.Second
 )
 
-// store retries a publication until JetStream acknowledges it. After ctx is done, it keeps
-// retrying for the duration of lastWithin, so that few publications have an unknown
-// outcome.
+// store retries a publication until JetStream acknowledges it. After ctx is done, store
+// keeps retrying for up to lastWithin, so that few publications have an unknown outcome.
 func (a *app) store(ctx context.Context, to Target, id string, data []byte) {
 	e := event.Event{Client: a.name, Channel: to.FullName(), ID: id}
 	m := &nats.Msg{Subject: "hw.pub." + to.Tenant + "." + to.Channel, Data: data}
@@ -134,14 +134,15 @@ func (a *app) store(ctx context.Context, to Target, id string, data []byte) {
 			a.cfg.RecordEvent(e)
 			return
 		}
-		if !errors.Is(err, context.DeadlineExceeded) { // failed immediately because NATS is unreachable or has no leader
+		if !errors.Is(err, context.DeadlineExceeded) { // the publish failed immediately because NATS is unreachable or has no leader
 			time.Sleep(50 * time.Millisecond)
 		}
 	}
 }
 
-// epoch returns the epoch of the JetStream stream that sent ack. If sequence numbers go
-// backward, the stream was recreated, so epoch refreshes the cached value.
+// epoch returns the cached epoch of the JetStream stream that sent ack. It refreshes the
+// cache if the sequence number has gone backward, which means that the stream was
+// recreated.
 func (a *app) epoch(ack *jetstream.PubAck) string {
 	a.mu.Lock()
 	defer a.mu.Unlock()

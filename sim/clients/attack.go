@@ -8,7 +8,8 @@ import (
 	"hawser/edge/frame"
 )
 
-// repeat calls the step callback at the given interval until it fails or the client stops.
+// repeat calls the "step" callback at the given interval until the callback fails or the
+// client stops.
 func (h *hostile) repeat(every time.Duration, step func() error) error {
 	for h.ctx.Err() == nil {
 		if err := step(); err != nil {
@@ -98,7 +99,7 @@ func (h *hostile) floodFragments(c *conn) error {
 	const burst = 1000
 	part := func(op frame.Opcode) []byte {
 		b := frame.AppendMasked(nil, op, []byte("x"), mask)
-		b[0] &^= 0x80 // clear FIN, RFC 6455 §5.2
+		b[0] &^= 0x80 // clear the FIN bit (RFC 6455 §5.2)
 		return b
 	}
 	if _, err := c.Write(part(frame.Text)); err != nil {

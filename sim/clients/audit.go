@@ -13,9 +13,9 @@ import (
 
 // Audit checks that the session journal recorded the opening and the closing of each
 // connection exactly once. It returns the result as events. It queries the journal because
-// live session events are delivered at most once. Call Audit after all clients have
-// disconnected. Audit retries until the journal is consistent and shows no open
-// connections. It gives up after the given timeout.
+// live session events are delivered at most once and may be lost. Call Audit after all
+// clients have disconnected. Audit retries until the journal is consistent and shows no
+// open connections. It gives up after the given timeout.
 func Audit(ctx context.Context, client *adminclient.Client, within time.Duration) []event.Event {
 	var books *api.Audit
 	var err error

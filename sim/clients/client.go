@@ -29,26 +29,26 @@ type sdkClient struct {
 
 	publishing sync.WaitGroup // tracks the publish goroutine
 	up         atomic.Bool    // whether the application sees the client as connected
-	random     *rand.Rand     // owned by the connect method, then by the publish goroutine
+	random     *rand.Rand     // used only by the connect method, and afterward only by the publish goroutine
 
-	session atomic.Pointer[client.Session] // session at the time of the last recorded event; initially nil
+	session atomic.Pointer[client.Session] // the SDK's session state when the last event was recorded; initially nil
 	latest  atomic.Pointer[socket]         // most recently opened socket
 	inUse   atomic.Pointer[socket]         // socket that currently carries the session
 
 	mu       sync.Mutex
-	entry    string                   // most recently dialed node, which may relay to another node
+	entry    string                   // ID of the most recently dialed node, which may relay the connection to another node
 	channels map[string]*subscription // keyed by channel name
 }
 
 // subscription wraps an SDK subscription. If publications arrive before Subscribe returns,
-// the wrapper buffers their events.
+// it buffers the simulator events that record them.
 type subscription struct {
 	sub   *client.Subscription
 	early []event.Event
 }
 
-// connect creates the client for a slot (a client number), connects the client, and
-// subscribes it to its channels. The returned client is non-nil even if there is an error.
+// connect creates an SDK client with the client number in p, connects it, and subscribes it
+// to its channels. The returned client is non-nil even if there is an error.
 func (c *Config) connect(ctx context.Context, p *slot) (*sdkClient, error) {
 	crowd := p.crowd
 	v := &sdkClient{cfg: c, name: p.name(), crowd: crowd, channels: make(map[string]*subscription), random: c.newRand(clientRandStream, p.number)}
@@ -113,7 +113,7 @@ func (v *sdkClient) subscribe(ctx context.Context, channel string) error {
 	defer v.mu.Unlock()
 	s.sub = sub
 	at, _ := sub.Position()
-	if len(s.early) > 0 { // Position already includes these publications
+	if len(s.early) > 0 { // the subscription's Position already reflects the buffered publications
 		at.Seq = s.early[0].Seq - min(s.early[0].Seq, 1)
 	}
 	v.recordEvent(event.Event{Kind: event.Subscribed, Channel: v.fullName(channel), OK: true, Epoch: at.Incarnation, Seq: at.Seq})
@@ -169,8 +169,8 @@ func (v *sdkClient) recordState(_ context.Context, c client.StateChange) {
 	}
 }
 
-// recordMove records that the client moved to another node, unless the previous event
-// already identified that node.
+// recordMove records an event when the client has moved to another node. It does nothing if
+// the previous event already identified the new node.
 func (v *sdkClient) recordMove(now client.Session) {
 	if before := v.session.Swap(&now); before.Node != now.Node {
 		v.recordEvent(event.Event{Kind: event.Moved, Node: now.Node, Session: now.ID})
@@ -208,8 +208,9 @@ func (v *sdkClient) recordGap(_ context.Context, g client.Gap) error {
 	return nil
 }
 
-// recordDegraded records a "degraded" notification from the current node. While the client
-// is moving, the notification may arrive from the new node before recordMove has run.
+// recordDegraded records a "degraded" notification from the client's current node. While
+// the client is moving to another node, the notification may arrive from the new node
+// before recordMove has run.
 func (v *sdkClient) recordDegraded(_ context.Context, d client.Degraded) {
 	v.recordEvent(event.Event{Kind: event.DegradedNotified, Node: v.sdk.Session().Node, OK: d.On, Text: d.Reason})
 }
@@ -234,11 +235,11 @@ type socket struct {
 	v      *sdkClient
 	to     string
 	once   sync.Once
-	closed atomic.Bool // set after the event is recorded
+	closed atomic.Bool // set after the event for closing this socket has been recorded
 }
 
-// Close implements net.Conn. If the client is still connected, another socket must have
-// replaced this socket, so Close records that the client moved.
+// Close implements net.Conn. If the client is still connected, a new socket must have
+// replaced this one. In that case, Close records that the client moved to another node.
 func (s *socket) Close() error {
 	s.once.Do(func() {
 		s.v.recordEvent(event.Event{Kind: event.SocketClosed, Node: s.to})
@@ -250,7 +251,7 @@ func (s *socket) Close() error {
 	return s.Conn.Close()
 }
 
-// publish sends publications at the client group's rate until ctx is done.
+// publish sends messages at the rate configured for the client's group until ctx is done.
 func (v *sdkClient) publish(ctx context.Context) {
 	v.mu.Lock()
 	channels := slices.Sorted(maps.Keys(v.channels))
@@ -268,7 +269,7 @@ func (v *sdkClient) publish(ctx context.Context) {
 		switch {
 		case err != nil: // the publication may or may not have been stored
 			v.recordEvent(event.Event{Kind: event.Unknown, Channel: v.fullName(channel), ID: id, Text: err.Error()})
-		case v.crowd.History: // the SDK does not return the position
+		case v.crowd.History: // the SDK does not return the publication's position in the history
 			v.recordEvent(event.Event{Kind: event.Acked, Channel: v.fullName(channel), ID: id})
 		}
 	}

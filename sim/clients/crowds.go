@@ -8,8 +8,8 @@ import (
 	"hawser/sim/scenario"
 )
 
-// Tenant returns the tenant of a client group. The crowd argument must point into
-// s.Clients. Client groups alternate between two tenants.
+// Tenant returns the name of the tenant that a client group belongs to. The crowd argument
+// must point into s.Clients. Client groups are assigned to two tenants alternately.
 func Tenant(s *scenario.Scenario, crowd *scenario.ClientGroup) string {
 	return [...]string{"acme", "bolt"}[groupIndex(s, crowd)%2]
 }
@@ -23,8 +23,8 @@ func groupIndex(s *scenario.Scenario, crowd *scenario.ClientGroup) int {
 	panic("clients: crowd does not belong to this scenario")
 }
 
-// Channels returns the channels of a client group. The crowd argument must point into
-// s.Clients. Both tenants use the same channel names.
+// Channels returns the names of the channels that a client group uses. The crowd argument
+// must point into s.Clients. The two simulated tenants use the same channel names.
 func Channels(s *scenario.Scenario, crowd *scenario.ClientGroup) []string {
 	names := make([]string, max(crowd.Channels, 1))
 	for i := range names {
@@ -67,9 +67,9 @@ func channelPrefix(crowd *scenario.ClientGroup) string {
 	return "sim.history"
 }
 
-// Rules returns the channel rules that the client groups of s require. Rules that enable
-// history use the given number of replicas. Their other settings are copied from the first
-// user-defined rule that enables history.
+// Rules returns the channel rules that the client groups of s require. If a rule enables
+// history, it uses the given number of replicas and copies its other settings from the
+// first user-defined rule that enables history.
 func Rules(s *scenario.Scenario, own []config.ChannelRule, replicas int) []config.ChannelRule {
 	kept := config.ChannelRule{}
 	if i := slices.IndexFunc(own, func(r config.ChannelRule) bool { return r.Class == config.History }); i >= 0 {

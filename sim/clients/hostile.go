@@ -19,8 +19,8 @@ import (
 
 // attacks maps each kind of hostile client in scenario.Kinds to a function that implements
 // its behavior on one connection. Each function returns when it has finished or the
-// connection has closed. All of the functions are rate-limited, because a run tests how
-// hawser responds rather than how fast the machine is.
+// connection has closed. All of the functions are rate-limited, because the simulation
+// tests how hawser responds rather than how fast the machine is.
 var attacks = map[string]func(h *hostile, c *conn) error{
 	"never-pong":     (*hostile).ignorePings,
 	"ping-flood":     (*hostile).floodPings,
@@ -33,19 +33,19 @@ var attacks = map[string]func(h *hostile, c *conn) error{
 
 // hostile is a client that misbehaves on a series of connections.
 type hostile struct {
-	ctx     context.Context // lifetime of the client
-	kind    string          // key in the attacks map
+	ctx     context.Context // canceled when the client should stop
+	kind    string          // type of misbehavior; a key in the "attacks" map
 	tenant  string
 	channel string // channel to subscribe to after connecting
 	connect func(ctx context.Context) (net.Conn, error)
-	random  *rand.Rand // owned by the run method
+	random  *rand.Rand // used only by the run method
 
 	tokens []string // up to maxTokens recent resume tokens, newest last
 }
 
 const maxTokens = 8 // forgeToken picks one of the saved tokens at random
 
-// newHostile returns the hostile client for a slot.
+// newHostile returns a hostile client with the client number in p.
 func (c *Config) newHostile(ctx context.Context, p *slot) *hostile {
 	return &hostile{ctx: ctx, kind: p.crowd.Kind, tenant: Tenant(c.Scenario, p.crowd), channel: Channels(c.Scenario, p.crowd)[0],
 		random: c.newRand(clientRandStream, p.number), connect: func(ctx context.Context) (net.Conn, error) {
@@ -70,12 +70,12 @@ func (h *hostile) run() {
 
 func (h *hostile) pause(d time.Duration) { ticks.Sleep(h.ctx, d) } // callers check ctx
 
-// conn is a connection that closes when its client stops. The connectAndSubscribe method
-// starts its reader goroutine.
+// conn is a hostile client's connection. It is closed automatically when the client stops.
+// The connectAndSubscribe method starts a goroutine that reads from it.
 type conn struct {
 	net.Conn
 	stop func() bool
-	read chan struct{} // closed when the reader exits; nil if there is no reader
+	read chan struct{} // closed when the reader goroutine exits; nil if that goroutine was never started
 }
 
 func (h *hostile) dial() (*conn, error) {
@@ -94,8 +94,8 @@ func (c *conn) close() {
 	}
 }
 
-// mask is the masking key. It can be constant because there are no intermediaries to
-// protect. See RFC 6455 §10.3.
+// mask is the WebSocket masking key. It can be constant, because masking protects only
+// intermediaries such as proxies, and the simulation has none. See RFC 6455 §10.3.
 var mask = [4]byte{7, 1, 9, 3}
 
 func (c *conn) send(op frame.Opcode, payload []byte) error {
@@ -111,8 +111,8 @@ const answerWithin = 10 * time.Second
 
 var errRefused = errors.New("clients: refused")
 
-// connectAndSubscribe performs a normal handshake, connects with the given resume token,
-// and subscribes. All later input is discarded.
+// connectAndSubscribe performs a normal WebSocket handshake, connects with the given resume
+// token, and subscribes. It discards everything that the server sends afterward.
 func (h *hostile) connectAndSubscribe(c *conn, resume string) error {
 	if _, err := fmt.Fprintf(c, request, h.tenant); err != nil {
 		return err
@@ -135,14 +135,15 @@ func (h *hostile) connectAndSubscribe(c *conn, resume string) error {
 	}
 	_ = c.SetReadDeadline(time.Time{}) // if this call fails, the next read also fails
 	c.read = make(chan struct{})
-	go func() { // the close method waits for this goroutine
+	go func() { // conn.close waits for this goroutine
 		defer close(c.read)
 		_, _ = io.Copy(io.Discard, in) // returns when the connection closes
 	}()
 	return c.send(frame.Text, fmt.Appendf(nil, `{"id":2,"subscribe":{"channel":%q}}`, h.channel))
 }
 
-// keepToken reads until the connect response arrives and saves its resume token.
+// keepToken reads until the connect response arrives, and saves the resume token from that
+// response.
 func (h *hostile) keepToken(in *bufio.Reader) error {
 	var got []byte
 	for {

@@ -11,14 +11,16 @@ import (
 	"hawser/sim/event"
 )
 
-// queue describes a bounded queue in a node and the metric that reports its size.
+// queue describes one of a node's bounded buffers or tables, and the metric that reports
+// its size.
 type queue struct {
 	metric, name string
 	limit        func(c config.Config) int64
 }
 
-// queues lists the queues whose size is reported by a gauge. The remaining queues reject or
-// drop items when they are full, and they count those items instead.
+// queues lists the bounded buffers and tables whose size a node reports in a gauge. A
+// node's other queues have no such gauge. They count the items that they reject or drop
+// when they are full.
 var queues = []queue{
 	{"hawser_actors_stuck_bytes", "outboxes of blocked sockets (bytes)", func(c config.Config) int64 { return int64(c.Edge.OutboxTotalBytes) }},
 	{"hawser_actors_hot_bytes", "hot buffers (bytes)", func(c config.Config) int64 { return int64(c.Edge.HotTotalBytes) }},
@@ -30,9 +32,9 @@ var queues = []queue{
 	{"hawser_fabric_interests", "the table of NATS channel subscriptions", func(config.Config) int64 { return fabric.DefaultMaxInterests }},
 }
 
-// ReadMetrics converts a node's /metrics output to events that report its connection counts
-// and bounded queues. The queue limits come from c, the node's configuration. ReadMetrics
-// also returns the number of open connections.
+// ReadMetrics converts a node's /metrics output to events that report the node's connection
+// counts and the sizes of its bounded queues. The queue limits come from c, the node's
+// configuration. ReadMetrics also returns the number of open connections.
 func ReadMetrics(r io.Reader, id string, c config.Config) (events []event.Event, open int64, err error) {
 	names := []string{"hawser_actors_opened_total", "hawser_actors_closed_total", "hawser_actors_connections"}
 	for _, q := range queues {

@@ -16,24 +16,26 @@ import (
 	"hawser/sim/scenario"
 )
 
-// Balancer is the address of the simulated load balancer. Clients dial a node's own address
-// only when following a move request.
+// Balancer is the address of the simulated load balancer. Clients dial a node directly only
+// when the server asks them to move to that node.
 const Balancer = "front.sim:80"
 
-// Config connects the workload to a cluster. All fields are required.
+// Config connects the simulated clients and backends to a cluster. All fields are required.
 type Config struct {
 	Scenario *scenario.Scenario
 	Seed     uint64
-	// RecordEvent records an event at the current time.
+	// RecordEvent adds an event to the simulation's log, stamped with the current time.
 	RecordEvent func(event.Event)
-	// Dial connects the named client and returns the node that it reached.
+	// Dial opens a connection for the named client and returns the ID of the node that
+	// accepted it.
 	Dial func(ctx context.Context, client, address string) (conn net.Conn, node string, err error)
-	// NATS connects the named backend to NATS. The connection must survive server restarts.
+	// NATS opens a NATS connection for the named backend. The connection must survive
+	// restarts of the NATS server.
 	NATS func(name string) (*nats.Conn, error)
 }
 
-// Each purpose uses a separate random number stream, so that adding a client does not
-// change other random choices.
+// These constants select independent sequences of random numbers, so that adding a client
+// does not change unrelated random choices.
 const (
 	clientRandStream = iota + 1
 	backoffRandStream
@@ -45,8 +47,8 @@ func (c *Config) newRand(purpose, number int) *rand.Rand {
 	return rand.New(rand.NewPCG(c.Seed, uint64(purpose)<<32+uint64(number)))
 }
 
-// Users holds the clients and backends of a run. Its methods must be called from a single
-// goroutine.
+// Users holds the clients and backends of a simulation. Its methods must be called from a
+// single goroutine.
 type Users struct {
 	cfg     *Config
 	slots   []*slot
@@ -55,16 +57,18 @@ type Users struct {
 	running sync.WaitGroup     // tracks replaceClients and hostile clients
 }
 
-// slot is one client number in a client group. Successive clients may occupy the same slot.
+// slot holds the client that currently has a given client number. If sessions have a
+// limited lifetime, successive clients occupy the same slot.
 type slot struct {
 	number int
 	crowd  *scenario.ClientGroup
-	now    *sdkClient // owned by Connect, then replaceClients, then Close; nil for a hostile client
+	now    *sdkClient // current client, or nil if it is hostile; used by Connect, replaceClients and Close, in that order
 }
 
 func (p *slot) name() string { return fmt.Sprintf("c%d", p.number) }
 
-// New assigns a number to every client in the scenario. It does not connect them.
+// New returns a Users in which every client of the scenario has a number but is not yet
+// connected.
 func New(cfg Config) *Users {
 	u := &Users{cfg: &cfg}
 	for k := range cfg.Scenario.Clients {
@@ -84,10 +88,10 @@ func (u *Users) Names() []string {
 	return names
 }
 
-// Connect connects and subscribes all regular clients, a few at a time. It then starts the
-// hostile clients and begins replacing clients whose sessions have a limited lifetime. It
-// returns an error if any client cannot connect. The caller must call Close even if Connect
-// fails.
+// Connect connects and subscribes all well-behaved clients, a few at a time. It then starts
+// the hostile clients and begins replacing clients whose sessions have a limited lifetime.
+// It returns an error if any client cannot connect. The caller must call Close even if
+// Connect fails.
 func (u *Users) Connect(ctx context.Context) error {
 	const atATime = 32
 	errs := make([]error, atATime)
@@ -121,8 +125,8 @@ func (u *Users) Connect(ctx context.Context) error {
 // leaveWithin is the timeout for closing a client at the end of its session.
 const leaveWithin = 15 * time.Second
 
-// replaceClients repeatedly closes a slot's client after a random lifetime and connects a
-// new client.
+// replaceClients repeatedly closes the client in p after a random lifetime and connects a
+// new client in its place.
 func (u *Users) replaceClients(ctx context.Context, p *slot) {
 	random := u.cfg.newRand(sessionRandStream, p.number)
 	for ticks.Sleep(ctx, time.Duration(random.ExpFloat64()*float64(p.crowd.Session))) {

@@ -17,9 +17,9 @@ func Founders(s *scenario.Scenario) int {
 }
 
 // BaseConfig derives the configuration of simulated nodes from the user's configuration. It
-// omits names, addresses, certificates and keys. The replicas parameter is the replica
-// count for JetStream streams. The adapt callback makes tier-specific changes before the
-// scenario's settings are applied.
+// omits names, addresses, certificates and keys. The "replicas" parameter is the replica
+// count for JetStream streams. The "adapt" callback makes the changes that a simulator tier
+// needs. It runs before the scenario's settings are applied.
 func BaseConfig(s *scenario.Scenario, user config.Config, replicas int, adapt func(*config.Config)) (config.Config, error) {
 	c := config.Default()
 	c.Edge = user.Edge

@@ -21,32 +21,35 @@ import (
 	"hawser/sim/scenario"
 )
 
-// Tier provides the parts of a simulation that differ between tiers.
+// Tier provides the operations that each simulator tier (S1 or S3) implements differently.
 type Tier interface {
-	// NATS opens a connection that bypasses injected faults and survives server restarts.
+	// NATS opens a NATS connection that bypasses injected faults and survives restarts of
+	// the NATS server.
 	NATS(name string) (*nats.Conn, error)
 	// Dial connects a client to a node.
 	Dial(ctx context.Context, client string, n *Node) (net.Conn, error)
 	// Join configures a new node with the given number to join the existing cluster.
 	Join(ctx context.Context, number int) (*Node, error)
-	// Twin starts a second process with the same ID as n and a copy of its disk.
+	// Twin starts a second process that has the node ID of n and a copy of n's disk.
 	Twin(n *Node) (Process, error)
 }
 
-// Config describes one run. Fields are required unless a default is documented.
+// Config describes one simulation run. Fields are required unless a default is documented.
 type Config struct {
 	Tier     Tier
 	Scenario *scenario.Scenario
 	Seed     uint64
 	Log      *event.Log
-	// Verbs holds the tier-specific scenario verbs, which inject network and NATS faults.
+	// Verbs holds the scenario commands that the simulator tier implements itself. These
+	// commands inject network and NATS faults.
 	Verbs map[string]Verb
-	// Transport is used to reach the admin endpoints. It bypasses injected faults.
+	// Transport carries the driver's requests to the admin endpoints. It bypasses injected
+	// faults.
 	Transport http.RoundTripper
-	// Token is the admin token, or "" if none is required.
+	// Token is the credential for the admin API, or "" if none is required.
 	Token string
-	// Attempts is the maximum number of attempts per admin operation. If it is 0, the
-	// adminclient default is used.
+	// Attempts limits how many times each admin operation is tried. If it is 0, the default
+	// of package adminclient applies.
 	Attempts int
 	// ReadyInterval is the interval between readiness checks. MetricsInterval is the interval
 	// between metrics scrapes.
@@ -56,8 +59,8 @@ type Config struct {
 	RestartAfter time.Duration
 	// DeployPause is the downtime of a node during a planned restart.
 	DeployPause time.Duration
-	// The caller closes Settled to end the settle (recovery) period early. If Settled is
-	// nil, the run waits for the full period.
+	// Settled lets the caller cut short the recovery period after the last fault, by
+	// closing the channel. If Settled is nil, the simulation waits for the full period.
 	Settled <-chan struct{}
 }
 
@@ -77,16 +80,16 @@ type Driver struct {
 	loops sync.WaitGroup // tracks healthLoop, ringLoop and leaderLoop
 	exits sync.WaitGroup // tracks awaitExit
 
-	start   time.Time            // when the last client connected; owned by Play
-	twins   map[string][]Process // duplicate node processes, keyed by fault ID; owned by Play
-	backups map[string][]byte    // cluster snapshots by fault ID; owned by Play
+	start   time.Time            // when the clients and backends had all started; accessed only by Play
+	twins   map[string][]Process // processes that duplicate a node, keyed by fault ID; accessed only by Play
+	backups map[string][]byte    // cluster snapshots, keyed by fault ID; accessed only by Play
 
-	eventMu sync.Mutex // keeps events in timestamp order
+	eventMu sync.Mutex // held while recording an event, so that events stay in timestamp order
 
 	mu     sync.Mutex // guards the fields below
-	nodes  []*Node    // all nodes ever added, in order
+	nodes  []*Node    // every node that was ever added to the cluster, oldest first
 	number int        // highest node number assigned
-	leader string     // most recently observed leader
+	leader string     // ID of the node that was most recently seen as the Raft leader
 	random *rand.Rand // used by the load balancer to choose nodes
 	ready  []*Node    // nodes that passed the last readiness check
 }
@@ -96,11 +99,12 @@ var (
 	_ fault.Settling    = (*Driver)(nil)
 )
 
-// balancerRandStream identifies the load balancer's random number stream. Package clients
-// defines the streams for clients.
+// balancerRandStream selects the sequence of random numbers that the load balancer uses.
+// The sequences for simulated clients are defined in package clients.
 const balancerRandStream uint64 = 100 << 32
 
-// New returns a Driver and starts the clock for its events. Canceling ctx ends the run.
+// New returns a Driver and starts the clock that timestamps its events. Canceling ctx ends
+// the simulation.
 func New(ctx context.Context, cfg Config) *Driver {
 	d := &Driver{cfg: cfg, began: time.Now(), twins: make(map[string][]Process), backups: make(map[string][]byte), web: &http.Client{Transport: cfg.Transport},
 		random: rand.New(rand.NewPCG(cfg.Seed, balancerRandStream))}
@@ -126,7 +130,7 @@ func (d *Driver) Open() error {
 // NATSConn returns the driver's own NATS connection.
 func (d *Driver) NATSConn() *nats.Conn { return d.nats }
 
-// Close stops monitoring and then stops the nodes one at a time. It calls the given
+// Close stops monitoring and then stops the nodes one at a time, by calling the given
 // callback for each process. The callback must wait for the process to exit. If the
 // callback is nil, the processes are killed and no events are recorded.
 func (d *Driver) Close(end func(Process) error) error {
@@ -227,7 +231,7 @@ func (d *Driver) HitClients(f *fault.Fault) (names []string) {
 func (d *Driver) Play() error {
 	ctx, cancel := context.WithTimeout(d.ctx, ReadyTimeout)
 	defer cancel()
-	ticks.Sleep(ctx, d.cfg.ReadyInterval) // wait for a readiness check
+	ticks.Sleep(ctx, d.cfg.ReadyInterval) // give the driver time to run a readiness check
 	err := context.Cause(ctx)
 	if err == nil {
 		err = d.users.Connect(ctx)
@@ -308,7 +312,7 @@ func (d *Driver) Admin() *adminclient.Client {
 		}
 	}
 	if len(up) == 0 {
-		up = all // let the request fail as it would for an operator
+		up = all // no node is running, so let the request fail as it would for an operator
 	}
 	return d.adminOf(up, d.cfg.Attempts)
 }
@@ -316,7 +320,7 @@ func (d *Driver) Admin() *adminclient.Client {
 func (d *Driver) adminOf(urls []string, attempts int) *adminclient.Client {
 	c, err := adminclient.New(adminclient.Config{URLs: urls, HTTP: d.web, Token: d.cfg.Token, Attempts: attempts})
 	if err != nil {
-		panic(fmt.Sprintf("driver: %v", err)) // invalid addresses are a bug in the tier
+		panic(fmt.Sprintf("driver: %v", err)) // an invalid address is a bug in the Tier implementation
 	}
 	return c
 }

@@ -12,8 +12,8 @@ import (
 	"hawser/sim/fault"
 )
 
-// The scenario verbs in this file cause a node name, an incarnation or a ring version to be
-// reused.
+// The scenario commands in this file make the cluster reuse an identifier: a node name, a
+// node's incarnation number or a version of the placement ring.
 
 // Replace crashes a node and removes it from the cluster. The node then rejoins with the
 // same name and address but an empty disk.
@@ -39,8 +39,8 @@ func (d *Driver) Replace(ctx context.Context, f *fault.Fault) error {
 	})
 }
 
-// awaitRemoved retries the removal of a dead node until the cluster has evicted it. It
-// reports whether the removal succeeded.
+// awaitRemoved retries the removal of a dead node until the cluster has evicted the node.
+// It reports whether the removal succeeded.
 func (d *Driver) awaitRemoved(ctx context.Context, n *Node) bool {
 	ctx, cancel := context.WithTimeout(ctx, ReadyTimeout)
 	defer cancel()

@@ -15,20 +15,21 @@ import (
 type Machine interface {
 	// Start starts a node from the current disk contents. It does not wait for readiness.
 	Start() (Process, error)
-	// Crash kills the process. The disk parameter specifies the resulting state of the
-	// disk, using the same values as the "crash" verb in a scenario. If power is true, the
-	// machine does not send any packets until the next call to Start.
+	// Crash kills the node's process. The "disk" parameter specifies the state in which the
+	// disk is left, using the same values as the "crash" command in a scenario. If power is
+	// true, the machine does not send any packets until the next call to Start.
 	Crash(power bool, disk string) error
 	// Pause suspends the process until Resume, like SIGSTOP.
 	Pause() error
 	Resume() error
 }
 
-// Process is a single run of a node.
+// Process is a single execution of a node, from startup to exit.
 type Process interface {
 	// Exited returns a channel that is closed when the process exits.
 	Exited() <-chan struct{}
-	// Result describes how the process exited. It is valid after Exited is closed.
+	// Result describes how the process exited. Call it only after the channel returned by
+	// Exited is closed.
 	Result() (ok bool, text string)
 	// Ready returns "" if the node is ready. Otherwise it returns the reason that /readyz
 	// reports.
@@ -41,29 +42,29 @@ type Process interface {
 
 // Node is a cluster member. Its ID, disk and addresses are preserved across restarts.
 type Node struct {
-	// Immutable after Driver.Start, except that Replace changes the join settings in
-	// Config.
+	// Immutable after Driver.Start, with one exception: Driver.Replace changes the settings
+	// in Config that the node uses to join the cluster.
 	ID          string
-	Edge, Admin string // client and admin addresses
+	Edge, Admin string // addresses of the client endpoint and the admin endpoint
 	Config      config.Config
 	Machine     Machine
 
 	mu     sync.Mutex // guards the fields below
-	run    *run       // current or most recent run; nil before the first start and while starting
+	run    *run       // current or most recent process; nil before the first start and while starting
 	up     bool
 	paused bool
 	starts int64
 }
 
-// run tracks a process and how the driver stopped it.
+// run tracks one process of a node and records how the driver stopped that process.
 type run struct {
 	process Process
-	ending  bool          // shutdown was requested; guarded by Node.mu
+	ending  bool          // true if a shutdown was requested; guarded by Node.mu
 	crashed bool          // guarded by Node.mu
-	over    chan struct{} // closed after the exit has been recorded
+	over    chan struct{} // closed after the driver has recorded that the process exited
 }
 
-// Up reports whether the node's process is alive, even if it is paused.
+// Up reports whether the node's process is alive. A paused process counts as alive.
 func (n *Node) Up() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -105,9 +106,9 @@ func (d *Driver) Launch(n *Node) error {
 	return nil
 }
 
-// awaitExit waits for a process to exit and records the exit, unless it was an injected
-// crash. If the exit was unexpected, awaitExit restarts the node, as a service manager
-// would.
+// awaitExit waits for a process to exit and records an event, unless the driver itself
+// crashed the process. If the exit was unexpected, awaitExit restarts the node, as a
+// service manager would.
 func (d *Driver) awaitExit(n *Node, r *run) {
 	<-r.process.Exited()
 	n.mu.Lock()
@@ -133,7 +134,7 @@ const stopGrace = 15 * time.Second
 
 // stopNode terminates a node gracefully and waits for it to exit. It returns false if the
 // node was already down or crashed in the meantime. It kills a node that takes too long to
-// exit. The checkers then decide whether the delay violates a guarantee.
+// exit. Package check later decides whether the delay violated a guarantee.
 func (d *Driver) stopNode(ctx context.Context, n *Node) (bool, error) {
 	n.mu.Lock()
 	r := n.run
@@ -184,9 +185,9 @@ func (d *Driver) AwaitReady(ctx context.Context, n *Node) error {
 	}
 }
 
-// launchAndWait launches a node and waits until it is ready. If the node does not become
-// ready, launchAndWait only records a note. The checkers decide whether the failure
-// violates a guarantee.
+// launchAndWait launches a node and waits until the node is ready. If the node does not
+// become ready, launchAndWait only records a Note event. Package check later decides
+// whether the failure violated a guarantee.
 func (d *Driver) launchAndWait(ctx context.Context, n *Node) error {
 	if err := d.Launch(n); err != nil {
 		return err

@@ -16,13 +16,14 @@ import (
 	"hawser/sim/fault"
 )
 
-// Verb implements one verb of the scenario language. Begin returns when the action is
+// Verb implements one command of the scenario language. Begin returns when the action is
 // complete or the fault is in effect. End reverts the action and may be nil.
 type Verb struct {
 	Begin, End func(ctx context.Context, f *fault.Fault) error
 }
 
-// allVerbs merges the tier-specific verbs with the verbs common to both tiers.
+// allVerbs merges the scenario commands of one simulator tier with those that tiers S1 and
+// S3 share.
 func (d *Driver) allVerbs(tier map[string]Verb) map[string]Verb {
 	all := map[string]Verb{
 		"crash":        {d.crash, d.revive},
@@ -41,7 +42,7 @@ func (d *Driver) allVerbs(tier map[string]Verb) map[string]Verb {
 	return all
 }
 
-// Can reports whether the driver supports a verb.
+// Can reports whether the driver supports the given scenario command.
 func (d *Driver) Can(verb string) bool { return d.verbs[verb].Begin != nil }
 
 // Begin implements fault.World.
@@ -79,7 +80,7 @@ func (d *Driver) withNode(id string, do func(n *Node) error) error {
 	return fmt.Errorf("driver: there is no node %q", id)
 }
 
-// Verbs that act on machines.
+// Scenario commands that act on machines.
 
 func (d *Driver) crash(_ context.Context, f *fault.Fault) error {
 	return d.Each(f, func(n *Node) error { return d.crashNode(n, f.Value("power") > 0, f.Word("disk")) })
@@ -126,8 +127,8 @@ func (d *Driver) resumeNodes(_ context.Context, f *fault.Fault) error {
 	})
 }
 
-// beginTwin starts a second process for each affected node, as if its machine had been
-// cloned.
+// beginTwin starts a second process for each affected node, as if the node's machine had
+// been cloned.
 func (d *Driver) beginTwin(_ context.Context, f *fault.Fault) error {
 	return d.Each(f, func(n *Node) error {
 		twin, err := d.cfg.Tier.Twin(n)
@@ -209,14 +210,15 @@ func (d *Driver) leave(ctx context.Context, f *fault.Fault) error {
 // purgeWithin is the timeout for deleting the history streams.
 const purgeWithin = 20 * time.Second
 
-// purgeStream deletes the history streams, which the leader then recreates.
+// purgeStream deletes the JetStream streams that store channel history. The cluster's
+// leader then recreates them.
 func (d *Driver) purgeStream(ctx context.Context, _ *fault.Fault) error {
 	ctx, cancel := context.WithTimeout(ctx, purgeWithin)
 	defer cancel()
 	return clients.DeleteHistory(ctx, d.nats)
 }
 
-// Verbs that perform admin operations.
+// Scenario commands that perform admin operations.
 
 func (d *Driver) drain(ctx context.Context, f *fault.Fault) error {
 	return d.operateEach(f, "drain", func(c *adminclient.Client, id string) (*api.Outcome, error) {
@@ -241,7 +243,7 @@ func (d *Driver) rebalance(ctx context.Context, f *fault.Fault) error {
 		}
 		outcome, err := c.StartRebalance(ctx, api.StartRebalance{})
 		if err == nil {
-			outcome.Version = 0 // a rebalance does not create a new ring version
+			outcome.Version = 0 // a rebalance does not create a new version of the placement ring
 		}
 		return outcome, err
 	})
@@ -256,7 +258,7 @@ func (d *Driver) operateEach(f *fault.Fault, what string, ask func(c *adminclien
 }
 
 // sendAdminRequest sends an admin request to any available node and records the result. A
-// rejected or failed request is recorded as an event and does not fail the run.
+// rejected or failed request is recorded as an event and does not fail the simulation.
 func (d *Driver) sendAdminRequest(f *fault.Fault, what string, ask func(c *adminclient.Client) (*api.Outcome, error)) {
 	id := f.ID + " " + what
 	d.RecordEvent(event.Event{Kind: event.AdminInvoked, ID: id, Text: what})

@@ -20,10 +20,10 @@ import (
 	"hawser/sim/event"
 )
 
-// healthLoop polls node readiness, updates the balancer and records readiness changes. It
-// also scrapes metrics periodically.
+// healthLoop polls the readiness of each node, records any changes, and updates the load
+// balancer's list of ready nodes. It also scrapes metrics periodically.
 func (d *Driver) healthLoop() {
-	before := make(map[Process]bool) // readiness at the previous check
+	before := make(map[Process]bool) // whether each process was ready at the previous check
 	for n := 0; ; n++ {
 		nodes := d.All()
 		processes, whys := make([]Process, len(nodes)), make([]string, len(nodes))
@@ -43,7 +43,7 @@ func (d *Driver) healthLoop() {
 				group.Go(func() { // a slow node must not delay the others
 					whys[i] = processes[i].Ready()
 					if n%int(d.cfg.MetricsInterval/d.cfg.ReadyInterval) == 0 {
-						_, _ = d.recordMetrics(node) // retried at the next interval
+						_, _ = d.recordMetrics(node) // a failed scrape is retried at the next interval
 					}
 				})
 			}
@@ -98,7 +98,8 @@ func (d *Driver) recordMetrics(n *Node) (open int64, err error) {
 const closeGrace = time.Minute
 
 // recordFinalCounts runs after all clients have disconnected. It records each node's
-// counters and remaining connections, and the result of a journal audit.
+// counters and the number of connections still open on the node. It also audits the session
+// journal and records the result.
 func (d *Driver) recordFinalCounts() {
 	for _, n := range d.All() {
 		if n.activeProcess() == nil {
@@ -118,8 +119,9 @@ func (d *Driver) recordFinalCounts() {
 	}
 }
 
-// watchProcess starts the goroutines that monitor a process's ring version and leadership.
-// They run until the process exits.
+// watchProcess starts the goroutines that monitor which version of the placement ring a
+// process uses and whether the process is the Raft leader. The goroutines run until the
+// process exits.
 func (d *Driver) watchProcess(n *Node, p Process) {
 	ctx, cancel := context.WithCancel(d.ctx)
 	d.loops.Go(func() {
@@ -141,9 +143,9 @@ const (
 )
 
 // ringLoop records each version of the placement ring that a node adopts. It also records
-// the evictions that appear in those versions.
+// any node evictions that those versions show.
 func (d *Driver) ringLoop(ctx context.Context, n *Node, c *adminclient.Client) {
-	down := make(map[string]uint64) // incarnation numbers, keyed by node ID
+	down := make(map[string]uint64) // latest incarnation of each node that was seen as down, keyed by node ID
 	for from := uint64(0); ctx.Err() == nil; {
 		once, done := context.WithTimeout(ctx, pollFor+10*time.Second)
 		update, err := c.RingUpdate(once, from, pollFor)
@@ -167,11 +169,11 @@ func (d *Driver) ringLoop(ctx context.Context, n *Node, c *adminclient.Client) {
 	}
 }
 
-// leaderLoop records when a node becomes leader or loses its leader. Each "leader" or
-// "reset" event from the admin endpoint triggers a check, which reads the term from the
-// Raft statistics.
+// leaderLoop records an event when a node becomes the Raft leader or no longer has a
+// leader. It checks the node's state whenever the admin endpoint sends a "leader" or
+// "reset" event. Each check reads the term from the Raft statistics.
 func (d *Driver) leaderLoop(ctx context.Context, n *Node, c *adminclient.Client) {
-	var led uint64 // this node's most recent term as leader
+	var led uint64 // most recent Raft term in which this node was the leader
 	last := ""     // ID of the last event
 	take := func(e api.Event) error {
 		var change api.LeaderEvent
@@ -202,23 +204,24 @@ func (d *Driver) leaderLoop(ctx context.Context, n *Node, c *adminclient.Client)
 		return nil
 	}
 	for ctx.Err() == nil {
-		_ = c.Events(ctx, last, take)    // always returns an error
+		_ = c.Events(ctx, last, take)    // Events always returns an error, and the loop retries
 		ticks.Sleep(ctx, pollRetryDelay) // the loop condition checks ctx
 	}
 }
 
-// leaderTerm returns the node's current term if it is the leader, and 0 otherwise.
+// leaderTerm returns the current Raft term if the node is the leader, and 0 otherwise.
 func leaderTerm(ctx context.Context, c *adminclient.Client) (term uint64, err error) {
 	for {
 		stats, err := c.RaftStats(ctx)
 		if refused := (*api.Error)(nil); errors.As(err, &refused) {
-			return 0, nil // not a Raft member
+			return 0, nil // the node is not a Raft member
 		}
 		if err != nil || stats.Stats["state"] != "Leader" {
 			return 0, err
 		}
-		// Raft reads the state before the term, so the two values may be inconsistent.
-		// Repeat the request until two responses report the same term.
+		// The Raft library reads the node's state and its term at different moments, so the
+		// two values may be inconsistent. Repeat the request until two responses report the
+		// same term.
 		before := term
 		if term, err = strconv.ParseUint(stats.Stats["term"], 10, 64); err != nil || term == before {
 			return term, err

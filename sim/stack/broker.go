@@ -12,8 +12,9 @@ import (
 	"hawser/sim/stack/network"
 )
 
-// broker is a standalone NATS server with JetStream on its own host. NATS clusters are
-// tested in tier S3, because their routes cannot use the simulated network.
+// broker is a standalone NATS server with JetStream that runs on its own simulated host.
+// NATS clusters are tested only in simulator tier S3, because connections between NATS
+// servers cannot use the simulated network.
 type broker struct {
 	host *network.Host
 	dir  string // JetStream storage directory, preserved across restarts
@@ -23,14 +24,15 @@ type broker struct {
 	accepting sync.WaitGroup
 }
 
-// brokerPort is the broker's client port.
+// brokerPort is the port on which the NATS server accepts clients.
 const brokerPort = "4222"
 
 func (b *broker) address() string { return net.JoinHostPort(b.host.IP(), brokerPort) }
 
 func (b *broker) url() string { return "nats://" + b.address() }
 
-// start starts the server and passes it the connections accepted on the simulated network.
+// start launches the NATS server and passes it the connections accepted on the simulated
+// network.
 func (b *broker) start() error {
 	var err error
 	b.server, err = server.NewServer(&server.Options{ServerName: "nats", DontListen: true, NoSigs: true, NoLog: true,

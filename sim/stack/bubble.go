@@ -17,9 +17,8 @@ import (
 // inBubble calls f in virtual time and waits for every goroutine that f started. If the
 // goroutines deadlock, the process panics and prints their stacks.
 //
-// Package synctest requires a *testing.T, so inBubble runs a synthetic test even when it is
-// not running under "go test". This is the only code that depends on the internals of
-// package testing.
+// Package synctest requires a *testing.T, so inBubble runs a synthetic test even outside
+// "go test". This is the only code that depends on the internals of package testing.
 func inBubble(f func()) (err error) {
 	null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
 	if err != nil {
@@ -45,7 +44,7 @@ func inBubble(f func()) (err error) {
 			return err
 		}
 	}
-	for _, name := range []string{"test.testlogfile", "test.bench"} { // may be set by an enclosing go test
+	for _, name := range []string{"test.testlogfile", "test.bench"} { // these flags may have been set if the program runs under "go test"
 		f := flag.Lookup(name)
 		value := f.Value.String()
 		defer func() { err = errors.Join(err, f.Value.Set(value)) }()
@@ -59,9 +58,9 @@ func inBubble(f func()) (err error) {
 	return nil
 }
 
-// ageClock is the channel that stops nats-server's access time service. The original
-// channel is created at program start, outside the synctest bubble, and virtual time cannot
-// advance while a goroutine waits on such a channel.
+// ageClock is the channel that stops nats-server's access time service. nats-server creates
+// this channel at program start, outside the synctest bubble. Virtual time cannot advance
+// while a goroutine waits on a channel from outside the bubble.
 //
 //go:linkname ageClock github.com/nats-io/nats-server/v2/server/ats.done
 var ageClock chan struct{}

@@ -13,7 +13,8 @@ const (
 	peerPort  = ":8070"
 )
 
-// adminToken is the admin token, and adminEntry is the matching entry in admin.tokens.
+// adminToken is the credential that the simulator sends to the admin API. adminEntry is the
+// matching entry in the admin.tokens setting.
 const (
 	adminToken = "a token of simulated operators"
 	adminEntry = "sim:admin:8869f5c9fb4ad4de5811ea62a03c87206bbd85cbbb707c0fc47c9e71582f4312"
@@ -27,11 +28,12 @@ func (w *world) baseConfig(user config.Config) (config.Config, error) {
 		c.Edge.Listen, c.Admin.Listen, c.Cluster.Listen = "127.0.0.1"+edgePort, "127.0.0.1"+adminPort, "127.0.0.1"+peerPort
 		c.Edge.Engine, c.Edge.Shards = "goroutine", 2
 		c.NATS.URL, c.NATS.DataConnections = w.broker.url(), 1
-		c.Admin.Tokens = []string{adminEntry} // required because requests do not come from loopback
+		c.Admin.Tokens = []string{adminEntry} // a token is required because admin requests do not come from a loopback address
 	})
 }
 
-// link returns the scenario's baseline conditions between two hosts.
+// link returns the baseline network conditions that the scenario specifies between two
+// hosts.
 func (w *world) link(from, to string) network.Link {
 	var l network.Link
 	for _, s := range w.scenario.Links {

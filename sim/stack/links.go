@@ -37,7 +37,7 @@ func (w *world) verbs() map[string]driver.Verb {
 	}
 }
 
-// impair degrades or cuts the links between the two sides of a fault.
+// impair degrades or cuts the links between the two groups of hosts that a fault specifies.
 func (w *world) impair(_ context.Context, f *fault.Fault) error {
 	s := &impairment{fault: f, from: w.resolveHosts(f.Nodes), to: w.resolveHosts(f.Others), both: !f.OneWay, cut: f.Verb == "cut"}
 	switch f.Verb {
@@ -67,7 +67,7 @@ func (w *world) repair(_ context.Context, f *fault.Fault) error {
 	return nil
 }
 
-// resolveHosts expands one side of a fault to host names.
+// resolveHosts expands a group of hosts in a fault to individual host names.
 func (w *world) resolveHosts(names []string) (all []string) {
 	for _, name := range names {
 		if name != "clients" {
@@ -79,7 +79,8 @@ func (w *world) resolveHosts(names []string) (all []string) {
 	return all
 }
 
-// updateLinks updates all links between the two sides of a fault after it begins or ends.
+// updateLinks reconfigures all links that a fault affects. It is called after the fault
+// begins or ends.
 func (w *world) updateLinks(s *impairment) {
 	for _, a := range s.from {
 		for _, b := range s.to {
@@ -89,7 +90,7 @@ func (w *world) updateLinks(s *impairment) {
 	}
 }
 
-// setLink configures a link from its baseline and all active faults.
+// setLink configures a link by combining its baseline conditions with all active faults.
 func (w *world) setLink(from, to string) {
 	l, cut := w.link(from, to), false
 	for _, s := range w.impaired {

@@ -16,7 +16,7 @@ import (
 // messageLoss silently drops publications on their way from NATS to a node. This simulates
 // the messages that NATS drops for a slow consumer.
 type messageLoss struct {
-	broker string        // host:port; other connections are unaffected
+	broker string        // host:port of the NATS server; connections to other addresses are unaffected
 	on     bool          // whether the scenario includes message loss
 	share  atomic.Uint64 // loss rate in parts per million
 	mu     sync.Mutex
@@ -123,8 +123,8 @@ func payloadLen(line []byte) int {
 	return n + len("\r\n")
 }
 
-// isLive reports whether a NATS protocol line is the start of a publication for
-// subscribers.
+// isLive reports whether a NATS protocol line starts a message that carries a publication
+// for a channel's subscribers.
 func isLive(line []byte) bool {
 	_, subject, _ := bytes.Cut(line, []byte(" "))
 	return bytes.HasPrefix(subject, []byte("hw.live.")) || bytes.HasPrefix(subject, []byte("hw.fire."))

@@ -24,7 +24,7 @@ type machine struct {
 	// Immutable after the first Start.
 	w      *world
 	host   *network.Host
-	disk   string         // parent of the data directories; each crash creates a new data directory
+	disk   string         // directory that contains the node's data directories, of which each crash creates a new one
 	config *config.Config // node configuration, except for the data directory
 	loss   *messageLoss
 
@@ -33,8 +33,8 @@ type machine struct {
 	process *process // current or most recent process
 }
 
-// lossRandStream identifies the random number stream for message loss. Package clients
-// defines the streams for clients.
+// lossRandStream selects the sequence of random numbers that decides which messages are
+// lost. The sequences for simulated clients are defined in package clients.
 const lossRandStream uint64 = 101 << 32
 
 // newMachine creates a machine with the given host name.
@@ -46,7 +46,8 @@ func (w *world) newMachine(host string, number int, cfg *config.Config) *machine
 	return &machine{w: w, host: w.net.Host(host), disk: filepath.Join(w.dir, host), config: cfg, loss: loss}
 }
 
-// process is a single run of a node. It implements driver.Process.
+// process is a single execution of a node, from startup to exit. It implements
+// driver.Process.
 type process struct {
 	host *network.Host
 	node *node.Node
@@ -95,8 +96,8 @@ func (m *machine) Start() (driver.Process, error) {
 }
 
 // Crash implements driver.Machine. After a crash, the old process cannot affect the network
-// or the next process's disk. The crash happens while all goroutines are blocked, so it
-// never interrupts a write. bbolt and JetStream have their own tests for torn writes.
+// or the disk of the next process. The crash happens while all goroutines are blocked, so
+// it never interrupts a write. bbolt and JetStream have their own tests for torn writes.
 func (m *machine) Crash(power bool, disk string) error {
 	synctest.Wait()
 	if power {
@@ -136,9 +137,10 @@ func (w *world) Twin(n *driver.Node) (driver.Process, error) {
 	return twin.Start()
 }
 
-// prepareDisk prepares the disk for the next process. The disk parameter selects one of
-// four states: unchanged, empty, missing the unsynced ring cache, or restored from a
-// backup. The backup is taken when the previous process starts.
+// prepareDisk sets up the data directory for the node's next process. The "disk" parameter
+// selects one of four states: unchanged, empty, missing the cached placement ring (which is
+// not synced), or restored from a backup. The backup is taken when the previous process
+// starts.
 func (m *machine) prepareDisk(before, disk string) error {
 	switch disk {
 	case "empty":
@@ -155,7 +157,8 @@ func (m *machine) prepareDisk(before, disk string) error {
 	return nil
 }
 
-// backup is the suffix of a data directory's backup copy.
+// backup is the suffix that is added to a data directory's name to form the name of its
+// copy.
 const backup = ".backup"
 
 // listenOn returns a listen function for a node. As with real sockets, writes to a client
@@ -200,7 +203,7 @@ func (p *process) Kill() error {
 	return p.wait()
 }
 
-// crash stops the goroutines of a process whose sockets have already been closed.
+// crash stops the goroutines of a node whose sockets have already been closed.
 func (p *process) crash() {
 	p.stop(errCrashed)
 	p.node.Kill()
@@ -216,7 +219,7 @@ func (p *process) wait() error {
 	}
 }
 
-// endProcess stops a node at the end of a run, as part of a full cluster shutdown.
+// endProcess stops a node at the end of a simulation, as part of a full cluster shutdown.
 func endProcess(p driver.Process) error {
 	p.(*process).stop(node.ErrAllStop)
 	return p.(*process).wait()

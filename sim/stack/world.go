@@ -25,7 +25,7 @@ import (
 
 // world implements driver.Tier for a cluster in a synctest bubble.
 type world struct {
-	// Immutable after run has begun.
+	// Immutable once the run method has started.
 	scenario *scenario.Scenario
 	seed     uint64
 	base     config.Config // configuration shared by all nodes
@@ -34,18 +34,19 @@ type world struct {
 	broker   *broker
 	driver   *driver.Driver
 
-	// Owned by fault.Drive.
+	// Accessed only by the goroutine that runs fault.Drive.
 	impaired []*impairment
 	outages  int // number of active NATS outages
 }
 
 var _ driver.Tier = (*world)(nil)
 
-// Run runs a scenario in virtual time. cfg is the node configuration; Run overrides the
-// machine-specific settings and the channel rules. Run must not be called concurrently or
-// from inside a synctest bubble.
+// Run executes a scenario in virtual time. cfg is the node configuration. Its
+// machine-specific settings and its channel rules are overridden. Run must not be called
+// concurrently or from inside a synctest bubble.
 //
-// An error indicates that the run is invalid, not that the cluster violated a guarantee.
+// An error indicates that the simulation is invalid, not that the cluster violated a
+// guarantee.
 func Run(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log) error {
 	dir, err := os.MkdirTemp(memoryDir(), "hawser-sim-")
 	if err != nil {
@@ -58,15 +59,15 @@ func Run(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Conf
 	err = inBubble(func() {
 		inside, cancel := context.WithCancelCause(context.Background())
 		defer cancel(nil)
-		go haltLoop(inside, func() { cancel(context.Cause(ctx)) }, &halt) // exits when the inner context is canceled
+		go haltLoop(inside, func() { cancel(context.Cause(ctx)) }, &halt) // exits when the context inside the synctest bubble is canceled
 		w := &world{scenario: s, seed: seed, net: network.New(seed), dir: dir}
 		failed = w.run(inside, cfg, log)
 	})
 	return errors.Join(err, failed)
 }
 
-// haltLoop polls the halt flag and cancels the run when the flag is set. Waiting directly
-// on a context created outside the synctest bubble would stop virtual time.
+// haltLoop polls the "halt" flag and cancels the simulation when the flag is set. Waiting
+// directly on a context created outside the synctest bubble would stop virtual time.
 func haltLoop(ctx context.Context, cancel func(), halt *atomic.Bool) {
 	ticker := time.NewTicker(10 * time.Second)
 	defer ticker.Stop()
@@ -146,8 +147,8 @@ func (w *world) startCluster(ctx context.Context) error {
 	return w.driver.Start(others...)
 }
 
-// skipJitter disables the jitter detector unless the scenario can inject jitter. The
-// detector's echo messages would otherwise dominate the traffic.
+// skipJitter disables the nodes' jitter detector unless the scenario can inject jitter.
+// Otherwise, the detector's echo messages would make up most of the traffic.
 func (w *world) skipJitter(ctx context.Context) error {
 	if w.scenario.Random != nil || slices.ContainsFunc(w.scenario.Steps, func(s scenario.Step) bool { return s.Verb == "ragged" }) {
 		return nil
@@ -211,7 +212,7 @@ func (w *world) logOf(id string) *slog.Logger {
 	return slog.New(slog.NewJSONHandler(lineWriter(func(line []byte) { w.driver.ReadLog(id, line) }), &slog.HandlerOptions{Level: slog.LevelWarn,
 		ReplaceAttr: func(groups []string, a slog.Attr) slog.Attr {
 			if len(groups) == 0 && a.Key == slog.TimeKey {
-				return slog.Attr{} // the event has its own timestamp
+				return slog.Attr{} // omit the log record's time, because the simulator event has its own
 			}
 			return a
 		}}))

@@ -13,15 +13,15 @@ import (
 	"hawser/tests/testkit"
 )
 
-// builds lists the build directories that removeBuilds deletes.
+// builds lists the temporary directories that removeBuilds deletes after the tests.
 var builds struct {
 	sync.Mutex
 	dirs []string
 }
 
 // There are two builds of hawser. Most tests use a build with the same flags as the test
-// binary, so that -race covers both the test and the server. Load tests always use the
-// plain build, which matches production.
+// binary, so that -race covers both the test and the server. Load tests always use a build
+// without the race detector, as in production.
 var (
 	plainBuild = sync.OnceValues(func() (string, error) { return build() })
 	raceBuild  = sync.OnceValues(func() (string, error) { return build(append(compilerFlags(), "-race")...) })
@@ -98,8 +98,9 @@ func compile(tree, pkg string, flags ...string) (string, error) {
 	return path, nil
 }
 
-// TouchSources stats every file in the repository. The go test cache tracks only the files
-// that a test accesses, so without this call, a cached pass could hide a change to hawser.
+// TouchSources calls stat on every file in the repository. The go test cache tracks only
+// the files that a test accesses. Without this call, go test could report a cached success
+// even though hawser's source code has changed.
 func TouchSources() error {
 	return WalkFiles(func(name string) error {
 		_, err := os.Stat(FromRoot(name))

@@ -18,8 +18,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// ClusterConfig is the default hawser.yml for cluster nodes. All channels have history
-// except those that match fire.>.
+// ClusterConfig is the default hawser.yml for cluster nodes. All channels have history,
+// except those that match the pattern "fire.>".
 const ClusterConfig = `
 auth: {allow_anonymous: true, resume_secret: "` + Secret + `"}
 edge: {accept_rate: 0}
@@ -28,18 +28,18 @@ channels:
   - {pattern: ">", subscribe: allow, publish: allow, publish_to: channel, class: history}
 `
 
-// EvictionErrors lists the ERROR messages expected during an eviction, from both the
-// cluster and the evicted node.
+// EvictionErrors lists the ERROR log messages that are expected when a node is evicted.
+// They come from the evicted node and from the rest of the cluster.
 var EvictionErrors = []string{
 	"cluster event",
 	"evicted while running; the node keeps its connections and registers again",
 	"other nodes recorded this node's connections as lost; the journal will be corrected after this node rejoins the cluster",
-	// Released versions log the last two messages with this wording.
+	// Earlier releases use the following wording for the two messages above.
 	"evicted while running; clients are told to reconnect",
 	"others hold this incarnation of the node for dead; its connections are not accounted for any more",
 }
 
-// DrainTime is the timeout for a node to drain.
+// DrainTime is how long tests wait for a node to drain its connections.
 const DrainTime = 3 * time.Minute
 
 // Cluster is a group of nodes behind a load balancer. The nodes are killed when the test
@@ -49,20 +49,20 @@ type Cluster struct {
 	NATS   *NATSServer
 	Front  *RoundRobin
 	config ClusterSetup
-	Secret string // join token
+	Secret string // token that nodes need in order to join the cluster
 	Nodes  []*Node
-	Guard  func(net.Conn) net.Conn // optional function that wraps each client connection of a Crowd
+	Guard  func(net.Conn) net.Conn // if set, wraps the connection of each client that Gather creates
 }
 
 // ClusterSetup configures a Cluster.
 type ClusterSetup struct {
 	Nodes  int
-	Voters int      // default 3
+	Voters int      // number of Raft voters; the default is 3
 	Args   []string // extra arguments for every node
-	Errors []string // ERROR messages that the test expects
-	plain  bool     // use the build without the race detector
-	Config string   // hawser.yml of every node; default ClusterConfig
-	URL    string   // NATS URL; by default, a new server is started
+	Errors []string // ERROR log messages that the test expects
+	plain  bool     // if true, run the hawser binary built without the race detector
+	Config string   // contents of hawser.yml for every node; the default is ClusterConfig
+	URL    string   // NATS URL; if empty, a new NATS server is started
 	// Own returns extra arguments for node n. If Own is set, the harness does not start a
 	// separate NATS server, so the nodes embed NATS unless their arguments specify
 	// otherwise.
@@ -74,7 +74,7 @@ type ClusterSetup struct {
 type Node struct {
 	*Process        // current or most recent process
 	ID       string // n1, n2, …
-	Host     string // dedicated loopback address
+	Host     string // loopback address reserved for this node
 	Dir      string
 	Join     []string
 	Peer     string // host:port that other nodes connect to; set by Serve
@@ -143,7 +143,7 @@ func (c *Cluster) Launch(n *Node, edge, admin, peer string) {
 	n.Process = Launch(c.T, Setup{Config: c.config.Config, DataDir: n.Dir, Plain: c.config.plain, Errors: c.config.Errors,
 		Args: append(args, c.config.Args...)})
 	process := n.Process
-	c.T.Cleanup(func() { // runs before the process's own cleanup, which would drain the node
+	c.T.Cleanup(func() { // runs before the cleanup registered by the Process, which would drain the node
 		if !process.Gone() {
 			process.Kill()
 		}
@@ -154,7 +154,7 @@ func (c *Cluster) Launch(n *Node, edge, admin, peer string) {
 func (c *Cluster) Serve(n *Node) {
 	c.T.Helper()
 	n.AwaitServing()
-	if alone := len(c.Nodes) == 1; !alone || c.config.Own == nil { // a lone member of a NATS cluster cannot serve JetStream
+	if alone := len(c.Nodes) == 1; !alone || c.config.Own == nil { // a single embedded NATS server cannot serve JetStream until the other servers join
 		testkit.Eventually(c.T, n.ID+": /readyz returns 200", n.Ready)
 	}
 	n.Up = true
@@ -265,10 +265,11 @@ func NewAdmin(t *testing.T, cfg adminclient.Config) *adminclient.Client {
 	return a
 }
 
-// Stale is a request option that reads a node's local copy of the cluster state.
+// Stale is a request option that makes a node answer from its local copy of the cluster
+// state.
 var Stale = adminclient.Consistency("stale")
 
-// View returns the node's view of the ring, or nil if the node does not respond.
+// View returns this node's copy of the placement ring, or nil if the node does not respond.
 func (n *Node) View(ctx context.Context) *ring.View {
 	update, err := n.AdminClient().RingUpdate(ctx, 0, 0)
 	if err != nil || update.GetState() == nil {
@@ -285,7 +286,8 @@ func (n *Node) MustView() *ring.View {
 	return v
 }
 
-// AwaitRing waits until the ring on every running node contains exactly the running nodes.
+// AwaitRing waits until each running node's placement ring contains all running nodes and
+// no others.
 func (c *Cluster) AwaitRing() {
 	c.T.Helper()
 	want := IDs(c.Live())
@@ -302,8 +304,8 @@ func (c *Cluster) AwaitRing() {
 	}
 }
 
-// promote promotes nodes until the cluster has the configured number of voters. It does not
-// wait for the autopilot.
+// promote turns nodes into Raft voters until the cluster has the configured number of
+// voters. It does not wait for the autopilot to promote them.
 func (c *Cluster) promote() {
 	c.T.Helper()
 	want := min(c.config.Voters, len(c.Nodes))
@@ -338,7 +340,7 @@ func (c *Cluster) awaitVoters(want int) {
 	}
 }
 
-// Leader returns the current leader, as confirmed by a quorum.
+// Leader returns the current Raft leader, as confirmed by a quorum.
 func (c *Cluster) Leader() *Node {
 	c.T.Helper()
 	var id string
@@ -353,8 +355,9 @@ func (c *Cluster) Leader() *Node {
 	return c.Node(id)
 }
 
-// disableJitterDetector turns off the jitter detector. A busy test machine delays
-// heartbeats, and the resulting weight changes would interfere with the tests.
+// disableJitterDetector turns off the cluster's detection of network jitter. A busy test
+// machine delays heartbeats, so the detector would change the nodes' placement weights and
+// interfere with the tests.
 func (c *Cluster) disableJitterDetector() {
 	c.T.Helper()
 	v := c.Nodes[0].MustView()
@@ -374,8 +377,8 @@ func Scaled(t *testing.T, n int) int {
 	return max(20, int(float64(n)*scale(t)))
 }
 
-// Repeated returns the number of repetitions to run. With HAWSER_SCALE=1, the result is n.
-// The result is never less than n/3.
+// Repeated returns how many times a test should repeat a step. The result is n if
+// HAWSER_SCALE=1, and it is never less than n/3.
 func Repeated(t *testing.T, n int) int {
 	t.Helper()
 	return max(n/3, int(float64(n)*scale(t)))
@@ -427,7 +430,7 @@ func (c *Cluster) CheckOneHome(w *Crowd) {
 	}
 }
 
-// WantWeight checks a node's weight with a linearizable read.
+// WantWeight checks a node's placement weight, using a linearizable read.
 func (c *Cluster) WantWeight(t *testing.T, id string, want uint32) {
 	t.Helper()
 	n, err := c.Admin().Node(testkit.Context(t), id, adminclient.Consistency("linearizable"))

@@ -21,31 +21,31 @@ type Crowd struct {
 	Listeners []*Listener
 }
 
-// Listener is one client in a Crowd. On its history channel, it must receive each numbered
-// message from the Publisher exactly once and in order.
+// Listener is one client in a Crowd. On the channel that has history, it must receive each
+// numbered message from the Publisher exactly once and in order.
 type Listener struct {
 	Client  *client.Client
-	Number  int    // index in the crowd
+	Number  int    // index of this client in the Crowd
 	channel string // name of the channel with history; the channel without history is fire.<channel>
 	session string // session ID from the first connection
 
 	mu      sync.Mutex // guards the fields below
-	via     string     // host:port of the most recent dial
+	via     string     // host:port that the client dialed most recently
 	conn    net.Conn   // most recently dialed connection
 	history Tally
 	fire    Tally
-	joined  bool                 // true once the first connection has been reported
-	Changes []client.StateChange // state changes after the first connection
-	gaps    []client.Gap         // gaps on the history channel
+	joined  bool                 // true once the SDK has reported the first connection
+	Changes []client.StateChange // connection state changes since the first connection
+	gaps    []client.Gap         // gaps (missed messages) that the SDK reported on the channel with history
 	resumed []client.Resubscribed
 }
 
 // Tally checks that the message numbers received on one channel form the sequence 1, 2, 3
 // and so on.
 type Tally struct {
-	last    uint64          // highest number received
-	missing map[uint64]bool // skipped numbers that are still outstanding
-	late    uint64          // count of numbers received out of order
+	last    uint64          // highest message number received
+	missing map[uint64]bool // message numbers that were skipped and have not arrived yet
+	late    uint64          // how many messages arrived out of order
 	doubled uint64
 }
 
@@ -68,8 +68,8 @@ func (a *Tally) record(n uint64) {
 	}
 }
 
-// Gather connects and subscribes n clients, divided equally between the two wire formats.
-// Call it before the first publication.
+// Gather connects and subscribes n clients, half of which use JSON and half protobuf. Call
+// it before the first publication.
 func (c *Cluster) Gather(n int, channels []string) *Crowd {
 	c.T.Helper()
 	w, front := &Crowd{T: c.T, channels: channels}, c.Front
@@ -159,15 +159,16 @@ func (l *Listener) missed(_ context.Context, gap client.Gap) error {
 }
 
 // Route returns the node that holds the session and the address that the client dialed. If
-// the connection is relayed, the address belongs to a different node.
+// the connection is relayed, the dialed address belongs to the relaying node instead of the
+// session's node.
 func (l *Listener) Route() (node, via string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.Client.Session().Node, l.via
 }
 
-// Disturbed reports whether the application has seen a state change since the first
-// connection or the last Crowd.ResetEvents.
+// Disturbed reports whether the client's connection state has changed since it first
+// connected, or since the last call to Crowd.ResetEvents.
 func (l *Listener) Disturbed() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -181,7 +182,7 @@ func (l *Listener) resetEvents() {
 	l.Changes, l.resumed = nil, nil
 }
 
-// lastReceived returns the highest number received on the history channel.
+// lastReceived returns the highest message number received on the channel with history.
 func (l *Listener) lastReceived() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -194,7 +195,7 @@ func (l *Listener) Connected() bool {
 	return state == client.Connected
 }
 
-// each calls the "do" function for every listener, with limited concurrency.
+// each calls the "do" function for every client in the crowd, with limited concurrency.
 func (w *Crowd) each(do func(l *Listener) error) {
 	w.T.Helper()
 	const workers = 16
@@ -224,14 +225,14 @@ func (w *Crowd) SessionsByNode() map[string]int {
 	return count
 }
 
-// ResetEvents clears the recorded state changes and resubscriptions of all listeners.
+// ResetEvents clears the recorded state changes and resubscriptions of all clients.
 func (w *Crowd) ResetEvents() {
 	for _, l := range w.Listeners {
 		l.resetEvents()
 	}
 }
 
-// Count returns the number of listeners that satisfy the predicate.
+// Count returns the number of clients that satisfy the predicate.
 func (w *Crowd) Count(is func(l *Listener) bool) (n int) {
 	for _, l := range w.Listeners {
 		if is(l) {
@@ -249,19 +250,19 @@ func (w *Crowd) AwaitConnected() {
 	})
 }
 
-// AwaitNews waits until every client has received a message published after the call, which
-// proves that delivery works.
+// AwaitNews waits until every client has received a message that was published after
+// AwaitNews was called. This proves that delivery works.
 func (w *Crowd) AwaitNews(p *Publisher) {
 	w.T.Helper()
 	w.AwaitNewsOf(p, w.Listeners)
 }
 
-// AwaitNewsOf is like AwaitNews for a subset of the listeners.
+// AwaitNewsOf is like AwaitNews, but waits only for the given clients.
 func (w *Crowd) AwaitNewsOf(p *Publisher, some []*Listener) {
 	w.T.Helper()
 	floor := make([]uint64, len(p.channels))
 	for i := range floor {
-		floor[i] = p.numbers[i].Load() + 1 // the next number may already be in flight
+		floor[i] = p.numbers[i].Load() + 1 // the message with the next number may already be in flight
 	}
 	testkit.Within(w.T, DrainTime, "every client receives a new publication", func() bool {
 		return !slices.ContainsFunc(some, func(l *Listener) bool { return l.lastReceived() <= floor[l.Number%len(floor)] })
@@ -286,12 +287,13 @@ func (w *Crowd) AwaitLast(p *Publisher) {
 	}
 }
 
-// LastFor returns the number of the last publication on a listener's history channel.
+// LastFor returns the number of the last message published to the channel with history that
+// l subscribes to.
 func (p *Publisher) LastFor(l *Listener) uint64 { return p.numbers[l.Number%len(p.numbers)].Load() }
 
-// CheckHistory fails the test if a client's history channel had a gap or a lost, duplicated
-// or reordered message. Losses on channels without history are only logged, because those
-// channels do not guarantee delivery.
+// CheckHistory fails the test if any client saw a gap, or a lost, duplicated or reordered
+// message, on a channel with history. Messages lost on channels without history are only
+// logged, because those channels do not guarantee delivery.
 func (w *Crowd) CheckHistory(p *Publisher) {
 	w.T.Helper()
 	var fire Tally
@@ -380,7 +382,7 @@ func (w *Crowd) CountMoves() (sum uint64) {
 	return sum
 }
 
-// ListenersOn returns the listeners whose session or socket is on node n.
+// ListenersOn returns the clients whose session or socket is on node n.
 func (w *Crowd) ListenersOn(n *Node) (all []*Listener) {
 	for _, l := range w.Listeners {
 		if node, via := l.Route(); node == n.ID || via == n.Edge {
@@ -390,8 +392,8 @@ func (w *Crowd) ListenersOn(n *Node) (all []*Listener) {
 	return all
 }
 
-// CheckBack checks that the listener resumed its session on a surviving node and recovered
-// its history channel.
+// CheckBack checks that the client resumed its session on a surviving node and recovered
+// the messages that it missed on the channel with history.
 func (l *Listener) CheckBack(t *testing.T, lost string) {
 	t.Helper()
 	l.mu.Lock()

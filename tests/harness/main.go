@@ -7,8 +7,9 @@ import (
 	"hawser/tests/testkit"
 )
 
-// RunTests implements TestMain and returns the exit code. It normally runs the tests. In a
-// child process, it runs a NATS server instead.
+// RunTests implements TestMain and returns the exit code. It normally runs the tests. If
+// the harness started this process to act as a NATS server, RunTests runs that server
+// instead.
 func RunTests(m *testing.M) int {
 	if os.Getenv(childEnv) != "" {
 		return natsServerMain()

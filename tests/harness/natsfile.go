@@ -35,8 +35,8 @@ func natsFileMain() int {
 	return 0
 }
 
-// ConfiguredNATS is a three-server NATS cluster that uses deploy/nats/nats.conf, with
-// certificates and passwords generated as in deploy/manual/operate/nats.md.
+// ConfiguredNATS is a three-server NATS cluster that uses deploy/nats/nats.conf. Its
+// certificates and passwords are generated as described in deploy/manual/operate/nats.md.
 type ConfiguredNATS struct {
 	t      *testing.T
 	Dir    string // directory that contains ca.crt, NAME.crt, NAME.key and the nodes' secret
@@ -64,7 +64,7 @@ func StartConfiguredNATS(t *testing.T) *ConfiguredNATS {
 	for n, listen := range f.listen {
 		name := fmt.Sprintf("nats-%d", n+1)
 		host, _, _ := strings.Cut(listen, ":")
-		toRoutes, _, _ := strings.Cut(routes[n], ":") // in production, toRoutes is the same as host
+		toRoutes, _, _ := strings.Cut(routes[n], ":") // in production, toRoutes and host are the same address
 		f.hawser("cert", "node", f.Dir, name, "--host", host, "--host", toRoutes)
 		file := filepath.Join(f.Dir, name+".conf")
 		config := strings.NewReplacer("0.0.0.0:4222", listen, "0.0.0.0:6222", routes[n], "127.0.0.1:8222", "127.0.0.1:-1",

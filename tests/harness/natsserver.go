@@ -51,7 +51,7 @@ func natsServerMain() int {
 		return 1
 	}
 	fmt.Println(s.Addr())
-	_, _ = io.Copy(io.Discard, os.Stdin) // returns when the test exits
+	_, _ = io.Copy(io.Discard, os.Stdin) // returns when the parent test process exits
 	s.Shutdown()
 	return 0
 }
@@ -61,7 +61,7 @@ type NATSServer struct {
 	t       *testing.T
 	command *exec.Cmd
 	store   string // JetStream storage directory
-	host    string // dedicated loopback address
+	host    string // loopback address reserved for this server
 	stdin   io.Closer
 	address string
 }
@@ -110,9 +110,9 @@ func (n *NATSServer) Kill() {
 	n.command = nil
 }
 
-// Signal sends a signal, typically SIGSTOP or SIGCONT. A stopped server keeps its
-// connections open but does not respond. For SIGSTOP, Signal waits until the server has
-// stopped.
+// Signal sends a signal to the server, typically SIGSTOP or SIGCONT. After sending SIGSTOP,
+// it waits until the server has stopped. A stopped server keeps its connections open but
+// does not respond.
 func (n *NATSServer) Signal(s os.Signal) {
 	n.t.Helper()
 	signal(n.t, n.command.Process, s)
@@ -132,7 +132,8 @@ func (n *NATSServer) Restart() {
 // URL returns the server's client URL, which does not change on restart.
 func (n *NATSServer) URL() string { return "nats://" + n.address }
 
-// ConnectApp opens a backend's connection to NATS and closes it when the test ends.
+// ConnectApp connects to NATS as a backend would. The connection is closed when the test
+// ends.
 func ConnectApp(t *testing.T, url string) *nats.Conn {
 	t.Helper()
 	nc, err := nats.Connect(url, nats.NoReconnect(), nats.Timeout(testkit.Patience))
@@ -198,7 +199,7 @@ func FreeAddresses(t *testing.T, n int) (all []string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer l.Close() // hold the port until all have been chosen
+		defer l.Close() // keep this port reserved until all n ports have been chosen
 		all = append(all, l.Addr().String())
 	}
 	return all

@@ -25,7 +25,7 @@ type Machines struct {
 	T       *testing.T
 	environ []string
 	name    string // prefix of the namespace names
-	Subnet  string // node N has address subnet.N
+	Subnet  string // IP address prefix; node N has the address Subnet + ".N"
 	dir     string
 }
 
@@ -98,7 +98,8 @@ func (v *Machines) command(ctx context.Context, args ...string) *exec.Cmd {
 	return c
 }
 
-// Run runs a subcommand of the script and returns its output. It fails the test on error.
+// Run executes a subcommand of cluster-3vm.sh and returns its output. It fails the test on
+// error.
 func (v *Machines) Run(args ...string) string {
 	v.T.Helper()
 	out, err := v.command(v.T.Context(), args...).CombinedOutput()
@@ -108,12 +109,14 @@ func (v *Machines) Run(args ...string) string {
 	return string(out)
 }
 
-// Nodes returns the node list from any reachable node, or nil if no node responds.
+// Nodes asks any reachable node for the list of cluster members. It returns nil if no node
+// responds.
 func (v *Machines) Nodes() map[string]api.Node {
 	return v.decode(v.command(v.T.Context(), "hawser", "node", "ls", "-o", "json", "--timeout", "5s"))
 }
 
-// NodesAt returns the node list from node n, queried from inside its namespace.
+// NodesAt asks node n for the list of cluster members. The request is made from inside that
+// node's network namespace.
 func (v *Machines) NodesAt(n int) map[string]api.Node {
 	return v.decode(v.command(v.T.Context(), "exec", fmt.Sprint(n), HawserBinary(v.T), "node", "ls", "-o", "json", "--timeout", "5s",
 		"--admin", fmt.Sprintf("https://%s.%d:8090", v.Subnet, n), "--ca", filepath.Join(v.dir, "pki", "ca.crt"),
@@ -133,7 +136,7 @@ func (v *Machines) decode(c *exec.Cmd) map[string]api.Node {
 	return all
 }
 
-// Leader returns the number of the leader node.
+// Leader returns the number of the node that is the Raft leader.
 func (v *Machines) Leader() (n int) {
 	v.T.Helper()
 	testkit.Eventually(v.T, "the cluster has a leader", func() bool {
@@ -176,8 +179,8 @@ func (v *Machines) Log(n int) *Log {
 	return log
 }
 
-// Dial opens a connection from the network namespace of the given node. Node 0 selects the
-// host's namespace. A socket stays in the namespace of the thread that created it.
+// Dial opens a connection from the network namespace of the given node. Node number 0
+// selects the host's namespace. A socket stays in the namespace in which it was created.
 func (v *Machines) Dial(ctx context.Context, from int, address string) (conn net.Conn, err error) {
 	dialer := net.Dialer{Timeout: time.Second} // a partitioned machine does not respond
 	if from == 0 {
@@ -191,8 +194,8 @@ func (v *Machines) Dial(ctx context.Context, from int, address string) (conn net
 }
 
 // inNamespace switches the current thread to another network namespace, calls the given
-// function and switches back. The thread cannot simply be discarded afterward, because its
-// exit would kill any child processes that it started for other tests. See Tie.
+// function and switches back. Letting the thread exit instead of switching back would kill
+// any child processes that the thread started for other tests. See Tie.
 func inNamespace(path string, do func() error) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -211,7 +214,7 @@ func inNamespace(path string, do func() error) error {
 	}
 	err = do()
 	if back := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); back != nil {
-		panic(fmt.Sprintf("cannot switch this thread back from network namespace %s: %v", path, back)) // other tests would run in the wrong namespace
+		panic(fmt.Sprintf("cannot switch this thread back from network namespace %s: %v", path, back)) // if the process continued, other tests would run in the wrong namespace
 	}
 	return err
 }

@@ -28,36 +28,36 @@ auth: {allow_anonymous: true}
 channels: [{pattern: '>', subscribe: allow, publish: allow, publish_to: channel}]
 `
 
-// Setup configures a hawser process. The zero value runs a node that does not require
-// tokens.
+// Setup configures a hawser process. The zero value runs a node that accepts clients
+// without tokens.
 type Setup struct {
 	Command string   // subcommand to run; the default is "serve"
 	Config  string   // contents of hawser.yml; the default is OpenConfig
 	Args    []string // extra arguments
 	Environ []string // extra environment variables, as NAME=value
-	DataDir string   // default: a new temporary directory
-	Plain   bool     // use the build without the race detector
-	Kernel  bool     // use the default for edge.ebpf (implied by Plain); otherwise eBPF is off for a faster startup
-	Binary  string   // path of another binary; default: the binary under test
-	Errors  []string // ERROR messages that the test expects
+	DataDir string   // the node's data directory; the default is a new temporary directory
+	Plain   bool     // if true, run the hawser binary built without the race detector
+	Kernel  bool     // if this or Plain is true, edge.ebpf keeps its default; otherwise eBPF is off for a faster startup
+	Binary  string   // path of the hawser binary to run; the default is the binary under test
+	Errors  []string // ERROR log messages that the test expects
 }
 
 // Process is a running hawser command. Its awaitExit method waits for the exec.Cmd
 // goroutine that copies the log.
 type Process struct {
-	// Immutable after launch.
+	// Immutable once the process has started.
 	T       *testing.T
 	command *exec.Cmd
 	Log     *Log
 	file    string // path of hawser.yml
 	errors  []string
-	exited  chan struct{} // closed by awaitExit
+	exited  chan struct{} // closed by awaitExit when the process has exited
 
 	// Set by Start.
-	Edge, Admin string // host:port
-	NATS        string // URL
+	Edge, Admin string // host:port of the client endpoint and the admin endpoint
+	NATS        string // URL of the node's NATS server
 
-	// Owned by awaitExit until the "exited" channel is closed.
+	// Only awaitExit may access Code until the "exited" channel is closed.
 	Code        int
 	ExitChecked bool // true if the test has already checked the exit code
 }
@@ -82,7 +82,7 @@ func Launch(t *testing.T, s Setup) *Process {
 	if s.Config == "" {
 		s.Config = OpenConfig
 	}
-	present := s.Binary == "" // other versions may not support all settings
+	present := s.Binary == "" // other versions of hawser may not support all settings
 	switch {
 	case !present:
 	case s.Plain:
@@ -108,12 +108,12 @@ func Launch(t *testing.T, s Setup) *Process {
 	if err := h.command.Start(); err != nil {
 		t.Fatal(err)
 	}
-	go h.awaitExit() // the finish method waits for this goroutine
+	go h.awaitExit() // Process.finish waits for this goroutine
 	t.Cleanup(h.finish)
 	return h
 }
 
-// Run runs a hawser subcommand to completion.
+// Run executes a hawser subcommand and waits for it to exit.
 func Run(t *testing.T, environ []string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	return RunBinary(t, HawserBinary(t), environ, args...)
@@ -250,7 +250,7 @@ func (h *Process) Ready() bool {
 	return err == nil && status == http.StatusOK
 }
 
-// fds returns the sorted targets of the process's open file descriptors.
+// fds returns a sorted list of the files and sockets that the process has open.
 func (h *Process) fds() (all []string) {
 	h.T.Helper()
 	dir := fmt.Sprintf("/proc/%d/fd", h.command.Process.Pid)
@@ -268,7 +268,7 @@ func (h *Process) fds() (all []string) {
 }
 
 // Metric returns the value of the series with the given name and labels. It returns 0 for a
-// missing series, because labeled counters appear only after their first increment.
+// missing series, because a counter with labels appears only after its first increment.
 func (h *Process) Metric(name string) float64 {
 	h.T.Helper()
 	return h.Metrics()[name]
@@ -293,12 +293,12 @@ func (h *Process) Metrics() map[string]float64 {
 	return all
 }
 
-// ClosedBy returns the name of the series that counts connections closed with the given
-// cause.
+// ClosedBy returns the name of the metric series that counts connections closed with the
+// given cause.
 func ClosedBy(name string) string { return `hawser_actors_closed_total{cause="` + name + `"}` }
 
-// CheckAccounts checks that the number of connections ever opened equals the number closed
-// plus the number still open.
+// CheckAccounts checks that the total number of connections opened equals the number that
+// have closed plus the number that are still open.
 func (h *Process) CheckAccounts() {
 	h.T.Helper()
 	all := h.Metrics()
@@ -344,7 +344,7 @@ func (j *Log) Write(p []byte) (int, error) {
 
 // String returns the last 16 KiB of the log.
 func (j *Log) String() string {
-	const most = 16 << 10 // bytes
+	const most = 16 << 10 // size limit in bytes
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	text := j.text.String()
@@ -360,8 +360,8 @@ func (j *Log) lines() []string {
 	return strings.Split(j.text.String(), "\n")
 }
 
-// Find returns the fields of the last record with the given message, or nil if there is
-// none.
+// Find returns the fields of the last log record with the given message, or nil if there is
+// no such record.
 func (j *Log) Find(message string) (found map[string]any) {
 	for _, line := range j.lines() {
 		var fields map[string]any
@@ -372,7 +372,7 @@ func (j *Log) Find(message string) (found map[string]any) {
 	return found
 }
 
-// Count returns the number of records with the given message.
+// Count returns the number of log records with the given message.
 func (j *Log) Count(message string) (n int) {
 	for _, line := range j.lines() {
 		var fields map[string]any

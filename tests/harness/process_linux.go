@@ -16,9 +16,10 @@ func Tie(command *exec.Cmd) {
 
 var loopbacks atomic.Uint32
 
-// Loopback returns a new loopback address for one server. The server's ports stay free
-// across a restart, because concurrent test binaries use other addresses and clients
-// connect from 127.0.0.1. To use one address for a whole test, see testkit.Host.
+// Loopback returns a new loopback address for one server. Nothing else can take the
+// server's ports while it restarts, because concurrent test binaries use other addresses
+// and clients connect from 127.0.0.1. To use one address for a whole test, see
+// testkit.Host.
 func Loopback() string {
 	n := loopbacks.Add(1)
 	return fmt.Sprintf("127.%d.%d.%d", 1+os.Getpid()%250, n/250%250, 1+n%250)

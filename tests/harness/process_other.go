@@ -8,6 +8,6 @@ import "os/exec"
 // parent exits.
 func Tie(*exec.Cmd) {}
 
-// Loopback returns 127.0.0.1, the only loopback address that other systems configure by
-// default.
+// Loopback returns 127.0.0.1, the only loopback address that systems other than Linux
+// configure by default.
 func Loopback() string { return "127.0.0.1" }

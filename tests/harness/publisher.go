@@ -15,18 +15,18 @@ import (
 // AckWait is how long a Publisher waits for a JetStream acknowledgment before retrying.
 const AckWait = 2 * time.Second
 
-// Publisher sends numbered publications at a steady rate until it is stopped. For each
-// channel c, it publishes to c, which has history, and to fire.c, which does not.
-// Publications with history are retried with the same message ID until JetStream
-// acknowledges them.
+// Publisher sends numbered messages at a steady rate until it is stopped. For each name c,
+// it publishes to two channels: c, which has history, and fire.c, which does not. A message
+// on a channel with history is retried with the same message ID until JetStream
+// acknowledges it.
 type Publisher struct {
 	t        *testing.T
 	channels []string
-	numbers  []atomic.Uint64 // last number published on each channel
+	numbers  []atomic.Uint64 // number of the last message published on each channel
 	fires    []atomic.Uint64
 	retries  atomic.Uint64
 	stopOnce context.CancelFunc
-	running  sync.WaitGroup // tracks the run goroutine
+	running  sync.WaitGroup // tracks the goroutine that executes Publisher.run
 }
 
 // StartPublisher publishes to every channel once per interval until Stop is called.
@@ -73,9 +73,9 @@ func (p *Publisher) run(ctx context.Context, js nats.JetStreamContext, nc *nats.
 	}
 }
 
-// publish publishes a channel's next numbered message and waits until the message is
-// stored. It retries until the test ends, because clients would count a skipped number as a
-// lost message.
+// publish sends the next numbered message on a channel and waits until the message is
+// stored. It keeps retrying for as long as the test runs, because clients would count a
+// skipped number as a lost message.
 func (p *Publisher) publish(js nats.JetStreamContext, i int) {
 	channel, n := p.channels[i], p.numbers[i].Load()+1
 	m := nats.NewMsg("hw.pub.demo." + channel)
@@ -90,7 +90,7 @@ func (p *Publisher) publish(js nats.JetStreamContext, i int) {
 	}
 }
 
-// Published returns the number of publications with history so far.
+// Published returns how many messages have been published to channels with history so far.
 func (p *Publisher) Published() (sum uint64) {
 	for i := range p.numbers {
 		sum += p.numbers[i].Load()

@@ -74,7 +74,7 @@ type Reply struct {
 	Text string // the message exactly as it was received
 }
 
-// commandError is the error in a response to a command.
+// commandError is the error object in the server's response to a command.
 type commandError struct {
 	Code      int    `json:"code"`
 	Message   string `json:"message"`
@@ -88,7 +88,7 @@ type RawClient struct {
 	Conn     net.Conn
 	in       []byte   // unparsed input
 	degraded []string // "degraded" notifications that the Next method skipped
-	waiting  []Reply  // remaining messages from a batched frame
+	waiting  []Reply  // messages from the last frame that have not been returned yet
 }
 
 // dialWebSocket performs the RFC 6455 handshake, adding the given headers. It returns the
@@ -134,8 +134,8 @@ func DialRefused(t *testing.T, h *Process, headers ...string) *http.Response {
 	return response
 }
 
-// ConnectRaw calls DialRaw and sends a connect command, which must succeed. body holds the
-// command's JSON fields, without braces.
+// ConnectRaw calls DialRaw and sends a connect command, which must succeed. The "body"
+// parameter holds the command's JSON fields, without the enclosing braces.
 func ConnectRaw(t *testing.T, h *Process, body string, headers ...string) (*RawClient, Reply) {
 	t.Helper()
 	c := DialRaw(t, h, headers...)
@@ -180,8 +180,8 @@ func (c *RawClient) Next() Reply {
 	}
 }
 
-// Closed reads until a close frame arrives and responds to it. It returns the close code
-// and the preceding disconnect message, if any.
+// Closed reads until a close frame arrives, and responds to that frame. It returns the
+// close code and the "disconnect" message that preceded the frame, if any.
 func (c *RawClient) Closed() (code cause.Code, goodbye Reply) {
 	c.t.Helper()
 	for {
@@ -327,5 +327,5 @@ func (c *RawClient) Alive() {
 	}
 }
 
-// First returns the client from ConnectRaw and discards the reply.
+// First takes the two results of ConnectRaw and returns only the client.
 func First(c *RawClient, _ Reply) *RawClient { return c }

@@ -11,26 +11,28 @@ import (
 	"hawser/tests/testkit"
 )
 
-// Release is a released version of hawser. The current version must remain compatible with
-// its nodes, commands, configurations, SDKs and data.
+// Release describes a previously published version of hawser. The current version must
+// remain compatible with that version's nodes, commands, configuration files, SDKs and
+// data.
 type Release struct {
 	Commit string
 	// HasBackend reports whether the release has the HTTP API and webhooks.
 	HasBackend bool
 
-	tree, binary func() (string, error) // each function does its work only once
+	tree, binary func() (string, error) // return the source directory and the binary's path; each is created on first use
 }
 
-// Releases lists the released versions, oldest first. .ci/apidiff lists the same commits.
+// Releases lists the published versions of hawser, oldest first. The script .ci/apidiff
+// lists the same commits.
 var Releases = []*Release{
 	newRelease("ab26d2172d3a15a3284067549b51f329248ffa2d", false),
 	newRelease("1f2dc874e7180ba222626580d1283be868282834", true),
 }
 
-// releaseFlags disables debug information and inlining for a release's own packages, which
-// reduces the build time by a third. Dependencies use the default flags and come from the
-// build cache. The -trimpath flag is left to GOFLAGS, because setting it only here would
-// recompile all dependencies.
+// releaseFlags disables debug information and inlining for hawser's own packages when an
+// earlier release is built, which reduces the build time by a third. Dependencies use the
+// default flags and come from the build cache. The -trimpath flag is left to GOFLAGS,
+// because setting it only here would recompile all dependencies.
 var releaseFlags = []string{"-gcflags=" + Module + "/...=-dwarf=false -l"}
 
 func newRelease(commit string, hasBackend bool) *Release {
@@ -46,7 +48,7 @@ func newRelease(commit string, hasBackend bool) *Release {
 	return r
 }
 
-// Name returns the abbreviated commit.
+// Name returns the release's abbreviated commit hash.
 func (r *Release) Name() string { return r.Commit[:7] }
 
 // checkOut writes the files of the release to a new directory.

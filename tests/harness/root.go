@@ -32,8 +32,8 @@ func WalkFiles(visit func(name string) error) error {
 	})
 }
 
-// FromRoot takes a path relative to the repository root and makes it relative to the tests
-// directory.
+// FromRoot converts a path that is relative to the repository root into one that is
+// relative to the "tests" directory.
 func FromRoot(name string) string { return filepath.Join("..", filepath.FromSlash(name)) }
 
 // MustRead returns the contents of a file. It fails the test on error.

@@ -9,14 +9,15 @@ import (
 	"sync"
 )
 
-// FrontAddress is the placeholder address of a cluster's load balancer. Clients dial a
-// node's own address only when following a move request.
+// FrontAddress is the placeholder address of a cluster's load balancer. Clients dial a node
+// directly only when the server asks them to move to that node.
 const FrontAddress = "balancer:80"
 
 // RoundRobin is an in-process load balancer. It sends each connection to the next node in
 // service and skips nodes that it cannot reach.
 type RoundRobin struct {
-	// Through, if set, is used to dial an external load balancer instead of the nodes.
+	// If Through is set, Dial calls it to connect to an external load balancer instead of
+	// dialing the nodes.
 	Through func(context.Context) (net.Conn, error)
 
 	mu    sync.Mutex
@@ -24,7 +25,8 @@ type RoundRobin struct {
 	next  int
 }
 
-// Route puts a node into service. If edge is empty, it takes the node out of service.
+// Route adds a node to the load balancer's rotation at the address edge. If edge is empty,
+// Route removes the node instead.
 func (r *RoundRobin) Route(id, edge string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -50,7 +52,7 @@ func (r *RoundRobin) inService() []string {
 	return slices.Concat(all[r.next:], all[:r.next])
 }
 
-// Dial can be used as client.Config.Dial.
+// Dial connects to the next reachable node. It can be used as client.Config.Dial.
 func (r *RoundRobin) Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	var dialer net.Dialer
 	if address != FrontAddress {

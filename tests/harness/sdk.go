@@ -77,8 +77,8 @@ func (s *Sink) All() [][]byte {
 	return slices.Clone(s.got)
 }
 
-// Want waits for the given publications and checks that no others arrived and that the
-// order matches.
+// Want waits for the given publications. It checks that they arrived in the given order and
+// that no others arrived.
 func (s *Sink) Want(t *testing.T, want ...[]byte) {
 	t.Helper()
 	testkit.Poll(func() bool { return len(s.All()) >= len(want) })
@@ -109,17 +109,18 @@ func WantSDKError(t *testing.T, err error, code uint32) {
 // port.
 type Balancer struct {
 	mu   sync.Mutex
-	edge string // empty if no node is in service
+	edge string // host:port of the node, or "" if no node is in service
 }
 
-// Route directs new connections to edge, a host:port. If edge is "", dials fail.
+// Route directs new connections to the given host:port. If the address is "", dials fail.
 func (b *Balancer) Route(edge string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.edge = edge
 }
 
-// Dial can be used as client.Config.Dial.
+// Dial connects to the node that was last passed to Route. It can be used as
+// client.Config.Dial.
 func (b *Balancer) Dial(ctx context.Context, network, _ string) (net.Conn, error) {
 	b.mu.Lock()
 	edge := b.edge

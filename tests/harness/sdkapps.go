@@ -17,23 +17,23 @@ import (
 	"time"
 )
 
-// SDKApp is a running program from testdata/release that contains two SDK clients. Its
-// finish method waits for the exec.Cmd goroutines.
+// SDKApp is a running program from testdata/release that contains two SDK clients.
+// SDKApp.finish waits for the goroutines that exec.Cmd started.
 type SDKApp struct {
 	t       *testing.T
 	Name    string
 	Channel string // channel that the program publishes to
 	command *exec.Cmd
-	Input   io.WriteCloser // publishing starts at the first byte and stops at EOF
+	Input   io.WriteCloser // the program's stdin; it starts publishing when it reads the first byte and stops at EOF
 	log     bytes.Buffer
 
 	mu       sync.Mutex
 	rest     []byte               // guarded by mu; incomplete line of output
-	Sessions [2]string            // guarded by mu; set when a client has subscribed to all channels
-	received [2]map[string]*Tally // guarded by mu; keyed by channel
-	troubles []string             // guarded by mu
+	Sessions [2]string            // guarded by mu; each client's session ID, set once it has subscribed to all channels
+	received [2]map[string]*Tally // guarded by mu; messages that each client received, keyed by channel
+	troubles []string             // guarded by mu; problems that the program reported
 	refused  []uint64             // guarded by mu; numbers of the messages that could not be published
-	last     uint64               // guarded by mu; last number published; 0 until Input is closed
+	last     uint64               // guarded by mu; number of the last message published, or 0 until Input is closed
 }
 
 // sdkReport is one line of an SDKApp's output.
@@ -66,7 +66,7 @@ func (a *SDKApp) finish() {
 	_ = a.command.Process.Kill()
 	_ = a.command.Wait() // the process was killed on purpose
 	if a.t.Failed() {
-		last := make(map[string][2]uint64) // keyed by channel and indexed by client
+		last := make(map[string][2]uint64) // last message number received, keyed by channel and indexed by client
 		for i, heard := range a.received {
 			for channel, tally := range heard {
 				numbers := last[channel]
@@ -78,7 +78,7 @@ func (a *SDKApp) finish() {
 	}
 }
 
-// Write implements io.Writer. It parses the program's output as reports.
+// Write implements io.Writer. It parses each line of the program's output as an sdkReport.
 func (a *SDKApp) Write(p []byte) (int, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -97,7 +97,7 @@ func (a *SDKApp) Write(p []byte) (int, error) {
 	}
 }
 
-// recordReport processes one report. The caller must hold mu.
+// recordReport processes one line of the program's output. The caller must hold mu.
 func (a *SDKApp) recordReport(r sdkReport) {
 	switch {
 	case r.Trouble != "":
@@ -189,7 +189,7 @@ func (a *SDKApp) Check() {
 func AppCommands(t *testing.T, tree string) map[string][]string {
 	t.Helper()
 	const appDir = "testdata/release/app"
-	// If the release already contains the program, use its copy.
+	// If the release's source tree already contains the test program, keep that version.
 	if err := os.CopyFS(filepath.Join(tree, "tests", appDir), os.DirFS(appDir)); err != nil && !errors.Is(err, os.ErrExist) {
 		t.Fatal(err)
 	}
@@ -211,8 +211,8 @@ func AppCommands(t *testing.T, tree string) map[string][]string {
 	return commands
 }
 
-// nodeCommand returns the command that runs Node.js with WebSocket support. Node.js 20
-// needs a flag to enable it. The result is nil if Node.js is not installed.
+// nodeCommand returns the command that runs Node.js with WebSocket support, which Node.js
+// 20 enables only with a flag. The result is nil if Node.js is not installed.
 func nodeCommand(t *testing.T) []string {
 	t.Helper()
 	version, err := exec.Command("node", "--version").Output()

@@ -30,12 +30,12 @@ type Swarm struct {
 	got int   // guarded by mu; total publications received
 }
 
-// SwarmPeer is one connection in a Swarm. After the peer connects, its fields are guarded
-// by Swarm.mu.
+// SwarmPeer is one connection in a Swarm. Once it has connected, its fields are guarded by
+// Swarm.mu.
 type SwarmPeer struct {
 	Conn     *net.TCPConn
 	Channels []string
-	In       []byte              // an incomplete frame
+	In       []byte              // received bytes that have not been parsed yet, such as an incomplete frame
 	up       bool                // true while the reader goroutine is running
 	got      map[string][]string // payloads received, by channel
 }
@@ -187,7 +187,7 @@ func (p *SwarmPeer) Take(visit func(Reply) error) error {
 	}
 }
 
-// read records a peer's publications until its connection closes.
+// read records the publications that a peer receives, until the peer's connection closes.
 func (s *Swarm) read(p *SwarmPeer) {
 	b := make([]byte, 2<<10)
 	for {
@@ -215,7 +215,7 @@ func (s *Swarm) read(p *SwarmPeer) {
 	}
 }
 
-// close closes the connection. The caller must hold Swarm.mu.
+// close closes the peer's socket. The caller must hold Swarm.mu.
 func (p *SwarmPeer) close() {
 	p.up = false
 	p.Conn.Close()
@@ -269,13 +269,13 @@ func (s *Swarm) CloseAll(how func(i int, p *SwarmPeer)) {
 
 // SayGoodbye sends a close frame.
 func (p *SwarmPeer) SayGoodbye() {
-	_ = p.Write(frame.Close, frame.AppendClosePayload(nil, cause.ClientClosed, "")) // a failure would appear in the node's metrics for closed connections
+	_ = p.Write(frame.Close, frame.AppendClosePayload(nil, cause.ClientClosed, "")) // if the write fails, the node's metrics will show a different close cause
 }
 
-// Reset causes the next close to send a TCP reset.
+// Reset configures the socket to send a TCP reset when it is closed.
 func (p *SwarmPeer) Reset() { _ = p.Conn.SetLinger(0) } // cannot fail on an open connection
 
-// Number returns the payload of publication n.
+// Number returns the payload of the nth publication.
 func Number(n int) []byte {
 	b, _ := json.Marshal(map[string]int{"n": n}) // cannot fail for a map of ints
 	return b

@@ -13,20 +13,21 @@ import (
 	"hawser/tests/testkit"
 )
 
-// Footprint is a snapshot of a node's goroutines and file descriptors, for detecting leaks.
+// Footprint records which file descriptors a node has open and how many goroutines it runs,
+// for detecting leaks.
 type Footprint struct {
 	goroutines int
 	fds        []string
 }
 
-// Footprint returns the node's current footprint.
+// Footprint returns a snapshot of the node's goroutine count and file descriptors.
 func (h *Process) Footprint() Footprint {
 	h.T.Helper()
 	return Footprint{int(h.Metric("go_goroutines")), h.fds()}
 }
 
-// AwaitFootprint waits until the node's goroutine and file descriptor counts are no higher
-// than in the given footprint.
+// AwaitFootprint waits until the node has no more goroutines and file descriptors than in
+// the given snapshot.
 func (h *Process) AwaitFootprint(want Footprint) {
 	h.T.Helper()
 	var got Footprint
@@ -83,7 +84,7 @@ func (h *Process) RSS() int {
 // CPU returns the CPU time that the process has used.
 func (h *Process) CPU() time.Duration {
 	h.T.Helper()
-	const processClock = 2 // combined with the PID, as in clock_getcpuclockid(3)
+	const processClock = 2 // combined with the PID to form a clock ID, as in clock_getcpuclockid(3)
 	var used unix.Timespec
 	if err := unix.ClockGettime(^int32(h.command.Process.Pid)<<3|processClock, &used); err != nil {
 		h.T.Fatal(err)
@@ -98,7 +99,7 @@ func (h *Process) SettledHeap() float64 {
 	h.T.Helper()
 	const (
 		every = 100 * time.Millisecond
-		quiet = 55       // number of stable samples; must span edge.header_timeout (5 s)
+		quiet = 55       // number of consecutive stable samples required; they must span edge.header_timeout (5 s)
 		noise = 16 << 10 // changes smaller than this many bytes are ignored
 	)
 	ticker := time.NewTicker(every)

@@ -8,14 +8,14 @@ import (
 )
 
 // Bubble runs f in virtual time, like synctest.Test. If the race detector is enabled,
-// Bubble sets GOMAXPROCS to 1 until the last bubble has finished.
+// Bubble sets GOMAXPROCS to 1 until the last synctest bubble has finished.
 //
 // This works around golang.org/issue/78156. The runtime fires all timers of a bubble in a
-// single race detector context, but a goroutine fires a timer that is already due on its
-// own thread (see maybeRunChan in runtime/time.go). If two threads do this at the same
-// time, they corrupt the context, and the process crashes with "ThreadSanitizer: CHECK
-// failed" or SIGSEGV. The detector still finds races on one processor, because it reports
-// unordered accesses even if they do not overlap in time.
+// single race detector context. However, if a timer is already due, a goroutine fires it on
+// the goroutine's own thread (see maybeRunChan in runtime/time.go). If two threads do this
+// at the same time, they corrupt the context, and the process crashes with
+// "ThreadSanitizer: CHECK failed" or SIGSEGV. The detector still finds races on one
+// processor, because it reports unordered accesses even if they do not overlap in time.
 func Bubble(t *testing.T, f func(*testing.T)) {
 	t.Helper()
 	if RaceEnabled {

@@ -14,7 +14,7 @@ import (
 func Host(t testing.TB) string {
 	name, _, _ := strings.Cut(t.Name(), "/")
 	h := fnv.New32a()
-	_, _ = fmt.Fprint(h, os.Getpid(), name) // it never fails
+	_, _ = fmt.Fprint(h, os.Getpid(), name) // writing to a hash never fails
 	n := h.Sum32()
 	return fmt.Sprintf("127.%d.%d.%d", 2+n%250, 2+n/250%250, 2+n/250/250%250)
 }

@@ -16,9 +16,10 @@ func SkipIfShort(t testing.TB) {
 	}
 }
 
-// Sampled reports whether a test with many similar cases should run only some of them.
-// It is true under -short and if HAWSER_TEST_SAMPLE is set. CI sets that variable when it
-// runs the race detector, because an earlier step has already run all cases.
+// Sampled reports whether a test with many similar cases should run only some of them. It
+// returns true if the -short flag is given or HAWSER_TEST_SAMPLE is set. CI sets that
+// variable when it runs the race detector, because an earlier step has already run all
+// cases.
 func Sampled() bool { return testing.Short() || os.Getenv("HAWSER_TEST_SAMPLE") != "" }
 
 // SkipPackageIfShort exits the test binary successfully under -short. Call it first in the

@@ -21,8 +21,8 @@ import (
 // condition holds, so this timeout only stops a test that hangs.
 const Patience = 30 * time.Second
 
-// Run runs the tests of a package and returns the exit code. Call it from TestMain. The
-// package fails if goroutines remain after the last test. The endless argument names
+// Run executes the tests of a package and returns the exit code. Call it from TestMain. The
+// package fails if goroutines remain after the last test. The "endless" arguments name
 // third-party functions whose goroutines cannot be stopped and are therefore ignored.
 func Run(m *testing.M, endless ...string) int {
 	ignored := []goleak.Option{goleak.IgnoreCurrent()}
@@ -42,21 +42,22 @@ func Run(m *testing.M, endless ...string) int {
 	return 0
 }
 
-// Poll calls condition until it returns true or Patience has elapsed, and returns the last
-// result.
+// Poll calls the "condition" function until it returns true or the Patience timeout
+// expires. Poll returns the function's last result.
 func Poll(condition func() bool) bool { return PollFor(Patience, condition) }
 
-// PollFor is like Poll, but with a custom timeout. The polling interval grows with the time
-// already spent and with the cost of the condition, because many tests share the CPU.
+// PollFor is like Poll, but with a custom timeout. Because many tests share the CPU, the
+// polling interval grows with the time already spent and with the time that each check
+// takes.
 func PollFor(limit time.Duration, condition func() bool) bool {
 	return poll(limit, condition, func(waited, took time.Duration) time.Duration {
 		return min(max(waited/20, 4*took, time.Millisecond), 250*time.Millisecond)
 	})
 }
 
-// poll calls condition until it returns true or limit has elapsed. The pause function
-// computes the delay between calls from the total time waited and the duration of the last
-// call.
+// poll calls the "condition" function until it returns true or the time limit has passed.
+// The "pause" function computes the delay between calls. Its arguments are the total time
+// waited and the duration of the last call.
 func poll(limit time.Duration, condition func() bool, pause func(waited, took time.Duration) time.Duration) bool {
 	began := time.Now()
 	end := time.NewTimer(limit)
@@ -74,7 +75,8 @@ func poll(limit time.Duration, condition func() bool, pause func(waited, took ti
 	}
 }
 
-// Eventually fails the test if condition does not become true within Patience.
+// Eventually fails the test if the condition does not become true before the Patience
+// timeout expires.
 func Eventually(t testing.TB, what string, condition func() bool) {
 	t.Helper()
 	Within(t, Patience, what, condition)
@@ -89,8 +91,9 @@ func Within(t testing.TB, limit time.Duration, what string, condition func() boo
 	}
 }
 
-// Stays fails the test if condition becomes false during the given period. It polls often
-// enough to detect a brief lapse, but spends at most a fifth of the time in condition.
+// Stays fails the test if the condition becomes false during the given period. It polls
+// often enough to detect a brief lapse, but spends at most a fifth of the time evaluating
+// the condition.
 func Stays(t testing.TB, during time.Duration, what string, condition func() bool) {
 	t.Helper()
 	often := func(_, took time.Duration) time.Duration {
@@ -101,7 +104,7 @@ func Stays(t testing.TB, during time.Duration, what string, condition func() boo
 	}
 }
 
-// Context returns the test's context with a timeout of Patience.
+// Context returns the test's context, with a timeout given by the constant Patience.
 func Context(t testing.TB) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), Patience)
@@ -111,8 +114,8 @@ func Context(t testing.TB) context.Context {
 
 var seed = flag.Uint64("seed", 0, "random seed for tests; 0 picks a new seed for each test")
 
-// Seed returns the test's random seed. A failed test prints the seed, and the -seed flag
-// reuses it.
+// Seed returns the test's random seed. If the test fails, the seed is printed so that it
+// can be passed to the -seed flag.
 func Seed(t testing.TB) uint64 {
 	t.Helper()
 	n := *seed

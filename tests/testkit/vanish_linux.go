@@ -33,13 +33,14 @@ func Vanish(t testing.TB, c net.Conn) {
 	}
 }
 
-// AwaitTimeoutEvent waits until seen reports an eBPF event for a connection that timed out.
-// If there is no event after 10 seconds, it calls another, which must make a new connection
-// time out. It retries at most twice. The caller checks the event.
+// AwaitTimeoutEvent waits until the "seen" callback reports an eBPF event for a connection
+// that timed out. If there is no event after 10 seconds, it calls the "another" callback,
+// which must make a new connection time out. It retries at most twice. The caller checks
+// the event.
 //
 // The retries are needed because the kernel occasionally emits no event. On Linux 7.3 in a
-// busy virtual machine, 56 of 9,000 timed-out sockets had none. Those sockets timed out in
-// groups, and no loss counter increased.
+// busy virtual machine, 56 of 9,000 timed-out sockets produced no event. Those sockets
+// timed out in groups, and the counters for lost events did not increase.
 func AwaitTimeoutEvent(t testing.TB, seen func() bool, another func()) {
 	t.Helper()
 	for range 2 {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Behaviour is the verdict for one case.
+// Behaviour is the verdict for one conformance test case.
 type Behaviour string
 
 // The verdicts are described in the package comment.
@@ -22,26 +22,26 @@ const (
 // Case is one conformance test.
 type Case struct {
 	ID   string // Autobahn case number
-	What string // description
+	What string // description of the case
 	Skip string // reason for skipping the case, if any
 
-	offer  string // extension to offer, if any
+	offer  string // WebSocket extension to offer in the handshake, if any
 	script func(Limits) script
 }
 
-// Result holds the verdict for a case and the reason for it.
+// Result holds the verdict for a test case and the reason for that verdict.
 type Result struct {
 	Case      Case
 	Behaviour Behaviour
 	Reason    string
-	Reduced   bool // sizes were reduced to fit the server's limits
+	Reduced   bool // true if message sizes were reduced to fit the server's limits
 }
 
-// script holds the steps of a case and the expected response.
+// script holds the steps of a test case and the response expected from the server.
 type script struct {
 	steps   []step
-	want    []event // exact events expected before the close frame
-	lax     bool    // if true, receiving no events is rated NON-STRICT instead of FAILED
+	want    []event // the exact messages and control frames expected before the close frame
+	lax     bool    // if true, a server that sends none of them is rated NON-STRICT instead of FAILED
 	ending  ending
 	codes   []int // acceptable close codes
 	reduced bool
@@ -51,37 +51,37 @@ type script struct {
 type ending uint8
 
 const (
-	weClose   ending = iota // the client closes the connection after the expected events; the server must reply with code 1000
-	closeSent               // the steps send a close frame; the server must reply with an acceptable code
-	mustFail                // the server must fail the connection with an acceptable code
+	weClose   ending = iota // the client closes the connection after the expected responses; the server must reply with code 1000
+	closeSent               // one of the steps sends a close frame; the server must reply with an acceptable code
+	mustFail                // the server must close the connection with one of the acceptable error codes
 	undefined               // the connection may close in any way
 )
 
-// step is one action of a script.
+// step is one action that the client performs in a test case.
 type step func(*attempt)
 
-// attempt holds the state of a running case.
+// attempt holds the state of a running test case.
 type attempt struct {
 	p       *peer
 	waits   waits
-	late    bool   // true if the server failed the connection later than it should have
-	failure string // reason for an early failure
+	late    bool   // true if the server rejected invalid input later than it should have
+	failure string // why the test case failed before completing its steps, if it did
 }
 
 // waits holds the timeouts of a Suite.
 type waits struct {
-	patience time.Duration // timeout for a required response
-	failFast time.Duration // timeout for a failure that should be immediate
+	patience time.Duration // how long to wait for a required response
+	failFast time.Duration // how long to wait for the server to reject input that it should reject immediately
 	quiet    time.Duration // period during which the server must not send anything
 }
 
-// send writes all parts in a single write.
+// send returns a step that sends all of the byte slices in a single write.
 func send(parts ...[]byte) step {
 	b := slices.Concat(parts...)
 	return func(a *attempt) { a.p.write(b, a.waits.patience) }
 }
 
-// sendEach writes each frame separately.
+// sendEach returns a step that writes each frame separately.
 func sendEach(frames ...[]byte) step {
 	return func(a *attempt) {
 		for _, f := range frames {
@@ -90,7 +90,7 @@ func sendEach(frames ...[]byte) step {
 	}
 }
 
-// chop writes the parts in chunks of n bytes.
+// chop returns a step that writes the given data in chunks of n bytes.
 func chop(n int, parts ...[]byte) step {
 	b := slices.Concat(parts...)
 	return func(a *attempt) {
@@ -100,7 +100,8 @@ func chop(n int, parts ...[]byte) step {
 	}
 }
 
-// await waits until a total of n messages or control frames have arrived.
+// await returns a step that waits until a total of n messages or control frames have
+// arrived.
 func await(n int) step {
 	return func(a *attempt) {
 		if !a.p.wait(a.waits.patience, func(got []event, ended bool) bool { return len(got) >= n || ended }) {
@@ -117,7 +118,8 @@ func stillOpen(a *attempt) {
 	}
 }
 
-// failsNow checks that the server fails the connection without further input.
+// failsNow checks that the server closes the connection with an error without waiting for
+// further input.
 func failsNow(a *attempt) {
 	if !a.p.wait(a.waits.failFast, closedOrEnded) {
 		a.late = true
@@ -127,13 +129,13 @@ func failsNow(a *attempt) {
 // closedOrEnded reports whether the server has sent a close frame or closed the connection.
 func closedOrEnded(got []event, ended bool) bool { return ended || closeIndex(got) >= 0 }
 
-// closeIndex returns the index of the first close frame, or -1.
+// closeIndex returns the index of the first close frame, or -1 if there is none.
 func closeIndex(got []event) int {
 	return slices.IndexFunc(got, func(e event) bool { return e.op == clos })
 }
 
-// play runs the script on a new connection. If the "deflated" parameter is true, the server
-// may compress its messages.
+// play runs the test case's steps on a new connection. If the "deflated" parameter is true,
+// the server may compress its messages.
 func (s script) play(conn net.Conn, deflated bool, w waits) (Behaviour, string) {
 	a := &attempt{p: newPeer(conn, deflated), waits: w}
 	defer a.p.close()
@@ -162,7 +164,8 @@ func (s script) finish(a *attempt) bool {
 	return a.p.wait(a.waits.patience, func(_ []event, ended bool) bool { return ended })
 }
 
-// evaluate compares the received events with the expected events.
+// evaluate compares the messages and control frames received from the server with those
+// expected.
 func (s script) evaluate(got []event, ended, late bool) (Behaviour, string) {
 	end := event{}
 	if i := closeIndex(got); i >= 0 {

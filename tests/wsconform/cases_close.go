@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// This file contains section 7, close handling. Autobahn does not define 7.2, 7.4, 7.6,
-// 7.8, 7.10 or 7.11.
+// This file contains section 7 of the Autobahn test suite, close handling. Autobahn does
+// not define 7.2, 7.4, 7.6, 7.8, 7.10 or 7.11.
 
-// closeCases returns cases 7.*.
+// closeCases returns Autobahn cases 7.*, which test the closing handshake.
 func closeCases() []Case {
 	return slices.Concat(
 		number("7.1", afterCloseCases()),
@@ -20,8 +20,8 @@ func closeCases() []Case {
 		number("7.13", undefinedCodeCases()))
 }
 
-// closed returns a case that closes cleanly. The server must reply with one of the given
-// codes and ignore any later frames.
+// closed returns a test case in which the client closes the connection cleanly. The server
+// must reply with one of the given close codes and ignore any later frames.
 func closed(what string, codes []int, frames ...[]byte) Case {
 	return Case{What: what, script: fixed(script{steps: []step{send(frames...)}, ending: closeSent, codes: codes})}
 }
@@ -66,7 +66,8 @@ func closeLengthCases() []Case {
 	}
 }
 
-// validCodeCases returns cases 7.7.*. The server must reply with 1000 or the same code.
+// validCodeCases returns cases 7.7.*, which send valid close codes. The server must reply
+// with 1000 or the code that it received.
 func validCodeCases() []Case {
 	var cases []Case
 	for _, code := range []int{1000, 1001, 1002, 1003, 1007, 1008, 1009, 1010, 1011, 3000, 3999, 4000, 4999} {
@@ -75,7 +76,7 @@ func validCodeCases() []Case {
 	return cases
 }
 
-// invalidCodeCases returns cases 7.9.*.
+// invalidCodeCases returns cases 7.9.*, which send invalid close codes.
 func invalidCodeCases() []Case {
 	var cases []Case
 	for _, code := range []int{0, 999, 1004, 1005, 1006, 1016, 1100, 2000, 2999} {

@@ -7,12 +7,12 @@ import (
 	"strings"
 )
 
-// This file contains section 12 (compression) and section 13 (compression parameters). Both
-// require Suite.Offer.
+// This file contains section 12 (compression) and section 13 (compression parameters) of
+// the Autobahn test suite. Both sections run only if Suite.Offer is set.
 
 const (
-	// deflateTrips and deflateBytes limit the data sent per case. Autobahn's 1,000 messages
-	// of up to 128 KiB would take an hour.
+	// deflateTrips and deflateBytes limit the data sent in each test case. Sending 1,000
+	// messages of up to 128 KiB, as Autobahn does, would take an hour.
 	deflateTrips = 20
 	deflateBytes = 64 << 10
 	// deflateRoom is a margin in bytes for incompressible data, which grows when it is
@@ -21,29 +21,31 @@ const (
 	deflateRoom = 64
 )
 
-// These are the extension offers of the Autobahn client. That client always allows the
-// server to disable context takeover and to choose a smaller window.
+// These are the Sec-WebSocket-Extensions values that the Autobahn client offers. That
+// client always allows the server to disable context takeover and to choose a smaller
+// window.
 const (
 	plainOffer     = "permessage-deflate; client_no_context_takeover; client_max_window_bits"
 	noContextOffer = plainOffer + "; server_no_context_takeover"
 )
 
-// deflateSizes defines the 18 cases in each group by message size and compressed fragment
-// size. A fragment size of 0 means a single frame.
+// deflateSizes lists the message size and the compressed fragment size for each of the 18
+// test cases in a group. A fragment size of 0 means that the message is sent in a single
+// frame.
 var deflateSizes = []struct{ message, fragment int }{
 	{16, 0}, {64, 0}, {256, 0}, {1 << 10, 0}, {4 << 10, 0}, {8 << 10, 0}, {16 << 10, 0}, {32 << 10, 0}, {64 << 10, 0}, {128 << 10, 0},
 	{8 << 10, 256}, {16 << 10, 256}, {32 << 10, 256}, {64 << 10, 256}, {128 << 10, 256},
 	{128 << 10, 1 << 10}, {128 << 10, 4 << 10}, {128 << 10, 32 << 10},
 }
 
-// corpus is the source data for the messages in a group.
+// corpus is the data from which a group of compression test cases takes its messages.
 type corpus struct {
 	what string
 	op   byte
 	make func() string
 }
 
-// corpora replace the data files that Autobahn sends.
+// corpora lists the generated data that is sent in place of Autobahn's data files.
 var corpora = []corpus{
 	{"JSON", text, jsonCorpus},
 	{"a bitmap", bin, bitmapCorpus},
@@ -52,8 +54,8 @@ var corpora = []corpus{
 	{"incompressible bytes", bin, noiseCorpus},
 }
 
-// deflateCases returns cases 12.*, with one group per corpus, and 13.*, with one group per
-// extension offer.
+// deflateCases returns the compression test cases. Section 12 has a group of cases for each
+// kind of data, and section 13 has a group for each extension offer.
 func deflateCases() []Case {
 	const declined = "13.3 to 13.6: server_max_window_bits is declined, RFC 7692 §7.1.2.1"
 	var cases []Case
@@ -72,7 +74,7 @@ func deflateCases() []Case {
 	return cases
 }
 
-// cases returns one group of cases for the corpus.
+// cases returns the group of test cases that send data from c.
 func (c corpus) cases(offer string) []Case {
 	var list []Case
 	for _, size := range deflateSizes {
@@ -87,8 +89,8 @@ func (c corpus) cases(offer string) []Case {
 	return list
 }
 
-// script returns a script that sends messages of n bytes and waits for each echo. The
-// parameter named "wanted" is the size that Autobahn would use.
+// script returns the steps for sending messages of n bytes and waiting for each echo. The
+// "wanted" parameter is the message size that Autobahn would use.
 func (c corpus) script(n, fragment, wanted int) script {
 	data := c.make()
 	s := script{reduced: n < wanted}
@@ -101,7 +103,8 @@ func (c corpus) script(n, fragment, wanted int) script {
 	return s
 }
 
-// cut returns data[from:to]. For text, it replaces any partial characters at the ends.
+// cut returns data[from:to]. For a text message, it replaces any incomplete UTF-8
+// characters at either end.
 func cut(op byte, data string, from, to int) string {
 	if op == text {
 		return strings.ToValidUTF8(data[from:to], "?")
@@ -109,8 +112,8 @@ func cut(op byte, data string, from, to int) string {
 	return data[from:to]
 }
 
-// compressed builds a compressed message in fragments of the given size. Only the first
-// fragment has RSV1 set (RFC 7692 §6.1).
+// compressed builds the frames of a deflated message, split into fragments of the given
+// size. Only the first fragment has RSV1 set (RFC 7692 §6.1).
 func compressed(op byte, payload string, size int) []byte {
 	payload = deflate(payload)
 	if size == 0 || size >= len(payload) {
@@ -123,11 +126,11 @@ func compressed(op byte, payload string, size int) []byte {
 	return append(b, frame(fin|cont, payload)...)
 }
 
-// corpusBytes is the minimum size of a corpus.
+// corpusBytes is the minimum amount of data to generate for each kind of test content.
 const corpusBytes = 160 << 10
 
-// generateCorpus returns a function that builds a corpus by calling line with increasing
-// line numbers.
+// generateCorpus returns a function that builds test data by calling the "line" callback
+// with increasing line numbers.
 func generateCorpus(line func(r *rand.Rand, n int) string) func() string {
 	return func() string {
 		r := rand.New(rand.NewPCG(7, 7692))

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// This file contains sections 1 to 5: framing, pings, reserved bits, opcodes and
-// fragmentation.
+// This file contains sections 1 to 5 of the Autobahn test suite: framing, pings, reserved
+// bits, opcodes and fragmentation.
 
 const hello = "Hello, world!"
 
@@ -50,7 +50,7 @@ func echo(what string, op byte, n, size int) Case {
 	}}
 }
 
-// pingCases returns cases 2.*.
+// pingCases returns Autobahn cases 2.*, which test pings and pongs.
 func pingCases() []Case {
 	const raw = "\x00\xff\xfe\xfd\xfc\xfb\x00\xff"
 	full := strings.Repeat("\xfe", 125)
@@ -79,8 +79,8 @@ func pingCases() []Case {
 	})
 }
 
-// refused returns a case that the server must reject. The server must fail the connection
-// with the given code, without sending anything first.
+// refused returns a test case whose input the server must reject. The server must close the
+// connection with the given code, without sending anything first.
 func refused(what string, code int, steps ...step) Case {
 	return Case{What: what, script: fixed(script{steps: steps, ending: mustFail, codes: []int{code}})}
 }
@@ -122,7 +122,8 @@ func opcodeCases() []Case {
 	return slices.Concat(number("4.1", list(3)), number("4.2", list(11)))
 }
 
-// pieces lists Autobahn's three ways of writing frames.
+// pieces lists the three ways in which Autobahn writes frames: all at once, frame by frame,
+// and byte by byte.
 var pieces = []struct {
 	name string
 	send func(frames ...[]byte) step
@@ -132,7 +133,7 @@ var pieces = []struct {
 	{", byte by byte", func(frames ...[]byte) step { return chop(1, frames...) }},
 }
 
-// fragmentCases returns cases 5.*.
+// fragmentCases returns Autobahn cases 5.*, which test fragmented messages.
 func fragmentCases() []Case {
 	one, two := part(text, "fragment1"), whole(cont, "fragment2")
 	cases := []Case{

@@ -6,7 +6,7 @@ import (
 )
 
 // This file contains section 9 (limits and performance) and section 10 (automatic
-// fragmentation).
+// fragmentation) of the Autobahn test suite.
 
 // roundTrips is the number of sequential messages in cases 9.7.* and 9.8.*.
 const roundTrips = 1000
@@ -26,7 +26,7 @@ func limitCases() []Case {
 	return cases
 }
 
-// bigCases returns cases 9.1.* or 9.2.*.
+// bigCases returns cases 9.1.* or 9.2.*, which send large unfragmented messages.
 func bigCases(op byte) []Case {
 	var cases []Case
 	for _, kib := range []int{64, 256, 1 << 10, 4 << 10, 8 << 10, 16 << 10} {
@@ -66,7 +66,8 @@ func bigChopCases(op byte) []Case {
 	return cases
 }
 
-// roundTripCases returns cases 9.7.* or 9.8.*.
+// roundTripCases returns cases 9.7.* or 9.8.*, which send many messages and wait for each
+// echo.
 func roundTripCases(op byte) []Case {
 	var cases []Case
 	for _, n := range []int{0, 16, 64, 256, 1024, 4096} {
@@ -84,7 +85,7 @@ func roundTripCases(op byte) []Case {
 	return cases
 }
 
-// autoFragmentCases returns cases 10.*.
+// autoFragmentCases returns Autobahn cases 10.*, which test automatic fragmentation.
 func autoFragmentCases() []Case {
 	return number("10.1", []Case{echoFragments("message of 64 KiB in fragments of 1300 bytes", text, 64<<10, 1300)})
 }

@@ -7,25 +7,25 @@ import (
 	"unicode/utf8"
 )
 
-// This file contains section 6, UTF-8 handling. Groups 6.5 to 6.23 use Autobahn's numbering
-// for the sequences in Markus Kuhn's UTF-8 decoder stress test,
-// https://www.cl.cam.ac.uk/~mgk25/ucs/examples/UTF-8-test.txt. utf8.ValidString determines
-// which sequences are valid.
+// This file contains section 6 of the Autobahn test suite, UTF-8 handling. Groups 6.5 to
+// 6.23 use Autobahn's numbering for the sequences in Markus Kuhn's UTF-8 decoder stress
+// test, https://www.cl.cam.ac.uk/~mgk25/ucs/examples/UTF-8-test.txt. utf8.ValidString
+// determines which sequences are valid.
 
 const (
-	kosme     = "κ\u1f79σμε" // 2, 3, 2, 2 and 2 bytes
+	kosme     = "κ\u1f79σμε" // the five characters take 2, 3, 2, 2 and 2 bytes
 	umlauts   = "Hello-µ@ßöäüàá-UTF-8!!"
 	edited    = "edited"
 	surrogate = "\xed\xa0\x80"     // U+D800
-	above     = "\xf4\x90\x80\x80" // U+110000, invalid from its second byte
+	above     = "\xf4\x90\x80\x80" // U+110000; the second byte already makes the sequence invalid
 )
 
-// utf8Cases returns cases 6.*.
+// utf8Cases returns Autobahn cases 6.*, which test UTF-8 handling.
 func utf8Cases() []Case {
 	return slices.Concat(emptyFragmentCases(), splitTextCases(), badTextCases(), failFastCases(), stressCases())
 }
 
-// emptyFragmentCases returns cases 6.1.*.
+// emptyFragmentCases returns cases 6.1.*, which send empty messages and fragments.
 func emptyFragmentCases() []Case {
 	fragments := func(what, middle string) Case {
 		return Case{What: what, script: fixed(script{
@@ -38,8 +38,8 @@ func emptyFragmentCases() []Case {
 	})
 }
 
-// textCase returns a case that sends text in the given fragments. The server must echo
-// valid text and reject invalid text with 1007.
+// textCase returns a test case that sends a text message in the given fragments. The server
+// must echo valid UTF-8 and reject invalid UTF-8 with close code 1007.
 func textCase(what string, fragments ...string) Case {
 	s := script{steps: []step{send(fragmented(text, fragments))}}
 	if payload := strings.Join(fragments, ""); utf8.ValidString(payload) {
@@ -86,7 +86,7 @@ func splitTextCases() []Case {
 	})
 }
 
-// badTextCases returns cases 6.3.*.
+// badTextCases returns cases 6.3.*, which send invalid UTF-8.
 func badTextCases() []Case {
 	bad := kosme + surrogate + edited
 	return number("6.3", []Case{
@@ -95,10 +95,10 @@ func badTextCases() []Case {
 	})
 }
 
-// failFastCases returns cases 6.4.*, which send text in three parts. The first part is
-// valid, and the server should fail the connection on the second. Cases 1 and 2 use three
-// fragments, and cases 3 and 4 use three chunks of one frame. In cases 2 and 4, the second
-// part ends with the first invalid byte.
+// failFastCases returns cases 6.4.*, which send a text message in three parts. The first
+// part is valid UTF-8, and the server should close the connection as soon as it receives
+// the second part. Cases 1 and 2 use three fragments, and cases 3 and 4 use three chunks of
+// one frame. In cases 2 and 4, the second part ends with the first invalid byte.
 func failFastCases() []Case {
 	var cases []Case
 	for _, chops := range []bool{false, true} {
@@ -121,7 +121,7 @@ func choppedFrame(parts [3]string) [3][]byte {
 	return [3][]byte{all[:second], all[second:third], all[third:]}
 }
 
-// stressCases returns groups 6.5 to 6.23.
+// stressCases returns groups 6.5 to 6.23, which come from the UTF-8 decoder stress test.
 func stressCases() []Case {
 	var cases []Case
 	for i, group := range stressTexts() {
@@ -134,7 +134,7 @@ func stressCases() []Case {
 	return cases
 }
 
-// stressTexts returns the payloads for each group, starting with 6.5.
+// stressTexts returns the payloads for each group of test cases, starting with group 6.5.
 func stressTexts() [][]string {
 	missing := []string{"\xc0", "\xe0\x80", "\xf0\x80\x80", "\xf8\x80\x80\x80", "\xfc\x80\x80\x80\x80",
 		"\xdf", "\xef\xbf", "\xf7\xbf\xbf", "\xfb\xbf\xbf\xbf", "\xfd\xbf\xbf\xbf\xbf"}

@@ -10,13 +10,13 @@ import (
 	"sync"
 )
 
-// rsv1 marks a compressed message, RFC 7692 §6.
+// rsv1 is the frame header bit that marks a compressed message (RFC 7692 §6).
 const rsv1 = 0x40
 
 // emptyBlock is the trailer that is removed from a compressed message (RFC 7692 §7.2.1).
 const emptyBlock = "\x00\x00\xff\xff"
 
-// lastBlock ends a deflate stream.
+// lastBlock is an empty final block, which ends a deflate stream.
 const lastBlock = "\x01\x00\x00\xff\xff"
 
 // writers pools *flate.Writer values. Each writer holds about a megabyte of tables.

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Dial opens a connection and completes the opening handshake.
+// Dial is a function that opens a connection and completes the WebSocket handshake.
 type Dial func() (net.Conn, error)
 
 // Offer is like Dial, but it sends the given extensions in the Sec-WebSocket-Extensions
@@ -21,10 +21,11 @@ const (
 	sampleAccept = "s3pPLMBiTxaQ9kYGzzhZRbK+xOo="
 )
 
-// Handshake performs the opening handshake on conn. Use the returned connection afterward,
-// because it contains any bytes that were buffered after the response. The "target"
-// parameter is the path and query. The "extra" parameter holds complete header lines such
-// as "Sec-WebSocket-Protocol: x". Handshake closes conn on error.
+// Handshake performs the WebSocket opening handshake on conn. Afterward, use the returned
+// connection instead of conn, because it holds any bytes that were read past the end of the
+// response. The "target" parameter is the path and query. The "extra" parameter holds
+// complete header lines such as "Sec-WebSocket-Protocol: x". Handshake closes conn on
+// error.
 func Handshake(conn net.Conn, target string, extra ...string) (net.Conn, error) {
 	conn, _, err := HandshakeOffer(conn, target, "", extra...)
 	return conn, err
@@ -53,7 +54,8 @@ func HandshakeOffer(conn net.Conn, target, extensions string, extra ...string) (
 	return &bufferedConn{Conn: conn, br: br}, strings.Join(header.Values("Sec-WebSocket-Extensions"), ", "), nil
 }
 
-// exchangeHandshake sends the request, validates the response and returns its header.
+// exchangeHandshake sends the upgrade request, validates the response and returns the
+// response headers.
 func exchangeHandshake(conn net.Conn, br *bufio.Reader, request string) (http.Header, error) {
 	if _, err := conn.Write([]byte(request)); err != nil {
 		return nil, fmt.Errorf("wsconform: handshake: %w", err)
@@ -68,7 +70,8 @@ func exchangeHandshake(conn net.Conn, br *bufio.Reader, request string) (http.He
 	return answer.Header, nil
 }
 
-// bufferedConn continues to read from the buffer that was used for the handshake response.
+// bufferedConn is a net.Conn that reads through the same buffer that was used to read the
+// handshake response.
 type bufferedConn struct {
 	net.Conn
 	br *bufio.Reader

@@ -18,13 +18,14 @@ type Stream struct {
 	// Codes lists the acceptable close codes. It is empty if the server must not close the
 	// connection.
 	Codes []cause.Code
-	// Survives allows the server to keep the connection open instead of closing it. In that
-	// case, the server must respond to a ping.
+	// If Survives is true, the server may keep the connection open instead of closing it.
+	// In that case, the server must respond to a ping.
 	Survives bool
-	// Split sends each byte in a separate write.
+	// If Split is true, the client sends each byte in a separate write.
 	Split bool
-	// Vanish closes the TCP connection after sending. No close code can be received, so the
-	// test should check the server for leaked resources.
+	// If Vanish is true, the client closes the TCP connection after sending. It then cannot
+	// receive a close code, so the test should check the server for leaked resources
+	// instead.
 	Vanish bool
 }
 
@@ -49,8 +50,8 @@ func Hostile(l Limits) []Stream {
 // maxSplit is the size in bytes of the longest input that is also sent byte by byte.
 const maxSplit = 32
 
-// Check sends the input on a new connection and returns an error if the server responds
-// incorrectly. The "patience" parameter is the timeout for each response.
+// Check sends the malformed input on a new connection and returns an error if the server
+// responds incorrectly. The "patience" parameter is the timeout for each response.
 func (s Stream) Check(dial Dial, patience time.Duration) error {
 	conn, err := dial()
 	if err != nil {
@@ -108,7 +109,8 @@ func refuse(name string, code cause.Code, parts ...[]byte) Stream {
 	return Stream{Name: name, Bytes: slices.Concat(parts...), Codes: []cause.Code{code}}
 }
 
-// header returns the header of a masked frame with a 64-bit length.
+// header returns the first bytes of a masked frame with a 64-bit length, without the
+// payload.
 func header(first byte, length uint64) []byte {
 	b := binary.BigEndian.AppendUint64([]byte{first, mask | 127}, length)
 	return append(b, 1, 2, 3, 4)
@@ -204,7 +206,7 @@ func badTexts() []Stream {
 // floodFrames is the number of frames in a flood.
 const floodFrames = 10_000
 
-// floods returns excessive numbers of valid frames.
+// floods returns inputs that each contain an excessive number of valid frames.
 func floods() []Stream {
 	flood := func(name string, frame []byte) Stream {
 		return Stream{Name: name, Bytes: slices.Repeat(frame, floodFrames), Survives: true, Codes: []cause.Code{cause.RateLimited, cause.SlowConsumer}}
@@ -216,7 +218,7 @@ func floods() []Stream {
 	}
 }
 
-// noise returns data from other protocols and other unexpected input.
+// noise returns inputs that a server does not expect, such as data from other protocols.
 func noise() []Stream {
 	return []Stream{
 		refuse("an HTTP request", cause.ProtocolError, []byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n")),
@@ -228,8 +230,8 @@ func noise() []Stream {
 	}
 }
 
-// vanishing returns inputs that disconnect partway through a frame, a message or the
-// closing handshake.
+// vanishing returns inputs in which the client disconnects partway through a frame, a
+// message or the closing handshake.
 func vanishing() []Stream {
 	message := whole(bin, strings.Repeat("x", 1000))
 	var list []Stream

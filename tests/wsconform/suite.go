@@ -12,17 +12,17 @@ import (
 	"hawser/tests/testkit"
 )
 
-// The default Limits, which match hawser's defaults.
+// Default values for the fields of Limits. They match hawser's defaults.
 const (
 	DefaultMaxMessageBytes = 64 << 10
 	DefaultMaxFragments    = 1024
 )
 
-// Limits describes the server's limits. Conformance cases stay within these limits, and
-// hostile inputs slightly exceed them.
+// Limits describes the largest messages that the server accepts. Conformance cases stay
+// within these limits, and hostile inputs slightly exceed them.
 type Limits struct {
-	MaxMessageBytes int // default DefaultMaxMessageBytes; Autobahn's list goes up to 16 MiB
-	MaxFragments    int // frames per message; default DefaultMaxFragments
+	MaxMessageBytes int // the default is DefaultMaxMessageBytes; Autobahn's largest messages have 16 MiB
+	MaxFragments    int // maximum number of frames per message; the default is DefaultMaxFragments
 }
 
 // withDefaults replaces zero fields with their defaults.
@@ -45,12 +45,13 @@ type Suite struct {
 	// Patience is the timeout for a required response. The default is 10s. Increase it on a
 	// busy machine.
 	Patience time.Duration
-	// FailFast is the timeout for a failure that should be immediate. If it expires, the
-	// case continues and is rated NON-STRICT. The default is 5s.
+	// FailFast is how long to wait for the server to reject input that it should reject
+	// immediately. If this time passes, the test case continues and is rated NON-STRICT.
+	// The default is 5s.
 	FailFast time.Duration
 	// Quiet is how long to wait when checking that the server does not send anything. The
-	// default is 50ms. A longer period also detects servers that are slow to reject valid
-	// input.
+	// default is 50ms. A longer period also catches a server that wrongly rejects valid
+	// input after a delay.
 	Quiet time.Duration
 }
 
@@ -60,8 +61,8 @@ func Run(t *testing.T, dial Dial) Report {
 	return Suite{Dial: dial}.Run(t)
 }
 
-// Run runs all cases, reports an error for each NON-STRICT or FAILED result, and logs a
-// summary. In a sampled run (see testkit.Sampled), it runs every fifth case.
+// Run executes all test cases, reports an error for each NON-STRICT or FAILED result, and
+// logs a summary. If testkit.Sampled returns true, it executes only every fifth case.
 func (s Suite) Run(t *testing.T) Report {
 	t.Helper()
 	var cases []Case
@@ -128,7 +129,8 @@ func (s Suite) Play(c Case) Result {
 	return r
 }
 
-// dial opens a connection, and negotiates compression if offer is not empty.
+// dial opens a connection. If the "offer" parameter is not empty, it also negotiates
+// compression.
 func (s Suite) dial(offer string) (net.Conn, error) {
 	if offer == "" {
 		return s.Dial()
@@ -159,7 +161,7 @@ func (s Suite) waits() waits {
 	return w
 }
 
-// Report holds one result per case, in order.
+// Report holds one result for each test case, in the order of the cases.
 type Report []Result
 
 // Count returns the number of cases with the given verdict.
@@ -173,8 +175,8 @@ func (r Report) Count(b Behaviour) int {
 	return n
 }
 
-// Summary returns a line with the count of each verdict, followed by one line for each
-// reason for skipping cases.
+// Summary returns a text whose first line gives the number of cases with each verdict. Each
+// further line gives a reason why cases were skipped.
 func (r Report) Summary() string {
 	reduced := 0
 	var skips []string
@@ -205,10 +207,11 @@ func Cases() []Case {
 		utf8Cases(), closeCases(), limitCases(), autoFragmentCases(), deflateCases())
 }
 
-// fixed wraps a script that does not depend on the server's limits.
+// fixed adapts a script for use in a Case when the script does not depend on the server's
+// limits.
 func fixed(s script) func(Limits) script { return func(Limits) script { return s } }
 
-// number assigns the IDs prefix.1, prefix.2 and so on.
+// number gives the cases consecutive IDs: prefix.1, prefix.2 and so on.
 func number(prefix string, cases []Case) []Case {
 	for i := range cases {
 		cases[i].ID = fmt.Sprintf("%s.%d", prefix, i+1)

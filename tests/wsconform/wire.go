@@ -29,7 +29,8 @@ const (
 // largest test message.
 const maxFrame = 64 << 20
 
-// frame builds one masked frame with the given first byte, which need not be valid.
+// frame encodes a masked WebSocket frame with the given first header byte, which need not
+// be valid.
 func frame(first byte, payload string) []byte {
 	b := make([]byte, 0, len(payload)+14)
 	b = append(b, first)
@@ -66,7 +67,7 @@ func closing(code int, reason string) []byte {
 
 // event is a message or control frame received from the server.
 type event struct {
-	op   byte // text, bin, ping, pong or clos; 0 for a protocol violation
+	op   byte // opcode (text, bin, ping, pong or clos), or 0 for a protocol violation
 	data string
 	code int // close code, or noCode if the frame does not include a code
 }
@@ -87,21 +88,21 @@ func (e event) String() string {
 	}
 }
 
-// peer is the client side of one connection. Its only goroutine is readLoop, which the
-// close method waits for.
+// peer is the client side of one connection. It runs one goroutine, readLoop, which
+// peer.close waits for.
 type peer struct {
 	conn     net.Conn
 	deflated bool          // true if the server may compress messages
-	news     chan struct{} // signaled when an event arrives or the connection closes; never closed
+	news     chan struct{} // signaled when a message or control frame arrives or the connection closes; never closed
 	done     chan struct{} // closed when readLoop exits
 
-	// Owned by the goroutine that runs the case.
+	// Accessed only by the goroutine that runs the test case.
 	closeSent bool
 
 	// Guarded by mu.
 	mu    sync.Mutex
 	got   []event
-	ended bool // the connection has closed
+	ended bool // true once the connection has closed
 }
 
 func newPeer(conn net.Conn, deflated bool) *peer {
@@ -116,8 +117,8 @@ func (p *peer) close() {
 	<-p.done
 }
 
-// write sends b and ignores errors, because the verdict depends only on what the server
-// sent.
+// write sends b and ignores errors, because a test case is judged only by what the server
+// sends.
 func (p *peer) write(b []byte, patience time.Duration) {
 	p.conn.SetWriteDeadline(time.Now().Add(patience))
 	p.conn.Write(b)
@@ -163,7 +164,8 @@ func (p *peer) readLoop() {
 	}
 }
 
-// add records an event or, if err is not nil, the end of the connection.
+// add records a message or control frame from the server. If err is not nil, it records the
+// end of the connection instead.
 func (p *peer) add(e event, err error) {
 	p.mu.Lock()
 	if err == nil {
@@ -183,7 +185,7 @@ type messageReader struct {
 	br       *bufio.Reader
 	deflated bool // true if compression was negotiated, so RSV1 may be set
 	open     byte // opcode of the incomplete message, or 0
-	packed   bool // the incomplete message is compressed
+	packed   bool // true if the incomplete message is compressed
 	data     []byte
 }
 
@@ -215,7 +217,7 @@ func (r *messageReader) next() (event, error) {
 	}
 }
 
-// message returns the completed message and resets the reader.
+// message returns the fully reassembled WebSocket message and resets the reader.
 func (r *messageReader) message() event {
 	e := event{op: r.open, data: string(r.data)}
 	if r.packed {

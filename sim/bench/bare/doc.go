@@ -1,6 +1,6 @@
-// Package bare provides the minimal servers that bench compares with hawser. They implement
-// only the connect, subscribe and publish commands, and they write each message to each
-// subscriber separately.
+// Package bare provides the minimal servers that `hawser bench` compares with hawser. They
+// implement only the connect, subscribe and publish commands, and they write each message
+// to each subscriber separately.
 //
 // ServeGWS represents a typical server built on a WebSocket library. ServeEpoll does not
 // use a library and provides a lower bound on resource usage. Both servers trust their

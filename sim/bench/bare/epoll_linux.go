@@ -32,15 +32,15 @@ type epollServer struct {
 	listener int
 	addr     string // listen address
 	epoll    int
-	wake     int // eventfd that stops the run method
+	wake     int // eventfd; writing to it makes the run method return
 
-	// Owned by the run method.
+	// Accessed only by the run method.
 	conns    map[int]*epollConn // indexed by file descriptor
 	channels map[string][]*epollConn
 	buf      []byte
 }
 
-// epollConn is a client connection. It is owned by the server's run method.
+// epollConn is a client connection. Only the server's run method accesses it.
 type epollConn struct {
 	fd       int
 	codec    codec.Protocol
@@ -59,8 +59,8 @@ func newEpollServer() (s *epollServer, err error) {
 	return s, nil
 }
 
-// open creates the epoll, eventfd and listener descriptors. The caller must call the close
-// method even if there is an error.
+// open creates the epoll, eventfd and listener descriptors. The caller must call s.close
+// even if there is an error.
 func (s *epollServer) open() (err error) {
 	if s.epoll, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
 		return os.NewSyscallError("epoll_create1", err)
@@ -90,7 +90,7 @@ func (s *epollServer) watch(fd int) error {
 	return os.NewSyscallError("epoll_ctl", unix.EpollCtl(s.epoll, unix.EPOLL_CTL_ADD, fd, &event))
 }
 
-// close closes all descriptors. Call it after the run method has returned.
+// close releases all file descriptors. Call it after the run method has returned.
 func (s *epollServer) close() {
 	for fd := range s.conns {
 		_ = unix.Close(fd)
@@ -102,8 +102,8 @@ func (s *epollServer) close() {
 	}
 }
 
-// stop causes the run method to return. Any goroutine may call stop, but only before the
-// server is closed.
+// stop causes the run method to return. It may be called from any goroutine, but only
+// before the server is closed.
 func (s *epollServer) stop() { _, _ = unix.Write(s.wake, []byte{1, 0, 0, 0, 0, 0, 0, 0}) }
 
 // run serves clients until the stop method is called.
@@ -129,12 +129,12 @@ func (s *epollServer) run() error {
 	}
 }
 
-// accept accepts all pending connections.
+// accept takes all pending connections from the listener.
 func (s *epollServer) accept() {
 	for {
 		fd, _, err := unix.Accept4(s.listener, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
 		if err != nil {
-			return // usually EAGAIN; other errors are retried on the next event
+			return // the error is usually EAGAIN; after other errors, the next event triggers a retry
 		}
 		_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1)
 		if s.watch(fd) != nil {
@@ -239,8 +239,9 @@ func (s *epollServer) handleCommand(c *epollConn, m *clientv1.ClientMessage) boo
 	return true
 }
 
-// publish sends a message to all subscribers of a channel. It assumes that they use the
-// publisher's wire format. It returns false if the publisher's connection must be closed.
+// publish sends a message to all subscribers of a channel. It assumes that the subscribers
+// use the same wire format as the publisher. It returns false if the publisher's connection
+// must be closed.
 func (s *epollServer) publish(from *epollConn, m *clientv1.Publish) bool {
 	push := encode(from.codec, publicationMessage(m))
 	var full []*epollConn
@@ -259,7 +260,7 @@ func (s *epollServer) publish(from *epollConn, m *clientv1.Publish) bool {
 	return !slices.Contains(full, from)
 }
 
-// write reports whether all of b was sent in a single write.
+// write sends b and reports whether a single system call wrote all of it.
 func (s *epollServer) write(c *epollConn, b []byte) bool {
 	n, err := unix.Write(c.fd, b)
 	return err == nil && n == len(b)

@@ -50,7 +50,7 @@ type gwsServer struct {
 	channels map[string][]*gws.Conn // guarded by mu
 }
 
-// addresses is printed as JSON once the server is listening.
+// addresses holds the server's listen addresses, which are printed as JSON at startup.
 type addresses struct {
 	Edge  string `json:"edge"`
 	Admin string `json:"admin"`
@@ -159,7 +159,7 @@ func (s *gwsServer) publish(p codec.Protocol, m *clientv1.Publish) {
 	broadcaster := gws.NewBroadcaster(opcode(p), codec.AppendServer(nil, p, push))
 	defer broadcaster.Close()
 	for _, c := range conns {
-		_ = broadcaster.Broadcast(c) // OnClose handles failures
+		_ = broadcaster.Broadcast(c) // if the write fails, OnClose cleans up
 	}
 }
 
@@ -181,7 +181,7 @@ func publicationMessage(m *clientv1.Publish) *clientv1.ServerMessage {
 }
 
 func write(conn *gws.Conn, p codec.Protocol, m *clientv1.ServerMessage) {
-	_ = conn.WriteMessage(opcode(p), codec.AppendServer(nil, p, m)) // OnClose handles failures
+	_ = conn.WriteMessage(opcode(p), codec.AppendServer(nil, p, m)) // if the write fails, OnClose cleans up
 }
 
 func opcode(p codec.Protocol) gws.Opcode {
@@ -207,7 +207,7 @@ func adminHandler() http.Handler {
 		}
 		own, err := server.NewMeter("", syscall.Getpid()).Read(context.Background())
 		if err != nil {
-			return // not Linux; the meter reports the missing metric
+			return // not running on Linux; the benchmark reports that the metric is missing
 		}
 		fmt.Fprintf(w, "process_cpu_seconds_total %g\nprocess_resident_memory_bytes %d\n", own.CPU.Seconds(), own.RSS)
 	})

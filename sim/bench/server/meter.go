@@ -21,14 +21,14 @@ type Usage struct {
 	Heap    int64         // bytes in live and unswept heap objects
 	Stack   int64         // bytes of goroutine stacks
 	Runtime int64         // bytes of other Go runtime overhead
-	Go      bool          // whether Heap, Stack and Runtime are valid
+	Go      bool          // true if the Heap, Stack and Runtime fields are valid
 }
 
 // User returns the amount of memory held by the Go runtime, excluding program code and
 // kernel caches.
 func (u Usage) User() int64 { return u.Heap + u.Stack + u.Runtime }
 
-// add adds the given usage to u and copies its Go field.
+// add adds the given usage to u. The boolean field named Go is copied instead.
 func (u *Usage) add(other Usage) {
 	u.CPU += other.CPU
 	u.RSS += other.RSS
@@ -45,7 +45,7 @@ type Meter interface {
 	Collect(ctx context.Context)
 }
 
-// NewMeter returns a meter that reads /proc if pid is set, and the admin endpoint
+// NewMeter returns a meter that reads from /proc if pid is set, and from the admin endpoint
 // otherwise. Only the admin endpoint works across hosts and reports the Go heap. If both
 // pid and admin are unset, NewMeter returns NoMeter.
 func NewMeter(admin string, pid int) Meter {
@@ -61,7 +61,7 @@ func NewMeter(admin string, pid int) Meter {
 // ErrNoMeter is returned by NoMeter.Read.
 var ErrNoMeter = errors.New("bench: cannot measure the server; pass --admin or --pid")
 
-// NoMeter is the Meter for a server whose usage is unavailable.
+// NoMeter is the Meter for a server whose resource usage cannot be measured.
 type NoMeter struct{}
 
 // Read implements Meter.
@@ -70,7 +70,7 @@ func (NoMeter) Read(context.Context) (Usage, error) { return Usage{}, ErrNoMeter
 // Collect implements Meter.
 func (NoMeter) Collect(context.Context) {}
 
-// Meters reports the combined usage of several servers.
+// Meters reports the combined resource usage of several servers.
 type Meters []Meter
 
 // Read implements Meter.
@@ -108,7 +108,7 @@ func (m metricsMeter) Read(ctx context.Context) (Usage, error) {
 // Collect implements Meter by requesting a heap profile, which requires admin.pprof. If
 // that setting is disabled, measurements include uncollected garbage.
 func (m metricsMeter) Collect(ctx context.Context) {
-	for range 2 { // the second cycle frees objects held by finalizers and pools
+	for range 2 { // the second garbage collection frees objects held by finalizers and pools
 		response, err := get(ctx, m.admin+"/debug/pprof/heap?gc=1")
 		if err != nil {
 			return
@@ -172,7 +172,7 @@ func parseMetrics(r io.Reader) (Usage, error) {
 	return u, nil
 }
 
-// procMeter reads the usage of a local process from /proc. See proc(5).
+// procMeter reads the resource usage of a local process from /proc. See proc(5).
 type procMeter struct{ pid int }
 
 // Read implements Meter.
@@ -188,8 +188,8 @@ func (m procMeter) Read(context.Context) (Usage, error) {
 // Collect implements Meter.
 func (procMeter) Collect(context.Context) {}
 
-// parseStat extracts utime, stime and rss. It skips the parenthesized process name, which
-// may contain any character.
+// parseStat extracts utime, stime and rss from the contents of /proc/PID/stat. It skips the
+// parenthesized process name, which may contain any character.
 func parseStat(stat string) (Usage, error) {
 	const (
 		hertz  = 100 // USER_HZ on every Linux platform that Go supports

@@ -27,34 +27,34 @@ const (
 	keptLines    = 20                    // number of output lines retained for error messages
 )
 
-// Process is a child process. If the process is a server, its listen addresses are parsed
-// from its output.
+// Process manages a child process. If the child is a server, its listen addresses are
+// parsed from its output.
 type Process struct {
 	// Immutable after Start.
 	Name    string
-	Exited  chan struct{} // closed by the wait method after it sets err
+	Exited  chan struct{} // closed by Process.wait after the err field has been set
 	command *exec.Cmd
 	cleanup func()        // called after the process exits
 	found   chan struct{} // closed once Addrs is set
 	reading sync.WaitGroup
 
-	err error // set by the wait method
+	err error // result of waiting for the process; set by Process.wait
 
 	mu    sync.Mutex
 	tail  []string  // guarded by mu; the last lines of output
 	Addrs Addresses // guarded by mu until the "found" channel is closed, then immutable
 }
 
-// Addresses holds the listen addresses from hawser's "serving" log line or a bare server's
-// startup line.
+// Addresses holds the addresses that a server listens on. They are parsed from hawser's
+// "serving" log line or from the line that a comparison server prints at startup.
 type Addresses struct {
 	Edge  string `json:"edge"`
 	Admin string `json:"admin"`
 	NATS  string `json:"nats"`
 }
 
-// Launcher builds the command for a child process with the given arguments. Tests use it to
-// substitute another binary.
+// Launcher builds the command for a child process with the given arguments. Tests provide
+// their own Launcher to run a different binary.
 type Launcher func(args ...string) (*exec.Cmd, error)
 
 // ThisProgram is a Launcher that runs the current executable.
@@ -148,7 +148,8 @@ func (p *Process) wait() {
 	close(p.Exited)
 }
 
-// read passes each line of output to onLine and retains the most recent lines.
+// read passes each line of the process's output to onLine and retains the most recent
+// lines.
 func (p *Process) read(r io.Reader, onLine func(string)) {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, 1<<20)
@@ -167,7 +168,8 @@ func (p *Process) handleLine(text string, onLine func(string)) {
 	onLine(text)
 }
 
-// findAddrs parses the listen addresses if the line contains them. The caller must hold mu.
+// findAddrs parses the server's listen addresses from a line of output, if the line
+// contains them. The caller must hold mu.
 func (p *Process) findAddrs(text string) {
 	var addrs Addresses
 	if p.Addrs.Edge == "" && json.Unmarshal([]byte(text), &addrs) == nil && addrs.Edge != "" {

@@ -29,15 +29,15 @@ type Server struct {
 	Name    string
 	Launch  Launcher
 	Args    []string
-	Edge    netip.AddrPort // client address
+	Edge    netip.AddrPort // address on which the node accepts clients
 	Admin   string         // base URL for metrics and health checks
 	Healthy string         // path under Admin that returns 200 when the node is ready
 	Meter   Meter
 
-	process *Process // owned by the command's goroutine; nil before the first start
+	process *Process // nil before the first start; accessed only by the goroutine that runs the command
 }
 
-// Start starts the process. Call Ready to wait until it is serving.
+// Start launches the node's process. Call Ready to wait until the node is serving.
 func (s *Server) Start() error {
 	command, err := s.Launch(s.Args...)
 	if err != nil {

@@ -18,7 +18,7 @@ func allThreadsStopped(pid int) bool {
 		if err != nil {
 			continue // the thread has exited
 		}
-		_, state, _ := strings.Cut(string(stat), ") ") // the state follows the program name
+		_, state, _ := strings.Cut(string(stat), ") ") // in the stat file, the thread state follows the program name
 		if !strings.HasPrefix(state, "T") && !strings.HasPrefix(state, "Z") {
 			return false
 		}

@@ -12,8 +12,8 @@ import (
 	"strings"
 )
 
-// ErrUnavailable indicates that a prerequisite of Build is missing. The error that wraps it
-// identifies the prerequisite.
+// ErrUnavailable indicates that a prerequisite of Build is missing. Build wraps it in an
+// error that names the prerequisite.
 var ErrUnavailable = errors.New("exact replay is not available here")
 
 // Build compiles the main package pkg, such as "hawser/edge/cmd/hawser", with the patched
@@ -29,7 +29,7 @@ func Build(ctx context.Context, dir, pkg, out string) error {
 	if err != nil {
 		return fmt.Errorf("%w: rebuilding hawser requires the go command; install Go from https://go.dev/dl", ErrUnavailable)
 	}
-	environ := append(os.Environ(), "CGO_ENABLED=0") // C threads would bypass the scheduler
+	environ := append(os.Environ(), "CGO_ENABLED=0") // disable cgo, because C threads would bypass the deterministic scheduler
 	run := func(args ...string) ([]byte, error) {
 		cmd := exec.CommandContext(ctx, tool, args...)
 		var stderr bytes.Buffer

@@ -14,13 +14,13 @@ var added []byte
 
 const addedName = "src/runtime/hawser_det.go"
 
-// edit is a text replacement in a standard library file. The text in edit.find must occur
-// exactly once in the file and is replaced by edit.put. A "$" in the replacement expands to
-// the original text.
+// edit is a text replacement in a standard library file. The text in the "find" field must
+// occur exactly once in the file and is replaced by the text in the "put" field. A "$" in
+// the replacement expands to the original text.
 type edit struct{ file, find, put string }
 
 var edits = []edit{
-	// Control the run queue, the choice of the next goroutine, and yields.
+	// Take control of the run queue, of which goroutine runs next, and of yielding.
 	{"src/runtime/synctest.go", "lockInit(&bubble.mu, lockRankSynctest)\n", "$\tdetBegin(gp)\n"},
 	{"src/runtime/synctest.go", "totalDelta := 0\n", "detStatus(gp, oldval, newval)\n\t$"},
 	{"src/runtime/proc.go", "func runqput(pp *p, gp *g, next bool) {\n", "$\tif detReady(gp, next) {\n\t\treturn\n\t}\n"},
@@ -32,7 +32,7 @@ var edits = []edit{
 	// Preempting a goroutine during a GC assist must not count as a yield.
 	{"src/runtime/mgcmark.go", "Gosched()\n\t\t\tgoto retry", "mcall(gopreempt_m)\n\t\t\tgoto retry"},
 
-	// Seed math/rand, select and crypto/rand.
+	// Make math/rand, select and crypto/rand depend only on the seed.
 	{"src/runtime/rand.go", "globalRand.state.Init(*seed)", "clear(seed[:])\n\t$"},
 	{"src/runtime/rand.go", "func rand() uint64 {\n", "$\tif detOurs(getg()) {\n\t\treturn detRand()\n\t}\n"},
 	{"src/runtime/select.go", "cheaprandn(uint32(norder + 1))", "randn(uint32(norder + 1))"},
@@ -40,18 +40,20 @@ var edits = []edit{
 	{"src/crypto/internal/sysrand/rand.go", "func Read(b []byte) {\n", "$\tif detRead(b) {\n\t\treturn\n\t}\n"},
 
 	// Order simultaneous timers by a random value that is chosen when each timer is
-	// created. It cannot be chosen later, because select starts its timers in address
-	// order.
+	// created. The value cannot be chosen later, because select starts its timers in the
+	// order of their memory addresses.
 	{"src/runtime/time.go", "lockInit(&t.mu, lockRankTimer)\n", "$\tt.rand = rand32()\n"},
 	{"src/runtime/time.go", "t.rand = cheaprand()", ""},
 	{"src/runtime/time.go", "return tw.timer.rand < other.timer.rand",
 		"x := uint32(tw.when) * 0x9e3779b1\n\t\treturn tw.timer.rand^x < other.timer.rand^x"},
 
-	// Make map order independent of addresses and the CPU. Creating a map must not consume
-	// random numbers, because the number of maps created can depend on garbage collection.
+	// Make map iteration order independent of memory addresses and the CPU. Creating a map
+	// must not consume random numbers, because the number of maps created can depend on
+	// garbage collection.
 	{"src/runtime/rand.go", "func maps_rand() uint64 {\n", "$\tif detOurs(getg()) {\n\t\treturn det.maps\n\t}\n"},
 
-	// Prevent real time from affecting mutex starvation and the contents of pools.
+	// Prevent real time from affecting a mutex's starvation mode or the contents of a
+	// sync.Pool.
 	{"src/runtime/sema.go", "func internal_sync_nanotime() int64 {\n", "$\tif b := getg().bubble; b != nil {\n\t\treturn b.now\n\t}\n"},
 	{"src/sync/pool.go", "runtime_registerPoolCleanup(poolCleanup)\n", "_ = poolCleanup\n"},
 }

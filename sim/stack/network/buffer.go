@@ -2,8 +2,8 @@ package network
 
 import "sync"
 
-// segmentBuffer holds the unread bytes of a stream. Buffers are pooled, and an idle stream
-// does not hold a buffer.
+// segmentBuffer holds the unread bytes in one direction of a connection. Buffers are
+// pooled, and an idle connection does not hold any.
 type segmentBuffer struct {
 	bytes  []byte
 	read   int // offset of the first unread byte
@@ -30,8 +30,8 @@ func (q *segmentBuffer) recycle() {
 	}
 }
 
-// append adds a segment. It compacts both slices before growing them, so that their size
-// stays proportional to the backlog.
+// append adds a segment to the buffer. It compacts the buffer's two slices before growing
+// them, so that their size stays proportional to the amount of unread data.
 func (q *segmentBuffer) append(p []byte, at int64) {
 	if len(q.bytes)+len(p) > cap(q.bytes) && q.read > len(q.bytes)/2 {
 		q.bytes = q.bytes[:copy(q.bytes, q.bytes[q.read:])]
@@ -49,8 +49,8 @@ func (q *segmentBuffer) append(p []byte, at int64) {
 	q.marks = append(q.marks, mark{at, len(p)})
 }
 
-// advance makes the segments that have arrived readable and reports whether any data can be
-// read.
+// advance marks as readable all segments that have arrived by the given time. It reports
+// whether any data can be read.
 func (q *segmentBuffer) advance(now int64) bool {
 	for q.passed < len(q.marks) && q.marks[q.passed].at <= now {
 		q.ready += q.marks[q.passed].size

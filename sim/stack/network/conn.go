@@ -31,23 +31,23 @@ type Conn struct {
 	local, remote *net.TCPAddr
 
 	// Guarded by circuit.mu.
-	in            stream // inbound direction
+	in            stream // data flowing toward this end
 	reader        waiter
 	writer        waiter
 	expiry        int64 // when the connection times out; 0 unless the peer is unreachable
 	unacked       bool  // true if expiry is a retransmission timeout rather than a keepalive timeout
-	errorReported bool  // true once the reset or timeout has been reported; it is reported only once
+	errorReported bool  // true once a call has returned the reset or timeout error, which is returned only once
 	closed        bool
-	finished      bool // CloseWrite was called
-	readClosed    bool // CloseRead was called
-	abrupt        bool // SetLinger(0) was called
+	finished      bool // true once CloseWrite has been called
+	readClosed    bool // true once CloseRead has been called
+	abrupt        bool // true once SetLinger(0) has been called
 	blocking      bool
 }
 
 var _ net.Conn = (*Conn)(nil)
 
-// Limits on the number of bytes that the peer has not read. When the limit is reached,
-// Write blocks if SetBlocking is enabled and fails otherwise.
+// Limits on the number of bytes that the peer has not yet read. When the limit is reached,
+// Write blocks if blocking was enabled with SetBlocking, and fails otherwise.
 const (
 	maxBlockingBytes = 256 << 10
 	maxUnreadBytes   = 16 << 20
@@ -96,7 +96,7 @@ func (c *Conn) tryRead(p []byte, now int64) (n int, done bool, err error) {
 }
 
 // terminalErrno returns the error that terminated this end of the connection, or 0 if there
-// is no error. A reset that follows the peer's FIN is reported only as EPIPE, as on Linux.
+// is no error. If the peer sent a FIN and then a reset, the error is EPIPE, as on Linux.
 func (c *Conn) terminalErrno(now int64) syscall.Errno {
 	switch {
 	case c.in.rst > 0 && c.in.rst <= now:
@@ -123,8 +123,8 @@ func (c *Conn) readWakeTime() int64 {
 	return earliestOf(c.in.nextEventTime(), c.reader.deadline, c.expiry)
 }
 
-// earliestOf returns the earliest of the given times. It ignores zero values except in the
-// first argument.
+// earliestOf returns the earliest of the given times. A zero value is ignored unless it is
+// the first argument.
 func earliestOf(at int64, others ...int64) int64 {
 	for _, other := range others {
 		if other > 0 {
@@ -134,7 +134,7 @@ func earliestOf(at int64, others ...int64) int64 {
 	return at
 }
 
-// Write implements net.Conn. It blocks only if SetBlocking is enabled.
+// Write implements net.Conn. It blocks only if blocking was enabled with SetBlocking.
 func (c *Conn) Write(p []byte) (int, error) {
 	mu := &c.circuit.mu
 	mu.Lock()

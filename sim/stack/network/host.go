@@ -16,7 +16,7 @@ type Host struct {
 	ip      net.IP
 
 	paused atomic.Bool
-	off    atomic.Bool // powered off
+	off    atomic.Bool // true while the host is powered off
 	prompt atomic.Bool
 
 	// Guarded by Network.mu.
@@ -61,33 +61,35 @@ func (h *Host) IP() string { return h.ip.String() }
 // connecting also arrives without delay. After that instant, the link behaves normally.
 //
 // Use SetPrompt for servers whose clients hold a lock while they connect, as nats.go does.
-// Otherwise, a goroutine waiting for that lock would stop virtual time, and the dial would
-// never complete.
+// Without SetPrompt, a goroutine waiting for that lock would stop virtual time, and the
+// dial would never complete.
 func (h *Host) SetPrompt(on bool) { h.prompt.Store(on) }
 
-// Process returns the running process, or the crashed process if the host is down.
+// Process returns the process that is running on the host. If the host is down, it returns
+// the process that crashed.
 func (h *Host) Process() *Process {
 	h.network.mu.Lock()
 	defer h.network.mu.Unlock()
 	return h.process
 }
 
-// Listen calls Listen on the current process.
+// Listen opens a listener that belongs to the host's current process.
 func (h *Host) Listen(network, address string) (net.Listener, error) {
 	return h.Process().Listen(network, address)
 }
 
-// DialContext calls DialContext on the current process.
+// DialContext opens a connection that belongs to the host's current process.
 func (h *Host) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	return h.Process().DialContext(ctx, network, address)
 }
 
-// Crash kills the process. Its network calls fail from then on, its peers receive resets,
-// and its listeners close. A real kernel would close most connections with a FIN instead.
+// Crash kills the host's process. The process's listeners close, its peers receive resets,
+// and its later network calls fail. A real kernel would close most connections with a FIN
+// instead.
 func (h *Host) Crash() { h.terminate(false) }
 
-// PowerOff turns the machine off without notifying its peers. If a peer sends data after
-// Restart, it receives a reset.
+// PowerOff turns the machine off without notifying its peers. A peer that sends data after
+// the machine has restarted receives a reset.
 func (h *Host) PowerOff() { h.terminate(true) }
 
 func (h *Host) terminate(off bool) {
@@ -165,8 +167,8 @@ func (h *Host) Resume() {
 	}
 }
 
-// releaseTraffic releases the traffic that was held back in either direction and wakes the
-// blocked calls on h. The caller must hold Network.mu.
+// releaseTraffic lets the delayed traffic to and from h continue, and wakes the calls that
+// are blocked on h. The caller must hold Network.mu.
 func (h *Host) releaseTraffic(retransmit bool) {
 	now := h.network.now()
 	for k := h.network.first; k != nil; k = k.next {
@@ -188,7 +190,8 @@ func (h *Host) releaseTraffic(retransmit bool) {
 	}
 }
 
-// resolve resolves a "host:port" address from the perspective of h.
+// resolve returns the host and port that a "host:port" address refers to when h uses the
+// address.
 func (h *Host) resolve(network, address string) (*Host, int, error) {
 	if network != "tcp" && network != "tcp4" {
 		return nil, 0, net.UnknownNetworkError(network)

@@ -2,8 +2,8 @@ package network
 
 import "time"
 
-// This file models the kernel's TCP behavior at each end of a connection. Callers of these
-// methods must hold circuit.mu.
+// This file models the kernel's TCP behavior at each end of a connection. Callers of the
+// methods in this file must hold circuit.mu.
 
 // Timeouts for an unresponsive peer.
 const (
@@ -13,8 +13,8 @@ const (
 	// retransmitTimeout applies to unacknowledged data. It corresponds to
 	// net.ipv4.tcp_retries2 = 15 on Linux.
 	retransmitTimeout = 924 * time.Second
-	// orphanTimeout applies to data that is still unsent at Close. It corresponds to
-	// net.ipv4.tcp_orphan_retries = 8.
+	// orphanTimeout applies to data that is still unsent when Close is called. It
+	// corresponds to net.ipv4.tcp_orphan_retries = 8.
 	orphanTimeout = 102 * time.Second
 )
 
@@ -40,8 +40,8 @@ func (c *Conn) send(p []byte, now int64) {
 	}
 }
 
-// resetAt schedules a reset from the peer at the given time. A lost reset is not
-// retransmitted.
+// resetAt schedules a TCP reset from the peer to arrive at the given time. If the reset is
+// lost, it is not retransmitted.
 func (c *Conn) resetAt(at, now int64) {
 	if !c.in.isSilent() {
 		c.reset(at, now)
@@ -83,7 +83,8 @@ func (c *Conn) closeNormally(now int64) {
 	c.close(now)
 }
 
-// abort closes this end of the connection with a reset and discards its stalled output.
+// abort closes this end of the connection with a reset and discards any outgoing data that
+// is being held back.
 func (c *Conn) abort(now int64) {
 	if out := &c.peer.in; out.stalled > 0 {
 		out.discardInFlight(now)
@@ -108,7 +109,8 @@ func (c *Conn) close(now int64) {
 	c.wakeWriter(now)
 }
 
-// resume restarts inbound traffic that was held back by a blocked path or a paused sender.
+// resume lets inbound data flow again after it was held back by a network outage or a
+// paused sender.
 func (c *Conn) resume(now int64, retransmit bool) {
 	sender := c.peer
 	if c.in.stalled > 0 && !c.in.isSilent() &&
@@ -126,8 +128,8 @@ func (c *Conn) resume(now int64, retransmit bool) {
 	}
 }
 
-// updateTimeouts starts the timeouts at both ends if either direction is down. It cancels
-// the timeouts when connectivity is restored.
+// updateTimeouts starts the TCP timeouts at both ends of the connection if traffic is
+// blocked in either direction. It cancels the timeouts when connectivity is restored.
 func (k *circuit) updateTimeouts(now int64) {
 	deaf := false
 	for i := range k.ends {

@@ -34,16 +34,16 @@ type Link struct {
 // exchanges messages until a deadline would prevent virtual time from advancing.
 const minLatency = 20 * time.Microsecond
 
-// path is the state of one direction between two hosts.
+// path holds the state of the network from one host to another, in one direction.
 type path struct {
 	from, to *Host
 	link     atomic.Pointer[Link]
 	cut      atomic.Bool
 
 	// Guarded by Network.mu.
-	explicit bool    // true if the conditions were set by SetLink
-	dials    uint64  // dial count, used to seed each connection's random streams
-	ends     []*Conn // connection ends that receive over this path, oldest first
+	explicit bool    // true if the link conditions were set by SetLink
+	dials    uint64  // number of dials so far; used to seed each connection's random number generators
+	ends     []*Conn // the receiving end of each connection that uses this path, oldest first
 
 	mu   sync.Mutex
 	busy int64 // guarded by mu; when the queued data finishes transmitting
@@ -52,12 +52,13 @@ type path struct {
 // isSilent reports whether the path blocks all traffic.
 func (p *path) isSilent() bool { return p.isDead() || p.from.paused.Load() }
 
-// isDead is like path.isSilent, but it ignores a paused sender, because the kernel of a
-// paused sender still responds.
+// isDead is like isSilent, except that pausing the sending process does not count as
+// blocking traffic. The kernel of a paused process still responds.
 func (p *path) isDead() bool { return p.cut.Load() || p.from.off.Load() || p.to.off.Load() }
 
-// Segment size limits. Larger writes are split. On a link with limited bandwidth, a segment
-// contains 10 ms of data, but at least one Ethernet frame.
+// Limits on the size of a segment. Larger writes are split into several segments. On a link
+// with limited bandwidth, a segment holds as much data as the link can send in 10 ms, but
+// no less than one Ethernet frame.
 const (
 	maxSegmentBytes = 64 << 10
 	minSegmentBytes = 1460

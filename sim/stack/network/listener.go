@@ -21,7 +21,7 @@ type Listener struct {
 	backlog  int
 	blocking bool
 	closed   bool
-	queue    []pendingConn // guarded by mu; length is limited by the backlog
+	queue    []pendingConn // guarded by mu; connections waiting to be accepted, up to the backlog limit
 }
 
 // pendingConn is a connection in the accept queue, together with the earliest time that it
@@ -65,7 +65,7 @@ func (l *Listener) acceptWakeTime() int64 {
 	return l.queue[0].at
 }
 
-// offer queues a new connection. It returns false if the backlog is full.
+// offer adds a new connection to the accept queue. It returns false if the queue is full.
 func (l *Listener) offer(c *Conn, now, at int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -103,8 +103,8 @@ func (l *Listener) Close() error {
 	return nil
 }
 
-// stop closes the listener and wakes Accept. It returns the connections that were not
-// accepted, and whether the listener was open.
+// stop closes the listener and wakes any blocked Accept call. It returns the connections
+// that were not accepted, and reports whether the listener was still open.
 func (l *Listener) stop(now int64) (left []pendingConn, open bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -119,7 +119,8 @@ func (l *Listener) stop(now int64) (left []pendingConn, open bool) {
 // Addr implements net.Listener. The result is a *net.TCPAddr with the host's IP address.
 func (l *Listener) Addr() net.Addr { return l.addr }
 
-// SetBlocking applies Conn.SetBlocking to all future connections.
+// SetBlocking applies Conn.SetBlocking to all connections that the listener receives from
+// now on.
 func (l *Listener) SetBlocking(on bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

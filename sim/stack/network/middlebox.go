@@ -1,9 +1,9 @@
 package network
 
-// The methods in this file simulate the effects of load balancers, firewalls and NATs on
-// established connections. The match callback receives the names of the dialing and
-// accepting hosts. It runs under a lock and must not call methods of the Network. Each
-// method returns the number of matching connections.
+// The methods in this file simulate the effects of load balancers, firewalls and NAT
+// devices on established connections. The "match" callback receives the names of the
+// dialing and accepting hosts. The callback runs under a lock and must not call methods of
+// the Network. Each method in this file returns the number of matching connections.
 
 // Reset sends a reset to both ends of each matching connection.
 func (n *Network) Reset(match func(from, to string) bool) int {
@@ -45,7 +45,7 @@ func (n *Network) Silence(match func(from, to string) bool) int {
 }
 
 // Rebind simulates an expired NAT mapping. The accepting side does not receive any more
-// data. The dialing side receives a reset when it next sends data, because its source
+// data. The dialing side receives a reset the next time it sends data, because its source
 // address has changed.
 func (n *Network) Rebind(match func(from, to string) bool) int {
 	return n.forEachMatch(match, func(k *circuit, now int64) {

@@ -9,12 +9,12 @@ import (
 )
 
 // Network is a set of hosts and the links between them. Its methods are safe for concurrent
-// use and never wait for time to pass. Create the Network inside the synctest bubble that
-// uses it.
+// use and never wait for time to pass. Create the Network inside the synctest bubble in
+// which it will be used.
 type Network struct {
 	// Immutable.
 	seed  uint64
-	epoch time.Time // origin of all internal timestamps
+	epoch time.Time // reference time from which all internal timestamps are measured
 
 	mu     sync.Mutex // never held while blocking; acquired before any circuit.mu
 	hosts  []*Host    // guarded by mu; in creation order
@@ -23,7 +23,7 @@ type Network struct {
 	paths  []*path // guarded by mu; in creation order
 	byEnds map[[2]*Host]*path
 	rule   func(from, to string) Link
-	first  *circuit // guarded by mu; list of open circuits, oldest first
+	first  *circuit // guarded by mu; head of the list of open connections, oldest first
 	last   *circuit
 	past   Stats // guarded by mu; traffic totals of closed connections
 }
@@ -35,9 +35,9 @@ type Stats struct {
 	Conns    int // number of connections that are still open at one or both ends
 }
 
-// New returns an empty network. The same seed and sequence of calls produce the same
-// latencies and losses. Each connection uses its own random number streams, so adding a
-// host, link or connection does not affect existing connections.
+// New returns an empty network. The same seed and the same sequence of calls produce the
+// same latencies and packet losses. Each connection has its own random number generators,
+// so adding a host, link or connection does not affect existing connections.
 func New(seed uint64) *Network {
 	return &Network{
 		seed:   seed,
@@ -52,7 +52,8 @@ func New(seed uint64) *Network {
 // now returns the current timestamp, which is always positive.
 func (n *Network) now() int64 { return int64(time.Since(n.epoch)) }
 
-// toTimestamp converts t to a timestamp. The zero Time becomes 0, which means unset.
+// toTimestamp converts t to an internal timestamp. The zero Time becomes 0, which means
+// "not set".
 func (n *Network) toTimestamp(t time.Time) int64 {
 	if t.IsZero() {
 		return 0
@@ -60,8 +61,8 @@ func (n *Network) toTimestamp(t time.Time) int64 {
 	return max(int64(t.Sub(n.epoch)), 1)
 }
 
-// SetLink sets the conditions from one host to another. The change also applies to open
-// connections. It does not affect the reverse direction.
+// SetLink sets the network conditions for traffic from one host to another. The change also
+// applies to open connections. It does not affect the reverse direction.
 func (n *Network) SetLink(from, to string, l Link) {
 	p := n.pathBetween(from, to)
 	n.mu.Lock()
@@ -70,10 +71,10 @@ func (n *Network) SetLink(from, to string, l Link) {
 	p.link.Store(&l)
 }
 
-// SetDefault sets the rule for links that SetLink has not configured, except links from a
-// host to itself. If there is no rule, unconfigured links use the zero Link. The rule is
-// called once per link, under a lock. It must be deterministic and must not call methods of
-// the Network.
+// SetDefault installs a function that returns the conditions for each link that SetLink has
+// not configured. The function is not used for links from a host to itself. Without such a
+// function, unconfigured links use the zero Link. The function is called once per link,
+// under a lock. It must be deterministic and must not call methods of the Network.
 func (n *Network) SetDefault(rule func(from, to string) Link) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -100,8 +101,8 @@ func (n *Network) pathBetween(from, to string) *path {
 	return n.path(a, b)
 }
 
-// path returns the path between two hosts, creating it if necessary. The caller must hold
-// mu.
+// path returns the network state for traffic from one host to another, creating that state
+// if necessary. The caller must hold mu.
 func (n *Network) path(from, to *Host) *path {
 	key := [2]*Host{from, to}
 	p := n.byEnds[key]
@@ -114,8 +115,9 @@ func (n *Network) path(from, to *Host) *path {
 	return p
 }
 
-// newStream creates a stream with its own random source. The seed is derived from the two
-// hosts, the dial number and the side of the connection. The caller must hold mu.
+// newStream creates one direction of a connection, with its own random number generator.
+// The generator's seed is derived from the two hosts, the dial number and the side of the
+// connection. The caller must hold mu.
 func (n *Network) newStream(from, to *Host, dial, side uint64) stream {
 	h := fnv.New64a()
 	h.Write([]byte(from.name + "\x00" + to.name))
@@ -131,15 +133,15 @@ func (n *Network) Cut(from, to string) {
 	}
 }
 
-// Join undoes Cut. Lost data arrives after the next TCP retransmission, so recovery takes
-// longer after a long outage.
+// Join restores the traffic that Cut blocked. Lost data arrives after the next TCP
+// retransmission, so recovery takes longer after a long outage.
 func (n *Network) Join(from, to string) {
 	if p := n.pathBetween(from, to); p.cut.Swap(false) {
 		n.forEachReceiver(p, func(c *Conn, now int64) { c.resume(now, true) })
 	}
 }
 
-// forEachReceiver calls f for each connection end that receives over path p.
+// forEachReceiver calls f for the receiving end of each connection that uses path p.
 func (n *Network) forEachReceiver(p *path, f func(c *Conn, now int64)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -173,7 +175,7 @@ func (s *Stats) add(k *circuit) {
 	}
 }
 
-// addCircuit registers an established circuit. The caller must hold mu.
+// addCircuit registers an established connection. The caller must hold mu.
 func (n *Network) addCircuit(k *circuit) {
 	k.up = true
 	if k.prev = n.last; k.prev != nil {
@@ -188,7 +190,7 @@ func (n *Network) addCircuit(k *circuit) {
 	}
 }
 
-// removeCircuit unregisters a circuit after both its ends have closed.
+// removeCircuit unregisters a connection after both of its ends have closed.
 func (n *Network) removeCircuit(k *circuit) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

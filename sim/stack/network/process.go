@@ -10,9 +10,10 @@ import (
 	"time"
 )
 
-// Process opens sockets for one run of a program on a host. Go cannot kill the goroutines
-// of a crashed program. If the program opens its sockets through its Process rather than
-// the Host, its leftover goroutines cannot reach the network after Restart.
+// Process opens sockets for one execution of a program on a host. Go cannot kill
+// goroutines, so they keep running after a simulated crash. If the program opens its
+// sockets through its Process rather than through the Host, those goroutines cannot reach
+// the network after the host restarts.
 type Process struct {
 	host *Host
 	over chan struct{} // closed under Network.mu when the process dies
@@ -86,8 +87,8 @@ func (h *Host) sortedListeners() []*Listener {
 	return all
 }
 
-// The timeouts for the first and last SYN. The timeout doubles on each retry (RFC 6298 §2).
-// Linux gives up after 127 s (net.ipv4.tcp_syn_retries = 6).
+// The timeouts for the first SYN and the last SYN of a dial. The timeout doubles on each
+// retry (RFC 6298 §2). Linux gives up after 127 s (net.ipv4.tcp_syn_retries = 6).
 const (
 	firstSYNTimeout = time.Second
 	lastSYNTimeout  = 64 * time.Second
@@ -130,7 +131,8 @@ func (p *Process) DialContext(ctx context.Context, network, address string) (net
 	return nil, k.dialError(syscall.ETIMEDOUT)
 }
 
-// connect dials a host that has SetPrompt enabled.
+// connect establishes the connection without any delay. It is used for hosts that have
+// SetPrompt enabled.
 func (k *circuit) connect(to *Host, port int) (net.Conn, error) {
 	if k.ends[0].in.isSilent() || k.ends[1].in.isSilent() {
 		return nil, k.dialError(os.ErrDeadlineExceeded)
@@ -165,7 +167,7 @@ func (p *Process) sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// newCircuit creates a circuit that is not yet established.
+// newCircuit creates a connection that is not yet established.
 func (n *Network) newCircuit(p *Process, to *Host, port int) *circuit {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -197,8 +199,8 @@ func (k *circuit) sendSYN() (trip time.Duration, answered bool) {
 	return trip, true
 }
 
-// establish completes the handshake. It returns false and a nil error if the host does not
-// respond.
+// establish completes the TCP handshake. It returns false and a nil error if the
+// destination host does not respond.
 func (n *Network) establish(k *circuit, to *Host, port int) (done bool, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -6,25 +6,25 @@ import (
 )
 
 // stream is one direction of a connection. It holds the data that has been written but not
-// read. Each segment's arrival time is decided when it is written, so no work is needed
-// while it is in flight. A stream is guarded by its circuit's mutex.
+// read. The arrival time of each segment is decided when the segment is written, so data in
+// flight needs no further work. All fields are guarded by circuit.mu.
 type stream struct {
 	path       *path
-	draws      rand.PCG // private random source
+	draws      rand.PCG // random number generator used only by this stream
 	fate       fate
 	buffer     *segmentBuffer // nil if there is no unread data
-	instant    int64          // timestamp whose writes arrive without delay; see SetPrompt
+	instant    int64          // data written at exactly this time arrives without delay; see Host.SetPrompt
 	newest     int64          // arrival time of the last segment, used to preserve order
-	fin        int64          // arrival time of the FIN; 0 if not sent
-	rst        int64          // arrival time of the reset; 0 if not sent
-	stalled    int64          // when retransmissions began; 0 if not stalled
-	unbuffered int            // bytes sent to a closed end, which are counted but not buffered
+	fin        int64          // arrival time of the FIN, or 0 if none was sent
+	rst        int64          // arrival time of the reset, or 0 if none was sent
+	stalled    int64          // when retransmissions began, or 0 if data is flowing normally
+	unbuffered int            // number of bytes sent after the receiver closed; these are counted but not stored
 
 	segments, bytes uint64
 }
 
-// fate describes how a middlebox, such as a firewall or NAT, has permanently affected a
-// stream.
+// fate describes how a middlebox, such as a firewall or NAT, has permanently affected one
+// direction of a connection.
 type fate uint8
 
 const (
@@ -88,7 +88,7 @@ func (s *stream) delay(l *Link) int64 {
 	return d
 }
 
-// put sends p and reports whether the reader's wakeup time may have changed.
+// put sends the bytes in p and reports whether the reader's wakeup time may have changed.
 func (s *stream) put(p []byte, now int64) bool {
 	if s.buffer == nil {
 		s.buffer = bufferPool.Get().(*segmentBuffer)
@@ -144,7 +144,7 @@ func (s *stream) unreadLen() int {
 // hasData reports whether data is available to read.
 func (s *stream) hasData(now int64) bool { return s.buffer != nil && s.buffer.advance(now) }
 
-// nextEventTime returns the time of the reader's next event.
+// nextEventTime returns the next time at which a blocked reader needs to wake up.
 func (s *stream) nextEventTime() int64 {
 	at := int64(never)
 	if s.buffer != nil {
@@ -159,8 +159,8 @@ func (s *stream) nextEventTime() int64 {
 	return at
 }
 
-// hold stalls all traffic in flight because the path is blocked. Data and FINs will be
-// retransmitted, but a reset is lost.
+// hold stops all traffic in flight because the network path is blocked. Data and FINs will
+// be retransmitted later, but a reset is lost.
 func (s *stream) hold(now int64) {
 	held := s.buffer != nil && s.buffer.postpone(now, never)
 	if s.fin > now {
@@ -174,8 +174,9 @@ func (s *stream) hold(now int64) {
 	}
 }
 
-// release resends held data at the next retransmission, or immediately if the sender was
-// only paused. It returns the arrival time, or 0 if nothing was released.
+// release resends the data that was held back. The data is sent at the next retransmission
+// time, or immediately if the sender was only paused. release returns the data's arrival
+// time, or 0 if there was nothing to resend.
 func (s *stream) release(now int64, retransmit bool) int64 {
 	if s.stalled == 0 || s.isSilent() {
 		return 0
@@ -186,7 +187,7 @@ func (s *stream) release(now int64, retransmit bool) int64 {
 	}
 	s.stalled, s.unbuffered = 0, 0
 	l := s.path.link.Load()
-	if l.Bandwidth > 0 { // bypass the link's queue so that other streams do not wait
+	if l.Bandwidth > 0 { // bypass the link's queue so that other connections do not have to wait
 		at += transmissionTime(s.unreadLen(), l.Bandwidth)
 	}
 	s.newest = max(s.newest, at+s.delay(l))
@@ -200,7 +201,8 @@ func (s *stream) release(now int64, retransmit bool) int64 {
 	return at
 }
 
-// discardInFlight discards everything in flight, because the sender no longer exists.
+// discardInFlight discards everything that is in flight. It is called when the sender no
+// longer exists.
 func (s *stream) discardInFlight(now int64) {
 	if s.buffer != nil {
 		if !s.buffer.discardInFlight(now) {

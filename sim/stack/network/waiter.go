@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// never is a timestamp that is never reached. Timestamps are positive nanoseconds since the
-// network's epoch.
+// never is a timestamp so far in the future that it is not reached. Timestamps are positive
+// numbers of nanoseconds since Network.epoch.
 const never = math.MaxInt64
 
 // waiter blocks one kind of call (Read, Write or Accept) on one socket. It uses a single
@@ -16,10 +16,10 @@ const never = math.MaxInt64
 // passed to the methods.
 type waiter struct {
 	timer    *time.Timer
-	now      chan struct{} // signals immediate wakeups, because a timer would not fire until after synctest.Wait; never closed
+	now      chan struct{} // used for immediate wakeups, which a timer would delay until after synctest.Wait returns; never closed
 	asleep   bool
-	busy     bool       // a call is in progress
-	turn     *sync.Cond // queues concurrent calls; created on demand
+	busy     bool       // true while a Read, Write or Accept call is in progress
+	turn     *sync.Cond // concurrent calls wait on this for their turn; created on demand
 	deadline int64      // 0 if there is no deadline
 }
 
@@ -42,8 +42,8 @@ func (w *waiter) leave() {
 	}
 }
 
-// sleep releases mu and waits until the given time. The set method can reschedule the
-// wakeup during the wait. Callers must allow for early wakeups.
+// sleep releases mu and waits until the given time. During the wait, waiter.set can change
+// the wakeup time. sleep may return early, so callers must check their condition again.
 func (w *waiter) sleep(mu *sync.Mutex, now, at int64) {
 	if w.timer == nil {
 		w.timer, w.now = time.NewTimer(time.Hour), make(chan struct{}, 1)

@@ -1,5 +1,5 @@
-// Command app is an application on the Go SDK: it subscribes, publishes, and
-// prints what it gets.
+// Command app is an application that uses the Go SDK. It subscribes to a channel, publishes
+// a message, and prints what it receives.
 package main
 
 import (

@@ -1,10 +1,10 @@
-// Command app is an application on the Go SDK. It is built with that of the
-// release and with the present one, so it uses only what both have. app.mjs is
-// the same in JavaScript.
+// Command app is a test application that uses the Go SDK. It is built against both a
+// released SDK and the current SDK, so it uses only features that both provide. app.mjs is
+// the equivalent program in JavaScript.
 //
-// Its clients hear the channels of -hear. From the first byte of its input to the
-// last the first of them publishes 1, 2, 3, … on -say. Each line of its output is a
-// report.
+// Its clients subscribe to the channels listed in -hear. The first client publishes the
+// numbers 1, 2, 3 and so on to the channel given by -say. Publishing starts when the first
+// byte arrives on standard input and stops at EOF. Each line of output is a JSON report.
 package main
 
 import (
@@ -23,18 +23,18 @@ import (
 	"hawser/edge/client"
 )
 
-// report is what the test reads.
+// report is one line of output, which the test parses.
 type report struct {
 	Client  int    `json:"client"`
-	Session string `json:"session,omitempty"` // it is connected and hears
-	Channel string `json:"channel,omitempty"` // it was told Number there
+	Session string `json:"session,omitempty"` // session ID, sent once the client has connected and subscribed
+	Channel string `json:"channel,omitempty"` // channel on which the client received the message in Number
 	Number  uint64 `json:"number,omitempty"`
-	Refused uint64 `json:"refused,omitempty"` // the number was not published, or perhaps
-	Trouble string `json:"trouble,omitempty"` // what no application wants to see
-	Said    uint64 `json:"said,omitempty"`    // the last number that was taken, when the input has ended
+	Refused uint64 `json:"refused,omitempty"` // number of a message whose publication failed or has an unknown outcome
+	Trouble string `json:"trouble,omitempty"` // description of an event that an application should never see
+	Said    uint64 `json:"said,omitempty"`    // number of the last message that the server accepted; sent after the input has ended
 }
 
-var reports = log.New(os.Stdout, "", 0) // writes whole lines
+var reports = log.New(os.Stdout, "", 0) // a Logger keeps concurrent lines from interleaving
 
 func tell(r report) {
 	line, err := json.Marshal(r)
@@ -61,15 +61,16 @@ func main() {
 	}
 	ended := make(chan struct{})
 	go func() {
-		_, _ = io.Copy(io.Discard, os.Stdin) // its end is all that counts
+		_, _ = io.Copy(io.Discard, os.Stdin) // ignore the input and wait for EOF
 		close(ended)
 	}()
 	tell(report{Said: speak(ctx, all[0], *say, time.Duration(*every)*time.Millisecond, ended)})
-	// The last publications are on their way: the test ends the process.
+	// The last publications may still be in flight, so keep running until the test kills
+	// the process.
 	select {}
 }
 
-// join connects a client that begins at the URL of its number.
+// join connects a client. The client's number determines which URL it tries first.
 func join(ctx context.Context, number int, protocol client.Protocol, urls []string, token string, channels []string) *client.Client {
 	trouble := func(text string) { tell(report{Client: number, Trouble: text}) }
 	first := number % len(urls)
@@ -80,7 +81,7 @@ func join(ctx context.Context, number int, protocol client.Protocol, urls []stri
 		Token: func(context.Context, client.TokenReason) (string, error) { return token, nil },
 		OnState: func(_ context.Context, change client.StateChange) {
 			if connected {
-				trouble(fmt.Sprintf("%v to %v: %v", change.From, change.To, change.Err)) // without an error when it is back
+				trouble(fmt.Sprintf("%v to %v: %v", change.From, change.To, change.Err)) // Err is nil if the client has reconnected
 			}
 			connected = connected || change.To == client.Connected
 		},
@@ -110,7 +111,8 @@ func join(ctx context.Context, number int, protocol client.Protocol, urls []stri
 	return c
 }
 
-// speak publishes until the end, and returns the last number that was taken.
+// speak publishes numbered messages until the "ended" channel is closed. It returns the
+// number of the last message that the server accepted.
 func speak(ctx context.Context, c *client.Client, channel string, every time.Duration, ended <-chan struct{}) (last uint64) {
 	ticker := time.NewTicker(every)
 	defer ticker.Stop()
