@@ -39,7 +39,7 @@ func (n *Node) watchRejections(r *host.Rejections, m *metrics.Metrics) {
 	limit("subscriptions were rejected because the node or NATS had reached its channel limit", stats(func(s fabric.Stats) uint64 { return s.InterestsRefused }))
 	limit("history reads were rejected because the read queue was full", stats(func(s fabric.Stats) uint64 { return s.FetchesRefused }))
 	limit("requests were rejected because nats.max_requests was reached", stats(func(s fabric.Stats) uint64 { return s.RequestsRefused }))
-	limit("RPC calls were rejected because a route's max_in_flight or nats.max_requests was reached", func() uint64 { return m.RouteRejectedCount(route.LimitTotal) })
+	limit("RPC calls were rejected because nats.max_requests or a route's max_in_flight was reached", func() uint64 { return m.RouteRejectedCount(route.LimitTotal) })
 	add("messages-were-lost", "messages were dropped because the node could not read from NATS fast enough", stats(func(s fabric.Stats) uint64 { return s.Dropped }), nil)
 
 	handshake := func(with *admission.Refusal, why string) {

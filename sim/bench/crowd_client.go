@@ -41,7 +41,7 @@ func (r *crowdReport) add(other crowdReport) {
 // if its parent is killed.
 func newCrowdClientCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{Use: "crowd-client", Hidden: true, Args: cobra.NoArgs,
-		Short:   "Maintain the connections to one server for \"hawser bench crowd\"",
+		Short:   "Helper process of \"hawser bench crowd\" that keeps client connections to one server open",
 		PreRunE: func(*cobra.Command, []string) error { return o.validate() },
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return serveCrowdClient(cmd.Context(), cmd.InOrStdin(), cmd.OutOrStdout(), *o)

@@ -133,7 +133,7 @@ func New(r prometheus.Registerer) *Metrics {
 		spansSent:         f.counter("telemetry", "spans_sent_total", "Number of spans accepted by the OpenTelemetry collector."),
 		spansLost:         f.counterVec("telemetry", "spans_dropped_total", "Number of spans dropped by the node or rejected by the OpenTelemetry collector, by reason.", "reason"),
 		routed:            f.counterVec("route", "calls_total", "Number of completed client RPCs to gRPC services, by the error code returned to the client. Code 0 indicates success.", "code"),
-		routeRejected:     f.counterVec("route", "rejected_total", "Number of client RPCs rejected with error 503 because a route's max_in_flight limit or nats.max_requests was reached. The \"reason\" label identifies the limit. There is an overall limit, and there are quotas for each user, each tenant and anonymous clients.", "reason"),
+		routeRejected:     f.counterVec("route", "rejected_total", "Number of client RPCs rejected with error 503 because nats.max_requests or a route's max_in_flight limit was reached. The \"reason\" label identifies the limit. There is an overall limit, and there are quotas for each user, each tenant and anonymous clients.", "reason"),
 		routeTime:         f.histogram("route", "call_seconds", "Duration of client RPCs routed to gRPC services, in seconds. A streaming RPC is measured until its stream ends.", prometheus.ExponentialBuckets(0.0001, 4, 10)),
 		verifications:     f.counterVec("auth", "verifications_total", "Number of token verifications. The \"reason\" label is the result.", "reason"),
 		claimsOmitted:     f.counter("auth", "claims_omitted_total", "Number of public claims (auth.public_claims) that were omitted because a valid token's public claims exceeded 1 KiB in total."),
