@@ -265,14 +265,14 @@ auth:
   # 7518 §3.2). HS384 tokens require a secret of at least 48 bytes, and HS512 tokens
   # require at least 64 bytes. Generate a secret with "hawser token keygen". (live)
   hmac_secret: ""
-  # The path of a file that contains hmac_secret. Leading and trailing white space is
-  # ignored. (live)
+  # The path of a file that contains the value of hmac_secret. Leading and trailing
+  # white space is ignored. (live)
   hmac_secret_file: ""
   # The previous value of hmac_secret during a rotation. Tokens signed with the previous
   # secret remain valid until you remove this setting. (live)
   hmac_previous: ""
-  # The path of a file that contains hmac_previous. Leading and trailing white space is
-  # ignored. (live)
+  # The path of a file that contains the value of hmac_previous. Leading and trailing
+  # white space is ignored. (live)
   hmac_previous_file: ""
   # PEM files that contain the public keys for verifying tokens. Use RSA keys for the RS
   # and PS algorithms (RS256 to PS512), EC keys for ES256 to ES512, and Ed25519 keys for
@@ -346,8 +346,8 @@ auth:
   # secret. Sessions can then be resumed only on the same node, and only until that node
   # restarts.
   resume_secret: ""
-  # The path of a file that contains resume_secret. Leading and trailing white space is
-  # ignored.
+  # The path of a file that contains the value of resume_secret. Leading and trailing
+  # white space is ignored.
   resume_secret_file: ""
   # How long a session can be resumed after a disconnect. Default 2m. A value of 0s
   # disables session resumption. Accepts 0s to 24h.
@@ -487,13 +487,14 @@ nats:
   user: ""
   # The password for nats.user.
   password: ""
-  # The path of a file that contains password. Leading and trailing white space is
-  # ignored.
+  # The path of a file that contains the value of password. Leading and trailing white
+  # space is ignored.
   password_file: ""
   # An authentication token for the external cluster or the embedded server. Use it
   # instead of a user name and password.
   token: ""
-  # The path of a file that contains token. Leading and trailing white space is ignored.
+  # The path of a file that contains the value of token. Leading and trailing white
+  # space is ignored.
   token_file: ""
   # A PEM file that contains the CAs that sign the external cluster's certificates. If
   # this setting is empty, the system's CAs are used.
@@ -622,8 +623,8 @@ cluster:
   # token join". The initial nodes of a new cluster (see bootstrap_expect) do not need a
   # token.
   join_token: ""
-  # The path of a file that contains join_token. Leading and trailing white space is
-  # ignored.
+  # The path of a file that contains the value of join_token. Leading and trailing white
+  # space is ignored.
   join_token_file: ""
   # Allows this node to become a voter. Default true. Disable it on short-lived
   # machines.
@@ -817,7 +818,8 @@ hooks:
   # A bearer token that the node sends in the Authorization header, so that the backend
   # can authenticate the node.
   token: ""
-  # The path of a file that contains token. Leading and trailing white space is ignored.
+  # The path of a file that contains the value of token. Leading and trailing white
+  # space is ignored.
   token_file: ""
   # Enables the connect hook, which approves each connection and each refreshed token.
   # Default false. The backend can use a cookie to identify a client that has no token;

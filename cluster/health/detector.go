@@ -289,7 +289,7 @@ func (d *Detector) leaderEffects(now time.Time, s TickInput) []Effect {
 	return effects
 }
 
-// tooManySuspects reports whether more nodes are suspected of failure than may be evicted.
+// tooManySuspects reports whether the number of suspected nodes exceeds the eviction limit.
 // The nodes listed in "maybe" are counted as suspected. Nodes whose failure an operator has
 // acknowledged are not counted (see isAcknowledged).
 func (d *Detector) tooManySuspects(maybe []string) (why string, yes bool) {

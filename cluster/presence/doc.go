@@ -27,9 +27,9 @@
 //
 // # Goroutines
 //
-// Each Service runs one goroutine, loop, which Close waits for. The goroutine owns the
-// registry, the pending requests and the current ring. It does not hold the mutex when it
-// calls the Sink, because the Sink may block.
+// Each Service runs Service.loop in one goroutine, and Close waits for it to exit. The
+// goroutine owns the registry, the pending requests and the current ring. It does not hold
+// the mutex when it calls the Sink, because the Sink may block.
 //
 // Enter, Leave, Watch, Unwatch, Members and Stats are safe for concurrent use. A single
 // mutex guards the local claims and the mirror. The Gossip listeners only add messages to a

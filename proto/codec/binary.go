@@ -17,8 +17,8 @@ import (
 // messages. TypeUnknown represents a message that this version does not recognize.
 const (
 	TypeUnknown     byte = 0x00
-	TypeConnect     byte = 0x01 // called AUTH in route tables
-	TypePublish     byte = 0x02 // called PUB in route tables
+	TypeConnect     byte = 0x01
+	TypePublish     byte = 0x02
 	TypeSubscribe   byte = 0x03
 	TypeUnsubscribe byte = 0x04
 	TypeRPC         byte = 0x05

@@ -41,9 +41,9 @@ func Change(p command.Process, cmd *cobra.Command, request Request) *cobra.Comma
 	return ChangeWithSummary(p, cmd, nil, request)
 }
 
-// ChangeWithSummary is like Change, but the table also describes a successful change in
-// words. The summarize function returns that description, which is shown before any
-// message from the cluster.
+// ChangeWithSummary is like Change, but in table output it also prints a one-line summary
+// of a successful change. The summarize function returns that summary, which is shown
+// before any message from the cluster.
 func ChangeWithSummary(p command.Process, cmd *cobra.Command, summarize func(args []string) string, request Request) *cobra.Command {
 	var when Condition
 	when.AddFlags(cmd)
