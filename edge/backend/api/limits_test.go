@@ -168,7 +168,7 @@ func TestOneCallerLeavesSlotsForOthers(t *testing.T) {
 				calls.Go(func() { publish() })
 				defer (<-c.held)()
 			}
-			if got := publish(); !strings.Contains(got, "its share") || !slices.Contains(c.noted(&c.events), "rejected caller_share") {
+			if got := publish(); !strings.Contains(got, "a share of applications.max_calls") || !slices.Contains(c.noted(&c.events), "rejected caller_share") {
 				t.Errorf("the 13th call got %s; counted %q", got, c.noted(&c.events))
 			}
 			for bearer, tenant := range map[string]string{other: "other", all: "other", sibling: "greedy"} {
