@@ -50,6 +50,7 @@ func writeUntilKilled(path string) {
 // acknowledged entries are intact and in order, and that the commit index never points past
 // the last entry.
 func TestKill(t *testing.T) {
+	testkit.SkipIfShort(t)
 	rounds := 12
 	if testkit.Sampled() {
 		rounds = 3

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"hawser/tests/testkit"
 )
 
 // readTar returns the headers and contents of an archive by name.
@@ -127,6 +129,7 @@ func TestImageFiles(t *testing.T) {
 }
 
 func TestFlags(t *testing.T) {
+	testkit.SkipIfShort(t)
 	for line, want := range map[string]string{
 		"-platforms linux":                       "must have the form OS/ARCH",
 		"-binary x":                              "requires exactly one platform",

@@ -41,6 +41,7 @@ func TestFanoutWithStalledReaders(t *testing.T) {
 }
 
 func TestBareEpollSpeaksJSON(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	c, err := server.StartBare(t.Context(), testProgram, "bare-epoll")
 	if err != nil {
@@ -58,6 +59,7 @@ func TestBareEpollSpeaksJSON(t *testing.T) {
 // TestStalledReadersAreCut verifies that a run continues without an error when the bare
 // epoll server disconnects clients that have stopped reading.
 func TestStalledReadersAreCut(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	c, err := server.StartBare(t.Context(), testProgram, "bare-epoll")
 	if err != nil {

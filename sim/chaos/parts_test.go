@@ -17,6 +17,7 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/sim/driver"
 	"hawser/sim/scenario"
+	"hawser/tests/testkit"
 )
 
 // TestVerbs verifies that this tier implements every verb that the scenario language allows
@@ -128,6 +129,7 @@ func TestTail(t *testing.T) {
 // TestProcess verifies that a child has exited when Kill returns, regardless of how it was
 // signaled before.
 func TestProcess(t *testing.T) {
+	testkit.SkipIfShort(t)
 	own, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

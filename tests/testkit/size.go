@@ -23,11 +23,11 @@ func SkipIfShort(t testing.TB) {
 func Sampled() bool { return testing.Short() || os.Getenv("HAWSER_TEST_SAMPLE") != "" }
 
 // SkipPackageIfShort exits the test binary successfully under -short. Call it first in the
-// TestMain of a package whose tests all start processes.
+// TestMain of a package whose tests need other processes.
 func SkipPackageIfShort() {
 	flag.Parse()
 	if testing.Short() {
-		fmt.Println("skipped by -short: all tests in this package start processes")
+		fmt.Println("skipped by -short: the tests in this package need other processes")
 		os.Exit(0)
 	}
 }

@@ -30,6 +30,7 @@ import (
 var built struct{ server, descriptors string }
 
 func TestMain(m *testing.M) {
+	testkit.SkipPackageIfShort()
 	dir, err := os.MkdirTemp("", "route")
 	if err == nil {
 		err = build(dir)

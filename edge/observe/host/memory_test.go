@@ -16,6 +16,8 @@ import (
 // even if the program allocates nothing more.
 func TestTrim(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // an automatic collection would start emptying the pool
+	// Collect the garbage of earlier tests now. Sweeping it later would shrink the heap during the burst.
+	runtime.GC()
 	testkit.Bubble(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var loop sync.WaitGroup

@@ -111,6 +111,7 @@ func TestUnavailable(t *testing.T) {
 }
 
 func TestNoModule(t *testing.T) {
+	testkit.SkipIfShort(t)
 	if _, err := exec.LookPath("go"); err != nil {
 		t.Skip(err)
 	}

@@ -70,11 +70,11 @@ except ImportError:
 json.dump(yaml.safe_load(sys.stdin.buffer.read()), sys.stdout)
 `
 
-// checkPyYAML parses text as YAML 1.1 if PyYAML is available.
+// checkPyYAML parses text as YAML 1.1 if PyYAML is available. It does nothing under -short.
 func checkPyYAML(t *testing.T, text string) {
 	t.Helper()
 	python, err := exec.LookPath("python3")
-	if err != nil {
+	if err != nil || testing.Short() {
 		return
 	}
 	command := exec.Command(python, "-c", pyYAML)

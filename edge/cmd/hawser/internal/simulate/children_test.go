@@ -80,6 +80,7 @@ func TestChildren(t *testing.T) {
 // TestChildrenRefuse verifies that an error in the child command itself is not reported as
 // the result of a run.
 func TestChildrenRefuse(t *testing.T) {
+	testkit.SkipIfShort(t)
 	s := &scenario.Scenario{Name: "x", Tiers: []scenario.Tier{scenario.S1}}
 	p := &pool{spawn: spawn, environ: []string{asChild + "=1"}, jobs: 1, patience: time.Minute, crashLog: t.Output(),
 		onResult: func(one *seedResult) { t.Errorf("seed %d has an answer: %+v", one.Seed, one.Result) }}
