@@ -59,7 +59,7 @@ type Deps struct {
 	IsLeader    func() bool // reports whether this node is the cluster leader, which sends all webhooks
 	Journal     Journal
 	Checkpoints CheckpointStore
-	// Condition creates a tracker for an ongoing problem with the given receiver. The
+	// Condition creates a tracker for an ongoing problem of the named webhook receiver. The
 	// "began" parameter is the message to log when the problem begins.
 	Condition func(began, receiver string) Condition
 	Logger    *slog.Logger // must rate-limit repeated lines

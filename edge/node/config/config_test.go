@@ -172,7 +172,7 @@ func TestRefusedFiles(t *testing.T) {
 		"key twice":              {"edge:\n  listen: :1\n  listen: :2", `hawser.yml:3: duplicate key "listen" (first set on line 2)`},
 		"section is a list":      {"edge: [1]", "hawser.yml:1: section edge: expected key: value pairs, found a list"},
 		"file is a text":         {"hello", "hawser.yml:1: the file: expected key: value pairs, found a single value"},
-		"two documents":          {"edge: {}\n---\nedge: {}", "hawser.yml: expected one YAML document, found a second after ---"},
+		"two documents":          {"edge: {}\n---\nedge: {}", "hawser.yml: the file contains a second YAML document; remove the --- separator and merge the two documents"},
 		"not YAML":               {"edge: [\n", "hawser.yml: yaml: line 1:"},
 		"tab":                    {"edge:\n\tlisten: x", "hawser.yml:2: is indented with a tab; use spaces"},
 		"code page":              {"# gr\xf6\xdfe\nedge: {}", "hawser.yml:1: contains invalid UTF-8; save the"},

@@ -26,7 +26,7 @@ func parseYAML(text string) (root *yaml.Node, line int, err error) {
 		return nil, 0, err
 	}
 	if err := decoder.Decode(new(yaml.Node)); !errors.Is(err, io.EOF) {
-		return nil, 0, errors.New("expected one YAML document, found a second after ---")
+		return nil, 0, errors.New("the file contains a second YAML document; remove the --- separator and merge the two documents")
 	}
 	return document.Content[0], 0, nil
 }
