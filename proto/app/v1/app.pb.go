@@ -47,9 +47,14 @@ type PublishRequest struct {
 	// field if the channel's rule enables the "sender" setting.
 	Sender *v1.Sender `protobuf:"bytes,5,opt,name=sender,proto3" json:"sender,omitempty"`
 	// Up to 16 tags. Subscribers can filter publications by their tags.
-	Tags          map[string]string `protobuf:"bytes,6,rep,name=tags,proto3" json:"tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Tags map[string]string `protobuf:"bytes,6,rep,name=tags,proto3" json:"tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// An optional event name for subscribers to dispatch on, of at most 200 bytes.
+	Event string `protobuf:"bytes,7,opt,name=event,proto3" json:"event,omitempty"`
+	// The ID of a session that does not receive the publication. This is usually
+	// the session whose action caused the publication.
+	ExcludeSession string `protobuf:"bytes,8,opt,name=exclude_session,json=excludeSession,proto3" json:"exclude_session,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *PublishRequest) Reset() {
@@ -124,11 +129,27 @@ func (x *PublishRequest) GetTags() map[string]string {
 	return nil
 }
 
+func (x *PublishRequest) GetEvent() string {
+	if x != nil {
+		return x.Event
+	}
+	return ""
+}
+
+func (x *PublishRequest) GetExcludeSession() string {
+	if x != nil {
+		return x.ExcludeSession
+	}
+	return ""
+}
+
 // PublishResponse confirms that the publication was written to NATS or, for a
 // channel with history, that it was stored. It does not confirm delivery to a
 // client.
 type PublishResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The position of the publication. Absent if the channel has no history.
+	Position      *v1.Position `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -163,6 +184,13 @@ func (*PublishResponse) Descriptor() ([]byte, []int) {
 	return file_app_v1_app_proto_rawDescGZIP(), []int{1}
 }
 
+func (x *PublishResponse) GetPosition() *v1.Position {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
 // BroadcastRequest publishes the same message to several channels.
 type BroadcastRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -182,9 +210,14 @@ type BroadcastRequest struct {
 	// field if the channel's rule enables the "sender" setting.
 	Sender *v1.Sender `protobuf:"bytes,5,opt,name=sender,proto3" json:"sender,omitempty"`
 	// Up to 16 tags. Subscribers can filter publications by their tags.
-	Tags          map[string]string `protobuf:"bytes,6,rep,name=tags,proto3" json:"tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Tags map[string]string `protobuf:"bytes,6,rep,name=tags,proto3" json:"tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// An optional event name for subscribers to dispatch on, of at most 200 bytes.
+	Event string `protobuf:"bytes,7,opt,name=event,proto3" json:"event,omitempty"`
+	// The ID of a session that does not receive the publication. This is usually
+	// the session whose action caused the publication.
+	ExcludeSession string `protobuf:"bytes,8,opt,name=exclude_session,json=excludeSession,proto3" json:"exclude_session,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *BroadcastRequest) Reset() {
@@ -257,6 +290,20 @@ func (x *BroadcastRequest) GetTags() map[string]string {
 		return x.Tags
 	}
 	return nil
+}
+
+func (x *BroadcastRequest) GetEvent() string {
+	if x != nil {
+		return x.Event
+	}
+	return ""
+}
+
+func (x *BroadcastRequest) GetExcludeSession() string {
+	if x != nil {
+		return x.ExcludeSession
+	}
+	return ""
 }
 
 // BroadcastResponse contains a result for each channel, in the order of the
@@ -541,7 +588,10 @@ type HistoryResponse struct {
 	// The position for paging backward. It is set if the request used "newest"
 	// or "before" and earlier publications may exist. To read the previous
 	// page, send this value in the "before" field.
-	Earlier       *v1.Position `protobuf:"bytes,6,opt,name=earlier,proto3" json:"earlier,omitempty"`
+	Earlier *v1.Position `protobuf:"bytes,6,opt,name=earlier,proto3" json:"earlier,omitempty"`
+	// True if the page starts with the oldest retained publication and older
+	// publications have been removed.
+	Truncated     bool `protobuf:"varint,7,opt,name=truncated,proto3" json:"truncated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -618,6 +668,347 @@ func (x *HistoryResponse) GetEarlier() *v1.Position {
 	return nil
 }
 
+func (x *HistoryResponse) GetTruncated() bool {
+	if x != nil {
+		return x.Truncated
+	}
+	return false
+}
+
+// PurgeRequest selects a channel with history or a state channel.
+type PurgeRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the tenant. Optional if the API key is limited to one tenant.
+	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// The name of the channel.
+	Channel       string `protobuf:"bytes,2,opt,name=channel,proto3" json:"channel,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PurgeRequest) Reset() {
+	*x = PurgeRequest{}
+	mi := &file_app_v1_app_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PurgeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PurgeRequest) ProtoMessage() {}
+
+func (x *PurgeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_app_v1_app_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PurgeRequest.ProtoReflect.Descriptor instead.
+func (*PurgeRequest) Descriptor() ([]byte, []int) {
+	return file_app_v1_app_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *PurgeRequest) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *PurgeRequest) GetChannel() string {
+	if x != nil {
+		return x.Channel
+	}
+	return ""
+}
+
+// PurgeResponse confirms that the channel's publications or keys were deleted.
+type PurgeResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PurgeResponse) Reset() {
+	*x = PurgeResponse{}
+	mi := &file_app_v1_app_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PurgeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PurgeResponse) ProtoMessage() {}
+
+func (x *PurgeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_app_v1_app_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PurgeResponse.ProtoReflect.Descriptor instead.
+func (*PurgeResponse) Descriptor() ([]byte, []int) {
+	return file_app_v1_app_proto_rawDescGZIP(), []int{9}
+}
+
+// UpdateRequest applies operations to a state channel, either all of them or
+// none.
+type UpdateRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the tenant. Optional if the API key is limited to one tenant.
+	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// The name of the channel.
+	Channel string `protobuf:"bytes,2,opt,name=channel,proto3" json:"channel,omitempty"`
+	// Between 1 and 10000 operations, which are applied in order.
+	Ops []*v1.Operation `protobuf:"bytes,3,rep,name=ops,proto3" json:"ops,omitempty"`
+	// If set, the update fails with error 409 if the state has changed since this
+	// position.
+	IfPosition    *v1.Position `protobuf:"bytes,4,opt,name=if_position,json=ifPosition,proto3" json:"if_position,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpdateRequest) Reset() {
+	*x = UpdateRequest{}
+	mi := &file_app_v1_app_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpdateRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpdateRequest) ProtoMessage() {}
+
+func (x *UpdateRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_app_v1_app_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpdateRequest.ProtoReflect.Descriptor instead.
+func (*UpdateRequest) Descriptor() ([]byte, []int) {
+	return file_app_v1_app_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *UpdateRequest) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *UpdateRequest) GetChannel() string {
+	if x != nil {
+		return x.Channel
+	}
+	return ""
+}
+
+func (x *UpdateRequest) GetOps() []*v1.Operation {
+	if x != nil {
+		return x.Ops
+	}
+	return nil
+}
+
+func (x *UpdateRequest) GetIfPosition() *v1.Position {
+	if x != nil {
+		return x.IfPosition
+	}
+	return nil
+}
+
+// UpdateResponse confirms that the operations were stored.
+type UpdateResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A position at which the state includes the operations.
+	Position      *v1.Position `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpdateResponse) Reset() {
+	*x = UpdateResponse{}
+	mi := &file_app_v1_app_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpdateResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpdateResponse) ProtoMessage() {}
+
+func (x *UpdateResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_app_v1_app_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpdateResponse.ProtoReflect.Descriptor instead.
+func (*UpdateResponse) Descriptor() ([]byte, []int) {
+	return file_app_v1_app_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *UpdateResponse) GetPosition() *v1.Position {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
+// StateRequest selects keys of a state channel.
+type StateRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the tenant. Optional if the API key is limited to one tenant.
+	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// The name of the channel.
+	Channel string `protobuf:"bytes,2,opt,name=channel,proto3" json:"channel,omitempty"`
+	// The keys to read. If the list is empty, all keys are read.
+	Keys          []string `protobuf:"bytes,3,rep,name=keys,proto3" json:"keys,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StateRequest) Reset() {
+	*x = StateRequest{}
+	mi := &file_app_v1_app_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StateRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StateRequest) ProtoMessage() {}
+
+func (x *StateRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_app_v1_app_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StateRequest.ProtoReflect.Descriptor instead.
+func (*StateRequest) Descriptor() ([]byte, []int) {
+	return file_app_v1_app_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *StateRequest) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *StateRequest) GetChannel() string {
+	if x != nil {
+		return x.Channel
+	}
+	return ""
+}
+
+func (x *StateRequest) GetKeys() []string {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+// StateResponse contains the selected keys that exist. It reflects every update
+// that was confirmed before the request.
+type StateResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The entries, sorted by key.
+	Entries []*StateResponse_Entry `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
+	// The position of this state. To make an update conditional on it, send this
+	// value in the "if_position" field.
+	Position      *v1.Position `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StateResponse) Reset() {
+	*x = StateResponse{}
+	mi := &file_app_v1_app_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StateResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StateResponse) ProtoMessage() {}
+
+func (x *StateResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_app_v1_app_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StateResponse.ProtoReflect.Descriptor instead.
+func (*StateResponse) Descriptor() ([]byte, []int) {
+	return file_app_v1_app_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *StateResponse) GetEntries() []*StateResponse_Entry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+func (x *StateResponse) GetPosition() *v1.Position {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
 // PresenceRequest selects a channel. The channel's rule must enable presence.
 type PresenceRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -631,7 +1022,7 @@ type PresenceRequest struct {
 
 func (x *PresenceRequest) Reset() {
 	*x = PresenceRequest{}
-	mi := &file_app_v1_app_proto_msgTypes[8]
+	mi := &file_app_v1_app_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -643,7 +1034,7 @@ func (x *PresenceRequest) String() string {
 func (*PresenceRequest) ProtoMessage() {}
 
 func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[8]
+	mi := &file_app_v1_app_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -656,7 +1047,7 @@ func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceRequest.ProtoReflect.Descriptor instead.
 func (*PresenceRequest) Descriptor() ([]byte, []int) {
-	return file_app_v1_app_proto_rawDescGZIP(), []int{8}
+	return file_app_v1_app_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *PresenceRequest) GetTenant() string {
@@ -680,14 +1071,17 @@ type PresenceResponse struct {
 	// their claims are large.
 	Members []*v1.Member `protobuf:"bytes,1,rep,name=members,proto3" json:"members,omitempty"`
 	// The total number of members.
-	Total         uint32 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
+	Total uint32 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
+	// The number of distinct users among all members. Each anonymous session
+	// counts as one user.
+	Users         uint32 `protobuf:"varint,3,opt,name=users,proto3" json:"users,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PresenceResponse) Reset() {
 	*x = PresenceResponse{}
-	mi := &file_app_v1_app_proto_msgTypes[9]
+	mi := &file_app_v1_app_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -699,7 +1093,7 @@ func (x *PresenceResponse) String() string {
 func (*PresenceResponse) ProtoMessage() {}
 
 func (x *PresenceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[9]
+	mi := &file_app_v1_app_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -712,7 +1106,7 @@ func (x *PresenceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceResponse.ProtoReflect.Descriptor instead.
 func (*PresenceResponse) Descriptor() ([]byte, []int) {
-	return file_app_v1_app_proto_rawDescGZIP(), []int{9}
+	return file_app_v1_app_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PresenceResponse) GetMembers() []*v1.Member {
@@ -725,6 +1119,13 @@ func (x *PresenceResponse) GetMembers() []*v1.Member {
 func (x *PresenceResponse) GetTotal() uint32 {
 	if x != nil {
 		return x.Total
+	}
+	return 0
+}
+
+func (x *PresenceResponse) GetUsers() uint32 {
+	if x != nil {
+		return x.Users
 	}
 	return 0
 }
@@ -743,7 +1144,7 @@ type CountRequest struct {
 
 func (x *CountRequest) Reset() {
 	*x = CountRequest{}
-	mi := &file_app_v1_app_proto_msgTypes[10]
+	mi := &file_app_v1_app_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -755,7 +1156,7 @@ func (x *CountRequest) String() string {
 func (*CountRequest) ProtoMessage() {}
 
 func (x *CountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[10]
+	mi := &file_app_v1_app_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -768,7 +1169,7 @@ func (x *CountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountRequest.ProtoReflect.Descriptor instead.
 func (*CountRequest) Descriptor() ([]byte, []int) {
-	return file_app_v1_app_proto_rawDescGZIP(), []int{10}
+	return file_app_v1_app_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CountRequest) GetTenant() string {
@@ -795,7 +1196,7 @@ type CountResponse struct {
 
 func (x *CountResponse) Reset() {
 	*x = CountResponse{}
-	mi := &file_app_v1_app_proto_msgTypes[11]
+	mi := &file_app_v1_app_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -807,7 +1208,7 @@ func (x *CountResponse) String() string {
 func (*CountResponse) ProtoMessage() {}
 
 func (x *CountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[11]
+	mi := &file_app_v1_app_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -820,7 +1221,7 @@ func (x *CountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountResponse.ProtoReflect.Descriptor instead.
 func (*CountResponse) Descriptor() ([]byte, []int) {
-	return file_app_v1_app_proto_rawDescGZIP(), []int{11}
+	return file_app_v1_app_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CountResponse) GetAnswers() []*CountResponse_Answer {
@@ -845,7 +1246,7 @@ type SessionsRequest struct {
 
 func (x *SessionsRequest) Reset() {
 	*x = SessionsRequest{}
-	mi := &file_app_v1_app_proto_msgTypes[12]
+	mi := &file_app_v1_app_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -857,7 +1258,7 @@ func (x *SessionsRequest) String() string {
 func (*SessionsRequest) ProtoMessage() {}
 
 func (x *SessionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[12]
+	mi := &file_app_v1_app_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -870,7 +1271,7 @@ func (x *SessionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionsRequest.ProtoReflect.Descriptor instead.
 func (*SessionsRequest) Descriptor() ([]byte, []int) {
-	return file_app_v1_app_proto_rawDescGZIP(), []int{12}
+	return file_app_v1_app_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SessionsRequest) GetTenant() string {
@@ -907,7 +1308,7 @@ type SessionsResponse struct {
 
 func (x *SessionsResponse) Reset() {
 	*x = SessionsResponse{}
-	mi := &file_app_v1_app_proto_msgTypes[13]
+	mi := &file_app_v1_app_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -919,7 +1320,7 @@ func (x *SessionsResponse) String() string {
 func (*SessionsResponse) ProtoMessage() {}
 
 func (x *SessionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[13]
+	mi := &file_app_v1_app_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -932,7 +1333,7 @@ func (x *SessionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionsResponse.ProtoReflect.Descriptor instead.
 func (*SessionsResponse) Descriptor() ([]byte, []int) {
-	return file_app_v1_app_proto_rawDescGZIP(), []int{13}
+	return file_app_v1_app_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SessionsResponse) GetSessions() []*SessionsResponse_Session {
@@ -967,7 +1368,7 @@ type SendRequest struct {
 
 func (x *SendRequest) Reset() {
 	*x = SendRequest{}
-	mi := &file_app_v1_app_proto_msgTypes[14]
+	mi := &file_app_v1_app_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -979,7 +1380,7 @@ func (x *SendRequest) String() string {
 func (*SendRequest) ProtoMessage() {}
 
 func (x *SendRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[14]
+	mi := &file_app_v1_app_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -992,7 +1393,7 @@ func (x *SendRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendRequest.ProtoReflect.Descriptor instead.
 func (*SendRequest) Descriptor() ([]byte, []int) {
-	return file_app_v1_app_proto_rawDescGZIP(), []int{14}
+	return file_app_v1_app_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SendRequest) GetTenant() string {
@@ -1034,7 +1435,7 @@ type SendResponse struct {
 
 func (x *SendResponse) Reset() {
 	*x = SendResponse{}
-	mi := &file_app_v1_app_proto_msgTypes[15]
+	mi := &file_app_v1_app_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1046,7 +1447,7 @@ func (x *SendResponse) String() string {
 func (*SendResponse) ProtoMessage() {}
 
 func (x *SendResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[15]
+	mi := &file_app_v1_app_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1059,7 +1460,7 @@ func (x *SendResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendResponse.ProtoReflect.Descriptor instead.
 func (*SendResponse) Descriptor() ([]byte, []int) {
-	return file_app_v1_app_proto_rawDescGZIP(), []int{15}
+	return file_app_v1_app_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SendResponse) GetDelivered() bool {
@@ -1085,7 +1486,7 @@ type DisconnectRequest struct {
 
 func (x *DisconnectRequest) Reset() {
 	*x = DisconnectRequest{}
-	mi := &file_app_v1_app_proto_msgTypes[16]
+	mi := &file_app_v1_app_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1097,7 +1498,7 @@ func (x *DisconnectRequest) String() string {
 func (*DisconnectRequest) ProtoMessage() {}
 
 func (x *DisconnectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[16]
+	mi := &file_app_v1_app_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1110,7 +1511,7 @@ func (x *DisconnectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisconnectRequest.ProtoReflect.Descriptor instead.
 func (*DisconnectRequest) Descriptor() ([]byte, []int) {
-	return file_app_v1_app_proto_rawDescGZIP(), []int{16}
+	return file_app_v1_app_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *DisconnectRequest) GetTenant() string {
@@ -1144,7 +1545,7 @@ type DisconnectResponse struct {
 
 func (x *DisconnectResponse) Reset() {
 	*x = DisconnectResponse{}
-	mi := &file_app_v1_app_proto_msgTypes[17]
+	mi := &file_app_v1_app_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1156,7 +1557,7 @@ func (x *DisconnectResponse) String() string {
 func (*DisconnectResponse) ProtoMessage() {}
 
 func (x *DisconnectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[17]
+	mi := &file_app_v1_app_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1169,7 +1570,7 @@ func (x *DisconnectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisconnectResponse.ProtoReflect.Descriptor instead.
 func (*DisconnectResponse) Descriptor() ([]byte, []int) {
-	return file_app_v1_app_proto_rawDescGZIP(), []int{17}
+	return file_app_v1_app_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DisconnectResponse) GetSessions() uint32 {
@@ -1197,7 +1598,7 @@ type SubscribeRequest struct {
 
 func (x *SubscribeRequest) Reset() {
 	*x = SubscribeRequest{}
-	mi := &file_app_v1_app_proto_msgTypes[18]
+	mi := &file_app_v1_app_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1209,7 +1610,7 @@ func (x *SubscribeRequest) String() string {
 func (*SubscribeRequest) ProtoMessage() {}
 
 func (x *SubscribeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[18]
+	mi := &file_app_v1_app_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1222,7 +1623,7 @@ func (x *SubscribeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscribeRequest.ProtoReflect.Descriptor instead.
 func (*SubscribeRequest) Descriptor() ([]byte, []int) {
-	return file_app_v1_app_proto_rawDescGZIP(), []int{18}
+	return file_app_v1_app_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SubscribeRequest) GetTenant() string {
@@ -1267,7 +1668,7 @@ type SubscribeResponse struct {
 
 func (x *SubscribeResponse) Reset() {
 	*x = SubscribeResponse{}
-	mi := &file_app_v1_app_proto_msgTypes[19]
+	mi := &file_app_v1_app_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1279,7 +1680,7 @@ func (x *SubscribeResponse) String() string {
 func (*SubscribeResponse) ProtoMessage() {}
 
 func (x *SubscribeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[19]
+	mi := &file_app_v1_app_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1292,7 +1693,7 @@ func (x *SubscribeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscribeResponse.ProtoReflect.Descriptor instead.
 func (*SubscribeResponse) Descriptor() ([]byte, []int) {
-	return file_app_v1_app_proto_rawDescGZIP(), []int{19}
+	return file_app_v1_app_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SubscribeResponse) GetSessions() uint32 {
@@ -1327,7 +1728,7 @@ type UnsubscribeRequest struct {
 
 func (x *UnsubscribeRequest) Reset() {
 	*x = UnsubscribeRequest{}
-	mi := &file_app_v1_app_proto_msgTypes[20]
+	mi := &file_app_v1_app_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1339,7 +1740,7 @@ func (x *UnsubscribeRequest) String() string {
 func (*UnsubscribeRequest) ProtoMessage() {}
 
 func (x *UnsubscribeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[20]
+	mi := &file_app_v1_app_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1352,7 +1753,7 @@ func (x *UnsubscribeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnsubscribeRequest.ProtoReflect.Descriptor instead.
 func (*UnsubscribeRequest) Descriptor() ([]byte, []int) {
-	return file_app_v1_app_proto_rawDescGZIP(), []int{20}
+	return file_app_v1_app_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *UnsubscribeRequest) GetTenant() string {
@@ -1394,7 +1795,7 @@ type UnsubscribeResponse struct {
 
 func (x *UnsubscribeResponse) Reset() {
 	*x = UnsubscribeResponse{}
-	mi := &file_app_v1_app_proto_msgTypes[21]
+	mi := &file_app_v1_app_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1406,7 +1807,7 @@ func (x *UnsubscribeResponse) String() string {
 func (*UnsubscribeResponse) ProtoMessage() {}
 
 func (x *UnsubscribeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[21]
+	mi := &file_app_v1_app_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1419,7 +1820,7 @@ func (x *UnsubscribeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnsubscribeResponse.ProtoReflect.Descriptor instead.
 func (*UnsubscribeResponse) Descriptor() ([]byte, []int) {
-	return file_app_v1_app_proto_rawDescGZIP(), []int{21}
+	return file_app_v1_app_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *UnsubscribeResponse) GetSessions() uint32 {
@@ -1454,7 +1855,7 @@ type RefreshRequest struct {
 
 func (x *RefreshRequest) Reset() {
 	*x = RefreshRequest{}
-	mi := &file_app_v1_app_proto_msgTypes[22]
+	mi := &file_app_v1_app_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1466,7 +1867,7 @@ func (x *RefreshRequest) String() string {
 func (*RefreshRequest) ProtoMessage() {}
 
 func (x *RefreshRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[22]
+	mi := &file_app_v1_app_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1479,7 +1880,7 @@ func (x *RefreshRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefreshRequest.ProtoReflect.Descriptor instead.
 func (*RefreshRequest) Descriptor() ([]byte, []int) {
-	return file_app_v1_app_proto_rawDescGZIP(), []int{22}
+	return file_app_v1_app_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RefreshRequest) GetTenant() string {
@@ -1527,7 +1928,7 @@ type RefreshResponse struct {
 
 func (x *RefreshResponse) Reset() {
 	*x = RefreshResponse{}
-	mi := &file_app_v1_app_proto_msgTypes[23]
+	mi := &file_app_v1_app_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1539,7 +1940,7 @@ func (x *RefreshResponse) String() string {
 func (*RefreshResponse) ProtoMessage() {}
 
 func (x *RefreshResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[23]
+	mi := &file_app_v1_app_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1552,7 +1953,7 @@ func (x *RefreshResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefreshResponse.ProtoReflect.Descriptor instead.
 func (*RefreshResponse) Descriptor() ([]byte, []int) {
-	return file_app_v1_app_proto_rawDescGZIP(), []int{23}
+	return file_app_v1_app_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RefreshResponse) GetSessions() uint32 {
@@ -1578,7 +1979,7 @@ type BlockRequest struct {
 
 func (x *BlockRequest) Reset() {
 	*x = BlockRequest{}
-	mi := &file_app_v1_app_proto_msgTypes[24]
+	mi := &file_app_v1_app_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1590,7 +1991,7 @@ func (x *BlockRequest) String() string {
 func (*BlockRequest) ProtoMessage() {}
 
 func (x *BlockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[24]
+	mi := &file_app_v1_app_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1603,7 +2004,7 @@ func (x *BlockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockRequest.ProtoReflect.Descriptor instead.
 func (*BlockRequest) Descriptor() ([]byte, []int) {
-	return file_app_v1_app_proto_rawDescGZIP(), []int{24}
+	return file_app_v1_app_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *BlockRequest) GetTenant() string {
@@ -1637,7 +2038,7 @@ type BlockResponse struct {
 
 func (x *BlockResponse) Reset() {
 	*x = BlockResponse{}
-	mi := &file_app_v1_app_proto_msgTypes[25]
+	mi := &file_app_v1_app_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1649,7 +2050,7 @@ func (x *BlockResponse) String() string {
 func (*BlockResponse) ProtoMessage() {}
 
 func (x *BlockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[25]
+	mi := &file_app_v1_app_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1662,7 +2063,7 @@ func (x *BlockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockResponse.ProtoReflect.Descriptor instead.
 func (*BlockResponse) Descriptor() ([]byte, []int) {
-	return file_app_v1_app_proto_rawDescGZIP(), []int{25}
+	return file_app_v1_app_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *BlockResponse) GetSessions() uint32 {
@@ -1685,7 +2086,7 @@ type UnblockRequest struct {
 
 func (x *UnblockRequest) Reset() {
 	*x = UnblockRequest{}
-	mi := &file_app_v1_app_proto_msgTypes[26]
+	mi := &file_app_v1_app_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1697,7 +2098,7 @@ func (x *UnblockRequest) String() string {
 func (*UnblockRequest) ProtoMessage() {}
 
 func (x *UnblockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[26]
+	mi := &file_app_v1_app_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1710,7 +2111,7 @@ func (x *UnblockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnblockRequest.ProtoReflect.Descriptor instead.
 func (*UnblockRequest) Descriptor() ([]byte, []int) {
-	return file_app_v1_app_proto_rawDescGZIP(), []int{26}
+	return file_app_v1_app_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *UnblockRequest) GetTenant() string {
@@ -1737,7 +2138,7 @@ type UnblockResponse struct {
 
 func (x *UnblockResponse) Reset() {
 	*x = UnblockResponse{}
-	mi := &file_app_v1_app_proto_msgTypes[27]
+	mi := &file_app_v1_app_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1749,7 +2150,7 @@ func (x *UnblockResponse) String() string {
 func (*UnblockResponse) ProtoMessage() {}
 
 func (x *UnblockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[27]
+	mi := &file_app_v1_app_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1762,7 +2163,7 @@ func (x *UnblockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnblockResponse.ProtoReflect.Descriptor instead.
 func (*UnblockResponse) Descriptor() ([]byte, []int) {
-	return file_app_v1_app_proto_rawDescGZIP(), []int{27}
+	return file_app_v1_app_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *UnblockResponse) GetBlocked() bool {
@@ -1785,7 +2186,7 @@ type BlockedRequest struct {
 
 func (x *BlockedRequest) Reset() {
 	*x = BlockedRequest{}
-	mi := &file_app_v1_app_proto_msgTypes[28]
+	mi := &file_app_v1_app_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1797,7 +2198,7 @@ func (x *BlockedRequest) String() string {
 func (*BlockedRequest) ProtoMessage() {}
 
 func (x *BlockedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[28]
+	mi := &file_app_v1_app_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1810,7 +2211,7 @@ func (x *BlockedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockedRequest.ProtoReflect.Descriptor instead.
 func (*BlockedRequest) Descriptor() ([]byte, []int) {
-	return file_app_v1_app_proto_rawDescGZIP(), []int{28}
+	return file_app_v1_app_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *BlockedRequest) GetTenant() string {
@@ -1839,7 +2240,7 @@ type BlockedResponse struct {
 
 func (x *BlockedResponse) Reset() {
 	*x = BlockedResponse{}
-	mi := &file_app_v1_app_proto_msgTypes[29]
+	mi := &file_app_v1_app_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1851,7 +2252,7 @@ func (x *BlockedResponse) String() string {
 func (*BlockedResponse) ProtoMessage() {}
 
 func (x *BlockedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[29]
+	mi := &file_app_v1_app_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1864,7 +2265,7 @@ func (x *BlockedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockedResponse.ProtoReflect.Descriptor instead.
 func (*BlockedResponse) Descriptor() ([]byte, []int) {
-	return file_app_v1_app_proto_rawDescGZIP(), []int{29}
+	return file_app_v1_app_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *BlockedResponse) GetUsers() []*BlockedResponse_User {
@@ -1899,7 +2300,7 @@ type ChannelsRequest struct {
 
 func (x *ChannelsRequest) Reset() {
 	*x = ChannelsRequest{}
-	mi := &file_app_v1_app_proto_msgTypes[30]
+	mi := &file_app_v1_app_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1911,7 +2312,7 @@ func (x *ChannelsRequest) String() string {
 func (*ChannelsRequest) ProtoMessage() {}
 
 func (x *ChannelsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[30]
+	mi := &file_app_v1_app_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1924,7 +2325,7 @@ func (x *ChannelsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChannelsRequest.ProtoReflect.Descriptor instead.
 func (*ChannelsRequest) Descriptor() ([]byte, []int) {
-	return file_app_v1_app_proto_rawDescGZIP(), []int{30}
+	return file_app_v1_app_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ChannelsRequest) GetTenant() string {
@@ -1968,7 +2369,7 @@ type ChannelsResponse struct {
 
 func (x *ChannelsResponse) Reset() {
 	*x = ChannelsResponse{}
-	mi := &file_app_v1_app_proto_msgTypes[31]
+	mi := &file_app_v1_app_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1980,7 +2381,7 @@ func (x *ChannelsResponse) String() string {
 func (*ChannelsResponse) ProtoMessage() {}
 
 func (x *ChannelsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[31]
+	mi := &file_app_v1_app_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1993,7 +2394,7 @@ func (x *ChannelsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChannelsResponse.ProtoReflect.Descriptor instead.
 func (*ChannelsResponse) Descriptor() ([]byte, []int) {
-	return file_app_v1_app_proto_rawDescGZIP(), []int{31}
+	return file_app_v1_app_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ChannelsResponse) GetChannels() []*ChannelsResponse_Channel {
@@ -2015,14 +2416,16 @@ type BroadcastResponse_Answer struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Channel string                 `protobuf:"bytes,1,opt,name=channel,proto3" json:"channel,omitempty"`
 	// Absent if the publication succeeded.
-	Error         *v1.Error `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	Error *v1.Error `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	// The position of the publication. Absent if the channel has no history.
+	Position      *v1.Position `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BroadcastResponse_Answer) Reset() {
 	*x = BroadcastResponse_Answer{}
-	mi := &file_app_v1_app_proto_msgTypes[34]
+	mi := &file_app_v1_app_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2034,7 +2437,7 @@ func (x *BroadcastResponse_Answer) String() string {
 func (*BroadcastResponse_Answer) ProtoMessage() {}
 
 func (x *BroadcastResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[34]
+	mi := &file_app_v1_app_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2064,6 +2467,13 @@ func (x *BroadcastResponse_Answer) GetError() *v1.Error {
 	return nil
 }
 
+func (x *BroadcastResponse_Answer) GetPosition() *v1.Position {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
 // Command is one operation in a batch. Exactly one field must be set.
 type BatchRequest_Command struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2077,6 +2487,7 @@ type BatchRequest_Command struct {
 	//	*BatchRequest_Command_Refresh
 	//	*BatchRequest_Command_Block
 	//	*BatchRequest_Command_Unblock
+	//	*BatchRequest_Command_Update
 	Body          isBatchRequest_Command_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2084,7 +2495,7 @@ type BatchRequest_Command struct {
 
 func (x *BatchRequest_Command) Reset() {
 	*x = BatchRequest_Command{}
-	mi := &file_app_v1_app_proto_msgTypes[35]
+	mi := &file_app_v1_app_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2096,7 +2507,7 @@ func (x *BatchRequest_Command) String() string {
 func (*BatchRequest_Command) ProtoMessage() {}
 
 func (x *BatchRequest_Command) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[35]
+	mi := &file_app_v1_app_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2191,6 +2602,15 @@ func (x *BatchRequest_Command) GetUnblock() *UnblockRequest {
 	return nil
 }
 
+func (x *BatchRequest_Command) GetUpdate() *UpdateRequest {
+	if x != nil {
+		if x, ok := x.Body.(*BatchRequest_Command_Update); ok {
+			return x.Update
+		}
+	}
+	return nil
+}
+
 type isBatchRequest_Command_Body interface {
 	isBatchRequest_Command_Body()
 }
@@ -2227,6 +2647,10 @@ type BatchRequest_Command_Unblock struct {
 	Unblock *UnblockRequest `protobuf:"bytes,8,opt,name=unblock,proto3,oneof"`
 }
 
+type BatchRequest_Command_Update struct {
+	Update *UpdateRequest `protobuf:"bytes,9,opt,name=update,proto3,oneof"`
+}
+
 func (*BatchRequest_Command_Publish) isBatchRequest_Command_Body() {}
 
 func (*BatchRequest_Command_Send) isBatchRequest_Command_Body() {}
@@ -2243,6 +2667,8 @@ func (*BatchRequest_Command_Block) isBatchRequest_Command_Body() {}
 
 func (*BatchRequest_Command_Unblock) isBatchRequest_Command_Body() {}
 
+func (*BatchRequest_Command_Update) isBatchRequest_Command_Body() {}
+
 // Answer is the result of one command. Either the "error" field or the field
 // named after the command is set.
 type BatchResponse_Answer struct {
@@ -2258,6 +2684,7 @@ type BatchResponse_Answer struct {
 	//	*BatchResponse_Answer_Refresh
 	//	*BatchResponse_Answer_Block
 	//	*BatchResponse_Answer_Unblock
+	//	*BatchResponse_Answer_Update
 	Body          isBatchResponse_Answer_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2265,7 +2692,7 @@ type BatchResponse_Answer struct {
 
 func (x *BatchResponse_Answer) Reset() {
 	*x = BatchResponse_Answer{}
-	mi := &file_app_v1_app_proto_msgTypes[36]
+	mi := &file_app_v1_app_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2277,7 +2704,7 @@ func (x *BatchResponse_Answer) String() string {
 func (*BatchResponse_Answer) ProtoMessage() {}
 
 func (x *BatchResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[36]
+	mi := &file_app_v1_app_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2381,6 +2808,15 @@ func (x *BatchResponse_Answer) GetUnblock() *UnblockResponse {
 	return nil
 }
 
+func (x *BatchResponse_Answer) GetUpdate() *UpdateResponse {
+	if x != nil {
+		if x, ok := x.Body.(*BatchResponse_Answer_Update); ok {
+			return x.Update
+		}
+	}
+	return nil
+}
+
 type isBatchResponse_Answer_Body interface {
 	isBatchResponse_Answer_Body()
 }
@@ -2421,6 +2857,10 @@ type BatchResponse_Answer_Unblock struct {
 	Unblock *UnblockResponse `protobuf:"bytes,9,opt,name=unblock,proto3,oneof"`
 }
 
+type BatchResponse_Answer_Update struct {
+	Update *UpdateResponse `protobuf:"bytes,10,opt,name=update,proto3,oneof"`
+}
+
 func (*BatchResponse_Answer_Publish) isBatchResponse_Answer_Body() {}
 
 func (*BatchResponse_Answer_Send) isBatchResponse_Answer_Body() {}
@@ -2439,6 +2879,89 @@ func (*BatchResponse_Answer_Block) isBatchResponse_Answer_Body() {}
 
 func (*BatchResponse_Answer_Unblock) isBatchResponse_Answer_Body() {}
 
+func (*BatchResponse_Answer_Update) isBatchResponse_Answer_Body() {}
+
+// Entry is one key with its value.
+type StateResponse_Entry struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Key   string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	// The value, as JSON.
+	Data []byte `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
+	// For a key that was created by "append": "streaming", "done" or "cancelled".
+	Status string `protobuf:"bytes,3,opt,name=status,proto3" json:"status,omitempty"`
+	// For an ephemeral key, the session to which the key belongs.
+	Session string `protobuf:"bytes,4,opt,name=session,proto3" json:"session,omitempty"`
+	// The user of that session.
+	User          string `protobuf:"bytes,5,opt,name=user,proto3" json:"user,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StateResponse_Entry) Reset() {
+	*x = StateResponse_Entry{}
+	mi := &file_app_v1_app_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StateResponse_Entry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StateResponse_Entry) ProtoMessage() {}
+
+func (x *StateResponse_Entry) ProtoReflect() protoreflect.Message {
+	mi := &file_app_v1_app_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StateResponse_Entry.ProtoReflect.Descriptor instead.
+func (*StateResponse_Entry) Descriptor() ([]byte, []int) {
+	return file_app_v1_app_proto_rawDescGZIP(), []int{13, 0}
+}
+
+func (x *StateResponse_Entry) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *StateResponse_Entry) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
+func (x *StateResponse_Entry) GetStatus() string {
+	if x != nil {
+		return x.Status
+	}
+	return ""
+}
+
+func (x *StateResponse_Entry) GetSession() string {
+	if x != nil {
+		return x.Session
+	}
+	return ""
+}
+
+func (x *StateResponse_Entry) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
 // Answer is the result for one channel.
 type CountResponse_Answer struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -2446,14 +2969,16 @@ type CountResponse_Answer struct {
 	// The number of members, or 0 if there is an error.
 	Total uint32 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
 	// Absent if the channel's members were counted successfully.
-	Error         *v1.Error `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	Error *v1.Error `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	// The number of distinct users among the members.
+	Users         uint32 `protobuf:"varint,4,opt,name=users,proto3" json:"users,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CountResponse_Answer) Reset() {
 	*x = CountResponse_Answer{}
-	mi := &file_app_v1_app_proto_msgTypes[37]
+	mi := &file_app_v1_app_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2465,7 +2990,7 @@ func (x *CountResponse_Answer) String() string {
 func (*CountResponse_Answer) ProtoMessage() {}
 
 func (x *CountResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[37]
+	mi := &file_app_v1_app_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2478,7 +3003,7 @@ func (x *CountResponse_Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountResponse_Answer.ProtoReflect.Descriptor instead.
 func (*CountResponse_Answer) Descriptor() ([]byte, []int) {
-	return file_app_v1_app_proto_rawDescGZIP(), []int{11, 0}
+	return file_app_v1_app_proto_rawDescGZIP(), []int{17, 0}
 }
 
 func (x *CountResponse_Answer) GetChannel() string {
@@ -2502,6 +3027,13 @@ func (x *CountResponse_Answer) GetError() *v1.Error {
 	return nil
 }
 
+func (x *CountResponse_Answer) GetUsers() uint32 {
+	if x != nil {
+		return x.Users
+	}
+	return 0
+}
+
 // Session is one connected session.
 type SessionsResponse_Session struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -2516,7 +3048,7 @@ type SessionsResponse_Session struct {
 
 func (x *SessionsResponse_Session) Reset() {
 	*x = SessionsResponse_Session{}
-	mi := &file_app_v1_app_proto_msgTypes[38]
+	mi := &file_app_v1_app_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2528,7 +3060,7 @@ func (x *SessionsResponse_Session) String() string {
 func (*SessionsResponse_Session) ProtoMessage() {}
 
 func (x *SessionsResponse_Session) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[38]
+	mi := &file_app_v1_app_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2541,7 +3073,7 @@ func (x *SessionsResponse_Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionsResponse_Session.ProtoReflect.Descriptor instead.
 func (*SessionsResponse_Session) Descriptor() ([]byte, []int) {
-	return file_app_v1_app_proto_rawDescGZIP(), []int{13, 0}
+	return file_app_v1_app_proto_rawDescGZIP(), []int{19, 0}
 }
 
 func (x *SessionsResponse_Session) GetSession() string {
@@ -2577,7 +3109,7 @@ type SubscribeResponse_Refusal struct {
 
 func (x *SubscribeResponse_Refusal) Reset() {
 	*x = SubscribeResponse_Refusal{}
-	mi := &file_app_v1_app_proto_msgTypes[39]
+	mi := &file_app_v1_app_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2589,7 +3121,7 @@ func (x *SubscribeResponse_Refusal) String() string {
 func (*SubscribeResponse_Refusal) ProtoMessage() {}
 
 func (x *SubscribeResponse_Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[39]
+	mi := &file_app_v1_app_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2602,7 +3134,7 @@ func (x *SubscribeResponse_Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscribeResponse_Refusal.ProtoReflect.Descriptor instead.
 func (*SubscribeResponse_Refusal) Descriptor() ([]byte, []int) {
-	return file_app_v1_app_proto_rawDescGZIP(), []int{19, 0}
+	return file_app_v1_app_proto_rawDescGZIP(), []int{25, 0}
 }
 
 func (x *SubscribeResponse_Refusal) GetSession() string {
@@ -2638,7 +3170,7 @@ type BlockedResponse_User struct {
 
 func (x *BlockedResponse_User) Reset() {
 	*x = BlockedResponse_User{}
-	mi := &file_app_v1_app_proto_msgTypes[40]
+	mi := &file_app_v1_app_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2650,7 +3182,7 @@ func (x *BlockedResponse_User) String() string {
 func (*BlockedResponse_User) ProtoMessage() {}
 
 func (x *BlockedResponse_User) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[40]
+	mi := &file_app_v1_app_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2663,7 +3195,7 @@ func (x *BlockedResponse_User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockedResponse_User.ProtoReflect.Descriptor instead.
 func (*BlockedResponse_User) Descriptor() ([]byte, []int) {
-	return file_app_v1_app_proto_rawDescGZIP(), []int{29, 0}
+	return file_app_v1_app_proto_rawDescGZIP(), []int{35, 0}
 }
 
 func (x *BlockedResponse_User) GetUser() string {
@@ -2692,7 +3224,7 @@ type ChannelsResponse_Channel struct {
 
 func (x *ChannelsResponse_Channel) Reset() {
 	*x = ChannelsResponse_Channel{}
-	mi := &file_app_v1_app_proto_msgTypes[41]
+	mi := &file_app_v1_app_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2704,7 +3236,7 @@ func (x *ChannelsResponse_Channel) String() string {
 func (*ChannelsResponse_Channel) ProtoMessage() {}
 
 func (x *ChannelsResponse_Channel) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_app_proto_msgTypes[41]
+	mi := &file_app_v1_app_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2717,7 +3249,7 @@ func (x *ChannelsResponse_Channel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChannelsResponse_Channel.ProtoReflect.Descriptor instead.
 func (*ChannelsResponse_Channel) Descriptor() ([]byte, []int) {
-	return file_app_v1_app_proto_rawDescGZIP(), []int{31, 0}
+	return file_app_v1_app_proto_rawDescGZIP(), []int{37, 0}
 }
 
 func (x *ChannelsResponse_Channel) GetChannel() string {
@@ -2738,36 +3270,42 @@ var File_app_v1_app_proto protoreflect.FileDescriptor
 
 const file_app_v1_app_proto_rawDesc = "" +
 	"\n" +
-	"\x10app/v1/app.proto\x12\rhawser.app.v1\x1a\x16client/v1/client.proto\"\xa7\x02\n" +
+	"\x10app/v1/app.proto\x12\rhawser.app.v1\x1a\x16client/v1/client.proto\"\xe6\x02\n" +
 	"\x0ePublishRequest\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
 	"\achannel\x18\x02 \x01(\tR\achannel\x12\x12\n" +
 	"\x04data\x18\x03 \x01(\fR\x04data\x12'\n" +
 	"\x0fidempotency_key\x18\x04 \x01(\tR\x0eidempotencyKey\x120\n" +
 	"\x06sender\x18\x05 \x01(\v2\x18.hawser.client.v1.SenderR\x06sender\x12;\n" +
-	"\x04tags\x18\x06 \x03(\v2'.hawser.app.v1.PublishRequest.TagsEntryR\x04tags\x1a7\n" +
+	"\x04tags\x18\x06 \x03(\v2'.hawser.app.v1.PublishRequest.TagsEntryR\x04tags\x12\x14\n" +
+	"\x05event\x18\a \x01(\tR\x05event\x12'\n" +
+	"\x0fexclude_session\x18\b \x01(\tR\x0eexcludeSession\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x11\n" +
-	"\x0fPublishResponse\"\xad\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"I\n" +
+	"\x0fPublishResponse\x126\n" +
+	"\bposition\x18\x01 \x01(\v2\x1a.hawser.client.v1.PositionR\bposition\"\xec\x02\n" +
 	"\x10BroadcastRequest\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1a\n" +
 	"\bchannels\x18\x02 \x03(\tR\bchannels\x12\x12\n" +
 	"\x04data\x18\x03 \x01(\fR\x04data\x12'\n" +
 	"\x0fidempotency_key\x18\x04 \x01(\tR\x0eidempotencyKey\x120\n" +
 	"\x06sender\x18\x05 \x01(\v2\x18.hawser.client.v1.SenderR\x06sender\x12=\n" +
-	"\x04tags\x18\x06 \x03(\v2).hawser.app.v1.BroadcastRequest.TagsEntryR\x04tags\x1a7\n" +
+	"\x04tags\x18\x06 \x03(\v2).hawser.app.v1.BroadcastRequest.TagsEntryR\x04tags\x12\x14\n" +
+	"\x05event\x18\a \x01(\tR\x05event\x12'\n" +
+	"\x0fexclude_session\x18\b \x01(\tR\x0eexcludeSession\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc1\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xfa\x01\n" +
 	"\x11BroadcastResponse\x12A\n" +
 	"\aanswers\x18\x01 \x03(\v2'.hawser.app.v1.BroadcastResponse.AnswerR\aanswers\x12\x16\n" +
-	"\x06failed\x18\x02 \x01(\rR\x06failed\x1aQ\n" +
+	"\x06failed\x18\x02 \x01(\rR\x06failed\x1a\x89\x01\n" +
 	"\x06Answer\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x12-\n" +
-	"\x05error\x18\x02 \x01(\v2\x17.hawser.client.v1.ErrorR\x05error\"\xc7\x04\n" +
+	"\x05error\x18\x02 \x01(\v2\x17.hawser.client.v1.ErrorR\x05error\x126\n" +
+	"\bposition\x18\x03 \x01(\v2\x1a.hawser.client.v1.PositionR\bposition\"\xff\x04\n" +
 	"\fBatchRequest\x12?\n" +
-	"\bcommands\x18\x01 \x03(\v2#.hawser.app.v1.BatchRequest.CommandR\bcommands\x1a\xf5\x03\n" +
+	"\bcommands\x18\x01 \x03(\v2#.hawser.app.v1.BatchRequest.CommandR\bcommands\x1a\xad\x04\n" +
 	"\aCommand\x129\n" +
 	"\apublish\x18\x01 \x01(\v2\x1d.hawser.app.v1.PublishRequestH\x00R\apublish\x120\n" +
 	"\x04send\x18\x02 \x01(\v2\x1a.hawser.app.v1.SendRequestH\x00R\x04send\x12B\n" +
@@ -2778,11 +3316,12 @@ const file_app_v1_app_proto_rawDesc = "" +
 	"\vunsubscribe\x18\x05 \x01(\v2!.hawser.app.v1.UnsubscribeRequestH\x00R\vunsubscribe\x129\n" +
 	"\arefresh\x18\x06 \x01(\v2\x1d.hawser.app.v1.RefreshRequestH\x00R\arefresh\x123\n" +
 	"\x05block\x18\a \x01(\v2\x1b.hawser.app.v1.BlockRequestH\x00R\x05block\x129\n" +
-	"\aunblock\x18\b \x01(\v2\x1d.hawser.app.v1.UnblockRequestH\x00R\aunblockB\x06\n" +
-	"\x04body\"\x96\x05\n" +
+	"\aunblock\x18\b \x01(\v2\x1d.hawser.app.v1.UnblockRequestH\x00R\aunblock\x126\n" +
+	"\x06update\x18\t \x01(\v2\x1c.hawser.app.v1.UpdateRequestH\x00R\x06updateB\x06\n" +
+	"\x04body\"\xcf\x05\n" +
 	"\rBatchResponse\x12=\n" +
 	"\aanswers\x18\x01 \x03(\v2#.hawser.app.v1.BatchResponse.AnswerR\aanswers\x12\x16\n" +
-	"\x06failed\x18\x02 \x01(\rR\x06failed\x1a\xad\x04\n" +
+	"\x06failed\x18\x02 \x01(\rR\x06failed\x1a\xe6\x04\n" +
 	"\x06Answer\x12:\n" +
 	"\apublish\x18\x01 \x01(\v2\x1e.hawser.app.v1.PublishResponseH\x00R\apublish\x121\n" +
 	"\x04send\x18\x02 \x01(\v2\x1b.hawser.app.v1.SendResponseH\x00R\x04send\x12C\n" +
@@ -2794,7 +3333,9 @@ const file_app_v1_app_proto_rawDesc = "" +
 	"\vunsubscribe\x18\x06 \x01(\v2\".hawser.app.v1.UnsubscribeResponseH\x00R\vunsubscribe\x12:\n" +
 	"\arefresh\x18\a \x01(\v2\x1e.hawser.app.v1.RefreshResponseH\x00R\arefresh\x124\n" +
 	"\x05block\x18\b \x01(\v2\x1c.hawser.app.v1.BlockResponseH\x00R\x05block\x12:\n" +
-	"\aunblock\x18\t \x01(\v2\x1e.hawser.app.v1.UnblockResponseH\x00R\aunblockB\x06\n" +
+	"\aunblock\x18\t \x01(\v2\x1e.hawser.app.v1.UnblockResponseH\x00R\aunblock\x127\n" +
+	"\x06update\x18\n" +
+	" \x01(\v2\x1d.hawser.app.v1.UpdateResponseH\x00R\x06updateB\x06\n" +
 	"\x04body\"\x8b\x02\n" +
 	"\x0eHistoryRequest\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
@@ -2803,29 +3344,57 @@ const file_app_v1_app_proto_rawDesc = "" +
 	"\x06newest\x18\x04 \x01(\bR\x06newest\x12\x14\n" +
 	"\x05limit\x18\x05 \x01(\rR\x05limit\x123\n" +
 	"\x06filter\x18\x06 \x03(\v2\x1b.hawser.client.v1.ConditionR\x06filter\x122\n" +
-	"\x06before\x18\a \x01(\v2\x1a.hawser.client.v1.PositionR\x06before\"\xfe\x01\n" +
+	"\x06before\x18\a \x01(\v2\x1a.hawser.client.v1.PositionR\x06before\"\x9c\x02\n" +
 	"\x0fHistoryResponse\x12A\n" +
 	"\fpublications\x18\x01 \x03(\v2\x1d.hawser.client.v1.PublicationR\fpublications\x126\n" +
 	"\bposition\x18\x02 \x01(\v2\x1a.hawser.client.v1.PositionR\bposition\x12\x12\n" +
 	"\x04more\x18\x03 \x01(\bR\x04more\x12\x10\n" +
 	"\x03gap\x18\x04 \x01(\bR\x03gap\x12\x14\n" +
 	"\x05bytes\x18\x05 \x01(\bR\x05bytes\x124\n" +
-	"\aearlier\x18\x06 \x01(\v2\x1a.hawser.client.v1.PositionR\aearlier\"C\n" +
+	"\aearlier\x18\x06 \x01(\v2\x1a.hawser.client.v1.PositionR\aearlier\x12\x1c\n" +
+	"\ttruncated\x18\a \x01(\bR\ttruncated\"@\n" +
+	"\fPurgeRequest\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
+	"\achannel\x18\x02 \x01(\tR\achannel\"\x0f\n" +
+	"\rPurgeResponse\"\xad\x01\n" +
+	"\rUpdateRequest\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
+	"\achannel\x18\x02 \x01(\tR\achannel\x12-\n" +
+	"\x03ops\x18\x03 \x03(\v2\x1b.hawser.client.v1.OperationR\x03ops\x12;\n" +
+	"\vif_position\x18\x04 \x01(\v2\x1a.hawser.client.v1.PositionR\n" +
+	"ifPosition\"H\n" +
+	"\x0eUpdateResponse\x126\n" +
+	"\bposition\x18\x01 \x01(\v2\x1a.hawser.client.v1.PositionR\bposition\"T\n" +
+	"\fStateRequest\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
+	"\achannel\x18\x02 \x01(\tR\achannel\x12\x12\n" +
+	"\x04keys\x18\x03 \x03(\tR\x04keys\"\xfa\x01\n" +
+	"\rStateResponse\x12<\n" +
+	"\aentries\x18\x01 \x03(\v2\".hawser.app.v1.StateResponse.EntryR\aentries\x126\n" +
+	"\bposition\x18\x02 \x01(\v2\x1a.hawser.client.v1.PositionR\bposition\x1as\n" +
+	"\x05Entry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\x12\x16\n" +
+	"\x06status\x18\x03 \x01(\tR\x06status\x12\x18\n" +
+	"\asession\x18\x04 \x01(\tR\asession\x12\x12\n" +
+	"\x04user\x18\x05 \x01(\tR\x04user\"C\n" +
 	"\x0fPresenceRequest\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
-	"\achannel\x18\x02 \x01(\tR\achannel\"\\\n" +
+	"\achannel\x18\x02 \x01(\tR\achannel\"r\n" +
 	"\x10PresenceResponse\x122\n" +
 	"\amembers\x18\x01 \x03(\v2\x18.hawser.client.v1.MemberR\amembers\x12\x14\n" +
-	"\x05total\x18\x02 \x01(\rR\x05total\"B\n" +
+	"\x05total\x18\x02 \x01(\rR\x05total\x12\x14\n" +
+	"\x05users\x18\x03 \x01(\rR\x05users\"B\n" +
 	"\fCountRequest\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1a\n" +
-	"\bchannels\x18\x02 \x03(\tR\bchannels\"\xb7\x01\n" +
+	"\bchannels\x18\x02 \x03(\tR\bchannels\"\xcd\x01\n" +
 	"\rCountResponse\x12=\n" +
-	"\aanswers\x18\x01 \x03(\v2#.hawser.app.v1.CountResponse.AnswerR\aanswers\x1ag\n" +
+	"\aanswers\x18\x01 \x03(\v2#.hawser.app.v1.CountResponse.AnswerR\aanswers\x1a}\n" +
 	"\x06Answer\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\rR\x05total\x12-\n" +
-	"\x05error\x18\x03 \x01(\v2\x17.hawser.client.v1.ErrorR\x05error\"S\n" +
+	"\x05error\x18\x03 \x01(\v2\x17.hawser.client.v1.ErrorR\x05error\x12\x14\n" +
+	"\x05users\x18\x04 \x01(\rR\x05users\"S\n" +
 	"\x0fSessionsRequest\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x14\n" +
@@ -2908,12 +3477,15 @@ const file_app_v1_app_proto_rawDesc = "" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x1aE\n" +
 	"\aChannel\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x12 \n" +
-	"\vsubscribers\x18\x02 \x01(\rR\vsubscribers2\xb4\t\n" +
+	"\vsubscribers\x18\x02 \x01(\rR\vsubscribers2\x83\v\n" +
 	"\x03App\x12H\n" +
 	"\aPublish\x12\x1d.hawser.app.v1.PublishRequest\x1a\x1e.hawser.app.v1.PublishResponse\x12N\n" +
 	"\tBroadcast\x12\x1f.hawser.app.v1.BroadcastRequest\x1a .hawser.app.v1.BroadcastResponse\x12B\n" +
 	"\x05Batch\x12\x1b.hawser.app.v1.BatchRequest\x1a\x1c.hawser.app.v1.BatchResponse\x12H\n" +
-	"\aHistory\x12\x1d.hawser.app.v1.HistoryRequest\x1a\x1e.hawser.app.v1.HistoryResponse\x12K\n" +
+	"\aHistory\x12\x1d.hawser.app.v1.HistoryRequest\x1a\x1e.hawser.app.v1.HistoryResponse\x12B\n" +
+	"\x05Purge\x12\x1b.hawser.app.v1.PurgeRequest\x1a\x1c.hawser.app.v1.PurgeResponse\x12E\n" +
+	"\x06Update\x12\x1c.hawser.app.v1.UpdateRequest\x1a\x1d.hawser.app.v1.UpdateResponse\x12B\n" +
+	"\x05State\x12\x1b.hawser.app.v1.StateRequest\x1a\x1c.hawser.app.v1.StateResponse\x12K\n" +
 	"\bPresence\x12\x1e.hawser.app.v1.PresenceRequest\x1a\x1f.hawser.app.v1.PresenceResponse\x12B\n" +
 	"\x05Count\x12\x1b.hawser.app.v1.CountRequest\x1a\x1c.hawser.app.v1.CountResponse\x12K\n" +
 	"\bSessions\x12\x1e.hawser.app.v1.SessionsRequest\x1a\x1f.hawser.app.v1.SessionsResponse\x12?\n" +
@@ -2940,7 +3512,7 @@ func file_app_v1_app_proto_rawDescGZIP() []byte {
 	return file_app_v1_app_proto_rawDescData
 }
 
-var file_app_v1_app_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_app_v1_app_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
 var file_app_v1_app_proto_goTypes = []any{
 	(*PublishRequest)(nil),            // 0: hawser.app.v1.PublishRequest
 	(*PublishResponse)(nil),           // 1: hawser.app.v1.PublishResponse
@@ -2950,124 +3522,147 @@ var file_app_v1_app_proto_goTypes = []any{
 	(*BatchResponse)(nil),             // 5: hawser.app.v1.BatchResponse
 	(*HistoryRequest)(nil),            // 6: hawser.app.v1.HistoryRequest
 	(*HistoryResponse)(nil),           // 7: hawser.app.v1.HistoryResponse
-	(*PresenceRequest)(nil),           // 8: hawser.app.v1.PresenceRequest
-	(*PresenceResponse)(nil),          // 9: hawser.app.v1.PresenceResponse
-	(*CountRequest)(nil),              // 10: hawser.app.v1.CountRequest
-	(*CountResponse)(nil),             // 11: hawser.app.v1.CountResponse
-	(*SessionsRequest)(nil),           // 12: hawser.app.v1.SessionsRequest
-	(*SessionsResponse)(nil),          // 13: hawser.app.v1.SessionsResponse
-	(*SendRequest)(nil),               // 14: hawser.app.v1.SendRequest
-	(*SendResponse)(nil),              // 15: hawser.app.v1.SendResponse
-	(*DisconnectRequest)(nil),         // 16: hawser.app.v1.DisconnectRequest
-	(*DisconnectResponse)(nil),        // 17: hawser.app.v1.DisconnectResponse
-	(*SubscribeRequest)(nil),          // 18: hawser.app.v1.SubscribeRequest
-	(*SubscribeResponse)(nil),         // 19: hawser.app.v1.SubscribeResponse
-	(*UnsubscribeRequest)(nil),        // 20: hawser.app.v1.UnsubscribeRequest
-	(*UnsubscribeResponse)(nil),       // 21: hawser.app.v1.UnsubscribeResponse
-	(*RefreshRequest)(nil),            // 22: hawser.app.v1.RefreshRequest
-	(*RefreshResponse)(nil),           // 23: hawser.app.v1.RefreshResponse
-	(*BlockRequest)(nil),              // 24: hawser.app.v1.BlockRequest
-	(*BlockResponse)(nil),             // 25: hawser.app.v1.BlockResponse
-	(*UnblockRequest)(nil),            // 26: hawser.app.v1.UnblockRequest
-	(*UnblockResponse)(nil),           // 27: hawser.app.v1.UnblockResponse
-	(*BlockedRequest)(nil),            // 28: hawser.app.v1.BlockedRequest
-	(*BlockedResponse)(nil),           // 29: hawser.app.v1.BlockedResponse
-	(*ChannelsRequest)(nil),           // 30: hawser.app.v1.ChannelsRequest
-	(*ChannelsResponse)(nil),          // 31: hawser.app.v1.ChannelsResponse
-	nil,                               // 32: hawser.app.v1.PublishRequest.TagsEntry
-	nil,                               // 33: hawser.app.v1.BroadcastRequest.TagsEntry
-	(*BroadcastResponse_Answer)(nil),  // 34: hawser.app.v1.BroadcastResponse.Answer
-	(*BatchRequest_Command)(nil),      // 35: hawser.app.v1.BatchRequest.Command
-	(*BatchResponse_Answer)(nil),      // 36: hawser.app.v1.BatchResponse.Answer
-	(*CountResponse_Answer)(nil),      // 37: hawser.app.v1.CountResponse.Answer
-	(*SessionsResponse_Session)(nil),  // 38: hawser.app.v1.SessionsResponse.Session
-	(*SubscribeResponse_Refusal)(nil), // 39: hawser.app.v1.SubscribeResponse.Refusal
-	(*BlockedResponse_User)(nil),      // 40: hawser.app.v1.BlockedResponse.User
-	(*ChannelsResponse_Channel)(nil),  // 41: hawser.app.v1.ChannelsResponse.Channel
-	(*v1.Sender)(nil),                 // 42: hawser.client.v1.Sender
-	(*v1.Position)(nil),               // 43: hawser.client.v1.Position
-	(*v1.Condition)(nil),              // 44: hawser.client.v1.Condition
-	(*v1.Publication)(nil),            // 45: hawser.client.v1.Publication
-	(*v1.Member)(nil),                 // 46: hawser.client.v1.Member
-	(*v1.Error)(nil),                  // 47: hawser.client.v1.Error
+	(*PurgeRequest)(nil),              // 8: hawser.app.v1.PurgeRequest
+	(*PurgeResponse)(nil),             // 9: hawser.app.v1.PurgeResponse
+	(*UpdateRequest)(nil),             // 10: hawser.app.v1.UpdateRequest
+	(*UpdateResponse)(nil),            // 11: hawser.app.v1.UpdateResponse
+	(*StateRequest)(nil),              // 12: hawser.app.v1.StateRequest
+	(*StateResponse)(nil),             // 13: hawser.app.v1.StateResponse
+	(*PresenceRequest)(nil),           // 14: hawser.app.v1.PresenceRequest
+	(*PresenceResponse)(nil),          // 15: hawser.app.v1.PresenceResponse
+	(*CountRequest)(nil),              // 16: hawser.app.v1.CountRequest
+	(*CountResponse)(nil),             // 17: hawser.app.v1.CountResponse
+	(*SessionsRequest)(nil),           // 18: hawser.app.v1.SessionsRequest
+	(*SessionsResponse)(nil),          // 19: hawser.app.v1.SessionsResponse
+	(*SendRequest)(nil),               // 20: hawser.app.v1.SendRequest
+	(*SendResponse)(nil),              // 21: hawser.app.v1.SendResponse
+	(*DisconnectRequest)(nil),         // 22: hawser.app.v1.DisconnectRequest
+	(*DisconnectResponse)(nil),        // 23: hawser.app.v1.DisconnectResponse
+	(*SubscribeRequest)(nil),          // 24: hawser.app.v1.SubscribeRequest
+	(*SubscribeResponse)(nil),         // 25: hawser.app.v1.SubscribeResponse
+	(*UnsubscribeRequest)(nil),        // 26: hawser.app.v1.UnsubscribeRequest
+	(*UnsubscribeResponse)(nil),       // 27: hawser.app.v1.UnsubscribeResponse
+	(*RefreshRequest)(nil),            // 28: hawser.app.v1.RefreshRequest
+	(*RefreshResponse)(nil),           // 29: hawser.app.v1.RefreshResponse
+	(*BlockRequest)(nil),              // 30: hawser.app.v1.BlockRequest
+	(*BlockResponse)(nil),             // 31: hawser.app.v1.BlockResponse
+	(*UnblockRequest)(nil),            // 32: hawser.app.v1.UnblockRequest
+	(*UnblockResponse)(nil),           // 33: hawser.app.v1.UnblockResponse
+	(*BlockedRequest)(nil),            // 34: hawser.app.v1.BlockedRequest
+	(*BlockedResponse)(nil),           // 35: hawser.app.v1.BlockedResponse
+	(*ChannelsRequest)(nil),           // 36: hawser.app.v1.ChannelsRequest
+	(*ChannelsResponse)(nil),          // 37: hawser.app.v1.ChannelsResponse
+	nil,                               // 38: hawser.app.v1.PublishRequest.TagsEntry
+	nil,                               // 39: hawser.app.v1.BroadcastRequest.TagsEntry
+	(*BroadcastResponse_Answer)(nil),  // 40: hawser.app.v1.BroadcastResponse.Answer
+	(*BatchRequest_Command)(nil),      // 41: hawser.app.v1.BatchRequest.Command
+	(*BatchResponse_Answer)(nil),      // 42: hawser.app.v1.BatchResponse.Answer
+	(*StateResponse_Entry)(nil),       // 43: hawser.app.v1.StateResponse.Entry
+	(*CountResponse_Answer)(nil),      // 44: hawser.app.v1.CountResponse.Answer
+	(*SessionsResponse_Session)(nil),  // 45: hawser.app.v1.SessionsResponse.Session
+	(*SubscribeResponse_Refusal)(nil), // 46: hawser.app.v1.SubscribeResponse.Refusal
+	(*BlockedResponse_User)(nil),      // 47: hawser.app.v1.BlockedResponse.User
+	(*ChannelsResponse_Channel)(nil),  // 48: hawser.app.v1.ChannelsResponse.Channel
+	(*v1.Sender)(nil),                 // 49: hawser.client.v1.Sender
+	(*v1.Position)(nil),               // 50: hawser.client.v1.Position
+	(*v1.Condition)(nil),              // 51: hawser.client.v1.Condition
+	(*v1.Publication)(nil),            // 52: hawser.client.v1.Publication
+	(*v1.Operation)(nil),              // 53: hawser.client.v1.Operation
+	(*v1.Member)(nil),                 // 54: hawser.client.v1.Member
+	(*v1.Error)(nil),                  // 55: hawser.client.v1.Error
 }
 var file_app_v1_app_proto_depIdxs = []int32{
-	42, // 0: hawser.app.v1.PublishRequest.sender:type_name -> hawser.client.v1.Sender
-	32, // 1: hawser.app.v1.PublishRequest.tags:type_name -> hawser.app.v1.PublishRequest.TagsEntry
-	42, // 2: hawser.app.v1.BroadcastRequest.sender:type_name -> hawser.client.v1.Sender
-	33, // 3: hawser.app.v1.BroadcastRequest.tags:type_name -> hawser.app.v1.BroadcastRequest.TagsEntry
-	34, // 4: hawser.app.v1.BroadcastResponse.answers:type_name -> hawser.app.v1.BroadcastResponse.Answer
-	35, // 5: hawser.app.v1.BatchRequest.commands:type_name -> hawser.app.v1.BatchRequest.Command
-	36, // 6: hawser.app.v1.BatchResponse.answers:type_name -> hawser.app.v1.BatchResponse.Answer
-	43, // 7: hawser.app.v1.HistoryRequest.since:type_name -> hawser.client.v1.Position
-	44, // 8: hawser.app.v1.HistoryRequest.filter:type_name -> hawser.client.v1.Condition
-	43, // 9: hawser.app.v1.HistoryRequest.before:type_name -> hawser.client.v1.Position
-	45, // 10: hawser.app.v1.HistoryResponse.publications:type_name -> hawser.client.v1.Publication
-	43, // 11: hawser.app.v1.HistoryResponse.position:type_name -> hawser.client.v1.Position
-	43, // 12: hawser.app.v1.HistoryResponse.earlier:type_name -> hawser.client.v1.Position
-	46, // 13: hawser.app.v1.PresenceResponse.members:type_name -> hawser.client.v1.Member
-	37, // 14: hawser.app.v1.CountResponse.answers:type_name -> hawser.app.v1.CountResponse.Answer
-	38, // 15: hawser.app.v1.SessionsResponse.sessions:type_name -> hawser.app.v1.SessionsResponse.Session
-	39, // 16: hawser.app.v1.SubscribeResponse.refusals:type_name -> hawser.app.v1.SubscribeResponse.Refusal
-	40, // 17: hawser.app.v1.BlockedResponse.users:type_name -> hawser.app.v1.BlockedResponse.User
-	41, // 18: hawser.app.v1.ChannelsResponse.channels:type_name -> hawser.app.v1.ChannelsResponse.Channel
-	47, // 19: hawser.app.v1.BroadcastResponse.Answer.error:type_name -> hawser.client.v1.Error
-	0,  // 20: hawser.app.v1.BatchRequest.Command.publish:type_name -> hawser.app.v1.PublishRequest
-	14, // 21: hawser.app.v1.BatchRequest.Command.send:type_name -> hawser.app.v1.SendRequest
-	16, // 22: hawser.app.v1.BatchRequest.Command.disconnect:type_name -> hawser.app.v1.DisconnectRequest
-	18, // 23: hawser.app.v1.BatchRequest.Command.subscribe:type_name -> hawser.app.v1.SubscribeRequest
-	20, // 24: hawser.app.v1.BatchRequest.Command.unsubscribe:type_name -> hawser.app.v1.UnsubscribeRequest
-	22, // 25: hawser.app.v1.BatchRequest.Command.refresh:type_name -> hawser.app.v1.RefreshRequest
-	24, // 26: hawser.app.v1.BatchRequest.Command.block:type_name -> hawser.app.v1.BlockRequest
-	26, // 27: hawser.app.v1.BatchRequest.Command.unblock:type_name -> hawser.app.v1.UnblockRequest
-	1,  // 28: hawser.app.v1.BatchResponse.Answer.publish:type_name -> hawser.app.v1.PublishResponse
-	15, // 29: hawser.app.v1.BatchResponse.Answer.send:type_name -> hawser.app.v1.SendResponse
-	17, // 30: hawser.app.v1.BatchResponse.Answer.disconnect:type_name -> hawser.app.v1.DisconnectResponse
-	47, // 31: hawser.app.v1.BatchResponse.Answer.error:type_name -> hawser.client.v1.Error
-	19, // 32: hawser.app.v1.BatchResponse.Answer.subscribe:type_name -> hawser.app.v1.SubscribeResponse
-	21, // 33: hawser.app.v1.BatchResponse.Answer.unsubscribe:type_name -> hawser.app.v1.UnsubscribeResponse
-	23, // 34: hawser.app.v1.BatchResponse.Answer.refresh:type_name -> hawser.app.v1.RefreshResponse
-	25, // 35: hawser.app.v1.BatchResponse.Answer.block:type_name -> hawser.app.v1.BlockResponse
-	27, // 36: hawser.app.v1.BatchResponse.Answer.unblock:type_name -> hawser.app.v1.UnblockResponse
-	47, // 37: hawser.app.v1.CountResponse.Answer.error:type_name -> hawser.client.v1.Error
-	47, // 38: hawser.app.v1.SubscribeResponse.Refusal.error:type_name -> hawser.client.v1.Error
-	0,  // 39: hawser.app.v1.App.Publish:input_type -> hawser.app.v1.PublishRequest
-	2,  // 40: hawser.app.v1.App.Broadcast:input_type -> hawser.app.v1.BroadcastRequest
-	4,  // 41: hawser.app.v1.App.Batch:input_type -> hawser.app.v1.BatchRequest
-	6,  // 42: hawser.app.v1.App.History:input_type -> hawser.app.v1.HistoryRequest
-	8,  // 43: hawser.app.v1.App.Presence:input_type -> hawser.app.v1.PresenceRequest
-	10, // 44: hawser.app.v1.App.Count:input_type -> hawser.app.v1.CountRequest
-	12, // 45: hawser.app.v1.App.Sessions:input_type -> hawser.app.v1.SessionsRequest
-	14, // 46: hawser.app.v1.App.Send:input_type -> hawser.app.v1.SendRequest
-	16, // 47: hawser.app.v1.App.Disconnect:input_type -> hawser.app.v1.DisconnectRequest
-	18, // 48: hawser.app.v1.App.Subscribe:input_type -> hawser.app.v1.SubscribeRequest
-	20, // 49: hawser.app.v1.App.Unsubscribe:input_type -> hawser.app.v1.UnsubscribeRequest
-	22, // 50: hawser.app.v1.App.Refresh:input_type -> hawser.app.v1.RefreshRequest
-	24, // 51: hawser.app.v1.App.Block:input_type -> hawser.app.v1.BlockRequest
-	26, // 52: hawser.app.v1.App.Unblock:input_type -> hawser.app.v1.UnblockRequest
-	28, // 53: hawser.app.v1.App.Blocked:input_type -> hawser.app.v1.BlockedRequest
-	30, // 54: hawser.app.v1.App.Channels:input_type -> hawser.app.v1.ChannelsRequest
-	1,  // 55: hawser.app.v1.App.Publish:output_type -> hawser.app.v1.PublishResponse
-	3,  // 56: hawser.app.v1.App.Broadcast:output_type -> hawser.app.v1.BroadcastResponse
-	5,  // 57: hawser.app.v1.App.Batch:output_type -> hawser.app.v1.BatchResponse
-	7,  // 58: hawser.app.v1.App.History:output_type -> hawser.app.v1.HistoryResponse
-	9,  // 59: hawser.app.v1.App.Presence:output_type -> hawser.app.v1.PresenceResponse
-	11, // 60: hawser.app.v1.App.Count:output_type -> hawser.app.v1.CountResponse
-	13, // 61: hawser.app.v1.App.Sessions:output_type -> hawser.app.v1.SessionsResponse
-	15, // 62: hawser.app.v1.App.Send:output_type -> hawser.app.v1.SendResponse
-	17, // 63: hawser.app.v1.App.Disconnect:output_type -> hawser.app.v1.DisconnectResponse
-	19, // 64: hawser.app.v1.App.Subscribe:output_type -> hawser.app.v1.SubscribeResponse
-	21, // 65: hawser.app.v1.App.Unsubscribe:output_type -> hawser.app.v1.UnsubscribeResponse
-	23, // 66: hawser.app.v1.App.Refresh:output_type -> hawser.app.v1.RefreshResponse
-	25, // 67: hawser.app.v1.App.Block:output_type -> hawser.app.v1.BlockResponse
-	27, // 68: hawser.app.v1.App.Unblock:output_type -> hawser.app.v1.UnblockResponse
-	29, // 69: hawser.app.v1.App.Blocked:output_type -> hawser.app.v1.BlockedResponse
-	31, // 70: hawser.app.v1.App.Channels:output_type -> hawser.app.v1.ChannelsResponse
-	55, // [55:71] is the sub-list for method output_type
-	39, // [39:55] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	49, // 0: hawser.app.v1.PublishRequest.sender:type_name -> hawser.client.v1.Sender
+	38, // 1: hawser.app.v1.PublishRequest.tags:type_name -> hawser.app.v1.PublishRequest.TagsEntry
+	50, // 2: hawser.app.v1.PublishResponse.position:type_name -> hawser.client.v1.Position
+	49, // 3: hawser.app.v1.BroadcastRequest.sender:type_name -> hawser.client.v1.Sender
+	39, // 4: hawser.app.v1.BroadcastRequest.tags:type_name -> hawser.app.v1.BroadcastRequest.TagsEntry
+	40, // 5: hawser.app.v1.BroadcastResponse.answers:type_name -> hawser.app.v1.BroadcastResponse.Answer
+	41, // 6: hawser.app.v1.BatchRequest.commands:type_name -> hawser.app.v1.BatchRequest.Command
+	42, // 7: hawser.app.v1.BatchResponse.answers:type_name -> hawser.app.v1.BatchResponse.Answer
+	50, // 8: hawser.app.v1.HistoryRequest.since:type_name -> hawser.client.v1.Position
+	51, // 9: hawser.app.v1.HistoryRequest.filter:type_name -> hawser.client.v1.Condition
+	50, // 10: hawser.app.v1.HistoryRequest.before:type_name -> hawser.client.v1.Position
+	52, // 11: hawser.app.v1.HistoryResponse.publications:type_name -> hawser.client.v1.Publication
+	50, // 12: hawser.app.v1.HistoryResponse.position:type_name -> hawser.client.v1.Position
+	50, // 13: hawser.app.v1.HistoryResponse.earlier:type_name -> hawser.client.v1.Position
+	53, // 14: hawser.app.v1.UpdateRequest.ops:type_name -> hawser.client.v1.Operation
+	50, // 15: hawser.app.v1.UpdateRequest.if_position:type_name -> hawser.client.v1.Position
+	50, // 16: hawser.app.v1.UpdateResponse.position:type_name -> hawser.client.v1.Position
+	43, // 17: hawser.app.v1.StateResponse.entries:type_name -> hawser.app.v1.StateResponse.Entry
+	50, // 18: hawser.app.v1.StateResponse.position:type_name -> hawser.client.v1.Position
+	54, // 19: hawser.app.v1.PresenceResponse.members:type_name -> hawser.client.v1.Member
+	44, // 20: hawser.app.v1.CountResponse.answers:type_name -> hawser.app.v1.CountResponse.Answer
+	45, // 21: hawser.app.v1.SessionsResponse.sessions:type_name -> hawser.app.v1.SessionsResponse.Session
+	46, // 22: hawser.app.v1.SubscribeResponse.refusals:type_name -> hawser.app.v1.SubscribeResponse.Refusal
+	47, // 23: hawser.app.v1.BlockedResponse.users:type_name -> hawser.app.v1.BlockedResponse.User
+	48, // 24: hawser.app.v1.ChannelsResponse.channels:type_name -> hawser.app.v1.ChannelsResponse.Channel
+	55, // 25: hawser.app.v1.BroadcastResponse.Answer.error:type_name -> hawser.client.v1.Error
+	50, // 26: hawser.app.v1.BroadcastResponse.Answer.position:type_name -> hawser.client.v1.Position
+	0,  // 27: hawser.app.v1.BatchRequest.Command.publish:type_name -> hawser.app.v1.PublishRequest
+	20, // 28: hawser.app.v1.BatchRequest.Command.send:type_name -> hawser.app.v1.SendRequest
+	22, // 29: hawser.app.v1.BatchRequest.Command.disconnect:type_name -> hawser.app.v1.DisconnectRequest
+	24, // 30: hawser.app.v1.BatchRequest.Command.subscribe:type_name -> hawser.app.v1.SubscribeRequest
+	26, // 31: hawser.app.v1.BatchRequest.Command.unsubscribe:type_name -> hawser.app.v1.UnsubscribeRequest
+	28, // 32: hawser.app.v1.BatchRequest.Command.refresh:type_name -> hawser.app.v1.RefreshRequest
+	30, // 33: hawser.app.v1.BatchRequest.Command.block:type_name -> hawser.app.v1.BlockRequest
+	32, // 34: hawser.app.v1.BatchRequest.Command.unblock:type_name -> hawser.app.v1.UnblockRequest
+	10, // 35: hawser.app.v1.BatchRequest.Command.update:type_name -> hawser.app.v1.UpdateRequest
+	1,  // 36: hawser.app.v1.BatchResponse.Answer.publish:type_name -> hawser.app.v1.PublishResponse
+	21, // 37: hawser.app.v1.BatchResponse.Answer.send:type_name -> hawser.app.v1.SendResponse
+	23, // 38: hawser.app.v1.BatchResponse.Answer.disconnect:type_name -> hawser.app.v1.DisconnectResponse
+	55, // 39: hawser.app.v1.BatchResponse.Answer.error:type_name -> hawser.client.v1.Error
+	25, // 40: hawser.app.v1.BatchResponse.Answer.subscribe:type_name -> hawser.app.v1.SubscribeResponse
+	27, // 41: hawser.app.v1.BatchResponse.Answer.unsubscribe:type_name -> hawser.app.v1.UnsubscribeResponse
+	29, // 42: hawser.app.v1.BatchResponse.Answer.refresh:type_name -> hawser.app.v1.RefreshResponse
+	31, // 43: hawser.app.v1.BatchResponse.Answer.block:type_name -> hawser.app.v1.BlockResponse
+	33, // 44: hawser.app.v1.BatchResponse.Answer.unblock:type_name -> hawser.app.v1.UnblockResponse
+	11, // 45: hawser.app.v1.BatchResponse.Answer.update:type_name -> hawser.app.v1.UpdateResponse
+	55, // 46: hawser.app.v1.CountResponse.Answer.error:type_name -> hawser.client.v1.Error
+	55, // 47: hawser.app.v1.SubscribeResponse.Refusal.error:type_name -> hawser.client.v1.Error
+	0,  // 48: hawser.app.v1.App.Publish:input_type -> hawser.app.v1.PublishRequest
+	2,  // 49: hawser.app.v1.App.Broadcast:input_type -> hawser.app.v1.BroadcastRequest
+	4,  // 50: hawser.app.v1.App.Batch:input_type -> hawser.app.v1.BatchRequest
+	6,  // 51: hawser.app.v1.App.History:input_type -> hawser.app.v1.HistoryRequest
+	8,  // 52: hawser.app.v1.App.Purge:input_type -> hawser.app.v1.PurgeRequest
+	10, // 53: hawser.app.v1.App.Update:input_type -> hawser.app.v1.UpdateRequest
+	12, // 54: hawser.app.v1.App.State:input_type -> hawser.app.v1.StateRequest
+	14, // 55: hawser.app.v1.App.Presence:input_type -> hawser.app.v1.PresenceRequest
+	16, // 56: hawser.app.v1.App.Count:input_type -> hawser.app.v1.CountRequest
+	18, // 57: hawser.app.v1.App.Sessions:input_type -> hawser.app.v1.SessionsRequest
+	20, // 58: hawser.app.v1.App.Send:input_type -> hawser.app.v1.SendRequest
+	22, // 59: hawser.app.v1.App.Disconnect:input_type -> hawser.app.v1.DisconnectRequest
+	24, // 60: hawser.app.v1.App.Subscribe:input_type -> hawser.app.v1.SubscribeRequest
+	26, // 61: hawser.app.v1.App.Unsubscribe:input_type -> hawser.app.v1.UnsubscribeRequest
+	28, // 62: hawser.app.v1.App.Refresh:input_type -> hawser.app.v1.RefreshRequest
+	30, // 63: hawser.app.v1.App.Block:input_type -> hawser.app.v1.BlockRequest
+	32, // 64: hawser.app.v1.App.Unblock:input_type -> hawser.app.v1.UnblockRequest
+	34, // 65: hawser.app.v1.App.Blocked:input_type -> hawser.app.v1.BlockedRequest
+	36, // 66: hawser.app.v1.App.Channels:input_type -> hawser.app.v1.ChannelsRequest
+	1,  // 67: hawser.app.v1.App.Publish:output_type -> hawser.app.v1.PublishResponse
+	3,  // 68: hawser.app.v1.App.Broadcast:output_type -> hawser.app.v1.BroadcastResponse
+	5,  // 69: hawser.app.v1.App.Batch:output_type -> hawser.app.v1.BatchResponse
+	7,  // 70: hawser.app.v1.App.History:output_type -> hawser.app.v1.HistoryResponse
+	9,  // 71: hawser.app.v1.App.Purge:output_type -> hawser.app.v1.PurgeResponse
+	11, // 72: hawser.app.v1.App.Update:output_type -> hawser.app.v1.UpdateResponse
+	13, // 73: hawser.app.v1.App.State:output_type -> hawser.app.v1.StateResponse
+	15, // 74: hawser.app.v1.App.Presence:output_type -> hawser.app.v1.PresenceResponse
+	17, // 75: hawser.app.v1.App.Count:output_type -> hawser.app.v1.CountResponse
+	19, // 76: hawser.app.v1.App.Sessions:output_type -> hawser.app.v1.SessionsResponse
+	21, // 77: hawser.app.v1.App.Send:output_type -> hawser.app.v1.SendResponse
+	23, // 78: hawser.app.v1.App.Disconnect:output_type -> hawser.app.v1.DisconnectResponse
+	25, // 79: hawser.app.v1.App.Subscribe:output_type -> hawser.app.v1.SubscribeResponse
+	27, // 80: hawser.app.v1.App.Unsubscribe:output_type -> hawser.app.v1.UnsubscribeResponse
+	29, // 81: hawser.app.v1.App.Refresh:output_type -> hawser.app.v1.RefreshResponse
+	31, // 82: hawser.app.v1.App.Block:output_type -> hawser.app.v1.BlockResponse
+	33, // 83: hawser.app.v1.App.Unblock:output_type -> hawser.app.v1.UnblockResponse
+	35, // 84: hawser.app.v1.App.Blocked:output_type -> hawser.app.v1.BlockedResponse
+	37, // 85: hawser.app.v1.App.Channels:output_type -> hawser.app.v1.ChannelsResponse
+	67, // [67:86] is the sub-list for method output_type
+	48, // [48:67] is the sub-list for method input_type
+	48, // [48:48] is the sub-list for extension type_name
+	48, // [48:48] is the sub-list for extension extendee
+	0,  // [0:48] is the sub-list for field type_name
 }
 
 func init() { file_app_v1_app_proto_init() }
@@ -3075,7 +3670,7 @@ func file_app_v1_app_proto_init() {
 	if File_app_v1_app_proto != nil {
 		return
 	}
-	file_app_v1_app_proto_msgTypes[35].OneofWrappers = []any{
+	file_app_v1_app_proto_msgTypes[41].OneofWrappers = []any{
 		(*BatchRequest_Command_Publish)(nil),
 		(*BatchRequest_Command_Send)(nil),
 		(*BatchRequest_Command_Disconnect)(nil),
@@ -3084,8 +3679,9 @@ func file_app_v1_app_proto_init() {
 		(*BatchRequest_Command_Refresh)(nil),
 		(*BatchRequest_Command_Block)(nil),
 		(*BatchRequest_Command_Unblock)(nil),
+		(*BatchRequest_Command_Update)(nil),
 	}
-	file_app_v1_app_proto_msgTypes[36].OneofWrappers = []any{
+	file_app_v1_app_proto_msgTypes[42].OneofWrappers = []any{
 		(*BatchResponse_Answer_Publish)(nil),
 		(*BatchResponse_Answer_Send)(nil),
 		(*BatchResponse_Answer_Disconnect)(nil),
@@ -3095,6 +3691,7 @@ func file_app_v1_app_proto_init() {
 		(*BatchResponse_Answer_Refresh)(nil),
 		(*BatchResponse_Answer_Block)(nil),
 		(*BatchResponse_Answer_Unblock)(nil),
+		(*BatchResponse_Answer_Update)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -3102,7 +3699,7 @@ func file_app_v1_app_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_app_v1_app_proto_rawDesc), len(file_app_v1_app_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   42,
+			NumMessages:   49,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -521,7 +521,12 @@ type PublishHook struct {
 	// the tenant.
 	Path string `protobuf:"bytes,7,opt,name=path,proto3" json:"path,omitempty"`
 	// The claims that auth.app_claims selects, as a JSON object.
-	AppClaims     []byte `protobuf:"bytes,8,opt,name=app_claims,json=appClaims,proto3" json:"app_claims,omitempty"`
+	AppClaims []byte `protobuf:"bytes,8,opt,name=app_claims,json=appClaims,proto3" json:"app_claims,omitempty"`
+	// The event name that the client set, if any.
+	Event string `protobuf:"bytes,9,opt,name=event,proto3" json:"event,omitempty"`
+	// The operations, if the client is updating a state channel. The "data" field
+	// is then absent.
+	Ops           []*v1.Operation `protobuf:"bytes,10,rep,name=ops,proto3" json:"ops,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -608,6 +613,20 @@ func (x *PublishHook) GetPath() string {
 func (x *PublishHook) GetAppClaims() []byte {
 	if x != nil {
 		return x.AppClaims
+	}
+	return nil
+}
+
+func (x *PublishHook) GetEvent() string {
+	if x != nil {
+		return x.Event
+	}
+	return ""
+}
+
+func (x *PublishHook) GetOps() []*v1.Operation {
+	if x != nil {
+		return x.Ops
 	}
 	return nil
 }
@@ -926,7 +945,7 @@ const file_app_v1_hooks_proto_rawDesc = "" +
 	"app_claims\x18\a \x01(\fR\tappClaims\"]\n" +
 	"\x11SubscribeDecision\x12-\n" +
 	"\x05error\x18\x01 \x01(\v2\x17.hawser.client.v1.ErrorR\x05error\x12\x19\n" +
-	"\bcache_ms\x18\x02 \x01(\x04R\acacheMs\"\xcc\x01\n" +
+	"\bcache_ms\x18\x02 \x01(\x04R\acacheMs\"\x91\x02\n" +
 	"\vPublishHook\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x16\n" +
@@ -936,7 +955,10 @@ const file_app_v1_hooks_proto_rawDesc = "" +
 	"\x04data\x18\x06 \x01(\fR\x04data\x12\x12\n" +
 	"\x04path\x18\a \x01(\tR\x04path\x12\x1d\n" +
 	"\n" +
-	"app_claims\x18\b \x01(\fR\tappClaims\"T\n" +
+	"app_claims\x18\b \x01(\fR\tappClaims\x12\x14\n" +
+	"\x05event\x18\t \x01(\tR\x05event\x12-\n" +
+	"\x03ops\x18\n" +
+	" \x03(\v2\x1b.hawser.client.v1.OperationR\x03ops\"T\n" +
 	"\x0fPublishDecision\x12-\n" +
 	"\x05error\x18\x01 \x01(\v2\x17.hawser.client.v1.ErrorR\x05error\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\"\xae\x01\n" +
@@ -984,28 +1006,30 @@ var file_app_v1_hooks_proto_goTypes = []any{
 	(*RpcAnswer)(nil),          // 8: hawser.app.v1.RpcAnswer
 	(*ConnectHook_Header)(nil), // 9: hawser.app.v1.ConnectHook.Header
 	(*v1.Error)(nil),           // 10: hawser.client.v1.Error
+	(*v1.Operation)(nil),       // 11: hawser.client.v1.Operation
 }
 var file_app_v1_hooks_proto_depIdxs = []int32{
 	9,  // 0: hawser.app.v1.ConnectHook.headers:type_name -> hawser.app.v1.ConnectHook.Header
 	10, // 1: hawser.app.v1.ConnectDecision.error:type_name -> hawser.client.v1.Error
 	10, // 2: hawser.app.v1.SubscribeDecision.error:type_name -> hawser.client.v1.Error
-	10, // 3: hawser.app.v1.PublishDecision.error:type_name -> hawser.client.v1.Error
-	10, // 4: hawser.app.v1.RpcAnswer.error:type_name -> hawser.client.v1.Error
-	0,  // 5: hawser.app.v1.Hooks.Connect:input_type -> hawser.app.v1.ConnectHook
-	1,  // 6: hawser.app.v1.Hooks.Refresh:input_type -> hawser.app.v1.RefreshHook
-	3,  // 7: hawser.app.v1.Hooks.Subscribe:input_type -> hawser.app.v1.SubscribeHook
-	5,  // 8: hawser.app.v1.Hooks.Publish:input_type -> hawser.app.v1.PublishHook
-	7,  // 9: hawser.app.v1.Hooks.Rpc:input_type -> hawser.app.v1.RpcHook
-	2,  // 10: hawser.app.v1.Hooks.Connect:output_type -> hawser.app.v1.ConnectDecision
-	2,  // 11: hawser.app.v1.Hooks.Refresh:output_type -> hawser.app.v1.ConnectDecision
-	4,  // 12: hawser.app.v1.Hooks.Subscribe:output_type -> hawser.app.v1.SubscribeDecision
-	6,  // 13: hawser.app.v1.Hooks.Publish:output_type -> hawser.app.v1.PublishDecision
-	8,  // 14: hawser.app.v1.Hooks.Rpc:output_type -> hawser.app.v1.RpcAnswer
-	10, // [10:15] is the sub-list for method output_type
-	5,  // [5:10] is the sub-list for method input_type
-	5,  // [5:5] is the sub-list for extension type_name
-	5,  // [5:5] is the sub-list for extension extendee
-	0,  // [0:5] is the sub-list for field type_name
+	11, // 3: hawser.app.v1.PublishHook.ops:type_name -> hawser.client.v1.Operation
+	10, // 4: hawser.app.v1.PublishDecision.error:type_name -> hawser.client.v1.Error
+	10, // 5: hawser.app.v1.RpcAnswer.error:type_name -> hawser.client.v1.Error
+	0,  // 6: hawser.app.v1.Hooks.Connect:input_type -> hawser.app.v1.ConnectHook
+	1,  // 7: hawser.app.v1.Hooks.Refresh:input_type -> hawser.app.v1.RefreshHook
+	3,  // 8: hawser.app.v1.Hooks.Subscribe:input_type -> hawser.app.v1.SubscribeHook
+	5,  // 9: hawser.app.v1.Hooks.Publish:input_type -> hawser.app.v1.PublishHook
+	7,  // 10: hawser.app.v1.Hooks.Rpc:input_type -> hawser.app.v1.RpcHook
+	2,  // 11: hawser.app.v1.Hooks.Connect:output_type -> hawser.app.v1.ConnectDecision
+	2,  // 12: hawser.app.v1.Hooks.Refresh:output_type -> hawser.app.v1.ConnectDecision
+	4,  // 13: hawser.app.v1.Hooks.Subscribe:output_type -> hawser.app.v1.SubscribeDecision
+	6,  // 14: hawser.app.v1.Hooks.Publish:output_type -> hawser.app.v1.PublishDecision
+	8,  // 15: hawser.app.v1.Hooks.Rpc:output_type -> hawser.app.v1.RpcAnswer
+	11, // [11:16] is the sub-list for method output_type
+	6,  // [6:11] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_app_v1_hooks_proto_init() }

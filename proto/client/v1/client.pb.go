@@ -48,6 +48,8 @@ type ClientMessage struct {
 	//	*ClientMessage_Presence
 	//	*ClientMessage_History
 	//	*ClientMessage_Stream
+	//	*ClientMessage_Update
+	//	*ClientMessage_Member
 	Body isClientMessage_Body `protobuf_oneof:"body"`
 	// The W3C Trace Context of the span that this command belongs to. An invalid
 	// value is ignored. Since 1.2.
@@ -193,6 +195,24 @@ func (x *ClientMessage) GetStream() *Stream {
 	return nil
 }
 
+func (x *ClientMessage) GetUpdate() *Update {
+	if x != nil {
+		if x, ok := x.Body.(*ClientMessage_Update); ok {
+			return x.Update
+		}
+	}
+	return nil
+}
+
+func (x *ClientMessage) GetMember() *SetMember {
+	if x != nil {
+		if x, ok := x.Body.(*ClientMessage_Member); ok {
+			return x.Member
+		}
+	}
+	return nil
+}
+
 func (x *ClientMessage) GetTraceparent() string {
 	if x != nil {
 		return x.Traceparent
@@ -254,6 +274,16 @@ type ClientMessage_Stream struct {
 	Stream *Stream `protobuf:"bytes,11,opt,name=stream,proto3,oneof"`
 }
 
+type ClientMessage_Update struct {
+	// Since 1.4.
+	Update *Update `protobuf:"bytes,12,opt,name=update,proto3,oneof"`
+}
+
+type ClientMessage_Member struct {
+	// Since 1.4.
+	Member *SetMember `protobuf:"bytes,13,opt,name=member,proto3,oneof"`
+}
+
 func (*ClientMessage_Connect) isClientMessage_Body() {}
 
 func (*ClientMessage_Subscribe) isClientMessage_Body() {}
@@ -273,6 +303,10 @@ func (*ClientMessage_Presence) isClientMessage_Body() {}
 func (*ClientMessage_History) isClientMessage_Body() {}
 
 func (*ClientMessage_Stream) isClientMessage_Body() {}
+
+func (*ClientMessage_Update) isClientMessage_Body() {}
+
+func (*ClientMessage_Member) isClientMessage_Body() {}
 
 // ServerMessage is a response or a push message from the server. Since 1.0.
 type ServerMessage struct {
@@ -298,6 +332,9 @@ type ServerMessage struct {
 	//	*ServerMessage_Join
 	//	*ServerMessage_Leave
 	//	*ServerMessage_Degraded
+	//	*ServerMessage_State
+	//	*ServerMessage_Updated
+	//	*ServerMessage_Member
 	Body          isServerMessage_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -500,6 +537,33 @@ func (x *ServerMessage) GetDegraded() *Degraded {
 	return nil
 }
 
+func (x *ServerMessage) GetState() *State {
+	if x != nil {
+		if x, ok := x.Body.(*ServerMessage_State); ok {
+			return x.State
+		}
+	}
+	return nil
+}
+
+func (x *ServerMessage) GetUpdated() *Updated {
+	if x != nil {
+		if x, ok := x.Body.(*ServerMessage_Updated); ok {
+			return x.Updated
+		}
+	}
+	return nil
+}
+
+func (x *ServerMessage) GetMember() *MemberChanged {
+	if x != nil {
+		if x, ok := x.Body.(*ServerMessage_Member); ok {
+			return x.Member
+		}
+	}
+	return nil
+}
+
 type isServerMessage_Body interface {
 	isServerMessage_Body()
 }
@@ -578,6 +642,21 @@ type ServerMessage_Degraded struct {
 	Degraded *Degraded `protobuf:"bytes,18,opt,name=degraded,proto3,oneof"`
 }
 
+type ServerMessage_State struct {
+	// Since 1.4.
+	State *State `protobuf:"bytes,19,opt,name=state,proto3,oneof"`
+}
+
+type ServerMessage_Updated struct {
+	// Since 1.4.
+	Updated *Updated `protobuf:"bytes,20,opt,name=updated,proto3,oneof"`
+}
+
+type ServerMessage_Member struct {
+	// Since 1.4.
+	Member *MemberChanged `protobuf:"bytes,21,opt,name=member,proto3,oneof"`
+}
+
 func (*ServerMessage_Connected) isServerMessage_Body() {}
 
 func (*ServerMessage_Subscribed) isServerMessage_Body() {}
@@ -611,6 +690,12 @@ func (*ServerMessage_Join) isServerMessage_Body() {}
 func (*ServerMessage_Leave) isServerMessage_Body() {}
 
 func (*ServerMessage_Degraded) isServerMessage_Body() {}
+
+func (*ServerMessage_State) isServerMessage_Body() {}
+
+func (*ServerMessage_Updated) isServerMessage_Body() {}
+
+func (*ServerMessage_Member) isServerMessage_Body() {}
 
 // Position identifies a point in a channel's history. Since 1.1.
 type Position struct {
@@ -975,6 +1060,12 @@ type Subscribe struct {
 	// Restricts delivery to publications whose tags meet all of these conditions.
 	// Since 1.2.
 	Filter []*Condition `protobuf:"bytes,5,rep,name=filter,proto3" json:"filter,omitempty"`
+	// A JWT that grants the connection's user a subscription to this channel.
+	// Since 1.4.
+	Token string `protobuf:"bytes,6,opt,name=token,proto3" json:"token,omitempty"`
+	// The member data with which the session joins the channel's presence list.
+	// It must be JSON. Since 1.4.
+	Data []byte `protobuf:"bytes,7,opt,name=data,proto3" json:"data,omitempty"`
 	// The grant from a pushed Subscribed message. It restores a subscription that
 	// the backend created, regardless of the channel rule. Since 1.3.
 	Grant         string `protobuf:"bytes,15,opt,name=grant,proto3" json:"grant,omitempty"`
@@ -1043,6 +1134,20 @@ func (x *Subscribe) GetRecover() string {
 func (x *Subscribe) GetFilter() []*Condition {
 	if x != nil {
 		return x.Filter
+	}
+	return nil
+}
+
+func (x *Subscribe) GetToken() string {
+	if x != nil {
+		return x.Token
+	}
+	return ""
+}
+
+func (x *Subscribe) GetData() []byte {
+	if x != nil {
+		return x.Data
 	}
 	return nil
 }
@@ -1153,6 +1258,9 @@ type Subscribed struct {
 	// Subscribe.since was set and this field is false, the client must reload its
 	// state from another source. Since 1.1.
 	Recovered bool `protobuf:"varint,4,opt,name=recovered,proto3" json:"recovered,omitempty"`
+	// True if the channel is a state channel. State messages follow instead of
+	// publications, and they carry the position. Since 1.4.
+	State bool `protobuf:"varint,5,opt,name=state,proto3" json:"state,omitempty"`
 	// Set in a push if the backend has subscribed the client. The client sends
 	// the grant in Subscribe to restore the subscription on the session's next
 	// connection. Since 1.3.
@@ -1215,6 +1323,13 @@ func (x *Subscribed) GetPosition() *Position {
 func (x *Subscribed) GetRecovered() bool {
 	if x != nil {
 		return x.Recovered
+	}
+	return false
+}
+
+func (x *Subscribed) GetState() bool {
+	if x != nil {
+		return x.State
 	}
 	return false
 }
@@ -1335,7 +1450,11 @@ type Publish struct {
 	Data []byte `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
 	// Tags for subscribers to filter on. The channel rule must allow clients to
 	// set them. Since 1.2.
-	Tags          map[string]string `protobuf:"bytes,3,rep,name=tags,proto3" json:"tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Tags map[string]string `protobuf:"bytes,3,rep,name=tags,proto3" json:"tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// An optional event name for subscribers to dispatch on. Since 1.4.
+	Event string `protobuf:"bytes,4,opt,name=event,proto3" json:"event,omitempty"`
+	// If true, the publishing session does not receive the publication. Since 1.4.
+	ExcludeSelf   bool `protobuf:"varint,5,opt,name=exclude_self,json=excludeSelf,proto3" json:"exclude_self,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1391,10 +1510,27 @@ func (x *Publish) GetTags() map[string]string {
 	return nil
 }
 
+func (x *Publish) GetEvent() string {
+	if x != nil {
+		return x.Event
+	}
+	return ""
+}
+
+func (x *Publish) GetExcludeSelf() bool {
+	if x != nil {
+		return x.ExcludeSelf
+	}
+	return false
+}
+
 // Published is the response to Publish. It confirms that the data was passed to
 // NATS, but not that any subscriber received it.
 type Published struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The position of the publication. Absent if the channel has no history.
+	// Since 1.4.
+	Position      *Position `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1427,6 +1563,13 @@ func (x *Published) ProtoReflect() protoreflect.Message {
 // Deprecated: Use Published.ProtoReflect.Descriptor instead.
 func (*Published) Descriptor() ([]byte, []int) {
 	return file_client_v1_client_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *Published) GetPosition() *Position {
+	if x != nil {
+		return x.Position
+	}
+	return nil
 }
 
 // Rpc calls a service method.
@@ -1786,6 +1929,13 @@ type Publication struct {
 	Sender *Sender `protobuf:"bytes,4,opt,name=sender,proto3" json:"sender,omitempty"`
 	// The tags that the publisher set for filtering. Since 1.2.
 	Tags map[string]string `protobuf:"bytes,5,rep,name=tags,proto3" json:"tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The time of publication, in Unix milliseconds. Since 1.4.
+	TimeMs uint64 `protobuf:"varint,6,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	// The event name that the publisher set, if any. Since 1.4.
+	Event string `protobuf:"bytes,7,opt,name=event,proto3" json:"event,omitempty"`
+	// The session that must not receive the publication. Nodes use this field
+	// internally and never send it to a client. Since 1.4.
+	ExcludeSession string `protobuf:"bytes,8,opt,name=exclude_session,json=excludeSession,proto3" json:"exclude_session,omitempty"`
 	// The W3C Trace Context of the publisher's span, if the trace is sampled.
 	// Since 1.2.
 	Traceparent string `protobuf:"bytes,15,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
@@ -1858,6 +2008,27 @@ func (x *Publication) GetTags() map[string]string {
 		return x.Tags
 	}
 	return nil
+}
+
+func (x *Publication) GetTimeMs() uint64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *Publication) GetEvent() string {
+	if x != nil {
+		return x.Event
+	}
+	return ""
+}
+
+func (x *Publication) GetExcludeSession() string {
+	if x != nil {
+		return x.ExcludeSession
+	}
+	return ""
 }
 
 func (x *Publication) GetTraceparent() string {
@@ -2254,7 +2425,10 @@ type Member struct {
 	// The user id. Empty for an anonymous client.
 	User string `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
 	// The member's public claims, in the same format as Sender.claims. Since 1.2.
-	Claims        []byte `protobuf:"bytes,3,opt,name=claims,proto3" json:"claims,omitempty"`
+	Claims []byte `protobuf:"bytes,3,opt,name=claims,proto3" json:"claims,omitempty"`
+	// The JSON data that the member has set for this channel. Unlike the claims,
+	// it is chosen by the client. Since 1.4.
+	Data          []byte `protobuf:"bytes,4,opt,name=data,proto3" json:"data,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2310,6 +2484,123 @@ func (x *Member) GetClaims() []byte {
 	return nil
 }
 
+func (x *Member) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
+// SetMember replaces the session's member data in a channel to which the
+// session is subscribed. Since 1.4.
+type SetMember struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Channel string                 `protobuf:"bytes,1,opt,name=channel,proto3" json:"channel,omitempty"`
+	// The new member data, which must be JSON. An empty value removes the data.
+	Data          []byte `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetMember) Reset() {
+	*x = SetMember{}
+	mi := &file_client_v1_client_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetMember) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetMember) ProtoMessage() {}
+
+func (x *SetMember) ProtoReflect() protoreflect.Message {
+	mi := &file_client_v1_client_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetMember.ProtoReflect.Descriptor instead.
+func (*SetMember) Descriptor() ([]byte, []int) {
+	return file_client_v1_client_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *SetMember) GetChannel() string {
+	if x != nil {
+		return x.Channel
+	}
+	return ""
+}
+
+func (x *SetMember) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
+// MemberChanged is the response to SetMember. It is also pushed with id 0 to
+// clients that requested presence events when a member's data changes. Since
+// 1.4.
+type MemberChanged struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Channel       string                 `protobuf:"bytes,1,opt,name=channel,proto3" json:"channel,omitempty"`
+	Member        *Member                `protobuf:"bytes,2,opt,name=member,proto3" json:"member,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MemberChanged) Reset() {
+	*x = MemberChanged{}
+	mi := &file_client_v1_client_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MemberChanged) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MemberChanged) ProtoMessage() {}
+
+func (x *MemberChanged) ProtoReflect() protoreflect.Message {
+	mi := &file_client_v1_client_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MemberChanged.ProtoReflect.Descriptor instead.
+func (*MemberChanged) Descriptor() ([]byte, []int) {
+	return file_client_v1_client_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *MemberChanged) GetChannel() string {
+	if x != nil {
+		return x.Channel
+	}
+	return ""
+}
+
+func (x *MemberChanged) GetMember() *Member {
+	if x != nil {
+		return x.Member
+	}
+	return nil
+}
+
 // Presence is the response to GetPresence. Since 1.1.
 type Presence struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -2317,14 +2608,17 @@ type Presence struct {
 	// Up to 1000 members, sorted by session id.
 	Members []*Member `protobuf:"bytes,2,rep,name=members,proto3" json:"members,omitempty"`
 	// The total number of members, including those not listed.
-	Total         uint32 `protobuf:"varint,3,opt,name=total,proto3" json:"total,omitempty"`
+	Total uint32 `protobuf:"varint,3,opt,name=total,proto3" json:"total,omitempty"`
+	// The number of distinct users among all members. Each anonymous session
+	// counts as one user. Since 1.4.
+	Users         uint32 `protobuf:"varint,4,opt,name=users,proto3" json:"users,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Presence) Reset() {
 	*x = Presence{}
-	mi := &file_client_v1_client_proto_msgTypes[28]
+	mi := &file_client_v1_client_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2336,7 +2630,7 @@ func (x *Presence) String() string {
 func (*Presence) ProtoMessage() {}
 
 func (x *Presence) ProtoReflect() protoreflect.Message {
-	mi := &file_client_v1_client_proto_msgTypes[28]
+	mi := &file_client_v1_client_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2349,7 +2643,7 @@ func (x *Presence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Presence.ProtoReflect.Descriptor instead.
 func (*Presence) Descriptor() ([]byte, []int) {
-	return file_client_v1_client_proto_rawDescGZIP(), []int{28}
+	return file_client_v1_client_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Presence) GetChannel() string {
@@ -2373,6 +2667,13 @@ func (x *Presence) GetTotal() uint32 {
 	return 0
 }
 
+func (x *Presence) GetUsers() uint32 {
+	if x != nil {
+		return x.Users
+	}
+	return 0
+}
+
 // Join reports that a session has subscribed to a channel. Since 1.1.
 type Join struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2384,7 +2685,7 @@ type Join struct {
 
 func (x *Join) Reset() {
 	*x = Join{}
-	mi := &file_client_v1_client_proto_msgTypes[29]
+	mi := &file_client_v1_client_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2396,7 +2697,7 @@ func (x *Join) String() string {
 func (*Join) ProtoMessage() {}
 
 func (x *Join) ProtoReflect() protoreflect.Message {
-	mi := &file_client_v1_client_proto_msgTypes[29]
+	mi := &file_client_v1_client_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2409,7 +2710,7 @@ func (x *Join) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Join.ProtoReflect.Descriptor instead.
 func (*Join) Descriptor() ([]byte, []int) {
-	return file_client_v1_client_proto_rawDescGZIP(), []int{29}
+	return file_client_v1_client_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Join) GetChannel() string {
@@ -2437,7 +2738,7 @@ type Leave struct {
 
 func (x *Leave) Reset() {
 	*x = Leave{}
-	mi := &file_client_v1_client_proto_msgTypes[30]
+	mi := &file_client_v1_client_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2449,7 +2750,7 @@ func (x *Leave) String() string {
 func (*Leave) ProtoMessage() {}
 
 func (x *Leave) ProtoReflect() protoreflect.Message {
-	mi := &file_client_v1_client_proto_msgTypes[30]
+	mi := &file_client_v1_client_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2462,7 +2763,7 @@ func (x *Leave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leave.ProtoReflect.Descriptor instead.
 func (*Leave) Descriptor() ([]byte, []int) {
-	return file_client_v1_client_proto_rawDescGZIP(), []int{30}
+	return file_client_v1_client_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Leave) GetChannel() string {
@@ -2504,7 +2805,7 @@ type GetHistory struct {
 
 func (x *GetHistory) Reset() {
 	*x = GetHistory{}
-	mi := &file_client_v1_client_proto_msgTypes[31]
+	mi := &file_client_v1_client_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2516,7 +2817,7 @@ func (x *GetHistory) String() string {
 func (*GetHistory) ProtoMessage() {}
 
 func (x *GetHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_client_v1_client_proto_msgTypes[31]
+	mi := &file_client_v1_client_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2529,7 +2830,7 @@ func (x *GetHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetHistory.ProtoReflect.Descriptor instead.
 func (*GetHistory) Descriptor() ([]byte, []int) {
-	return file_client_v1_client_proto_rawDescGZIP(), []int{31}
+	return file_client_v1_client_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *GetHistory) GetChannel() string {
@@ -2591,14 +2892,17 @@ type History struct {
 	// Set if the request used the newest or before field and the channel may have
 	// publications older than this page. Send it as GetHistory.before to read the
 	// previous page. Since 1.3.
-	Earlier       *Position `protobuf:"bytes,6,opt,name=earlier,proto3" json:"earlier,omitempty"`
+	Earlier *Position `protobuf:"bytes,6,opt,name=earlier,proto3" json:"earlier,omitempty"`
+	// True if the page starts with the oldest retained publication and older
+	// publications have been removed. Since 1.4.
+	Truncated     bool `protobuf:"varint,7,opt,name=truncated,proto3" json:"truncated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *History) Reset() {
 	*x = History{}
-	mi := &file_client_v1_client_proto_msgTypes[32]
+	mi := &file_client_v1_client_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2610,7 +2914,7 @@ func (x *History) String() string {
 func (*History) ProtoMessage() {}
 
 func (x *History) ProtoReflect() protoreflect.Message {
-	mi := &file_client_v1_client_proto_msgTypes[32]
+	mi := &file_client_v1_client_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2623,7 +2927,7 @@ func (x *History) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use History.ProtoReflect.Descriptor instead.
 func (*History) Descriptor() ([]byte, []int) {
-	return file_client_v1_client_proto_rawDescGZIP(), []int{32}
+	return file_client_v1_client_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *History) GetChannel() string {
@@ -2668,6 +2972,13 @@ func (x *History) GetEarlier() *Position {
 	return nil
 }
 
+func (x *History) GetTruncated() bool {
+	if x != nil {
+		return x.Truncated
+	}
+	return false
+}
+
 // Degraded reports that the node is temporarily unable to deliver publications,
 // or that it has recovered. The connection stays open. Since 1.1.
 type Degraded struct {
@@ -2683,7 +2994,7 @@ type Degraded struct {
 
 func (x *Degraded) Reset() {
 	*x = Degraded{}
-	mi := &file_client_v1_client_proto_msgTypes[33]
+	mi := &file_client_v1_client_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2695,7 +3006,7 @@ func (x *Degraded) String() string {
 func (*Degraded) ProtoMessage() {}
 
 func (x *Degraded) ProtoReflect() protoreflect.Message {
-	mi := &file_client_v1_client_proto_msgTypes[33]
+	mi := &file_client_v1_client_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2708,7 +3019,7 @@ func (x *Degraded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Degraded.ProtoReflect.Descriptor instead.
 func (*Degraded) Descriptor() ([]byte, []int) {
-	return file_client_v1_client_proto_rawDescGZIP(), []int{33}
+	return file_client_v1_client_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Degraded) GetOn() bool {
@@ -2725,11 +3036,370 @@ func (x *Degraded) GetReason() string {
 	return ""
 }
 
+// Operation changes one key of a state channel. Since 1.4.
+type Operation struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One of "set", "patch", "append", "end" and "delete".
+	Op string `protobuf:"bytes,1,opt,name=op,proto3" json:"op,omitempty"`
+	// The key, which consists of 1 to 255 bytes of UTF-8.
+	Key string `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	// For "set", the new value, which must be JSON. For "patch", a JSON merge
+	// patch (RFC 7396) for a key whose value is an object.
+	Data []byte `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"`
+	// For "append", the text to add to the key's value, which is a string. The
+	// first append creates the key with the status "streaming".
+	Text string `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
+	// For "append", the position in the value at which the text belongs, in bytes
+	// of UTF-8. Text that the value already contains is skipped, so a retry is
+	// harmless. If the offset is absent, the text is added at the end. The server
+	// omits this field.
+	Offset *uint64 `protobuf:"varint,5,opt,name=offset,proto3,oneof" json:"offset,omitempty"`
+	// For "end", the final status: "done" (the default) or "cancelled". The server
+	// also sets this field in a "set" operation for a key that was created by
+	// "append", where the value can also be "streaming".
+	Status string `protobuf:"bytes,6,opt,name=status,proto3" json:"status,omitempty"`
+	// For "set", "patch" and "append", the number of milliseconds after which the
+	// key is deleted. If it is 0, "set" removes any earlier expiry and the other
+	// operations keep it. The server omits this field.
+	TtlMs uint64 `protobuf:"varint,7,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
+	// For "set" by a client, makes the key belong to the client's session. Other
+	// clients cannot change the key, and it is deleted when the session leaves the
+	// channel. The server omits this field.
+	Ephemeral bool `protobuf:"varint,8,opt,name=ephemeral,proto3" json:"ephemeral,omitempty"`
+	// For the "append" that creates a key, allows every subscriber to end the key
+	// with the status "cancelled". The server omits this field.
+	Cancellable bool `protobuf:"varint,9,opt,name=cancellable,proto3" json:"cancellable,omitempty"`
+	// The session to which the key belongs. Only the server sets this field, in a
+	// "set" operation for an ephemeral key.
+	Session string `protobuf:"bytes,10,opt,name=session,proto3" json:"session,omitempty"`
+	// The user of that session. Empty for an anonymous client.
+	User          string `protobuf:"bytes,11,opt,name=user,proto3" json:"user,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Operation) Reset() {
+	*x = Operation{}
+	mi := &file_client_v1_client_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Operation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Operation) ProtoMessage() {}
+
+func (x *Operation) ProtoReflect() protoreflect.Message {
+	mi := &file_client_v1_client_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Operation.ProtoReflect.Descriptor instead.
+func (*Operation) Descriptor() ([]byte, []int) {
+	return file_client_v1_client_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *Operation) GetOp() string {
+	if x != nil {
+		return x.Op
+	}
+	return ""
+}
+
+func (x *Operation) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *Operation) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
+func (x *Operation) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *Operation) GetOffset() uint64 {
+	if x != nil && x.Offset != nil {
+		return *x.Offset
+	}
+	return 0
+}
+
+func (x *Operation) GetStatus() string {
+	if x != nil {
+		return x.Status
+	}
+	return ""
+}
+
+func (x *Operation) GetTtlMs() uint64 {
+	if x != nil {
+		return x.TtlMs
+	}
+	return 0
+}
+
+func (x *Operation) GetEphemeral() bool {
+	if x != nil {
+		return x.Ephemeral
+	}
+	return false
+}
+
+func (x *Operation) GetCancellable() bool {
+	if x != nil {
+		return x.Cancellable
+	}
+	return false
+}
+
+func (x *Operation) GetSession() string {
+	if x != nil {
+		return x.Session
+	}
+	return ""
+}
+
+func (x *Operation) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+// Update applies operations to a state channel, either all of them or none.
+// Like Publish, it gets a response with id 0 only if it fails. Since 1.4.
+type Update struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Channel string                 `protobuf:"bytes,1,opt,name=channel,proto3" json:"channel,omitempty"`
+	// Between 1 and 10000 operations, which are applied in order.
+	Ops []*Operation `protobuf:"bytes,2,rep,name=ops,proto3" json:"ops,omitempty"`
+	// If set, the update fails with error 409 if the state has changed since this
+	// position.
+	IfPosition    *Position `protobuf:"bytes,3,opt,name=if_position,json=ifPosition,proto3" json:"if_position,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Update) Reset() {
+	*x = Update{}
+	mi := &file_client_v1_client_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Update) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Update) ProtoMessage() {}
+
+func (x *Update) ProtoReflect() protoreflect.Message {
+	mi := &file_client_v1_client_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Update.ProtoReflect.Descriptor instead.
+func (*Update) Descriptor() ([]byte, []int) {
+	return file_client_v1_client_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *Update) GetChannel() string {
+	if x != nil {
+		return x.Channel
+	}
+	return ""
+}
+
+func (x *Update) GetOps() []*Operation {
+	if x != nil {
+		return x.Ops
+	}
+	return nil
+}
+
+func (x *Update) GetIfPosition() *Position {
+	if x != nil {
+		return x.IfPosition
+	}
+	return nil
+}
+
+// Updated is the response to Update. It confirms that the operations were
+// stored. Since 1.4.
+type Updated struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A position at which the state includes the operations.
+	Position      *Position `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Updated) Reset() {
+	*x = Updated{}
+	mi := &file_client_v1_client_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Updated) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Updated) ProtoMessage() {}
+
+func (x *Updated) ProtoReflect() protoreflect.Message {
+	mi := &file_client_v1_client_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Updated.ProtoReflect.Descriptor instead.
+func (*Updated) Descriptor() ([]byte, []int) {
+	return file_client_v1_client_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *Updated) GetPosition() *Position {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
+// State carries the contents of a state channel or changes to them. The first
+// State message of a subscription brings the client up to date. It is either a
+// snapshot, or consists of the "set" and "delete" operations for all keys that
+// have changed after Subscribe.since. Since 1.4.
+type State struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Channel string                 `protobuf:"bytes,1,opt,name=channel,proto3" json:"channel,omitempty"`
+	// The epoch of the position. It is set in the first message of a subscription
+	// and in each snapshot, and applies to the messages that follow.
+	Incarnation string `protobuf:"bytes,2,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	// The offset of the position that the client has reached after it has applied
+	// the operations.
+	Seq uint64 `protobuf:"varint,3,opt,name=seq,proto3" json:"seq,omitempty"`
+	// If true, the operations describe the whole state, so the client removes all
+	// keys before it applies them.
+	Snapshot bool         `protobuf:"varint,4,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
+	Ops      []*Operation `protobuf:"bytes,5,rep,name=ops,proto3" json:"ops,omitempty"`
+	// True if the operations continue in the channel's next State message. The
+	// client applies all parts together when the last part arrives. Each part has
+	// the same seq, and only the first part has the incarnation and snapshot
+	// fields.
+	More          bool `protobuf:"varint,6,opt,name=more,proto3" json:"more,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *State) Reset() {
+	*x = State{}
+	mi := &file_client_v1_client_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *State) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*State) ProtoMessage() {}
+
+func (x *State) ProtoReflect() protoreflect.Message {
+	mi := &file_client_v1_client_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use State.ProtoReflect.Descriptor instead.
+func (*State) Descriptor() ([]byte, []int) {
+	return file_client_v1_client_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *State) GetChannel() string {
+	if x != nil {
+		return x.Channel
+	}
+	return ""
+}
+
+func (x *State) GetIncarnation() string {
+	if x != nil {
+		return x.Incarnation
+	}
+	return ""
+}
+
+func (x *State) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
+func (x *State) GetSnapshot() bool {
+	if x != nil {
+		return x.Snapshot
+	}
+	return false
+}
+
+func (x *State) GetOps() []*Operation {
+	if x != nil {
+		return x.Ops
+	}
+	return nil
+}
+
+func (x *State) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
 var File_client_v1_client_proto protoreflect.FileDescriptor
 
 const file_client_v1_client_proto_rawDesc = "" +
 	"\n" +
-	"\x16client/v1/client.proto\x12\x10hawser.client.v1\"\x92\x05\n" +
+	"\x16client/v1/client.proto\x12\x10hawser.client.v1\"\xfd\x05\n" +
 	"\rClientMessage\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x125\n" +
 	"\aconnect\x18\x02 \x01(\v2\x19.hawser.client.v1.ConnectH\x00R\aconnect\x12;\n" +
@@ -2742,12 +3412,14 @@ const file_client_v1_client_proto_rawDesc = "" +
 	"\bpresence\x18\t \x01(\v2\x1d.hawser.client.v1.GetPresenceH\x00R\bpresence\x128\n" +
 	"\ahistory\x18\n" +
 	" \x01(\v2\x1c.hawser.client.v1.GetHistoryH\x00R\ahistory\x122\n" +
-	"\x06stream\x18\v \x01(\v2\x18.hawser.client.v1.StreamH\x00R\x06stream\x12 \n" +
+	"\x06stream\x18\v \x01(\v2\x18.hawser.client.v1.StreamH\x00R\x06stream\x122\n" +
+	"\x06update\x18\f \x01(\v2\x18.hawser.client.v1.UpdateH\x00R\x06update\x125\n" +
+	"\x06member\x18\r \x01(\v2\x1b.hawser.client.v1.SetMemberH\x00R\x06member\x12 \n" +
 	"\vtraceparent\x18\x0f \x01(\tR\vtraceparent\x12\x1e\n" +
 	"\n" +
 	"tracestate\x18\x10 \x01(\tR\n" +
 	"tracestateB\x06\n" +
-	"\x04body\"\xe3\a\n" +
+	"\x04body\"\x86\t\n" +
 	"\rServerMessage\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12;\n" +
 	"\tconnected\x18\x02 \x01(\v2\x1b.hawser.client.v1.ConnectedH\x00R\tconnected\x12>\n" +
@@ -2771,7 +3443,10 @@ const file_client_v1_client_proto_rawDesc = "" +
 	"\ahistory\x18\x0f \x01(\v2\x19.hawser.client.v1.HistoryH\x00R\ahistory\x12,\n" +
 	"\x04join\x18\x10 \x01(\v2\x16.hawser.client.v1.JoinH\x00R\x04join\x12/\n" +
 	"\x05leave\x18\x11 \x01(\v2\x17.hawser.client.v1.LeaveH\x00R\x05leave\x128\n" +
-	"\bdegraded\x18\x12 \x01(\v2\x1a.hawser.client.v1.DegradedH\x00R\bdegradedB\x06\n" +
+	"\bdegraded\x18\x12 \x01(\v2\x1a.hawser.client.v1.DegradedH\x00R\bdegraded\x12/\n" +
+	"\x05state\x18\x13 \x01(\v2\x17.hawser.client.v1.StateH\x00R\x05state\x125\n" +
+	"\aupdated\x18\x14 \x01(\v2\x19.hawser.client.v1.UpdatedH\x00R\aupdated\x129\n" +
+	"\x06member\x18\x15 \x01(\v2\x1f.hawser.client.v1.MemberChangedH\x00R\x06memberB\x06\n" +
 	"\x04body\">\n" +
 	"\bPosition\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12\x10\n" +
@@ -2799,39 +3474,45 @@ const file_client_v1_client_proto_rawDesc = "" +
 	"\rmessage_bytes\x18\x01 \x01(\x04R\fmessageBytes\x12\x1a\n" +
 	"\bchannels\x18\x02 \x01(\rR\bchannels\x12.\n" +
 	"\x13commands_per_second\x18\x03 \x01(\rR\x11commandsPerSecond\x12#\n" +
-	"\rcommand_burst\x18\x04 \x01(\rR\fcommandBurst\"\xd8\x01\n" +
+	"\rcommand_burst\x18\x04 \x01(\rR\fcommandBurst\"\x82\x02\n" +
 	"\tSubscribe\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.hawser.client.v1.PositionR\x05since\x12\x1a\n" +
 	"\bpresence\x18\x03 \x01(\bR\bpresence\x12\x18\n" +
 	"\arecover\x18\x04 \x01(\tR\arecover\x123\n" +
 	"\x06filter\x18\x05 \x03(\v2\x1b.hawser.client.v1.ConditionR\x06filter\x12\x14\n" +
+	"\x05token\x18\x06 \x01(\tR\x05token\x12\x12\n" +
+	"\x04data\x18\a \x01(\fR\x04data\x12\x14\n" +
 	"\x05grant\x18\x0f \x01(\tR\x05grant\"_\n" +
 	"\tCondition\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\tR\x03tag\x12\x0e\n" +
 	"\x02is\x18\x02 \x01(\tR\x02is\x12\x16\n" +
 	"\x06values\x18\x03 \x03(\tR\x06values\x12\x18\n" +
-	"\anumbers\x18\x04 \x03(\tR\anumbers\"\xb4\x01\n" +
+	"\anumbers\x18\x04 \x03(\tR\anumbers\"\xca\x01\n" +
 	"\n" +
 	"Subscribed\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x12 \n" +
 	"\vrecoverable\x18\x02 \x01(\bR\vrecoverable\x126\n" +
 	"\bposition\x18\x03 \x01(\v2\x1a.hawser.client.v1.PositionR\bposition\x12\x1c\n" +
 	"\trecovered\x18\x04 \x01(\bR\trecovered\x12\x14\n" +
+	"\x05state\x18\x05 \x01(\bR\x05state\x12\x14\n" +
 	"\x05grant\x18\x0f \x01(\tR\x05grant\"'\n" +
 	"\vUnsubscribe\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\"W\n" +
 	"\fUnsubscribed\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x12-\n" +
-	"\x05error\x18\x02 \x01(\v2\x17.hawser.client.v1.ErrorR\x05error\"\xa9\x01\n" +
+	"\x05error\x18\x02 \x01(\v2\x17.hawser.client.v1.ErrorR\x05error\"\xe2\x01\n" +
 	"\aPublish\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x127\n" +
-	"\x04tags\x18\x03 \x03(\v2#.hawser.client.v1.Publish.TagsEntryR\x04tags\x1a7\n" +
+	"\x04tags\x18\x03 \x03(\v2#.hawser.client.v1.Publish.TagsEntryR\x04tags\x12\x14\n" +
+	"\x05event\x18\x04 \x01(\tR\x05event\x12!\n" +
+	"\fexclude_self\x18\x05 \x01(\bR\vexcludeSelf\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\v\n" +
-	"\tPublished\"I\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"C\n" +
+	"\tPublished\x126\n" +
+	"\bposition\x18\x01 \x01(\v2\x1a.hawser.client.v1.PositionR\bposition\"I\n" +
 	"\x03Rpc\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x12\x16\n" +
@@ -2848,13 +3529,16 @@ const file_client_v1_client_proto_rawDesc = "" +
 	"\n" +
 	"expires_ms\x18\x01 \x01(\x04R\texpiresMs\"\x06\n" +
 	"\x04Ping\"\x06\n" +
-	"\x04Pong\"\xb7\x02\n" +
+	"\x04Pong\"\x8f\x03\n" +
 	"\vPublication\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x12\n" +
 	"\x04data\x18\x03 \x01(\fR\x04data\x120\n" +
 	"\x06sender\x18\x04 \x01(\v2\x18.hawser.client.v1.SenderR\x06sender\x12;\n" +
-	"\x04tags\x18\x05 \x03(\v2'.hawser.client.v1.Publication.TagsEntryR\x04tags\x12 \n" +
+	"\x04tags\x18\x05 \x03(\v2'.hawser.client.v1.Publication.TagsEntryR\x04tags\x12\x17\n" +
+	"\atime_ms\x18\x06 \x01(\x04R\x06timeMs\x12\x14\n" +
+	"\x05event\x18\a \x01(\tR\x05event\x12'\n" +
+	"\x0fexclude_session\x18\b \x01(\tR\x0eexcludeSession\x12 \n" +
 	"\vtraceparent\x18\x0f \x01(\tR\vtraceparent\x12\x1e\n" +
 	"\n" +
 	"tracestate\x18\x10 \x01(\tR\n" +
@@ -2884,15 +3568,23 @@ const file_client_v1_client_proto_rawDesc = "" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1c\n" +
 	"\ttemporary\x18\x03 \x01(\bR\ttemporary\"'\n" +
 	"\vGetPresence\x12\x18\n" +
-	"\achannel\x18\x01 \x01(\tR\achannel\"N\n" +
+	"\achannel\x18\x01 \x01(\tR\achannel\"b\n" +
 	"\x06Member\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x16\n" +
-	"\x06claims\x18\x03 \x01(\fR\x06claims\"n\n" +
+	"\x06claims\x18\x03 \x01(\fR\x06claims\x12\x12\n" +
+	"\x04data\x18\x04 \x01(\fR\x04data\"9\n" +
+	"\tSetMember\x12\x18\n" +
+	"\achannel\x18\x01 \x01(\tR\achannel\x12\x12\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\"[\n" +
+	"\rMemberChanged\x12\x18\n" +
+	"\achannel\x18\x01 \x01(\tR\achannel\x120\n" +
+	"\x06member\x18\x02 \x01(\v2\x18.hawser.client.v1.MemberR\x06member\"\x84\x01\n" +
 	"\bPresence\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x122\n" +
 	"\amembers\x18\x02 \x03(\v2\x18.hawser.client.v1.MemberR\amembers\x12\x14\n" +
-	"\x05total\x18\x03 \x01(\rR\x05total\"R\n" +
+	"\x05total\x18\x03 \x01(\rR\x05total\x12\x14\n" +
+	"\x05users\x18\x04 \x01(\rR\x05users\"R\n" +
 	"\x04Join\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x120\n" +
 	"\x06member\x18\x02 \x01(\v2\x18.hawser.client.v1.MemberR\x06member\"S\n" +
@@ -2906,17 +3598,46 @@ const file_client_v1_client_proto_rawDesc = "" +
 	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x16\n" +
 	"\x06newest\x18\x04 \x01(\bR\x06newest\x123\n" +
 	"\x06filter\x18\x05 \x03(\v2\x1b.hawser.client.v1.ConditionR\x06filter\x122\n" +
-	"\x06before\x18\x06 \x01(\v2\x1a.hawser.client.v1.PositionR\x06before\"\xfa\x01\n" +
+	"\x06before\x18\x06 \x01(\v2\x1a.hawser.client.v1.PositionR\x06before\"\x98\x02\n" +
 	"\aHistory\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x12A\n" +
 	"\fpublications\x18\x02 \x03(\v2\x1d.hawser.client.v1.PublicationR\fpublications\x126\n" +
 	"\bposition\x18\x03 \x01(\v2\x1a.hawser.client.v1.PositionR\bposition\x12\x12\n" +
 	"\x04more\x18\x04 \x01(\bR\x04more\x12\x10\n" +
 	"\x03gap\x18\x05 \x01(\bR\x03gap\x124\n" +
-	"\aearlier\x18\x06 \x01(\v2\x1a.hawser.client.v1.PositionR\aearlier\"2\n" +
+	"\aearlier\x18\x06 \x01(\v2\x1a.hawser.client.v1.PositionR\aearlier\x12\x1c\n" +
+	"\ttruncated\x18\a \x01(\bR\ttruncated\"2\n" +
 	"\bDegraded\x12\x0e\n" +
 	"\x02on\x18\x01 \x01(\bR\x02on\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reasonB!Z\x1fhawser/proto/client/v1;clientv1b\x06proto3"
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x9a\x02\n" +
+	"\tOperation\x12\x0e\n" +
+	"\x02op\x18\x01 \x01(\tR\x02op\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\x12\x12\n" +
+	"\x04data\x18\x03 \x01(\fR\x04data\x12\x12\n" +
+	"\x04text\x18\x04 \x01(\tR\x04text\x12\x1b\n" +
+	"\x06offset\x18\x05 \x01(\x04H\x00R\x06offset\x88\x01\x01\x12\x16\n" +
+	"\x06status\x18\x06 \x01(\tR\x06status\x12\x15\n" +
+	"\x06ttl_ms\x18\a \x01(\x04R\x05ttlMs\x12\x1c\n" +
+	"\tephemeral\x18\b \x01(\bR\tephemeral\x12 \n" +
+	"\vcancellable\x18\t \x01(\bR\vcancellable\x12\x18\n" +
+	"\asession\x18\n" +
+	" \x01(\tR\asession\x12\x12\n" +
+	"\x04user\x18\v \x01(\tR\x04userB\t\n" +
+	"\a_offset\"\x8e\x01\n" +
+	"\x06Update\x12\x18\n" +
+	"\achannel\x18\x01 \x01(\tR\achannel\x12-\n" +
+	"\x03ops\x18\x02 \x03(\v2\x1b.hawser.client.v1.OperationR\x03ops\x12;\n" +
+	"\vif_position\x18\x03 \x01(\v2\x1a.hawser.client.v1.PositionR\n" +
+	"ifPosition\"A\n" +
+	"\aUpdated\x126\n" +
+	"\bposition\x18\x01 \x01(\v2\x1a.hawser.client.v1.PositionR\bposition\"\xb4\x01\n" +
+	"\x05State\x12\x18\n" +
+	"\achannel\x18\x01 \x01(\tR\achannel\x12 \n" +
+	"\vincarnation\x18\x02 \x01(\tR\vincarnation\x12\x10\n" +
+	"\x03seq\x18\x03 \x01(\x04R\x03seq\x12\x1a\n" +
+	"\bsnapshot\x18\x04 \x01(\bR\bsnapshot\x12-\n" +
+	"\x03ops\x18\x05 \x03(\v2\x1b.hawser.client.v1.OperationR\x03ops\x12\x12\n" +
+	"\x04more\x18\x06 \x01(\bR\x04moreB!Z\x1fhawser/proto/client/v1;clientv1b\x06proto3"
 
 var (
 	file_client_v1_client_proto_rawDescOnce sync.Once
@@ -2930,7 +3651,7 @@ func file_client_v1_client_proto_rawDescGZIP() []byte {
 	return file_client_v1_client_proto_rawDescData
 }
 
-var file_client_v1_client_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_client_v1_client_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
 var file_client_v1_client_proto_goTypes = []any{
 	(*ClientMessage)(nil), // 0: hawser.client.v1.ClientMessage
 	(*ServerMessage)(nil), // 1: hawser.client.v1.ServerMessage
@@ -2960,14 +3681,20 @@ var file_client_v1_client_proto_goTypes = []any{
 	(*Error)(nil),         // 25: hawser.client.v1.Error
 	(*GetPresence)(nil),   // 26: hawser.client.v1.GetPresence
 	(*Member)(nil),        // 27: hawser.client.v1.Member
-	(*Presence)(nil),      // 28: hawser.client.v1.Presence
-	(*Join)(nil),          // 29: hawser.client.v1.Join
-	(*Leave)(nil),         // 30: hawser.client.v1.Leave
-	(*GetHistory)(nil),    // 31: hawser.client.v1.GetHistory
-	(*History)(nil),       // 32: hawser.client.v1.History
-	(*Degraded)(nil),      // 33: hawser.client.v1.Degraded
-	nil,                   // 34: hawser.client.v1.Publish.TagsEntry
-	nil,                   // 35: hawser.client.v1.Publication.TagsEntry
+	(*SetMember)(nil),     // 28: hawser.client.v1.SetMember
+	(*MemberChanged)(nil), // 29: hawser.client.v1.MemberChanged
+	(*Presence)(nil),      // 30: hawser.client.v1.Presence
+	(*Join)(nil),          // 31: hawser.client.v1.Join
+	(*Leave)(nil),         // 32: hawser.client.v1.Leave
+	(*GetHistory)(nil),    // 33: hawser.client.v1.GetHistory
+	(*History)(nil),       // 34: hawser.client.v1.History
+	(*Degraded)(nil),      // 35: hawser.client.v1.Degraded
+	(*Operation)(nil),     // 36: hawser.client.v1.Operation
+	(*Update)(nil),        // 37: hawser.client.v1.Update
+	(*Updated)(nil),       // 38: hawser.client.v1.Updated
+	(*State)(nil),         // 39: hawser.client.v1.State
+	nil,                   // 40: hawser.client.v1.Publish.TagsEntry
+	nil,                   // 41: hawser.client.v1.Publication.TagsEntry
 }
 var file_client_v1_client_proto_depIdxs = []int32{
 	3,  // 0: hawser.client.v1.ClientMessage.connect:type_name -> hawser.client.v1.Connect
@@ -2978,47 +3705,58 @@ var file_client_v1_client_proto_depIdxs = []int32{
 	16, // 5: hawser.client.v1.ClientMessage.refresh:type_name -> hawser.client.v1.Refresh
 	18, // 6: hawser.client.v1.ClientMessage.ping:type_name -> hawser.client.v1.Ping
 	26, // 7: hawser.client.v1.ClientMessage.presence:type_name -> hawser.client.v1.GetPresence
-	31, // 8: hawser.client.v1.ClientMessage.history:type_name -> hawser.client.v1.GetHistory
+	33, // 8: hawser.client.v1.ClientMessage.history:type_name -> hawser.client.v1.GetHistory
 	15, // 9: hawser.client.v1.ClientMessage.stream:type_name -> hawser.client.v1.Stream
-	4,  // 10: hawser.client.v1.ServerMessage.connected:type_name -> hawser.client.v1.Connected
-	8,  // 11: hawser.client.v1.ServerMessage.subscribed:type_name -> hawser.client.v1.Subscribed
-	10, // 12: hawser.client.v1.ServerMessage.unsubscribed:type_name -> hawser.client.v1.Unsubscribed
-	12, // 13: hawser.client.v1.ServerMessage.published:type_name -> hawser.client.v1.Published
-	14, // 14: hawser.client.v1.ServerMessage.rpc:type_name -> hawser.client.v1.RpcResult
-	17, // 15: hawser.client.v1.ServerMessage.refreshed:type_name -> hawser.client.v1.Refreshed
-	19, // 16: hawser.client.v1.ServerMessage.pong:type_name -> hawser.client.v1.Pong
-	25, // 17: hawser.client.v1.ServerMessage.error:type_name -> hawser.client.v1.Error
-	20, // 18: hawser.client.v1.ServerMessage.publication:type_name -> hawser.client.v1.Publication
-	22, // 19: hawser.client.v1.ServerMessage.direct:type_name -> hawser.client.v1.Direct
-	23, // 20: hawser.client.v1.ServerMessage.disconnect:type_name -> hawser.client.v1.Disconnect
-	24, // 21: hawser.client.v1.ServerMessage.move:type_name -> hawser.client.v1.Move
-	28, // 22: hawser.client.v1.ServerMessage.presence:type_name -> hawser.client.v1.Presence
-	32, // 23: hawser.client.v1.ServerMessage.history:type_name -> hawser.client.v1.History
-	29, // 24: hawser.client.v1.ServerMessage.join:type_name -> hawser.client.v1.Join
-	30, // 25: hawser.client.v1.ServerMessage.leave:type_name -> hawser.client.v1.Leave
-	33, // 26: hawser.client.v1.ServerMessage.degraded:type_name -> hawser.client.v1.Degraded
-	5,  // 27: hawser.client.v1.Connected.limits:type_name -> hawser.client.v1.Limits
-	2,  // 28: hawser.client.v1.Subscribe.since:type_name -> hawser.client.v1.Position
-	7,  // 29: hawser.client.v1.Subscribe.filter:type_name -> hawser.client.v1.Condition
-	2,  // 30: hawser.client.v1.Subscribed.position:type_name -> hawser.client.v1.Position
-	25, // 31: hawser.client.v1.Unsubscribed.error:type_name -> hawser.client.v1.Error
-	34, // 32: hawser.client.v1.Publish.tags:type_name -> hawser.client.v1.Publish.TagsEntry
-	21, // 33: hawser.client.v1.Publication.sender:type_name -> hawser.client.v1.Sender
-	35, // 34: hawser.client.v1.Publication.tags:type_name -> hawser.client.v1.Publication.TagsEntry
-	27, // 35: hawser.client.v1.Presence.members:type_name -> hawser.client.v1.Member
-	27, // 36: hawser.client.v1.Join.member:type_name -> hawser.client.v1.Member
-	27, // 37: hawser.client.v1.Leave.member:type_name -> hawser.client.v1.Member
-	2,  // 38: hawser.client.v1.GetHistory.since:type_name -> hawser.client.v1.Position
-	7,  // 39: hawser.client.v1.GetHistory.filter:type_name -> hawser.client.v1.Condition
-	2,  // 40: hawser.client.v1.GetHistory.before:type_name -> hawser.client.v1.Position
-	20, // 41: hawser.client.v1.History.publications:type_name -> hawser.client.v1.Publication
-	2,  // 42: hawser.client.v1.History.position:type_name -> hawser.client.v1.Position
-	2,  // 43: hawser.client.v1.History.earlier:type_name -> hawser.client.v1.Position
-	44, // [44:44] is the sub-list for method output_type
-	44, // [44:44] is the sub-list for method input_type
-	44, // [44:44] is the sub-list for extension type_name
-	44, // [44:44] is the sub-list for extension extendee
-	0,  // [0:44] is the sub-list for field type_name
+	37, // 10: hawser.client.v1.ClientMessage.update:type_name -> hawser.client.v1.Update
+	28, // 11: hawser.client.v1.ClientMessage.member:type_name -> hawser.client.v1.SetMember
+	4,  // 12: hawser.client.v1.ServerMessage.connected:type_name -> hawser.client.v1.Connected
+	8,  // 13: hawser.client.v1.ServerMessage.subscribed:type_name -> hawser.client.v1.Subscribed
+	10, // 14: hawser.client.v1.ServerMessage.unsubscribed:type_name -> hawser.client.v1.Unsubscribed
+	12, // 15: hawser.client.v1.ServerMessage.published:type_name -> hawser.client.v1.Published
+	14, // 16: hawser.client.v1.ServerMessage.rpc:type_name -> hawser.client.v1.RpcResult
+	17, // 17: hawser.client.v1.ServerMessage.refreshed:type_name -> hawser.client.v1.Refreshed
+	19, // 18: hawser.client.v1.ServerMessage.pong:type_name -> hawser.client.v1.Pong
+	25, // 19: hawser.client.v1.ServerMessage.error:type_name -> hawser.client.v1.Error
+	20, // 20: hawser.client.v1.ServerMessage.publication:type_name -> hawser.client.v1.Publication
+	22, // 21: hawser.client.v1.ServerMessage.direct:type_name -> hawser.client.v1.Direct
+	23, // 22: hawser.client.v1.ServerMessage.disconnect:type_name -> hawser.client.v1.Disconnect
+	24, // 23: hawser.client.v1.ServerMessage.move:type_name -> hawser.client.v1.Move
+	30, // 24: hawser.client.v1.ServerMessage.presence:type_name -> hawser.client.v1.Presence
+	34, // 25: hawser.client.v1.ServerMessage.history:type_name -> hawser.client.v1.History
+	31, // 26: hawser.client.v1.ServerMessage.join:type_name -> hawser.client.v1.Join
+	32, // 27: hawser.client.v1.ServerMessage.leave:type_name -> hawser.client.v1.Leave
+	35, // 28: hawser.client.v1.ServerMessage.degraded:type_name -> hawser.client.v1.Degraded
+	39, // 29: hawser.client.v1.ServerMessage.state:type_name -> hawser.client.v1.State
+	38, // 30: hawser.client.v1.ServerMessage.updated:type_name -> hawser.client.v1.Updated
+	29, // 31: hawser.client.v1.ServerMessage.member:type_name -> hawser.client.v1.MemberChanged
+	5,  // 32: hawser.client.v1.Connected.limits:type_name -> hawser.client.v1.Limits
+	2,  // 33: hawser.client.v1.Subscribe.since:type_name -> hawser.client.v1.Position
+	7,  // 34: hawser.client.v1.Subscribe.filter:type_name -> hawser.client.v1.Condition
+	2,  // 35: hawser.client.v1.Subscribed.position:type_name -> hawser.client.v1.Position
+	25, // 36: hawser.client.v1.Unsubscribed.error:type_name -> hawser.client.v1.Error
+	40, // 37: hawser.client.v1.Publish.tags:type_name -> hawser.client.v1.Publish.TagsEntry
+	2,  // 38: hawser.client.v1.Published.position:type_name -> hawser.client.v1.Position
+	21, // 39: hawser.client.v1.Publication.sender:type_name -> hawser.client.v1.Sender
+	41, // 40: hawser.client.v1.Publication.tags:type_name -> hawser.client.v1.Publication.TagsEntry
+	27, // 41: hawser.client.v1.MemberChanged.member:type_name -> hawser.client.v1.Member
+	27, // 42: hawser.client.v1.Presence.members:type_name -> hawser.client.v1.Member
+	27, // 43: hawser.client.v1.Join.member:type_name -> hawser.client.v1.Member
+	27, // 44: hawser.client.v1.Leave.member:type_name -> hawser.client.v1.Member
+	2,  // 45: hawser.client.v1.GetHistory.since:type_name -> hawser.client.v1.Position
+	7,  // 46: hawser.client.v1.GetHistory.filter:type_name -> hawser.client.v1.Condition
+	2,  // 47: hawser.client.v1.GetHistory.before:type_name -> hawser.client.v1.Position
+	20, // 48: hawser.client.v1.History.publications:type_name -> hawser.client.v1.Publication
+	2,  // 49: hawser.client.v1.History.position:type_name -> hawser.client.v1.Position
+	2,  // 50: hawser.client.v1.History.earlier:type_name -> hawser.client.v1.Position
+	36, // 51: hawser.client.v1.Update.ops:type_name -> hawser.client.v1.Operation
+	2,  // 52: hawser.client.v1.Update.if_position:type_name -> hawser.client.v1.Position
+	2,  // 53: hawser.client.v1.Updated.position:type_name -> hawser.client.v1.Position
+	36, // 54: hawser.client.v1.State.ops:type_name -> hawser.client.v1.Operation
+	55, // [55:55] is the sub-list for method output_type
+	55, // [55:55] is the sub-list for method input_type
+	55, // [55:55] is the sub-list for extension type_name
+	55, // [55:55] is the sub-list for extension extendee
+	0,  // [0:55] is the sub-list for field type_name
 }
 
 func init() { file_client_v1_client_proto_init() }
@@ -3037,6 +3775,8 @@ func file_client_v1_client_proto_init() {
 		(*ClientMessage_Presence)(nil),
 		(*ClientMessage_History)(nil),
 		(*ClientMessage_Stream)(nil),
+		(*ClientMessage_Update)(nil),
+		(*ClientMessage_Member)(nil),
 	}
 	file_client_v1_client_proto_msgTypes[1].OneofWrappers = []any{
 		(*ServerMessage_Connected)(nil),
@@ -3056,14 +3796,18 @@ func file_client_v1_client_proto_init() {
 		(*ServerMessage_Join)(nil),
 		(*ServerMessage_Leave)(nil),
 		(*ServerMessage_Degraded)(nil),
+		(*ServerMessage_State)(nil),
+		(*ServerMessage_Updated)(nil),
+		(*ServerMessage_Member)(nil),
 	}
+	file_client_v1_client_proto_msgTypes[36].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_client_v1_client_proto_rawDesc), len(file_client_v1_client_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   36,
+			NumMessages:   42,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
