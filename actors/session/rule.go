@@ -16,6 +16,7 @@ type Rule struct {
 	Slow        SlowPolicy  // how to treat clients that read too slowly
 	Degraded    Degraded    // how to treat commands while the node is degraded
 	History     bool        // the channel stores its publications, so a history outage (DegradedHistory) affects it
+	State       bool        // the channel is a state channel, which holds keys instead of publications
 	Presence    bool        // the channel tracks its members and shows them to clients that may subscribe
 	Sender      bool        // subscribers can see the sender of each publication
 	Tags        bool        // clients may attach tags to their publications

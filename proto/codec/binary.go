@@ -27,6 +27,7 @@ const (
 	TypeGetPresence byte = 0x08
 	TypeGetHistory  byte = 0x09
 	TypeStream      byte = 0x0a
+	TypeUpdate      byte = 0x0b
 
 	TypeConnected    byte = 0x81
 	TypePublished    byte = 0x82
@@ -45,6 +46,8 @@ const (
 	TypeJoin         byte = 0x8f
 	TypeLeave        byte = 0x90
 	TypeDegraded     byte = 0x91
+	TypeState        byte = 0x92
+	TypeUpdated      byte = 0x93
 )
 
 func clientType(m *clientv1.ClientMessage) byte {
@@ -69,6 +72,8 @@ func clientType(m *clientv1.ClientMessage) byte {
 		return TypeGetHistory
 	case *clientv1.ClientMessage_Stream:
 		return TypeStream
+	case *clientv1.ClientMessage_Update:
+		return TypeUpdate
 	}
 	return TypeUnknown
 }
@@ -109,6 +114,10 @@ func serverType(m *clientv1.ServerMessage) byte {
 		return TypeLeave
 	case *clientv1.ServerMessage_Degraded:
 		return TypeDegraded
+	case *clientv1.ServerMessage_State:
+		return TypeState
+	case *clientv1.ServerMessage_Updated:
+		return TypeUpdated
 	}
 	return TypeUnknown
 }

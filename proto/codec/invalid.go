@@ -68,6 +68,9 @@ func explainValue(err error) error {
 		want = fmt.Sprintf("a non-negative integer of at most %d bits", mismatch.Type.Bits())
 	case reflect.Slice, reflect.Uint8:
 		want = "a base64-encoded string with padding"
+		if mismatch.Type == reflect.TypeFor[jsonOperations]() {
+			want = "an array"
+		}
 	}
 	return fmt.Errorf("%s must be %s", strings.Replace(mismatch.Field, ".payload", "", 1), want)
 }

@@ -103,6 +103,7 @@ type jsonClient struct {
 		Messages uint32 `json:"messages"`
 		End      bool   `json:"end"`
 	} `json:"stream"`
+	Update *jsonUpdate `json:"update"`
 }
 
 func clientFromJSON(raw []byte) (*clientv1.ClientMessage, error) {
@@ -158,6 +159,10 @@ func (j *jsonClient) proto() (*clientv1.ClientMessage, error) {
 	if j.Stream != nil {
 		bodies++
 		m.Body = &clientv1.ClientMessage_Stream{Stream: &clientv1.Stream{Messages: j.Stream.Messages, End: j.Stream.End}}
+	}
+	if j.Update != nil {
+		bodies++
+		m.Body = &clientv1.ClientMessage_Update{Update: j.Update.proto()}
 	}
 	if bodies > 1 {
 		return nil, malformedError("a single JSON object contains %d commands; send multiple commands as an array of objects", bodies)
@@ -217,6 +222,7 @@ type jsonServer struct {
 		Recoverable bool          `json:"recoverable"`
 		Position    *jsonPosition `json:"position"`
 		Recovered   bool          `json:"recovered"`
+		State       bool          `json:"state"`
 		Grant       string        `json:"grant"`
 	} `json:"subscribed"`
 	Unsubscribed *struct {
@@ -267,6 +273,8 @@ type jsonServer struct {
 		On     bool   `json:"on"`
 		Reason string `json:"reason"`
 	} `json:"degraded"`
+	State   *jsonState   `json:"state"`
+	Updated *jsonUpdated `json:"updated"`
 }
 
 func serverFromJSON(raw []byte) (*clientv1.ServerMessage, error) {
@@ -285,7 +293,7 @@ func serverFromJSON(raw []byte) (*clientv1.ServerMessage, error) {
 			Limits: c.Limits.proto()}}
 	case j.Subscribed != nil:
 		m.Body = &clientv1.ServerMessage_Subscribed{Subscribed: &clientv1.Subscribed{Channel: j.Subscribed.Channel,
-			Recoverable: j.Subscribed.Recoverable, Position: j.Subscribed.Position.proto(), Recovered: j.Subscribed.Recovered, Grant: j.Subscribed.Grant}}
+			Recoverable: j.Subscribed.Recoverable, Position: j.Subscribed.Position.proto(), Recovered: j.Subscribed.Recovered, State: j.Subscribed.State, Grant: j.Subscribed.Grant}}
 	case j.Unsubscribed != nil:
 		m.Body = &clientv1.ServerMessage_Unsubscribed{Unsubscribed: &clientv1.Unsubscribed{Channel: j.Unsubscribed.Channel, Error: j.Unsubscribed.Error.proto()}}
 	case j.Published != nil:
@@ -313,7 +321,7 @@ func serverFromJSON(raw []byte) (*clientv1.ServerMessage, error) {
 	return m, nil
 }
 
-// laterBody decodes the message types that were added in protocol version 1.1.
+// laterBody decodes the message types that were added after protocol version 1.0.
 func (j *jsonServer) laterBody(m *clientv1.ServerMessage) {
 	switch {
 	case j.Presence != nil:
@@ -337,6 +345,10 @@ func (j *jsonServer) laterBody(m *clientv1.ServerMessage) {
 		m.Body = &clientv1.ServerMessage_Leave{Leave: &clientv1.Leave{Channel: j.Leave.Channel, Member: j.Leave.Member.proto()}}
 	case j.Degraded != nil:
 		m.Body = &clientv1.ServerMessage_Degraded{Degraded: &clientv1.Degraded{On: j.Degraded.On, Reason: j.Degraded.Reason}}
+	case j.State != nil:
+		m.Body = &clientv1.ServerMessage_State{State: j.State.proto()}
+	case j.Updated != nil:
+		m.Body = &clientv1.ServerMessage_Updated{Updated: &clientv1.Updated{Position: j.Updated.Position.proto()}}
 	}
 }
 
@@ -437,6 +449,8 @@ func appendClientJSON(b []byte, m *clientv1.ClientMessage) []byte {
 		o.writeNumber("messages", uint64(body.Stream.Messages))
 		o.writeFlag("end", body.Stream.End)
 		b = append(o.b, '}')
+	case *clientv1.ClientMessage_Update:
+		b = appendUpdate(append(b, `"update":`...), body.Update)
 	}
 	return append(b, '}')
 }
@@ -468,6 +482,7 @@ func appendServerJSON(b []byte, m *clientv1.ServerMessage, asBytes bool) []byte 
 		o.writeFlag("recoverable", body.Subscribed.Recoverable)
 		o.writePosition("position", body.Subscribed.Position)
 		o.writeFlag("recovered", body.Subscribed.Recovered)
+		o.writeFlag("state", body.Subscribed.State)
 		o.writeText("grant", body.Subscribed.Grant)
 		b = append(o.b, '}')
 	case *clientv1.ServerMessage_Unsubscribed:
@@ -523,7 +538,7 @@ func appendServerJSON(b []byte, m *clientv1.ServerMessage, asBytes bool) []byte 
 	return append(b, '}')
 }
 
-// appendLater encodes the message types that were added in protocol version 1.1.
+// appendLater encodes the message types that were added after protocol version 1.0.
 func appendLater(b []byte, m *clientv1.ServerMessage, asBytes bool) []byte {
 	switch body := m.Body.(type) {
 	case *clientv1.ServerMessage_Presence:
@@ -552,6 +567,10 @@ func appendLater(b []byte, m *clientv1.ServerMessage, asBytes bool) []byte {
 		o.writeFlag("on", body.Degraded.On)
 		o.writeText("reason", body.Degraded.Reason)
 		return append(o.b, '}')
+	case *clientv1.ServerMessage_State:
+		return appendState(append(b, `"state":`...), body.State)
+	case *clientv1.ServerMessage_Updated:
+		return appendUpdated(append(b, `"updated":`...), body.Updated)
 	}
 	return b
 }
