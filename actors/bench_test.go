@@ -44,13 +44,13 @@ func (nullRecorder) HotEvicted(int)                                      {}
 
 // bench is a System whose clients discard all frames.
 type bench struct {
-	b      *testing.B
+	b      testing.TB
 	clock  *manualClock
 	system *System
 	conns  []*Conn
 }
 
-func newBench(b *testing.B, shards int) *bench {
+func newBench(b testing.TB, shards int) *bench {
 	s := &bench{b: b, clock: newManualClock()}
 	config := DefaultConfig()
 	config.Node, config.Shards, config.OutboxBytes, config.OutboxTotalBytes = "n1", shards, 1<<30, 1<<30

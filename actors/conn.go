@@ -72,7 +72,7 @@ type Conn struct {
 // topicSlot records a connection's position in a topic's subscriber list.
 type topicSlot struct {
 	topic *topic
-	index int32 // index in topic.shards[shard].conns, or notListed
+	index int32 // index in topic.shards.at(shard).conns, or notListed
 	// watching is the connection's 1-based index in shard.watchers[topic]. It is 0 if the
 	// connection does not receive the channel's presence events.
 	watching int32

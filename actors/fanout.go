@@ -45,7 +45,7 @@ const notListed = -1
 // time.
 func (s *shard) startDelivery(d *delivery) {
 	f := s.fanouts[d.topic]
-	if f == nil && len(d.topic.shards[s.number].conns) <= s.slice {
+	if f == nil && len(d.topic.shards.at(s.number).conns) <= s.slice {
 		<-s.credits
 		s.fanOut(d)
 		return
@@ -65,7 +65,7 @@ func (s *shard) serveSlice(f *fanout) {
 	if len(f.batch) == 0 {
 		f.batch, f.waiting = f.nextBatch()
 	}
-	conns := f.topic.shards[s.number].conns
+	conns := f.topic.shards.at(s.number).conns
 	from := f.next
 	f.next = min(from+int32(s.slice), int32(len(conns)))
 	for _, c := range conns[from:f.next] {
@@ -76,7 +76,7 @@ func (s *shard) serveSlice(f *fanout) {
 }
 
 func (s *shard) continueFanout(f *fanout) {
-	if int(f.next) == len(f.topic.shards[s.number].conns) {
+	if int(f.next) == len(f.topic.shards.at(s.number).conns) {
 		f.endRound()
 	}
 	switch {
@@ -157,7 +157,7 @@ func (f *fanout) addLateJoiner(c *Conn) {
 
 // listLateJoiner adds c, which joined during the fan-out, to the topic's subscriber list.
 func (f *fanout) listLateJoiner(c *Conn) {
-	here := &f.topic.shards[f.shard.number]
+	here := f.topic.shards.at(f.shard.number)
 	c.setSlotIndex(f.topic, int32(len(here.conns)))
 	here.conns = append(here.conns, c)
 }

@@ -95,7 +95,7 @@ func (m *hubModel) checkIndexes() {
 		}
 		for _, h := range conn.slots {
 			held[h.topic.key.channel] = true
-			if h.topic.shards[conn.shard.number].conns[h.index] != conn {
+			if h.topic.shards.at(conn.shard.number).conns[h.index] != conn {
 				m.t.Errorf("place %d in %s is another's", h.index, h.topic.key.channel)
 			}
 		}
@@ -104,10 +104,10 @@ func (m *hubModel) checkIndexes() {
 		m.t.Errorf("%d topics, want %d", got, len(held))
 	}
 	for key, topic := range m.w.system.topics.byKey {
-		refs, all := topic.refs, int32(0)
-		for i := range topic.shards {
-			refs -= len(topic.shards[i].conns)
-			all += topic.shards[i].live.Load()
+		refs, all := int(topic.refs), int32(0)
+		for i := range topic.shards.all() {
+			refs -= len(topic.shards.at(i).conns)
+			all += topic.shards.at(i).live.Load()
 		}
 		if refs != 0 || all != topic.wires[0].Load() {
 			m.t.Errorf("%v: %d references too many; %d live, %d by wire", key, refs, all, topic.wires[0].Load())
@@ -127,7 +127,7 @@ func TestJoinOfClosedConnection(t *testing.T) {
 	close(block)
 	w.settle()
 	topic := w.system.topics.find(channelKey{"acme", "news"})
-	if live, all := topic.shards[goes.conn.shard.number].live.Load(), topic.wires[0].Load(); live != 0 || all != 1 {
+	if live, all := topic.shards.at(goes.conn.shard.number).live.Load(), topic.wires[0].Load(); live != 0 || all != 1 {
 		t.Errorf("%d live on the shard, %d in all; want 0 and 1", live, all)
 	}
 }

@@ -123,7 +123,7 @@ func (s *System) Channels(tenant, pattern, after string, limit int) (found []Cha
 // subscriberCount returns the number of subscribed connections, including those that are
 // still receiving missed publications.
 func (t *topic) subscriberCount() (n int) {
-	for i := range t.shards {
+	for i := range int(t.shards.count) {
 		n += t.subscribersIn(i)
 	}
 	return n

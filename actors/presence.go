@@ -50,7 +50,7 @@ func (s *System) PresenceChanged(tenant, channel string, joined, left []*clientv
 			r.frames[i] = append(r.frames[i], s.encoder.Message(ports.WireAt(i), m))
 		}
 	}
-	for i := range t.shards {
+	for i := range s.shards {
 		if t.subscribersIn(i) > 0 {
 			s.shards[i].sendPresence(r)
 		}

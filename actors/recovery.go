@@ -223,7 +223,7 @@ type progress struct {
 // inFlight reports whether the shard may still receive history items up to the given serial
 // number.
 func (t *topic) inFlight(shard int, serial uint64) bool {
-	p := &t.progress[shard]
+	p := t.progress.at(shard)
 	return !t.tail.Load().IsSent(serial) || p.sent.Load() > p.done
 }
 
@@ -232,7 +232,7 @@ func (t *topic) inFlight(shard int, serial uint64) bool {
 // this shard, m is stored so that the shard does not send them again.
 func (s *shard) listWithMark(r *recovery, m recent.Mark) {
 	if r.topic.inFlight(s.number, m.Serial) || m.Seq > 0 || r.topic.isLatest() && r.topic.view.resyncing.Load() > 0 {
-		p := &r.topic.progress[s.number]
+		p := r.topic.progress.at(s.number)
 		if p.marks == nil {
 			p.marks = make(map[*Conn]recent.Mark)
 		}
@@ -246,7 +246,7 @@ func (s *shard) listWithMark(r *recovery, m recent.Mark) {
 // the channel. When the first newer item arrives, c's mark is no longer needed and is
 // removed.
 func (s *shard) alreadyReceived(c *Conn, t *topic, it *recent.Item) bool {
-	p := &t.progress[s.number]
+	p := t.progress.at(s.number)
 	m, marked := p.marks[c]
 	if !marked || m.Covers(it) {
 		return marked

@@ -192,7 +192,7 @@ func (s *shard) recoverPanic(ctx actor.Context) {
 
 func (s *shard) fanOut(d *delivery) {
 	t := tally{delivery: d}
-	for _, c := range d.topic.shards[s.number].conns {
+	for _, c := range d.topic.shards.at(s.number).conns {
 		s.deliverTo(&t, c)
 	}
 	s.finishDelivery(&t)
@@ -219,7 +219,7 @@ func (s *shard) finishDelivery(t *tally) {
 // markDone records that the shard has finished processing d's history item.
 func (s *shard) markDone(d *delivery) {
 	if d.item != nil {
-		d.topic.progress[s.number].done = d.item.Serial
+		d.topic.progress.at(s.number).done = d.item.Serial
 	}
 }
 
@@ -360,7 +360,7 @@ func (s *shard) removeSubscriber(c *Conn, i int) {
 	s.unwatchPresence(h)
 	h.topic.adjustCount(c, -1)
 	if h.topic.tail.Load() != nil {
-		h.topic.progress[s.number].removeMark(c)
+		h.topic.progress.at(s.number).removeMark(c)
 	}
 	end := len(c.slots) - 1
 	c.slots[i], c.slots[end] = c.slots[end], topicSlot{}

@@ -393,10 +393,10 @@ func (s *System) fanOut(d *delivery, m *clientv1.ServerMessage, slow SlowPolicy)
 // sendToShards sends d to each shard that has subscribers to d's topic.
 func (s *System) sendToShards(d *delivery) {
 	t := d.topic
-	for i := range t.shards {
-		if t.shards[i].live.Load() > 0 {
+	for i, here := range t.shards.all() {
+		if here.live.Load() > 0 {
 			if d.item != nil {
-				t.progress[i].sent.Store(d.item.Serial)
+				t.progress.at(i).sent.Store(d.item.Serial)
 			}
 			s.shards[i].deliver(d)
 		}

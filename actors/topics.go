@@ -17,7 +17,7 @@ type channelKey struct{ tenant, channel string }
 // topic is this node's entry for one channel. It lists the local subscribers by shard.
 type topic struct {
 	key    channelKey
-	shards []subscriberList // indexed by shard number; each shard owns its own conns list
+	shards perShard[subscriberList] // each shard owns its own conns list
 
 	// These fields are copied from the channel's rule. They are written while holding
 	// topics.mu and read by Deliver.
@@ -29,10 +29,9 @@ type topic struct {
 	// that the channel does not have history, finishSubscribe clears this field before the
 	// first subscriber joins.
 	tail atomic.Pointer[recent.Tail]
-	// progress records how far each shard has processed the channel's publications, indexed
-	// by shard number. For a channel with history, it is allocated before the first
-	// subscriber joins.
-	progress []progress
+	// progress records how far each shard has processed the channel's publications. For a
+	// channel with history, it is allocated before the first subscriber joins.
+	progress *perShard[progress]
 
 	view  *view                    // nil for the channel's main topic
 	views atomic.Pointer[[]*topic] // the channel's additional topics (see view); set only on the main topic; written under topics.mu
@@ -44,11 +43,10 @@ type topic struct {
 	rate recent.RateCounter
 
 	// Guarded by topics.mu.
-	refs      int  // number of connections that have acquired the topic
-	ready     bool // the NATS server has registered the subscription
-	waiters   []waiter
-	queued    bool   // the topic is in the linger queue
+	refs      int32  // number of connections that have acquired the topic
 	idleSince uint32 // value of System.millis when the last subscriber left
+	ready     bool   // the NATS server has registered the subscription
+	queued    bool   // the topic is in the linger queue
 }
 
 // subscriberList holds a topic's subscribers in one shard. The "live" field is len(conns)
@@ -67,16 +65,25 @@ type subscriberList struct {
 // would receive a publication that was queued after its join. However, Deliver could skip
 // the shard for the next publication, because the join might not have been processed yet.
 func (t *topic) adjustCount(c *Conn, by int32) {
-	t.shards[c.shard.number].live.Add(by)
+	t.shards.at(c.shard.number).live.Add(by)
 	t.wires[c.wire.Index()].Add(by)
 	if by < 0 && t.view != nil {
 		c.system.topics.releaseView(t)
 	}
 }
 
+// liveIn returns the number of t's subscribers in a shard, including those that are still
+// joining.
+func (t *topic) liveIn(shard int) int {
+	if here := t.shards.find(shard); here != nil {
+		return int(here.live.Load())
+	}
+	return 0
+}
+
 // add appends c to its shard's subscriber list. Only the shard actor calls it.
 func (t *topic) add(c *Conn) {
-	here := &t.shards[c.shard.number]
+	here := t.shards.at(c.shard.number)
 	c.slots = append(c.slots, topicSlot{topic: t, index: int32(len(here.conns))})
 	here.conns = append(here.conns, c)
 }
@@ -84,7 +91,7 @@ func (t *topic) add(c *Conn) {
 // remove removes the subscriber at index from a shard's list and moves the last subscriber
 // into its place. Only the shard actor calls it.
 func (t *topic) remove(shard int, index int32) {
-	here := &t.shards[shard]
+	here := t.shards.at(shard)
 	last := int32(len(here.conns) - 1)
 	if index != last { // the last entry may be a duplicate; see fanout.remove
 		t.copyEntry(shard, last, index)
@@ -96,7 +103,7 @@ func (t *topic) remove(shard int, index int32) {
 // copyEntry copies a subscriber from one index of the shard's list to another and updates
 // the subscriber's slot.
 func (t *topic) copyEntry(shard int, from, to int32) {
-	here := &t.shards[shard]
+	here := t.shards.at(shard)
 	moved := here.conns[from]
 	here.conns[to] = moved
 	moved.setSlotIndex(t, to)
@@ -120,6 +127,7 @@ type topics struct {
 
 	mu        sync.RWMutex
 	byKey     map[channelKey]*topic // guarded by mu
+	waiters   map[*topic][]waiter   // guarded by mu; has entries only for topics that are not ready; nil if empty
 	lingering lingerQueue           // guarded by mu
 }
 
@@ -140,7 +148,7 @@ func (ts *topics) acquire(key channelKey, c *Conn, e session.Acquire) (t *topic,
 	t.refs++
 	ready := t.ready
 	if !ready {
-		t.waiters = append(t.waiters, waiter{c, e})
+		ts.setWaiters(t, append(ts.waiters[t], waiter{c, e}))
 	}
 	ts.mu.Unlock()
 	if ready {
@@ -149,9 +157,25 @@ func (ts *topics) acquire(key channelKey, c *Conn, e session.Acquire) (t *topic,
 	return t, fresh
 }
 
+// setWaiters replaces the list of connections that are waiting for t. It discards an empty
+// table, because a map does not shrink after a surge of subscriptions. The caller must hold
+// ts.mu.
+func (ts *topics) setWaiters(t *topic, waiters []waiter) {
+	if len(waiters) == 0 {
+		if delete(ts.waiters, t); len(ts.waiters) == 0 {
+			ts.waiters = nil
+		}
+		return
+	}
+	if ts.waiters == nil {
+		ts.waiters = make(map[*topic][]waiter)
+	}
+	ts.waiters[t] = waiters
+}
+
 // create adds a topic to the table. The caller must hold ts.mu.
 func (ts *topics) create(key channelKey) *topic {
-	t := &topic{key: key, shards: make([]subscriberList, ts.config.Shards)}
+	t := &topic{key: key, shards: perShard[subscriberList]{count: int32(ts.config.Shards)}}
 	t.applyRule(ts.config)
 	t.tail.Store(recent.NewTail(key.channel, ts.config.tailLimits()))
 	ts.byKey[key] = t
@@ -173,15 +197,15 @@ func (ts *topics) subscribe(t *topic) {
 func (ts *topics) finishSubscribe(t *topic, p *clientv1.Position, err error) {
 	if tail := t.tail.Load(); err == nil && p != nil {
 		tail.SetStart(p)
-		t.progress = make([]progress, len(t.shards))
+		t.progress = &perShard[progress]{count: t.shards.count}
 		defer ts.hot.Update(tail, false, 0) // the channel's hot buffer may have shrunk
 	} else {
 		t.tail.Store(nil)
 		ts.hot.Remove(tail)
 	}
 	ts.mu.Lock()
-	waiters := t.waiters
-	t.waiters = nil
+	waiters := ts.waiters[t]
+	ts.setWaiters(t, nil)
 	t.ready = err == nil
 	unwanted := t.ready && t.refs == 0
 	if err != nil || unwanted {
@@ -209,7 +233,7 @@ func (ts *topics) unsubscribe(t *topic) {
 // subscription is still pending, finishSubscribe ends it later.
 func (ts *topics) release(t *topic, c *Conn, now uint32) {
 	ts.mu.Lock()
-	t.waiters = slices.DeleteFunc(t.waiters, func(w waiter) bool { return w.conn == c })
+	ts.setWaiters(t, slices.DeleteFunc(ts.waiters[t], func(w waiter) bool { return w.conn == c }))
 	t.refs--
 	var gone []*topic
 	switch {

@@ -63,10 +63,10 @@ func (ts *topics) acquireView(t *topic, selection session.Selection, now uint32)
 	if len(views) == maxViews {
 		return nil, errTooManyViews
 	}
-	v := &topic{key: t.key, refs: 1, shards: make([]subscriberList, len(t.shards)), view: &view{main: t, selection: selection, lastSent: now}}
+	v := &topic{key: t.key, refs: 1, shards: perShard[subscriberList]{count: t.shards.count}, view: &view{main: t, selection: selection, lastSent: now}}
 	if tail != nil {
 		v.tail.Store(tail)
-		v.progress = make([]progress, len(t.shards))
+		v.progress = &perShard[progress]{count: t.shards.count}
 	}
 	views = append(slices.Clip(views), v) // copy the slice, because Deliver may be reading it
 	t.views.Store(&views)
@@ -124,9 +124,9 @@ func (t *topic) usesWire(i int, views []*topic) bool {
 // subscribersIn returns the number of the channel's subscribers in a shard, including the
 // subscribers of its views.
 func (t *topic) subscribersIn(shard int) int {
-	n := int(t.shards[shard].live.Load())
+	n := t.liveIn(shard)
 	for _, v := range t.viewList() {
-		n += int(v.shards[shard].live.Load())
+		n += v.liveIn(shard)
 	}
 	return n
 }
@@ -334,7 +334,7 @@ func (s *shard) handleResync(m resyncResult) {
 		s.send(m) // retry after the current fan-out has finished, to keep the publications in order
 		return
 	}
-	if m.topic.progress[s.number].sent.Load() <= m.item.Serial {
+	if m.topic.progress.at(s.number).sent.Load() <= m.item.Serial {
 		s.fanOut(m.delivery)
 	}
 	m.topic.view.resyncing.Add(-1)
