@@ -29,6 +29,7 @@ type Lane struct {
 	linger     time.Duration
 	wait       time.Duration // timeout for subscribing; normally interestWait
 	now        func() time.Time
+	start      time.Time
 	count      *InterestCount  // shared by all lanes of the fabric
 	In         chan *nats.Msg  // never closed; a nil message stops dispatchLoop
 	kick       chan struct{}   // wakes InterestLoop; capacity 1, never closed
@@ -86,16 +87,31 @@ type HistoryChannel interface {
 }
 
 // An interest is a reference-counted NATS subscription. Except for interest.sub, all fields
-// are guarded by Lane.mu.
+// are guarded by Lane.mu. A node has one interest per channel, so the struct is kept within
+// 64 bytes.
 type interest struct {
 	subject   string
 	channel   HistoryChannel     // nil if history is not enabled for the channel
 	sub       *nats.Subscription // owned by InterestLoop
-	refs      int
-	live      bool // true once the server has confirmed the subscription
-	queued    bool // true if the subscription has an entry in Lane.idle
-	idleSince time.Time
-	waiting   []func(error) // callbacks waiting for the server to confirm the subscription
+	refs      int32
+	live      bool           // true once the server has confirmed the subscription
+	queued    bool           // true if the subscription has an entry in Lane.idle
+	idleSince time.Duration  // when the last subscriber left, relative to Lane.start
+	waiting   *[]func(error) // callbacks waiting for the server to confirm the subscription; nil if there are none
+}
+
+// addWaiting queues a callback until the server confirms or rejects the subscription.
+func (it *interest) addWaiting(ready func(error)) {
+	all := append(it.takeWaiting(), ready)
+	it.waiting = &all
+}
+
+// takeWaiting removes and returns the queued callbacks.
+func (it *interest) takeWaiting() (all []func(error)) {
+	if it.waiting != nil {
+		all, it.waiting = *it.waiting, nil
+	}
+	return all
 }
 
 // An idleEntry schedules an unused NATS subscription for removal.
@@ -136,6 +152,7 @@ func NewLane(ctx context.Context, cfg LaneConfig, l *Link, count *InterestCount)
 		linger:    cfg.Linger,
 		wait:      cmp.Or(cfg.Wait, interestWait),
 		now:       cfg.Now,
+		start:     cfg.Now(),
 		count:     count,
 		In:        make(chan *nats.Msg, cfg.Pending),
 		kick:      make(chan struct{}, 1),
@@ -195,7 +212,7 @@ func (n *Lane) addSubscriber(subject string, c HistoryChannel, ready func(error)
 	if it.live {
 		return true, nil
 	}
-	it.waiting = append(it.waiting, ready)
+	it.addWaiting(ready)
 	return false, nil
 }
 
@@ -220,12 +237,13 @@ func (n *Lane) Unsubscribe(subject string) {
 	if it.refs > 0 {
 		return
 	}
-	it.idleSince = n.now()
+	now := n.now()
+	it.idleSince = now.Sub(n.start)
 	if it.queued {
 		return // the existing entry is rescheduled when it expires
 	}
 	it.queued = true
-	n.idle = append(n.idle, idleEntry{it, it.idleSince.Add(n.linger)})
+	n.idle = append(n.idle, idleEntry{it, now.Add(n.linger)})
 	if len(n.idle) == 1 {
 		n.wake()
 	}
@@ -351,8 +369,8 @@ func (n *Lane) subscribeInterest(it *interest) (err error) {
 func (n *Lane) markLive(sent []*interest) {
 	for _, it := range sent {
 		n.mu.Lock()
-		waiting := it.waiting
-		it.live, it.waiting = true, nil
+		waiting := it.takeWaiting()
+		it.live = true
 		n.mu.Unlock()
 		for _, ready := range waiting {
 			ready(nil)
@@ -367,8 +385,8 @@ func (n *Lane) rejectInterest(it *interest, why *status.Error) {
 		_ = it.sub.Unsubscribe()
 	}
 	n.mu.Lock()
-	waiting := it.waiting
-	it.waiting, it.refs = nil, 0
+	waiting := it.takeWaiting()
+	it.refs = 0
 	n.removeInterest(it)
 	n.mu.Unlock()
 	for _, ready := range waiting {
@@ -382,8 +400,7 @@ func (n *Lane) rejectAll() {
 	n.closed = true
 	var waiting []func(error)
 	for _, it := range n.interests {
-		waiting = append(waiting, it.waiting...)
-		it.waiting = nil
+		waiting = append(waiting, it.takeWaiting()...)
 	}
 	n.mu.Unlock()
 	for _, ready := range waiting {
@@ -427,7 +444,7 @@ func (n *Lane) removeIfIdle(it *interest, now time.Time) bool {
 	if it.refs > 0 || n.interests[it.subject] != it {
 		return false
 	}
-	due := it.idleSince.Add(n.linger)
+	due := n.start.Add(it.idleSince + n.linger)
 	if due.After(now) || !it.live {
 		// The subscription was used again in the meantime, or the server has not confirmed
 		// it yet.
