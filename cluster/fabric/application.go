@@ -42,7 +42,7 @@ func (f *Fabric) Publish(tenant, key string, p *clientv1.Publication, done func(
 		}
 		return
 	}
-	o.Subject = f.subjects.Pub + tenant + "." + channel
+	o.Subject = f.subjects.Pub + tenant + "." + names.Subject(channel)
 	if key != "" {
 		o.AddHeader(jetstream.MsgIDHeader, keyID(tenant, channel, key))
 		o.Data = bytes.Clone(o.Data) // copied because the message may be resent later
@@ -58,10 +58,11 @@ func (f *Fabric) Publish(tenant, key string, p *clientv1.Publication, done func(
 // whenever it is unambiguous. During an upgrade, old and new nodes then produce the same
 // ID, so a retry is stored only once. A key such as "17.paid" is ambiguous, because its
 // first token could be part of the channel name. Such a key is separated from the channel
-// name by a space, which is not valid in keys or channel names.
+// name by a space, which is not valid in keys or subjects. The space is also used for every
+// channel name that the release does not accept.
 func keyID(tenant, channel, key string) string {
-	if first, _, dotted := strings.Cut(key, "."); dotted && names.IsToken(first) {
-		return tenant + "." + channel + " " + key
+	if first, _, dotted := strings.Cut(key, "."); dotted && names.IsToken(first) || names.CheckDotted(channel) != nil {
+		return tenant + "." + names.Subject(channel) + " " + key
 	}
 	return dottedKeyID(tenant, channel, key)
 }

@@ -345,7 +345,7 @@ func (f *Fabric) Unsubscribe(tenant, channel string) {
 		return
 	}
 	if f.history.Find(channel) != nil {
-		subject = f.subjects.Live + tenant + "." + channel
+		subject = f.subjects.Live + tenant + "." + names.Subject(channel)
 	}
 	f.lanes.Of(subject).Unsubscribe(subject)
 }
@@ -373,7 +373,7 @@ func (f *Fabric) PublishChannel(tenant string, p *clientv1.Publication, done fun
 		done(status.OrNil(f.publisher.Push(o)))
 		return
 	}
-	o.Subject = f.subjects.Pub + tenant + "." + p.Channel
+	o.Subject = f.subjects.Pub + tenant + "." + names.Subject(p.Channel)
 	f.historyClient.publish(s, o, done)
 }
 
@@ -393,7 +393,7 @@ func (f *Fabric) buildPublication(tenant string, p *clientv1.Publication) (bus.O
 // in NATS headers. It copies the data. The done callback is called once, with nil or a
 // *status.Error, and must not block. The error has code 503 if no backend is subscribed.
 func (f *Fabric) PublishApp(tenant string, p *clientv1.Publication, session string, done func(error)) {
-	subject, bad := bus.JoinSubject(f.subjects.In, tenant, p.Channel, names.CheckChannel)
+	subject, bad := bus.ChannelSubject(f.subjects.In, tenant, p.Channel)
 	from := p.Sender
 	if bad == nil {
 		bad = bus.CheckSender(from.GetUser(), session)

@@ -7,7 +7,6 @@ import (
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"
-	"hawser/proto/names"
 )
 
 // Fetch reads a channel's publications after the position "since", in order. The result
@@ -29,7 +28,7 @@ import (
 // Errors are of type *status.Error. The code is 503 if the stream is not responding or too
 // many calls are pending. In both cases, the call can be retried.
 func (f *Fabric) Fetch(tenant, channel string, since *clientv1.Position, done func(pubs []*clientv1.Publication, recovered bool, err error)) {
-	if _, bad := bus.JoinSubject(f.subjects.Live, tenant, channel, names.CheckChannel); bad != nil {
+	if _, bad := bus.ChannelSubject(f.subjects.Live, tenant, channel); bad != nil {
 		done(nil, false, bad)
 		return
 	}
@@ -62,7 +61,7 @@ func (f *Fabric) Fetch(tenant, channel string, since *clientv1.Position, done fu
 // if the stream is not responding or too many calls are pending.
 func (f *Fabric) History(tenant string, q *clientv1.GetHistory, done func(h *clientv1.History, err error)) {
 	channel := q.GetChannel()
-	subject, bad := bus.JoinSubject(f.subjects.Pub, tenant, channel, names.CheckChannel)
+	subject, bad := bus.ChannelSubject(f.subjects.Pub, tenant, channel)
 	if bad != nil {
 		done(nil, bad)
 		return
@@ -80,7 +79,7 @@ func (f *Fabric) History(tenant string, q *clientv1.GetHistory, done func(h *cli
 // Errors are of type *status.Error, with code 404 for a channel without history and code
 // 503 if the stream is not responding.
 func (f *Fabric) Retained(ctx context.Context, tenant, channel string) (history.Retained, error) {
-	subject, bad := bus.JoinSubject(f.subjects.Pub, tenant, channel, names.CheckChannel)
+	subject, bad := bus.ChannelSubject(f.subjects.Pub, tenant, channel)
 	if bad != nil {
 		return history.Retained{}, bad
 	}
@@ -96,7 +95,7 @@ func (f *Fabric) Retained(ctx context.Context, tenant, channel string) (history.
 // idempotency key equals id. It returns the zero value if there is no match. Like Retained,
 // it blocks, and it returns the same errors.
 func (f *Fabric) FindPublication(ctx context.Context, tenant, channel string, seq uint64, id string) (history.StoredPublication, error) {
-	subject, bad := bus.JoinSubject(f.subjects.Pub, tenant, channel, names.CheckChannel)
+	subject, bad := bus.ChannelSubject(f.subjects.Pub, tenant, channel)
 	if bad != nil {
 		return history.StoredPublication{}, bad
 	}

@@ -9,6 +9,7 @@ import (
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/names"
 )
 
 // historyClient is the part of a Fabric that publishes and subscribes to channels with
@@ -74,9 +75,9 @@ func (h *historyClient) handleEpochChange(s *history.Stream) {
 
 // newChannel returns the initial state for a channel stored in s.
 func (h *historyClient) newChannel(s *history.Stream, tenant, name string) *channel {
-	subject := h.fabric.subjects.Live + tenant + "." + name
+	subject := h.fabric.subjects.Live + tenant + "." + names.Subject(name)
 	return &channel{
-		subject: subject, storedSubject: h.fabric.subjects.Pub + tenant + "." + name,
+		subject: subject, storedSubject: h.fabric.subjects.Pub + tenant + "." + names.Subject(name),
 		tenant: tenant, name: name, stream: s, tracker: h.trackers[h.fabric.lanes.IndexOf(subject)],
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/names"
 )
 
 // A Manual drives a Fabric step by step, without NATS, goroutines or a real clock. It runs
@@ -94,7 +95,7 @@ func (m *Manual) Deliver(tenant, channel string, data []byte) {
 func (m *Manual) DeliverStored(tenant, channel string, s *streams.Message) {
 	m.lane.RunPosts()
 	l, p := m.fabric.historyClient.trackers[0], *s
-	if c := l.channels[m.fabric.subjects.Live+tenant+"."+channel]; c != nil {
+	if c := l.channels[m.fabric.subjects.Live+tenant+"."+names.Subject(channel)]; c != nil {
 		l.handleMessage(c, &p)
 	}
 }

@@ -52,7 +52,7 @@ func (p *Publisher) Publish(tenant, channel string, data []byte) error {
 // ctx is done first, the publication may or may not have been stored. Errors from the
 // stream are of type *status.Error.
 func (p *Publisher) Store(ctx context.Context, tenant, channel string, data []byte) error {
-	subject, bad := bus.JoinSubject(p.subjects.Pub, tenant, channel, names.CheckChannel)
+	subject, bad := bus.ChannelSubject(p.subjects.Pub, tenant, channel)
 	if bad != nil {
 		return bad
 	}

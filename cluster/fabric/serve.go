@@ -62,8 +62,9 @@ func (f *Fabric) serveLoop(prefix string, in <-chan *nats.Msg, fn func(tenant, c
 		if m == nil {
 			return
 		}
-		tenant, channel, _ := strings.Cut(strings.TrimPrefix(m.Subject, prefix), ".")
-		if names.CheckTenant(tenant) != nil || names.CheckChannel(channel) != nil || !bus.IsInbox(m.Reply) {
+		tenant, tokens, _ := strings.Cut(strings.TrimPrefix(m.Subject, prefix), ".")
+		channel, err := names.ParseSubject(tokens)
+		if names.CheckTenant(tenant) != nil || err != nil || !bus.IsInbox(m.Reply) {
 			f.foreign.Add(1)
 			continue
 		}

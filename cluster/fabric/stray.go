@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"hawser/cluster/fabric/internal/bus"
+	"hawser/proto/names"
 	"hawser/proto/support/ticks"
 )
 
@@ -168,14 +169,14 @@ func (f *Fabric) forwardStray(m *nats.Msg) {
 		f.limitedLog.Error("publication lost because nodes disagree on whether history is enabled for its channel; use the same channel rules on all nodes", "tenant", tenant, "channel", channel)
 		return
 	}
-	o := bus.Outgoing{Subject: f.subjects.Fire + tenant + "." + channel, Data: m.Data, Header: nats.Header{headerForwarded: {"1"}}}
+	o := bus.Outgoing{Subject: f.subjects.Fire + tenant + "." + names.Subject(channel), Data: m.Data, Header: nats.Header{headerForwarded: {"1"}}}
 	for name, values := range m.Header {
 		o.Header[name] = values
 	}
 	answer := ackNotStored
 	switch {
 	case stored:
-		o.Subject, answer = f.subjects.Pub+tenant+"."+channel, ""
+		o.Subject, answer = f.subjects.Pub+tenant+"."+names.Subject(channel), ""
 		if bus.IsInbox(m.Reply) {
 			o.Reply = m.Reply
 		}

@@ -10,6 +10,7 @@ import (
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/names"
 )
 
 const (
@@ -39,7 +40,7 @@ func (f *Fabric) Watch(ctx context.Context, tenant, channel string, show func(Wa
 		return bad
 	}
 	if f.history.Find(channel) != nil {
-		subject = f.subjects.Live + tenant + "." + channel
+		subject = f.subjects.Live + tenant + "." + names.Subject(channel)
 	}
 	in := make(chan *nats.Msg, maxWatched)
 	sub, err := f.control.Connection.ChanSubscribe(subject, in)

@@ -186,7 +186,7 @@ func (o object) readPermissions(c *claims, name string) error {
 	// An invalid pattern is dropped, but the token remains valid so that the user can still
 	// connect.
 	isInvalid := func(pattern string) bool {
-		err := names.CheckPattern(pattern)
+		err := names.CheckGrant(pattern, c.user)
 		c.ignored = cmp.Or(c.ignored, err)
 		return err != nil
 	}

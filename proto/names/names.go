@@ -1,7 +1,3 @@
-// Package names validates and matches the names of tenants, channels, methods and users.
-// Tenant, channel and method names are used directly as NATS subject tokens. They therefore
-// cannot contain wildcards, spaces, control characters or empty tokens, which have special
-// meaning in NATS or in logs.
 package names
 
 import (
@@ -16,10 +12,12 @@ import (
 // subscriptions and of indexing the session journal.
 const (
 	MaxTenantBytes   = 64
-	MaxChannelBytes  = 200
-	MaxChannelTokens = 12
+	MaxChannelBytes  = 255
+	MaxChannelTokens = 12 // segments of a method name; channel names have no such limit
 	MaxMethodBytes   = 128
 	MaxUserBytes     = 255 // maximum length of the "sub" claim (OpenID Connect Core 1.0 §2)
+
+	maxDottedBytes = 200
 )
 
 // Reserved is a name that tenants cannot use, because /ws/health is the health endpoint.
@@ -40,10 +38,10 @@ func CheckTenant(s string) error {
 	return nil
 }
 
-// CheckChannel returns an error if s is not a valid channel name. A channel name consists
-// of 1 to 12 dot-separated segments that contain only the characters [A-Za-z0-9_-].
-func CheckChannel(s string) error {
-	return checkDotted("channel", s, MaxChannelBytes, 1)
+// CheckDotted returns an error unless s consists of 1 to 12 dot-separated segments that
+// contain only the characters [A-Za-z0-9_-]. Such a name is a valid NATS subject.
+func CheckDotted(s string) error {
+	return checkDotted("name", s, maxDottedBytes, 1)
 }
 
 // CheckMethod returns an error if s is not a valid RPC method name. A method name has the
@@ -138,80 +136,25 @@ func IsToken(s string) bool {
 	return len(s) > 0
 }
 
-// Clip truncates s to 40 bytes, so that untrusted input cannot inflate logs and error
-// messages.
+// Clip truncates s to at most 40 bytes, so that untrusted input cannot inflate logs and
+// error messages.
 func Clip(s string) string {
 	const most = 40 // bytes
-	if len(s) > most {
-		return s[:most] + "…"
+	if len(s) <= most {
+		return s
 	}
-	return s
+	end := most
+	for end > most-utf8.UTFMax && !utf8.RuneStart(s[end]) {
+		end--
+	}
+	return s[:end] + "…"
 }
 
-// Match reports whether name matches pattern. As in NATS, segments are separated by dots,
-// "*" matches exactly one segment, and a final ">" matches one or more segments.
-func Match(pattern, name string) bool {
-	for {
-		p, restP, moreP := strings.Cut(pattern, ".")
-		if p == ">" && !moreP {
-			return name != ""
-		}
-		n, restN, moreN := strings.Cut(name, ".")
-		if p != n && (p != "*" || n == "") {
-			return false
-		}
-		if moreP != moreN {
-			return false
-		}
-		if !moreP {
-			return true
-		}
-		pattern, name = restP, restN
-	}
-}
-
-// Overlap reports whether any channel matches both patterns.
-func Overlap(a, b string) bool {
-	for {
-		tokenA, restA, moreA := strings.Cut(a, ".")
-		tokenB, restB, moreB := strings.Cut(b, ".")
-		if tokenA == ">" || tokenB == ">" {
-			return true
-		}
-		if tokenA != tokenB && tokenA != "*" && tokenB != "*" || moreA != moreB {
-			return false
-		}
-		if !moreA {
-			return true
-		}
-		a, b = restA, restB
-	}
-}
-
-// Covers reports whether pattern a matches every channel that pattern b matches.
-func Covers(a, b string) bool { return coversWithSeparator(a, b, ".") }
-
-func coversWithSeparator(a, b, between string) bool {
-	for {
-		tokenA, restA, moreA := strings.Cut(a, between)
-		tokenB, restB, moreB := strings.Cut(b, between)
-		if tokenA == ">" {
-			return true
-		}
-		if tokenB == ">" || tokenA != tokenB && tokenA != "*" || moreA != moreB {
-			return false
-		}
-		if !moreA {
-			return true
-		}
-		a, b = restA, restB
-	}
-}
-
-// CheckPattern returns an error if s is not a valid pattern for Match.
-func CheckPattern(s string) error {
-	if len(s) == 0 || len(s) > MaxChannelBytes {
-		return fmt.Errorf("pattern is %d bytes long: must be between 1 and %d", len(s), MaxChannelBytes)
+// CheckMethodPattern returns an error if s is not a valid pattern for RPC methods. Unlike a
+// channel pattern, it can contain wildcards only as whole segments.
+func CheckMethodPattern(s string) error {
+	if len(s) == 0 || len(s) > maxDottedBytes {
+		return fmt.Errorf("pattern is %d bytes long: must be between 1 and %d", len(s), maxDottedBytes)
 	}
 	tokens := strings.Split(s, ".")
 	for i, token := range tokens {

@@ -1,10 +1,8 @@
 package names
 
 import (
-	"math/rand/v2"
 	"strings"
 	"testing"
-	"time"
 	"unicode/utf8"
 )
 
@@ -20,20 +18,6 @@ func TestCheckTenant(t *testing.T) {
 	}
 	for _, s := range append(bad, "a.b", Reserved, strings.Repeat("x", MaxTenantBytes+1)) {
 		if CheckTenant(s) == nil {
-			t.Errorf("%q: want it refused", s)
-		}
-	}
-}
-
-func TestCheckChannel(t *testing.T) {
-	twelve := strings.Repeat("t.", MaxChannelTokens-1) + "t"
-	for _, good := range []string{"a", "news.sport", "a.b.c", "-._", twelve, strings.Repeat("x", MaxChannelBytes)} {
-		if err := CheckChannel(good); err != nil {
-			t.Errorf("%q: %v, want it good", good, err)
-		}
-	}
-	for _, s := range append(bad, twelve+".t", strings.Repeat("x", MaxChannelBytes+1), "....") {
-		if CheckChannel(s) == nil {
 			t.Errorf("%q: want it refused", s)
 		}
 	}
@@ -101,8 +85,11 @@ func TestMatch(t *testing.T) {
 		{"news", []string{"news"}, []string{"", "new", "newsx", "news.sport", "News"}},
 		{"*", []string{"a", "news"}, []string{"", "a.b"}},
 		{">", []string{"a", "a.b", "a.b.c"}, []string{""}},
-		{"room.*", []string{"room.1"}, []string{"room", "room.", "room.1.x", "rooms.1"}},
+		{"room.*", []string{"room.1", "room."}, []string{"room", "room.1.x", "rooms.1"}},
 		{"room.>", []string{"room.1", "room.1.x"}, []string{"room", "rooms.1"}},
+		{"private-*", []string{"private-", "private-1", "private-App.Models.User.17"}, []string{"private", "private.1", "a.private-1"}},
+		{"*.chat:*", []string{"a.chat:1", "a.chat:1.2"}, []string{"chat:1", "a.b.chat:1"}},
+		{"user:{user}", []string{"user:ann", "user:a.b"}, []string{"user:", "users:ann"}},
 		{"*.b.*", []string{"a.b.c"}, []string{"a.b", "a.c.b", "a.b.c.d"}},
 		{"a.*.>", []string{"a.b.c", "a.b.c.d"}, []string{"a.b", "a"}},
 	} {
@@ -119,46 +106,14 @@ func TestMatch(t *testing.T) {
 	}
 }
 
-// TestMatchModel compares Match with a simple token-by-token implementation.
-func TestMatchModel(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	r := rand.New(rand.NewPCG(seed, 0))
-	draw := func(alphabet []string) string {
-		tokens := make([]string, 1+r.IntN(4))
-		for i := range tokens {
-			tokens[i] = alphabet[r.IntN(len(alphabet))]
-		}
-		return strings.Join(tokens, ".")
-	}
-	for range 20_000 {
-		pattern, name := draw([]string{"a", "b", "*", ">"}), draw([]string{"a", "b"})
-		if CheckPattern(pattern) != nil {
-			continue
-		}
-		if got, want := Match(pattern, name), matches(strings.Split(pattern, "."), strings.Split(name, ".")); got != want {
-			t.Fatalf("seed %d: Match(%q, %q): got %v, want %v", seed, pattern, name, got, want)
-		}
-	}
-}
-
-func matches(pattern, name []string) bool {
-	switch {
-	case len(pattern) == 0 || len(name) == 0:
-		return len(pattern) == len(name)
-	case pattern[0] == ">":
-		return true
-	}
-	return (pattern[0] == "*" || pattern[0] == name[0]) && matches(pattern[1:], name[1:])
-}
-
-func TestCheckPattern(t *testing.T) {
-	for _, good := range []string{"a", "*", ">", "a.*", "a.>", "*.*.>", strings.Repeat("x", MaxChannelBytes)} {
-		if err := CheckPattern(good); err != nil {
+func TestCheckMethodPattern(t *testing.T) {
+	for _, good := range []string{"a", "*", ">", "a.*", "a.>", "*.*.>", strings.Repeat("x", maxDottedBytes)} {
+		if err := CheckMethodPattern(good); err != nil {
 			t.Errorf("%q: %v, want it good", good, err)
 		}
 	}
 	for _, s := range []string{"", ".", "a.", ">.a", "a*", "*a", "a>", "a b", "a..b", "ü", strings.Repeat("x", MaxChannelBytes+1)} {
-		if CheckPattern(s) == nil {
+		if CheckMethodPattern(s) == nil {
 			t.Errorf("%q: want it refused", s)
 		}
 	}
@@ -175,8 +130,7 @@ func TestErrorsClip(t *testing.T) {
 	}
 }
 
-// FuzzNames verifies that each token of a valid name is a single literal NATS subject
-// token.
+// FuzzNames verifies that every valid name can be used in a literal NATS subject.
 func FuzzNames(f *testing.F) {
 	for _, s := range append(bad, "news.sport", "svc.op", "ann@example.org") {
 		f.Add(s)
@@ -185,10 +139,8 @@ func FuzzNames(f *testing.F) {
 		if CheckTenant(s) == nil && !isSubject(s, 1) {
 			t.Errorf("tenant %q is not one token", s)
 		}
-		if CheckChannel(s) == nil && !isSubject(s, MaxChannelTokens) {
-			t.Errorf("channel %q is no subject", s)
-		}
-		if CheckMethod(s) == nil && CheckChannel(s) != nil {
+		checkChannelSubject(t, s)
+		if CheckMethod(s) == nil && !isSubject(s, MaxChannelTokens) {
 			t.Errorf("method %q is no subject", s)
 		}
 		if CheckChannel(s) == nil && (CheckPattern(s) != nil || !Match(s, s)) {

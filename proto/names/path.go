@@ -9,9 +9,9 @@ import (
 // tenant name.
 const MaxPathBytes = 512
 
-// MatchPath is like Match, but for a slash-separated path without a leading slash. A path
-// with an empty, "." or ".." segment never matches, because a proxy may normalize it to a
-// different path.
+// MatchPath matches a slash-separated path without a leading slash. In the pattern, "*"
+// matches one segment, and a final ">" matches all remaining segments. A path with an empty,
+// "." or ".." segment never matches, because a proxy may normalize it to a different path.
 func MatchPath(pattern, path string) bool {
 	parts, wanted := strings.Split(path, "/"), strings.Split(pattern, "/")
 	for _, part := range parts {
@@ -31,7 +31,22 @@ func MatchPath(pattern, path string) bool {
 }
 
 // CoversPath reports whether pattern a matches every path that pattern b matches.
-func CoversPath(a, b string) bool { return coversWithSeparator(a, b, "/") }
+func CoversPath(a, b string) bool {
+	for {
+		partA, restA, moreA := strings.Cut(a, "/")
+		partB, restB, moreB := strings.Cut(b, "/")
+		if partA == ">" {
+			return true
+		}
+		if partB == ">" || partA != partB && partA != "*" || moreA != moreB {
+			return false
+		}
+		if !moreA {
+			return true
+		}
+		a, b = restA, restB
+	}
+}
 
 // CheckPathPattern returns an error if s is not a valid pattern for MatchPath.
 func CheckPathPattern(s string) error {

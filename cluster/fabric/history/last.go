@@ -9,9 +9,10 @@ import (
 
 // Limits for looking up the last message of channels.
 const (
-	lastBatch   = 1000                   // subjects per request; nats-server allows 1024
-	LastRetry   = 250 * time.Millisecond // pause after a failed request
-	lastTimeout = 5 * time.Second        // total time allowed for retries
+	lastBatch      = 1000                   // subjects per request; nats-server allows 1024
+	lastBatchBytes = 128 << 10              // bytes of subjects per request; stays below the default max_payload even if JSON escapes every byte
+	LastRetry      = 250 * time.Millisecond // pause after a failed request
+	lastTimeout    = 5 * time.Second        // total time allowed for retries
 )
 
 // End describes the last message of a channel.
@@ -67,7 +68,10 @@ func (q *lastBatcher) add(requests ...lastRequest) {
 		return
 	}
 	q.busy = true
-	n := min(len(q.waiting), lastBatch)
+	n, size := 0, 0
+	for ; n < min(len(q.waiting), lastBatch) && size < lastBatchBytes; n++ {
+		size += len(q.waiting[n].subject)
+	}
 	batch := append([]lastRequest(nil), q.waiting[:n]...)
 	q.waiting = append([]lastRequest(nil), q.waiting[n:]...)
 	q.stream.withEpoch(batch[0].queuedAt, func(epoch string, err *status.Error) {

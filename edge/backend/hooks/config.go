@@ -81,7 +81,7 @@ func CheckURL(text string) error {
 
 // checkSubject validates a URL of the form nats://SUBJECT.
 func checkSubject(u *url.URL) error {
-	if u.Port() != "" || u.User != nil || u.Path != "" || u.RawQuery != "" || u.Fragment != "" || names.CheckChannel(u.Host) != nil {
+	if u.Port() != "" || u.User != nil || u.Path != "" || u.RawQuery != "" || u.Fragment != "" || names.CheckDotted(u.Host) != nil {
 		return errors.New("a nats:// URL must contain only a subject (for example, nats://shop.hooks), because hook requests use the node's own NATS connection")
 	}
 	return nil

@@ -41,8 +41,9 @@ func (c *Client) validate(r *request, res result) result {
 			return err != nil
 		})
 	}
-	d.Subscribe = keepValid("subscribe", d.Subscribe, names.CheckPattern)
-	d.Publish = keepValid("publish", d.Publish, names.CheckPattern)
+	checkGrant := func(pattern string) error { return names.CheckGrant(pattern, d.User) }
+	d.Subscribe = keepValid("subscribe", d.Subscribe, checkGrant)
+	d.Publish = keepValid("publish", d.Publish, checkGrant)
 	d.Channels = keepValid("channels", d.Channels, names.CheckChannel)
 	return res
 }
@@ -88,8 +89,10 @@ func (c *Client) mergeIdentity(d *appv1.ConnectDecision, token ports.Identity) p
 			id.Expires = at
 		}
 	}
-	id.Subscribe = slices.Concat(d.Subscribe, token.Subscribe)
-	id.Publish = slices.Concat(d.Publish, token.Publish)
+	// The grants and the user ID may come from different sources, so check them together.
+	isUnsafe := func(pattern string) bool { return names.CheckGrant(pattern, id.User) != nil }
+	id.Subscribe = slices.DeleteFunc(slices.Concat(d.Subscribe, token.Subscribe), isUnsafe)
+	id.Publish = slices.DeleteFunc(slices.Concat(d.Publish, token.Publish), isUnsafe)
 	id.Channels, id.ByApp = d.Channels, true
 	return id
 }

@@ -83,7 +83,7 @@ func parseService(text string) (target, error) {
 
 // CheckRPC returns an error if text is not a valid Route.RPC.
 func CheckRPC(text string) error {
-	if err := names.CheckPattern(text); err != nil {
+	if err := names.CheckMethodPattern(text); err != nil {
 		return err
 	}
 	if !strings.Contains(text, ".") && text != ">" {
@@ -95,7 +95,7 @@ func CheckRPC(text string) error {
 // CheckSubject returns an error if text is not a valid Route.Subject.
 func CheckSubject(text string) error {
 	bare := strings.TrimSuffix(text, ".*")
-	if err := names.CheckPattern(text); err != nil {
+	if err := names.CheckMethodPattern(text); err != nil {
 		return err
 	}
 	if strings.ContainsAny(bare, "*>") {

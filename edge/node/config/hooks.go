@@ -88,7 +88,7 @@ func (k *checker) checkHooks(c Config) {
 		k.fail("hooks.token", "", "cannot be used with a nats:// URL; use NATS permissions to control access to the hook subjects")
 	}
 	for _, pattern := range h.RPC {
-		if err := names.CheckPattern(pattern); err != nil {
+		if err := names.CheckMethodPattern(pattern); err != nil {
 			k.fail("hooks.rpc", pattern, "must be a method name or a pattern such as shop.* (%v)", err)
 		}
 	}

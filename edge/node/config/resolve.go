@@ -59,7 +59,7 @@ func (c Config) Subject(tenant, channel string) string {
 	if rule, _ := c.RuleOf(channel); rule.Class == History {
 		kind = "pub"
 	}
-	return strings.Join([]string{c.NATS.Prefix, kind, tenant, channel}, ".")
+	return strings.Join([]string{c.NATS.Prefix, kind, tenant, names.Subject(channel)}, ".")
 }
 
 // RuleOf returns the first rule that matches the given channel, with defaults applied. It

@@ -203,7 +203,7 @@ func droppedOf(sub *nats.Subscription) uint64 {
 	return uint64(count)
 }
 
-// checkInternal validates an internal subject. A valid subject is 1 to 200 bytes long and
+// checkInternal validates an internal subject. A valid subject is 1 to 255 bytes long and
 // consists of dot-separated tokens of [A-Za-z0-9_-]. A pattern may also contain "*" tokens
 // and end with ">".
 func checkInternal(subject string, pattern bool) error {

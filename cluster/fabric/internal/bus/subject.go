@@ -73,7 +73,7 @@ func (s *Subjects) Parse(subject string) (k Kind, tenant, name string) {
 	var err error
 	switch k {
 	case KindFire, KindPub:
-		err = names.CheckChannel(name)
+		name, err = names.ParseSubject(name)
 	case KindSession:
 		err = CheckSession(name)
 	case KindUser:
@@ -88,7 +88,15 @@ func (s *Subjects) Parse(subject string) (k Kind, tenant, name string) {
 // FireSubject returns the subject of a channel without history, or an error if a name is
 // invalid.
 func (s *Subjects) FireSubject(tenant, channel string) (string, *status.Error) {
-	return JoinSubject(s.Fire, tenant, channel, names.CheckChannel)
+	return ChannelSubject(s.Fire, tenant, channel)
+}
+
+// ChannelSubject validates tenant and channel and appends their subject tokens to prefix.
+func ChannelSubject(prefix, tenant, channel string) (string, *status.Error) {
+	if err := cmp.Or(names.CheckTenant(tenant), names.CheckChannel(channel)); err != nil {
+		return "", status.BadName(err)
+	}
+	return prefix + tenant + "." + names.Subject(channel), nil
 }
 
 // JoinSubject validates tenant and name and appends them to prefix.
