@@ -23,6 +23,9 @@ const (
 // Check returns an error if the tags are invalid or exceed the size limits. An empty set of
 // tags is valid.
 func Check(all map[string]string) error {
+	if len(all) == 0 {
+		return nil // sorting the names would allocate
+	}
 	if len(all) > MaxTags {
 		return fmt.Errorf("the publication has %d tags, but the maximum is %d", len(all), MaxTags)
 	}

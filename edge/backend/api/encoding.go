@@ -143,6 +143,7 @@ func (e encoding) unmarshal(raw []byte, m proto.Message) error {
 		err = proto.Unmarshal(raw, m)
 	case e == protobufJSON:
 		err = protojson.Unmarshal(bytes.TrimPrefix(raw, []byte("\uFEFF")), m)
+	case decodePublications(raw, m):
 	default:
 		err = codec.UnmarshalMessage(raw, m)
 	}
@@ -167,6 +168,9 @@ func (e encoding) appendMessage(b []byte, m proto.Message) ([]byte, error) {
 		return proto.MarshalOptions{}.MarshalAppend(b, m)
 	case protobufJSON:
 		return protojson.MarshalOptions{}.MarshalAppend(b, m)
+	}
+	if batch, ok := m.(*appv1.BatchResponse); ok {
+		return appendBatchResponse(b, batch), nil
 	}
 	return codec.AppendMessage(b, m), nil
 }

@@ -34,10 +34,11 @@ var (
 // statusOf converts err to the error that the caller receives. An error without a status
 // indicates a bug, so its text is not revealed to the caller.
 func statusOf(err error) *clientv1.Error {
+	if err == nil {
+		return nil
+	}
 	var e statusError
 	switch {
-	case err == nil:
-		return nil
 	case errors.As(err, &e):
 		code, message, temporary := e.Status()
 		return &clientv1.Error{Code: code, Message: strings.ToValidUTF8(message, "\uFFFD"), Temporary: temporary} // protobuf requires UTF-8

@@ -59,7 +59,7 @@ func (b *pendingBudget) reserveSend(ctx context.Context, tenant string, size int
 }
 
 func (b *pendingBudget) reserve(ctx context.Context, tenant string, cost int) (release func(), err error) {
-	r := &reservation{cost: min(cost, b.tenantLimit), granted: make(chan struct{})}
+	cost = min(cost, b.tenantLimit)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	t := b.tenants[tenant]
@@ -67,6 +67,12 @@ func (b *pendingBudget) reserve(ctx context.Context, tenant string, cost int) (r
 		t = &tenantBudget{name: tenant}
 		b.tenants[tenant] = t
 	}
+	if len(b.turns) == 0 && t.used+cost <= b.tenantLimit && b.used+cost <= b.limit { // no tenant is waiting, and there is room
+		b.used += cost
+		t.used += cost
+		return b.releaseFunc(t, cost), nil
+	}
+	r := &reservation{cost: cost, granted: make(chan struct{})}
 	element := t.waiting.PushBack(r)
 	if t.waiting.Len() == 1 {
 		b.turns = append(b.turns, t)
@@ -80,7 +86,7 @@ func (b *pendingBudget) reserve(ctx context.Context, tenant string, cost int) (r
 		b.mu.Lock()
 	}
 	if r.isGranted() {
-		return func() { b.release(t, r.cost) }, nil
+		return b.releaseFunc(t, cost), nil
 	}
 	if t.waiting.Remove(element); t.waiting.Len() == 0 {
 		b.turns = slices.DeleteFunc(b.turns, func(other *tenantBudget) bool { return other == t })
@@ -97,6 +103,10 @@ func (r *reservation) isGranted() bool {
 	default:
 		return false
 	}
+}
+
+func (b *pendingBudget) releaseFunc(t *tenantBudget, cost int) func() {
+	return func() { b.release(t, cost) }
 }
 
 func (b *pendingBudget) release(t *tenantBudget, cost int) {
