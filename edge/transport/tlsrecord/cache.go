@@ -1,0 +1,119 @@
+package tlsrecord
+
+import (
+	"crypto/cipher"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// SweepInterval is how often the owner of a Cache must call Sweep.
+const SweepInterval = 2 * time.Second
+
+// Cache keeps the expanded ciphers of busy connections. An AES-GCM cipher takes 768 bytes, which
+// is twice the size of a Conn. Expanding it for a single record costs about a microsecond and
+// leaves garbage behind (see BenchmarkSeal).
+//
+// A cipher is cached when it is needed for the second time within two sweeps, so pings alone do
+// not fill the cache. It is removed after a whole interval without use. A full cache admits
+// nothing and evicts nothing, because a fan-out visits its connections in a cycle, and evicting
+// the least recently used cipher would make every lookup miss.
+//
+// A Cache is safe for concurrent use.
+type Cache struct {
+	limit  int64 // immutable
+	epoch  atomic.Uint32
+	size   atomic.Int64
+	misses atomic.Uint64
+
+	mu      sync.Mutex
+	entries []*cacheEntry // guarded by mu; excludes the entries that Sweep is examining
+}
+
+// cacheEntry is one cached cipher. Its owner finds it without a lock.
+type cacheEntry struct {
+	aead  cipher.AEAD // accessed only by the half of the Conn that owns the entry
+	owner *keys
+	used  atomic.Bool // the cipher was used since the last sweep
+}
+
+// NewCache returns a Cache that holds at most the given number of ciphers.
+func NewCache(ciphers int) *Cache {
+	c := &Cache{limit: int64(ciphers)}
+	c.epoch.Store(2) // so that new keys, whose expandedEpoch is 0, do not count as recently used
+	return c
+}
+
+// Len returns the number of cached ciphers.
+func (c *Cache) Len() int { return int(c.size.Load()) }
+
+// Misses returns how often a cipher had to be expanded.
+func (c *Cache) Misses() uint64 { return c.misses.Load() }
+
+// Sweep removes the ciphers that were not used since the previous call. It also renews each
+// connection's allowance of key updates.
+func (c *Cache) Sweep() {
+	c.epoch.Add(1)
+	c.mu.Lock()
+	entries := c.entries
+	c.entries = nil
+	c.mu.Unlock()
+	before := len(entries)
+	entries = slices.DeleteFunc(entries, func(e *cacheEntry) bool {
+		if e.used.Swap(false) {
+			return false
+		}
+		e.owner.cached.CompareAndSwap(e, nil)
+		return true
+	})
+	c.size.Add(int64(len(entries) - before))
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.entries = append(c.entries, entries...)
+}
+
+// cipher returns the cipher for the current key of k.
+func (c *Cache) cipher(k *keys) (cipher.AEAD, error) {
+	if e := k.cached.Load(); e != nil {
+		if !e.used.Load() {
+			e.used.Store(true)
+		}
+		return e.aead, nil
+	}
+	aead, err := k.expand()
+	if err != nil {
+		return nil, err
+	}
+	c.misses.Add(1)
+	epoch := c.epoch.Load()
+	if epoch-k.expandedEpoch <= 1 {
+		c.add(k, aead)
+	}
+	k.expandedEpoch = epoch
+	return aead, nil
+}
+
+// add caches the cipher of k, unless the cache is full.
+func (c *Cache) add(k *keys, aead cipher.AEAD) {
+	if c.size.Load() >= c.limit {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.size.Load() < c.limit {
+		e := &cacheEntry{aead: aead, owner: k}
+		e.used.Store(true)
+		k.cached.Store(e)
+		c.entries = append(c.entries, e)
+		c.size.Add(1)
+	}
+}
+
+// uncache releases the cached cipher of k. The next sweep removes the empty entry.
+func (k *keys) uncache() {
+	if e := k.cached.Swap(nil); e != nil {
+		e.aead = nil
+		e.used.Store(false)
+	}
+}
