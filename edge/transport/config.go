@@ -25,7 +25,7 @@ const (
 // Config holds the settings of a Server. Start from DefaultConfig.
 type Config struct {
 	// Engine selects the socket engine: "poll", "goroutine" or "auto". The default, "auto",
-	// uses the poll engine on Linux without TLS, and the goroutine engine otherwise.
+	// uses the poll engine on Linux, and the goroutine engine otherwise.
 	Engine string
 	// HeaderTimeout limits how long a client may take to complete the TLS handshake and
 	// send its HTTP request headers. It protects against slowloris attacks. The default is
@@ -76,7 +76,8 @@ type Config struct {
 	// names.MatchPath for the syntax. By default, the list is empty.
 	Paths []string
 	// TLS enables TLS termination in this process. If it is nil, the server uses plain TCP.
-	// Clients can negotiate HTTP/2 if NextProtos includes "h2".
+	// Clients can negotiate HTTP/2 if NextProtos includes "h2". Its callbacks must not block,
+	// because the poll engine runs only a few handshakes at a time.
 	TLS *tls.Config
 	// HTTP3 enables Server.ServeHTTP3. It requires TLS.
 	HTTP3 bool
@@ -135,8 +136,6 @@ func (c Config) Validate() error {
 		return bad("Engine", c.Engine, `"auto", "poll" or "goroutine"`)
 	case c.Engine == "poll" && !pollSupported:
 		return bad("Engine", c.Engine, `"goroutine" or "auto" because this system does not support epoll`)
-	case c.Engine == "poll" && c.TLS != nil:
-		return bad("Engine", c.Engine, `"goroutine" or "auto" when the node terminates TLS`)
 	case c.HTTP3 && c.TLS == nil:
 		return bad("HTTP3", c.HTTP3, "false unless TLS is configured")
 	case c.HeaderTimeout <= 0:

@@ -129,7 +129,7 @@ func TestDeflate_NotAgreed(t *testing.T) {
 // messages are sent uncompressed, compressed in one frame, and compressed in fragments.
 func TestDeflate_RoundTrips(t *testing.T) {
 	const seed = 7692
-	eachEngine(t, func(t *testing.T, engine string) {
+	eachSocket(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{edge: compressing, actors: func(c *actors.Config) { c.RateBytes = 0 }})
 		c := r.compressed(t, codec.JSON)
 		rng := rand.New(rand.NewPCG(seed, 1))

@@ -6,8 +6,10 @@
 //
 //   - A socket is an accepted TCP connection. After the WebSocket handshake, it is attached to a
 //     connection actor (actors.Conn).
-//   - An [Engine] performs the I/O of sockets. The poll engine serves plain TCP on Linux. The
-//     goroutine engine serves TLS and other operating systems. Both pass the same tests.
+//   - An [Engine] performs the I/O of sockets. The poll engine serves WebSockets over plain TCP
+//     and TLS 1.3 on Linux. The goroutine engine serves all other connections and operating
+//     systems. Both pass the same tests.
+//   - A handover moves a TLS connection from crypto/tls to the poll engine.
 //   - A session's home node is the node that the placement ring assigns to it. A [Placer] looks
 //     up that node. The entry node is the node that accepted the client's socket.
 //   - To peek is to read a connection's first message, without consuming it, in order to find the
@@ -19,6 +21,7 @@
 //   - admission enforces the limits, validates requests and builds refusals.
 //   - message converts between bytes and messages.
 //   - tcp provides socket options and non-blocking I/O, and determines how a connection ended.
+//   - tlsrecord encrypts and decrypts TLS 1.3 records after a handover.
 //   - ebpf uses kernel tracing to find out why a connection failed.
 //   - sse serves clients over HTTP event streams.
 //   - internal/h2 and internal/h3 serve WebSockets over HTTP/2 and HTTP/3.
@@ -35,13 +38,17 @@
 // stop all writes before it closes the descriptor. For a relayed client, the goroutine that reads
 // from the home node also writes to the socket. That goroutine holds pollTunnel.mu while it writes.
 //
+// A TLS socket belongs to its handshake goroutine until the handover. The loop receives a
+// duplicate of the descriptor, and the handshake goroutine closes the original.
+//
 // # Goroutines
 //
 // Serve, ServeRelay and ServeHTTP3 run on their callers' goroutines. [Server.Close] waits for
 // the following goroutines, and for those of the subpackages:
 //
 //   - The poll engine runs one pollLoop per CPU. It also starts a temporary goroutine for each
-//     client that has to wait for a new connection to its home node.
+//     client that has to wait for a new connection to its home node. With TLS, it runs a
+//     goroutine engine for the handshakes, and one goroutine that sweeps the cipher cache.
 //   - The goroutine engine runs one goroutine for each handshake or relay request. For each
 //     connection, it runs a readLoop and occasionally a writeLoop.
 //   - Each engine runs a net/http server for requests that are not WebSocket handshakes.
@@ -59,6 +66,9 @@
 //	session ID in a /v1/place request  128 bytes     status 400
 //	frames waiting for the actor       64            reading pauses and TCP applies backpressure
 //	bytes read after a final response  1 MiB         the socket is closed
+//	TLS handshakes computing at once   CPUs / 2      the handshake waits, up to HeaderTimeout
+//	TLS handshakes waiting, per slot   4096          the socket is closed
+//	cached TLS ciphers                 262,144       a cipher is expanded for each read or write
 //
 // # Invariants
 //

@@ -3,7 +3,6 @@ package transport
 import (
 	"bufio"
 	"io"
-	"net"
 	"net/http"
 	"testing"
 	"time"
@@ -20,7 +19,7 @@ func TestEarlyData(t *testing.T) {
 	eachWay(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{edge: func(c *Config) { c.PeekTimeout = 300 * time.Millisecond }})
 		early := func() *testClient {
-			conn, err := net.Dial("tcp", r.addr)
+			conn, err := r.open()
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -34,7 +34,7 @@ func TestEndedBy(t *testing.T) {
 		}},
 		{"protocol error", cause.ProtocolError, cause.EndNode, func(_ *rig, c *testClient) { c.write([]byte{0x81, 0}) }},
 	}
-	eachEngine(t, func(t *testing.T, engine string) {
+	eachSocket(t, func(t *testing.T, engine string) {
 		for _, way := range ways {
 			t.Run(way.name, func(t *testing.T) {
 				r := newRig(t, engine, rigOptions{

@@ -27,8 +27,8 @@ import (
 	"hawser/proto/codec"
 )
 
-// Engine accepts client sockets and performs their I/O. There are two implementations.
-// goroutineEngine uses a goroutine per connection, and pollEngine uses epoll loops.
+// Engine accepts client sockets and performs their I/O. goroutineEngine uses a goroutine
+// per connection, and pollEngine uses epoll loops. tlsPollEngine combines the two for TLS.
 type Engine interface {
 	// Name returns the engine's name as used by the edge.engine setting.
 	Name() string
@@ -110,6 +110,7 @@ type core struct {
 	placer     Placer // nil if all sessions are local
 	guests     *relay.Guests
 	relays     *relay.Entry
+	handover   *tlsHandover // set before Serve; nil unless the poll engine serves TLS
 
 	conns    sync.WaitGroup // counts open sockets, including those still in the handshake
 	stopping atomic.Bool

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -56,7 +57,8 @@ func (r *rig) request(t *testing.T, method, target, body string, header ...strin
 	for i := 0; i < len(header); i += 2 {
 		request.Header.Set(header[i], header[i+1])
 	}
-	answer, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Do(request)
+	dial := func(context.Context, string, string) (net.Conn, error) { return r.open() }
+	answer, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: dial}}).Do(request)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -109,7 +111,7 @@ func (l *listener) command(text string) int {
 // TestEventStream runs a complete session over an event stream, in both the SSE and NDJSON
 // formats.
 func TestEventStream(t *testing.T) {
-	eachEngine(t, func(t *testing.T, engine string) {
+	eachSocket(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{})
 		for _, accept := range []string{admission.TypeEvents, admission.TypeLines} {
 			l := r.listen(t, "POST", "/ws/demo", accept, `[{"id":1,"connect":{}},{"id":2,"subscribe":{"channel":"chat"}}]`, "Authorization", "Bearer ann")

@@ -14,10 +14,10 @@ import (
 	"hawser/edge/transport/message"
 )
 
-// goroutineEngine reads each connection on its own goroutine. It is used when the node
-// terminates TLS, and on systems without epoll.
+// goroutineEngine reads each connection on its own goroutine. It is used on systems
+// without epoll, and for the connections that the epoll loops cannot serve.
 type goroutineEngine struct {
-	core
+	*core
 	headBuffers sync.Pool  // pool of *[]byte buffers, each MaxHeaderBytes long
 	http2       *h2.Server // nil if HTTP/2 is disabled
 	http3       *h3.Server // nil if HTTP/3 is disabled
@@ -33,15 +33,21 @@ type goroutineEngine struct {
 var _ Engine = (*goroutineEngine)(nil)
 
 func newGoroutineEngine(c Config, a *admission.Admission, d Deps, g *relay.Guests) *goroutineEngine {
-	e := &goroutineEngine{pending: make(map[net.Conn]struct{})}
-	e.init(c, a, d, g)
+	common := new(core)
+	common.init(c, a, d, g)
+	return newGoroutineEngineOn(common)
+}
+
+// newGoroutineEngineOn returns a goroutine engine that uses an existing core.
+func newGoroutineEngineOn(common *core) *goroutineEngine {
+	e, c := &goroutineEngine{core: common, pending: make(map[net.Conn]struct{})}, common.config
 	e.headBuffers.New = func() any { b := make([]byte, c.MaxHeaderBytes); return &b }
 	if h2.Offered(c.TLS) {
-		e.http2 = h2.New(h2.Config{MaxHeaderBytes: c.MaxHeaderBytes, HeaderTimeout: c.HeaderTimeout}, multiplexEngine{e}, e.handler(), d.Logger)
+		e.http2 = h2.New(h2.Config{MaxHeaderBytes: c.MaxHeaderBytes, HeaderTimeout: c.HeaderTimeout}, multiplexEngine{e}, e.handler(), e.log)
 	}
 	if c.HTTP3 {
 		e.http3 = h3.New(h3.Config{TLS: c.TLS, HeaderTimeout: c.HeaderTimeout, MaxSilence: c.RelayStall, MaxHeaderBytes: c.MaxHeaderBytes},
-			multiplexEngine{e}, h2.NewHandler(multiplexEngine{e}, e.handler(), c.MaxHeaderBytes), d.Logger)
+			multiplexEngine{e}, h2.NewHandler(multiplexEngine{e}, e.handler(), c.MaxHeaderBytes), e.log)
 	}
 	return e
 }
@@ -191,6 +197,12 @@ func (e *goroutineEngine) Stop() {
 
 // Close implements Engine.
 func (e *goroutineEngine) Close(ctx context.Context) error {
+	e.closeSockets()
+	return e.awaitShutdown(ctx, e.closeMultiplexers)
+}
+
+// closeSockets closes the listener and all sockets. It does not wait for their goroutines.
+func (e *goroutineEngine) closeSockets() {
 	e.Stop()
 	e.web.close()
 	e.relays.Close()
@@ -203,12 +215,14 @@ func (e *goroutineEngine) Close(ctx context.Context) error {
 		nc.Close()
 	}
 	e.mu.Unlock()
-	return e.awaitShutdown(ctx, func() {
-		if e.http2 != nil {
-			e.http2.Close()
-		}
-		if e.http3 != nil {
-			e.http3.Close()
-		}
-	})
+}
+
+// closeMultiplexers closes the HTTP/2 and HTTP/3 servers and waits for them.
+func (e *goroutineEngine) closeMultiplexers() {
+	if e.http2 != nil {
+		e.http2.Close()
+	}
+	if e.http3 != nil {
+		e.http3.Close()
+	}
 }

@@ -58,7 +58,8 @@ func (e *goroutineEngine) handshake(raw net.Conn, in admission.Entry) {
 			e.releaseRefusedSlot()
 		}
 	}()
-	raw.SetDeadline(time.Now().Add(e.config.HeaderTimeout))
+	deadline := time.Now().Add(e.config.HeaderTimeout)
+	raw.SetDeadline(deadline)
 	buf := e.headBuffers.Get().(*[]byte)
 	defer e.headBuffers.Put(buf)
 	var refusal *admission.Refusal
@@ -77,7 +78,8 @@ func (e *goroutineEngine) handshake(raw net.Conn, in admission.Entry) {
 	}
 	nc := raw
 	if e.config.TLS != nil {
-		secure := tls.Server(raw, e.config.TLS)
+		secure := e.newTLSServer(raw, deadline)
+		defer tapOf(secure).stop()
 		nc = secure
 		if refusal == nil {
 			if taken = e.handshakeTLS(secure, in); taken {
@@ -100,6 +102,7 @@ func (e *goroutineEngine) handshake(raw net.Conn, in admission.Entry) {
 		e.refuse(nc, &in, req.HTTP, refusal)
 	case req.Fallback:
 		taken = true
+		tapOf(nc).stop()
 		e.web.serve(&webConn{Conn: nc, client: client, early: bytes.Clone((*buf)[:len(head)+len(early)]), onClose: func() { e.releaseSlot(in.Remote) }})
 	case req.Health:
 		e.serveHealth(nc, &in, req.HTTP)
@@ -107,6 +110,15 @@ func (e *goroutineEngine) handshake(raw net.Conn, in admission.Entry) {
 		s := &pendingConn{Request: req, remote: in.Remote, client: client, early: bytes.Clone(early)}
 		taken = e.completeUpgrade(nc, s, *buf, &in)
 	}
+}
+
+// newTLSServer returns the server side of a TLS connection. In the poll engine, the connection
+// runs on a tlsTap, so that it can be handed over later.
+func (e *goroutineEngine) newTLSServer(raw net.Conn, deadline time.Time) *tls.Conn {
+	if e.handover == nil {
+		return tls.Server(raw, e.config.TLS)
+	}
+	return tls.Server(newTLSTap(raw, e.handover.pool, deadline), e.handover.config)
 }
 
 // refuse sends a refusal to the client. r is nil if no request was parsed.
@@ -136,7 +148,7 @@ func (e *goroutineEngine) completeUpgrade(nc net.Conn, s *pendingConn, buf []byt
 	}
 	nc.SetDeadline(time.Time{})
 	e.recorder.Handshake(time.Since(in.Accepted), s.Early)
-	return e.startConn(nc, s, buf)
+	return e.handOver(nc, s, buf) || e.startConn(nc, s, buf)
 }
 
 // startConn serves a WebSocket after its handshake, either locally or through its home

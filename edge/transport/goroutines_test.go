@@ -10,7 +10,7 @@ import (
 // TestGoroutines verifies that Server.Goroutines matches the number of goroutines that the
 // clients actually use.
 func TestGoroutines(t *testing.T) {
-	eachEngine(t, func(t *testing.T, engine string) {
+	eachSocket(t, func(t *testing.T, engine string) {
 		const clients = 20
 		r := newRig(t, engine, rigOptions{})
 		grown := func(what string, ours int, connect func()) {

@@ -6,6 +6,7 @@ import (
 	"compress/flate"
 	"context"
 	"crypto/rand"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -186,8 +187,9 @@ type rig struct {
 	counts   *counts
 	addr     string
 	notReady atomic.Bool
-	secure   string // HTTP/3 address that bypasses the bridge; empty without HTTP/3
-	links    int    // HTTP/2 connections, which are counted while they carry no WebSocket
+	secure   string      // HTTP/3 address that bypasses the bridge; empty without HTTP/3
+	tls      *tls.Config // the clients' settings if they use TLS; otherwise nil
+	links    int         // HTTP/2 connections, which are counted while they carry no WebSocket
 }
 
 // sockets returns the number of open client sockets, excluding the bridge's connections.
@@ -221,6 +223,9 @@ func newRig(t *testing.T, engine string, o rigOptions) *rig {
 	if cfg.Engine = engine; engine == overHTTP2 || engine == overHTTP3 {
 		offerHTTP2(t, &cfg)
 		cfg.HTTP3 = engine == overHTTP3
+	}
+	if engine == overTLS {
+		r.tls = offerTLS(t, &cfg)
 	}
 	if o.edge != nil {
 		o.edge(&cfg)
@@ -393,7 +398,7 @@ func (p *echoConn) Outbox() *outbox.Outbox                    { return &p.out }
 
 // raw opens a connection and completes the WebSocket handshake.
 func (r *rig) raw(target string, protocol codec.Protocol) (net.Conn, error) {
-	conn, err := net.Dial("tcp", r.addr)
+	conn, err := r.open()
 	if err != nil {
 		return nil, err
 	}
@@ -403,7 +408,7 @@ func (r *rig) raw(target string, protocol codec.Protocol) (net.Conn, error) {
 
 // offer is like raw, but offers the given extensions in the handshake.
 func (r *rig) offer(target string, protocol codec.Protocol, extensions string) (net.Conn, string, error) {
-	conn, err := net.Dial("tcp", r.addr)
+	conn, err := r.open()
 	if err != nil {
 		return nil, "", err
 	}
@@ -432,7 +437,7 @@ func (r *rig) dial(t *testing.T) *testClient {
 	}
 	t.Cleanup(func() { socket.Close() })
 	socket.SetDeadline(time.Now().Add(patience))
-	conn, err := wsconform.Handshake(socket, "/ws/demo", "Sec-WebSocket-Protocol: "+codec.JSON.Subprotocol())
+	conn, err := wsconform.Handshake(r.wrap(socket), "/ws/demo", "Sec-WebSocket-Protocol: "+codec.JSON.Subprotocol())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -572,7 +577,7 @@ func (c *testClient) closeCode() cause.Code {
 // get sends a raw request and returns the response with its status and headers.
 func (r *rig) get(request string) *http.Response {
 	r.t.Helper()
-	conn, err := net.Dial("tcp", r.addr)
+	conn, err := r.open()
 	if err != nil {
 		r.t.Fatal(err)
 	}

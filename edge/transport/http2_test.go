@@ -30,9 +30,9 @@ import (
 // HTTP/2.
 const overHTTP2 = "http2"
 
-// eachWay is like eachEngine, but also runs f over HTTP/2 and HTTP/3.
+// eachWay is like eachEngine, but also runs f over TLS, HTTP/2 and HTTP/3.
 func eachWay(t *testing.T, f func(t *testing.T, engine string)) {
-	eachEngine(t, f)
+	eachSocket(t, f)
 	eachStream(t, f)
 }
 
@@ -51,7 +51,7 @@ func offerHTTP2(t *testing.T, c *Config) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.Engine, c.TLS = "goroutine", &tls.Config{Certificates: []tls.Certificate{pair}, NextProtos: []string{h2.Protocol, "http/1.1"}}
+	c.Engine, c.TLS = "auto", &tls.Config{Certificates: []tls.Certificate{pair}, NextProtos: []string{h2.Protocol, "http/1.1"}}
 }
 
 // bridge is a proxy that carries HTTP/1.1 clients to a server over a single HTTP/2 or

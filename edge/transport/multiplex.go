@@ -15,7 +15,9 @@ import (
 // handshakeTLS performs the TLS handshake. If the client negotiated HTTP/2, it passes the
 // connection to the HTTP/2 server and returns true.
 func (e *goroutineEngine) handshakeTLS(nc *tls.Conn, in admission.Entry) bool {
-	if nc.Handshake() != nil {
+	err := nc.Handshake()
+	tapOf(nc).handshakeEnded()
+	if err != nil {
 		return false // the caller gets the same error when it reads the request
 	}
 	state := nc.ConnectionState()
@@ -23,6 +25,7 @@ func (e *goroutineEngine) handshakeTLS(nc *tls.Conn, in admission.Entry) bool {
 	if e.http2 == nil || state.NegotiatedProtocol != h2.Protocol {
 		return false
 	}
+	tapOf(nc).stop()
 	nc.SetDeadline(time.Time{})
 	e.http2.Serve(nc, e.admission.NewLink(in), e.conns.Done)
 	return true
@@ -31,7 +34,7 @@ func (e *goroutineEngine) handshakeTLS(nc *tls.Conn, in admission.Entry) bool {
 // ServeHTTP3 serves HTTP/3 on pc until Close is called, and then returns nil. Config.HTTP3
 // must be set.
 func (s *Server) ServeHTTP3(pc net.PacketConn) error {
-	return s.engine.(*goroutineEngine).http3.Serve(pc)
+	return s.blockingEngine.(*goroutineEngine).http3.Serve(pc)
 }
 
 // multiplexEngine adapts the goroutine engine to WebSockets that run on HTTP/2 and HTTP/3
@@ -74,6 +77,7 @@ func (e multiplexEngine) Route(r *http.Request) (admission.Request, *admission.R
 func (e multiplexEngine) Serve(nc net.Conn, r admission.Request, remote, client netip.Addr) {
 	e.conns.Add(1)
 	e.recorder.Handshake(0, r.Early)
+	e.handover.countPath(TLSMultiplexed)
 	buf := e.headBuffers.Get().(*[]byte)
 	defer e.headBuffers.Put(buf)
 	taken := false

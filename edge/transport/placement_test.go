@@ -286,7 +286,7 @@ func TestPlaceRequest(t *testing.T) {
 // TestRelay_TellsHome verifies that the home node receives the client address reported by a
 // load balancer, along with everything negotiated in the handshake.
 func TestRelay_TellsHome(t *testing.T) {
-	eachEngine(t, func(t *testing.T, engine string) {
+	eachSocket(t, func(t *testing.T, engine string) {
 		stub := peertest.Open(t, peertest.Config("home", nil), peer.Deps{})
 		streams := stub.Layer(peer.Relay)
 		p := newPair(t, engine, func(string) *peer.Files { return nil }, rigOptions{edge: func(c *Config) { c.ProxyFrom = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")} }})
@@ -298,7 +298,7 @@ func TestRelay_TellsHome(t *testing.T) {
 		defer socket.Close()
 		socket.SetDeadline(time.Now().Add(patience))
 		socket.Write(proxyHeader(192, 0, 2, 7))
-		conn, err := wsconform.Handshake(socket, "/ws/demo", "Sec-WebSocket-Protocol: hawser.v1.json", "Authorization: Bearer ann")
+		conn, err := wsconform.Handshake(p.entry.wrap(socket), "/ws/demo", "Sec-WebSocket-Protocol: hawser.v1.json", "Authorization: Bearer ann")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -321,7 +321,7 @@ func TestRelay_TellsHome(t *testing.T) {
 
 // TestRelay_HomeRefuses verifies that the home node rejects invalid relay requests.
 func TestRelay_HomeRefuses(t *testing.T) {
-	eachEngine(t, func(t *testing.T, engine string) {
+	eachSocket(t, func(t *testing.T, engine string) {
 		p := newPair(t, engine, func(string) *peer.Files { return nil }, rigOptions{})
 		other := peertest.Open(t, peertest.Config("entry", nil), peer.Deps{}).Layer(peer.Relay)
 		good := func() *clusterv1.RelayOpen {

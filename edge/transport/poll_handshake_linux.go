@@ -5,12 +5,10 @@ import (
 	"cmp"
 	"net/http"
 	"net/netip"
-	"syscall"
 	"time"
 
 	"hawser/edge/transport/admission"
 	"hawser/edge/transport/message"
-	"hawser/edge/transport/tcp"
 	"hawser/proto/support/proxyheader"
 )
 
@@ -71,7 +69,8 @@ func (s *pollSocket) handleHead(b []byte) {
 // per-IP limit is configured, addr is invalid and the call does not allocate.
 func (s *pollSocket) setCountedAddr(addr netip.Addr) {
 	if addr.IsValid() {
-		s.remote = &addr
+		counted := addr // taking the address of the parameter would allocate in every call
+		s.remote = &counted
 	}
 }
 
@@ -104,7 +103,7 @@ func (s *pollSocket) stripProxyHeader(head []byte) bool {
 // all of b was written. The send buffer is empty at this stage, so a short response always
 // fits.
 func (s *pollSocket) writeDirect(b []byte) bool {
-	n, _, err := tcp.Send(uintptr(s.fd), b)
+	n, err := s.send(b)
 	return err == nil && n == len(b)
 }
 
@@ -118,7 +117,7 @@ func (s *pollSocket) refuse(r *http.Request, refusal *admission.Refusal) {
 
 func (s *pollSocket) sendFinal(b []byte) {
 	s.writeDirect(b)
-	syscall.Shutdown(int(s.fd), syscall.SHUT_WR)
+	s.closeWrite()
 	s.stage = stageDiscarding
 	s.state = nil
 	s.loop.setCloseDeadline(s)

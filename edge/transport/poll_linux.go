@@ -19,7 +19,7 @@ import (
 	"hawser/edge/transport/tcp"
 )
 
-// pollEngine serves plain TCP with one epoll loop per CPU. An idle connection does not need
+// pollEngine serves sockets with one epoll loop per CPU. An idle connection does not need
 // a goroutine, a buffer or a gws.Conn. See "The poll engine" in DESIGN.md.
 type pollEngine struct {
 	core
@@ -36,7 +36,23 @@ var _ Engine = (*pollEngine)(nil)
 // pollSupported indicates whether the poll engine is available on this system.
 const pollSupported = true
 
-func newPollEngine(c Config, a *admission.Admission, d Deps, g *relay.Guests) (Engine, error) {
+// newPollEngines returns the poll engine, and a goroutine engine for the connections that the
+// epoll loops cannot serve.
+func newPollEngines(c Config, a *admission.Admission, d Deps, g *relay.Guests) (poll, blocking Engine, err error) {
+	e, err := newPollEngine(c, a, d, g)
+	if err != nil {
+		return nil, nil, err
+	}
+	if c.TLS != nil {
+		front := newGoroutineEngineOn(&e.core)
+		return newTLSPollEngine(e, front), front, nil
+	}
+	c.Fallback = nil
+	d.Placer = nil // a relayed client is never relayed a second time
+	return e, newGoroutineEngine(c, a, d, g), nil
+}
+
+func newPollEngine(c Config, a *admission.Admission, d Deps, g *relay.Guests) (*pollEngine, error) {
 	e := &pollEngine{start: time.Now()}
 	e.init(c, a, d, g)
 	for range runtime.GOMAXPROCS(0) {
@@ -160,7 +176,7 @@ func (e *pollEngine) adopt(nc net.Conn, s *pendingConn) error {
 	if err != nil {
 		return err
 	}
-	if err := e.leastLoaded().adopt(fd, s); err != nil {
+	if err := e.leastLoaded().adopt(new(pollSocket), fd, s); err != nil {
 		syscall.Close(fd)
 		return err
 	}
@@ -200,10 +216,15 @@ func (e *pollEngine) Close(ctx context.Context) error {
 	e.Stop()
 	e.web.close()
 	e.relays.Close()
+	e.closeLoops()
+	return e.awaitShutdown(ctx, e.running.Wait)
+}
+
+// closeLoops signals the loops to close their sockets and exit. It does not wait.
+func (e *pollEngine) closeLoops() {
 	for _, l := range e.loops {
 		l.close()
 	}
-	return e.awaitShutdown(ctx, e.running.Wait)
 }
 
 // listeningSocket returns the listener's socket, or nil before Serve is called.

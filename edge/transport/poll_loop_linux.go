@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"hawser/edge/transport/admission"
+	"hawser/edge/transport/tlsrecord"
 )
 
 // Each socket is registered once, in edge-triggered mode, so writes never need an extra
@@ -60,9 +61,10 @@ type pollLoop struct {
 	generation         uint32        // guarded by mu; generation number of the most recently added socket
 
 	// Owned by run.
-	events  [loopEvents]syscall.EpollEvent
-	buf     []byte        // shared read buffer
-	backlog []*pollSocket // sockets that may have more data to read
+	events    [loopEvents]syscall.EpollEvent
+	buf       []byte        // shared read buffer
+	plaintext []byte        // shared buffer for the decrypted contents of buf; nil without TLS
+	backlog   []*pollSocket // sockets that may have more data to read
 }
 
 // deadline is an entry in one of a loop's timeout queues. All entries in a queue use the
@@ -82,8 +84,12 @@ func newPollLoop(e *pollEngine) (*pollLoop, error) {
 		syscall.Close(epoll)
 		return nil, err
 	}
-	return &pollLoop{engine: e, number: len(e.loops), epoll: epoll, file: os.NewFile(uintptr(epoll), "epoll"),
-		buf: make([]byte, loopBufferBytes)}, nil
+	l := &pollLoop{engine: e, number: len(e.loops), epoll: epoll, file: os.NewFile(uintptr(epoll), "epoll"),
+		buf: make([]byte, loopBufferBytes)}
+	if e.config.TLS != nil {
+		l.plaintext = make([]byte, loopBufferBytes+tlsrecord.MaxSealedBytes)
+	}
+	return l, nil
 }
 
 // accept registers a newly accepted socket and starts its handshake timeout. It is called
@@ -102,15 +108,13 @@ func (l *pollLoop) accept(fd int, in admission.Entry) error {
 	return nil
 }
 
-// adopt registers a socket that has already completed its handshake. It may be called from
-// any goroutine. The loop opens the connection on the socket's first event, which arrives
-// immediately because the socket is writable.
-func (l *pollLoop) adopt(fd int, st *pendingConn) error {
-	s := &pollSocket{loop: l, fd: int32(fd), stage: stageAdopted}
+// adopt registers s for a connection that has already completed its handshake. It may be
+// called from any goroutine. The loop opens the connection on the socket's first event, which
+// arrives immediately because the socket is writable.
+func (l *pollLoop) adopt(s *pollSocket, fd int, st *pendingConn) error {
+	s.loop, s.fd, s.stage = l, int32(fd), stageAdopted
 	s.state = &pollState{pending: st}
-	if st.remote.IsValid() {
-		s.remote = &st.remote
-	}
+	s.setCountedAddr(st.remote)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.add(s)
@@ -299,6 +303,7 @@ func (l *pollLoop) dispatch(ev *syscall.EpollEvent) {
 	if s.stage == stageAdopted {
 		s.openAdopted()
 	}
+	s.hangup = s.hangup || ev.Events&epollHangup != 0
 	if s.stage == stageRelayPending && !s.advanceRelay() {
 		return // the socket gets another epoll event when the home node responds
 	}
@@ -306,9 +311,8 @@ func (l *pollLoop) dispatch(ev *syscall.EpollEvent) {
 		s.handleWritable()
 	}
 	if ev.Events&(syscall.EPOLLIN|epollHangup) != 0 {
-		s.hangup = s.hangup || ev.Events&epollHangup != 0
 		if !s.inBacklog && s.read(maxReads) {
-			s.inBacklog, l.backlog = true, append(l.backlog, s)
+			s.scheduleRead()
 		}
 	}
 }

@@ -12,6 +12,6 @@ import (
 // pollSupported indicates whether the poll engine is available on this system.
 const pollSupported = false
 
-func newPollEngine(Config, *admission.Admission, Deps, *relay.Guests) (Engine, error) {
-	return nil, errors.ErrUnsupported
+func newPollEngines(Config, *admission.Admission, Deps, *relay.Guests) (poll, blocking Engine, err error) {
+	return nil, nil, errors.ErrUnsupported
 }

@@ -3,6 +3,7 @@ package transport
 import (
 	"bytes"
 	"errors"
+	"io"
 	"net"
 	"sync"
 	"syscall"
@@ -197,6 +198,7 @@ func (s *pollSocket) fallBackToLocal(err error) {
 	s.abandonRelayAttempt()
 	s.loop.engine.recordRelayFailure(h.to, err)
 	s.open(st)
+	s.scheduleRead() // events were ignored during the attempt
 }
 
 // abandonRelayAttempt stops a relay attempt. It closes the attempt's relay.Line, or any
@@ -274,30 +276,38 @@ func (s *pollSocket) forwardToHome() (more bool) {
 		}
 		b = b[:room]
 	}
-	n, err := tcp.Read(int(s.fd), b)
+	data, more, err := s.receive(b)
 	switch {
 	case err == syscall.EAGAIN:
 		return false
 	case err == syscall.EINTR:
 		return true
-	case err != nil, n == 0 && p.finSent:
+	case err != nil && (err != io.EOF || p.finSent):
 		s.endWithError(err)
 		return false
-	case n == 0:
+	case err == io.EOF:
 		p.clientEOF = true
 		p.line.SetEndReason(byte(cause.EndFIN))
 		p.line.CloseWrite()
 		s.loop.setCloseDeadline(s)
 		return false
 	case !p.finSent:
-		s.writeToLine(b[:n])
+		s.writeToLine(data)
 	default: // the client is still sending after the home node closed the relay line
-		if p.discarded += n; p.discarded > message.MaxDiscardBytes {
+		if p.discarded += len(data); p.discarded > message.MaxDiscardBytes {
 			s.end()
 			return false
 		}
 	}
-	return n == len(b) || s.hangup
+	return more
+}
+
+// resumeForwarding schedules a read if input that has already left the socket is waiting for room
+// in the relay line. epoll reports no read event for such input.
+func (s *pollSocket) resumeForwarding() {
+	if s.stage == stageRelayed && (len(s.state.tunnel.unsent) > 0 || s.hasReadError()) {
+		s.scheduleRead()
+	}
 }
 
 // writeToLine writes b to the relay line. Any bytes that do not fit are kept in the tunnel's
@@ -312,7 +322,7 @@ func (s *pollSocket) writeToLine(b []byte) {
 		}
 		return
 	}
-	if n < len(b) { // other clients filled the trunk's send queue in the meantime
+	if n < len(b) { // other clients filled the trunk's send queue, or a TLS record exceeds the window
 		p.unsent = append(p.unsent, b[n:]...)
 	}
 }
@@ -325,12 +335,19 @@ func (s *pollSocket) flushToClient() {
 		return
 	}
 	p.finSent = true
-	if p.clientEOF || syscall.Shutdown(int(s.fd), syscall.SHUT_WR) != nil {
+	if p.clientEOF || p.closeWrite() != nil {
 		s.end()
 		return
 	}
 	s.loop.setCloseDeadline(s)
 	s.scheduleRead()
+}
+
+// closeWrite half-closes the client's socket.
+func (p *pollTunnel) closeWrite() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.socket.closeWrite()
 }
 
 // flush writes as much buffered data as the socket accepts. It reports whether the buffer
@@ -353,7 +370,7 @@ func (p *pollTunnel) flush() (complete bool) {
 // write writes to the client without blocking and returns the number of bytes written. It
 // ignores errors, because epoll also reports them as events. The caller must hold p.mu.
 func (p *pollTunnel) write(b []byte) int {
-	n, _, err := tcp.Send(uintptr(p.socket.fd), b)
+	n, err := p.socket.send(b)
 	if err != nil || n == 0 {
 		return 0
 	}

@@ -14,6 +14,7 @@ import (
 	"hawser/edge/transport/admission"
 	"hawser/edge/transport/message"
 	"hawser/edge/transport/tcp"
+	"hawser/edge/transport/tlsrecord"
 	"hawser/proto/cause"
 )
 
@@ -55,6 +56,8 @@ type pollSocket struct {
 	in        message.Reader
 	closeCode cause.Code // the client's close code, or 0 if it has not sent a close frame
 
+	secure bool // immutable; the socket is part of a tlsSocket
+
 	closeQueued atomic.Bool // set by any goroutine once the server's close frame is queued
 }
 
@@ -87,9 +90,33 @@ func (s *pollSocket) Flush() {
 // WriteBatch implements outbox.Writer. Drain calls it while the outbox is locked, and never
 // calls it after SocketEnded. The descriptor therefore cannot have been closed or reused.
 func (s *pollSocket) WriteBatch(bufs [][]byte) (n int, err error) {
-	n, blocked, err := tcp.Writev(uintptr(s.fd), bufs)
+	var blocked bool
+	if s.secure {
+		n, blocked, err = s.tls().write(bufs)
+	} else {
+		n, blocked, err = tcp.Writev(uintptr(s.fd), bufs)
+	}
 	s.loop.engine.recorder.Wrote(len(bufs), n, blocked)
 	return n, err
+}
+
+// send writes as much of b as the socket accepts without blocking. The next write must start
+// with the bytes that were not written.
+func (s *pollSocket) send(b []byte) (n int, err error) {
+	if s.secure {
+		n, _, err = s.tls().write([][]byte{b})
+	} else {
+		n, _, err = tcp.Send(uintptr(s.fd), b)
+	}
+	return n, err
+}
+
+// closeWrite half-closes the socket. The caller must have exclusive access for writing.
+func (s *pollSocket) closeWrite() error {
+	if s.secure {
+		s.tls().sendAlert(tlsrecord.CloseNotify)
+	}
+	return syscall.Shutdown(int(s.fd), syscall.SHUT_WR)
 }
 
 // halfCloseIfFailed sends a FIN after a protocol violation, once our close frame has been
@@ -97,7 +124,7 @@ func (s *pollSocket) WriteBatch(bufs [][]byte) (n int, err error) {
 // the caller found the outbox empty.
 func (s *pollSocket) halfCloseIfFailed() {
 	if s.closeQueued.Load() && s.in.Failed() && s.conn.Outbox().Queued() == 0 {
-		s.conn.Outbox().WhileOpen(func() { syscall.Shutdown(int(s.fd), syscall.SHUT_WR) })
+		s.conn.Outbox().WhileOpen(func() { s.closeWrite() })
 	}
 }
 
@@ -113,6 +140,7 @@ func (s *pollSocket) Finish() {
 func (s *pollSocket) handleWritable() {
 	if s.stage == stageRelayed {
 		s.flushToClient()
+		s.resumeForwarding()
 		return
 	}
 	if s.conn == nil || s.stage == stageEnded {
@@ -154,6 +182,9 @@ func (s *pollSocket) endWithError(err error) {
 	default:
 		s.conn.SocketEnded(s.closeCode, cause.EndUnknown, s.cookie())
 	}
+	if s.secure {
+		s.tls().close(err)
+	}
 	syscall.Close(int(s.fd))
 	s.state = nil
 	s.in.Release()
@@ -180,7 +211,10 @@ func (s *pollSocket) read(turns int) (more bool) {
 		return s.forwardToHome()
 	}
 	for ; turns > 0 && s.stage != stageEnded; turns-- {
-		n, err := tcp.Read(int(s.fd), s.loop.buf)
+		if s.stage == stageRelayPending {
+			return false // reading resumes when the relay attempt has finished
+		}
+		data, more, err := s.receive(s.loop.buf)
 		switch {
 		case err == syscall.EAGAIN:
 			return false
@@ -189,16 +223,37 @@ func (s *pollSocket) read(turns int) (more bool) {
 		case err != nil:
 			s.endWithError(err)
 			return false
-		case n == 0:
-			s.endWithError(io.EOF)
-			return false
+		case len(data) > 0:
+			s.handleInput(data)
 		}
-		s.handleInput(s.loop.buf[:n])
-		if n < len(s.loop.buf) && !s.hangup {
+		if !more {
 			return false // no data is left to read; epoll reports a new event when more arrives
 		}
 	}
 	return s.stage != stageEnded
+}
+
+// receive reads once into buf and returns the client's data, which is valid until the loop's next
+// read. With TLS, the data may be empty or larger than buf. The "more" result reports whether
+// another read may succeed without a new event. The error is io.EOF if the client has closed
+// its side.
+func (s *pollSocket) receive(buf []byte) (data []byte, more bool, err error) {
+	if s.secure {
+		return s.tls().receive(buf)
+	}
+	return s.receiveRaw(buf)
+}
+
+// receiveRaw is like receive, but does not decrypt.
+func (s *pollSocket) receiveRaw(buf []byte) (data []byte, more bool, err error) {
+	n, err := tcp.Read(int(s.fd), buf)
+	switch {
+	case err != nil:
+		return nil, false, err
+	case n == 0:
+		return nil, false, io.EOF
+	}
+	return buf[:n], n == len(buf) || s.hangup, nil
 }
 
 // recoverPanic recovers from a panic in the read path and closes only the affected
@@ -269,10 +324,24 @@ func (s *pollSocket) open(st *pendingConn) {
 	}
 }
 
-// openAdopted opens a socket that is in stageAdopted.
+// openAdopted starts serving a socket that is in stageAdopted. A relayed client is opened
+// immediately, because it is never relayed a second time.
 func (s *pollSocket) openAdopted() {
 	defer s.recoverPanic()
-	s.open(s.state.pending)
+	if st := s.state.pending; s.secure && s.loop.engine.needsFirstMessage(st) {
+		s.startPeek(st)
+	} else {
+		s.open(st)
+	}
+	if s.hasReadError() {
+		s.scheduleRead()
+	}
+}
+
+// hasReadError reports whether the TLS record layer holds an error or close_notify for the next
+// read. epoll reports no event for it.
+func (s *pollSocket) hasReadError() bool {
+	return s.secure && s.tls().records.Err() != nil
 }
 
 // detach removes the socket from the loop and returns it as a net.Conn. On error, the
@@ -287,6 +356,9 @@ func (s *pollSocket) detach() (net.Conn, error) {
 	file.Close()
 	if err != nil {
 		e.releaseSlot(s.countedAddr())
+	}
+	if s.secure {
+		nc = s.tls().detach(nc)
 	}
 	return nc, err
 }

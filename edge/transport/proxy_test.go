@@ -115,7 +115,7 @@ func TestForwardedFor(t *testing.T) {
 			deps: func(d *Deps) { d.Sessions = attached{d.Sessions, remotes} },
 		})
 		for _, step := range steps {
-			socket, err := net.Dial("tcp", r.addr)
+			socket, err := r.open()
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -27,7 +27,7 @@ const page = "GET /ws/demo HTTP/1.1\n" + upgradeHead + "Sec-WebSocket-Protocol: 
 // frames that follow.
 func (r *rig) ask(request string) (*http.Response, *testClient) {
 	r.t.Helper()
-	conn, err := net.Dial("tcp", r.addr)
+	conn, err := r.open()
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -66,7 +66,7 @@ func (c *testClient) farewell() *clientv1.Disconnect {
 // case is a connection created.
 func TestPageIsTold(t *testing.T) {
 	testkit.SkipIfShort(t)
-	eachEngine(t, func(t *testing.T, engine string) {
+	eachSocket(t, func(t *testing.T, engine string) {
 		for _, test := range []struct {
 			name    string
 			limits  admission.Limits
@@ -213,7 +213,7 @@ func (alone) PlaceSession(string, string) Placement { return Placement{Here: tru
 // HTTP/1.0. nginx uses that version by default, and load balancers use it for health
 // checks.
 func TestPlainHTTP(t *testing.T) {
-	eachEngine(t, func(t *testing.T, engine string) {
+	eachSocket(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{edge: func(c *Config) {
 			c.Fallback = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, "the page") })
 		}, deps: func(d *Deps) { d.Placer = alone{} }})

@@ -68,7 +68,9 @@ func eachRelay(t *testing.T, f func(t *testing.T, engine string, files func(stri
 			f(t, engine, func(node string) *peer.Files { return ca.Files(t, node) })
 		})
 	})
-	t.Run(overHTTP2, func(t *testing.T) { f(t, overHTTP2, func(string) *peer.Files { return nil }) })
+	for _, way := range []string{overTLS, overHTTP2} {
+		t.Run(way, func(t *testing.T) { f(t, way, func(string) *peer.Files { return nil }) })
+	}
 }
 
 // newPair starts two nodes with the same options.
@@ -357,7 +359,7 @@ func TestRelay_Ends(t *testing.T) {
 			}, cause.PeerLost, cause.EndFIN},
 			{"reset", func(c *testClient) {
 				c.socket.SetLinger(0)
-				c.conn.Close()
+				c.socket.Close()
 			}, cause.PeerLost, cause.EndReset},
 			{"kick", func(c *testClient) {
 				for _, guest := range p.home.server.Guests() {
@@ -498,7 +500,7 @@ func TestRelay_SilentHome(t *testing.T) {
 // request on it times out.
 func TestRelay_SilentLine(t *testing.T) {
 	testkit.SkipIfShort(t)
-	eachEngine(t, func(t *testing.T, engine string) {
+	eachSocket(t, func(t *testing.T, engine string) {
 		mute := peertest.Open(t, peertest.Config("home", nil), peer.Deps{})
 		sink(t, agreeing{mute.Layer(peer.Relay)})
 		p := newPair(t, engine, func(string) *peer.Files { return nil }, rigOptions{edge: func(c *Config) { c.RelayTimeout = 100 * time.Millisecond }})
@@ -563,7 +565,7 @@ func TestRelay_Crowd(t *testing.T) {
 			t.Errorf("%d connections, %d relays: want %d", p.home.system.Conns(), p.home.counts.relays(RelayHome), conns)
 		}
 		want := conns / 10 // allowance for the trunks
-		if engine != "poll" {
+		if engine != "poll" && engine != overTLS {
 			want += conns
 		}
 		if engine != overHTTP2 { // over HTTP/2, the test's clients also use goroutines

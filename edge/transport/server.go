@@ -48,14 +48,11 @@ func NewServer(c Config, d Deps) (*Server, error) {
 	s.admission = admission.New(admission.Config{Limits: c.Limits, Files: c.Files, ProxyFrom: c.ProxyFrom,
 		ForwardedFrom: c.ForwardedFrom, Paths: c.Paths, PassHeaders: c.PassHeaders}, d.Recorder, d.Logger)
 	var err error
-	if s.engine, err = newEngine(c, s.admission, d, s.guests); err != nil {
+	if c.Engine == "goroutine" || !pollSupported {
+		s.engine = newGoroutineEngine(c, s.admission, d, s.guests)
+		s.blockingEngine = s.engine
+	} else if s.engine, s.blockingEngine, err = newPollEngines(c, s.admission, d, s.guests); err != nil {
 		return nil, err
-	}
-	s.blockingEngine = s.engine
-	if s.engine.Name() == "poll" {
-		c.Fallback = nil
-		d.Placer = nil // a relayed client is never relayed a second time
-		s.blockingEngine = newGoroutineEngine(c, s.admission, d, s.guests)
 	}
 	common := s.engine.sharedCore()
 	common.events = sse.New(sse.Config{Node: c.NodeID, MaxMessageBytes: c.MaxMessageBytes, RequireSecret: c.RequireStreamSecret},
@@ -63,15 +60,6 @@ func NewServer(c Config, d Deps) (*Server, error) {
 	s.relayHome = relay.NewHome(c.relayConfig(), relay.HomeDeps{Engine: relayEngine{s.engine}, BlockingEngine: relayEngine{s.blockingEngine},
 		Evacuating: d.Evacuating, LogPanic: common.logPanic, Assemblers: common.assemblers, Recorder: relayRecorder{d.Recorder}, Logger: d.Logger})
 	return s, nil
-}
-
-// newEngine creates the configured engine. TLS requires the goroutine engine, because
-// crypto/tls only supports blocking reads.
-func newEngine(c Config, a *admission.Admission, d Deps, g *relay.Guests) (Engine, error) {
-	if c.Engine == "poll" || c.Engine == "auto" && pollSupported && c.TLS == nil {
-		return newPollEngine(c, a, d, g)
-	}
-	return newGoroutineEngine(c, a, d, g), nil
 }
 
 // Serve accepts clients from ln until Stop or Close is called, and then returns nil.
@@ -133,7 +121,7 @@ func (s *Server) Close(ctx context.Context) error {
 	s.engine.Stop()
 	err := s.relayHome.Close(ctx) // close the relay server first, because it passes connections to the engines
 	err = errors.Join(err, s.engine.Close(ctx))
-	if s.blockingEngine != s.engine {
+	if s.blockingEngine.sharedCore() != s.engine.sharedCore() { // otherwise it is part of s.engine
 		err = errors.Join(err, s.blockingEngine.Close(ctx))
 	}
 	return err

@@ -24,7 +24,7 @@ func TestRandomSplits(t *testing.T) {
 		seed = rand.Uint64()
 	}
 	t.Logf("replay with: go test ./edge -run TestRandomSplits -split-seed %d", seed)
-	eachEngine(t, func(t *testing.T, engine string) {
+	eachSocket(t, func(t *testing.T, engine string) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		r := newRig(t, engine, rigOptions{echo: true})
 		for range 8 {
@@ -132,7 +132,7 @@ func firstDifference(a, b []byte) int {
 // connection, and that the goroutine engine uses one.
 func TestGoroutinesPerConnection(t *testing.T) {
 	const conns = 300
-	for engine, want := range map[string]int{"poll": 0, "goroutine": 1} {
+	for engine, want := range map[string]int{"poll": 0, overTLS: 0, "goroutine": 1} {
 		t.Run(engine, func(t *testing.T) {
 			if engine == "poll" && !pollSupported {
 				t.Skip("this system has no poll engine")

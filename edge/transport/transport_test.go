@@ -42,7 +42,7 @@ func eachEngine(t *testing.T, f func(t *testing.T, engine string)) {
 const upgradeHead = "Host: x\nConnection: keep-alive, Upgrade\nUpgrade: websocket\nSec-WebSocket-Version: 13\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\n"
 
 func TestHandshake_Refusals(t *testing.T) {
-	eachEngine(t, func(t *testing.T, engine string) {
+	eachSocket(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{edge: func(c *Config) { c.Limits.Origins = []string{"https://app.example.org", "https://*.example.net"} }})
 		json := "Sec-WebSocket-Protocol: hawser.v1.json\n"
 		for _, test := range []struct {
@@ -83,7 +83,7 @@ func TestHandshake_Refusals(t *testing.T) {
 }
 
 func TestHandshake_Accepts(t *testing.T) {
-	eachEngine(t, func(t *testing.T, engine string) {
+	eachSocket(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{edge: func(c *Config) { c.Limits.Origins = []string{"https://*.example.net"} }})
 		for _, test := range []struct{ name, header, protocol string }{
 			{"json", "Sec-WebSocket-Protocol: hawser.v1.json\n", "hawser.v1.json"},
@@ -111,7 +111,7 @@ func TestHandshake_Slowloris(t *testing.T) {
 	testkit.SkipIfShort(t)
 	eachEngine(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{edge: func(c *Config) { c.HeaderTimeout = 150 * time.Millisecond }})
-		conn, err := net.Dial("tcp", r.addr)
+		conn, err := r.open()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -130,7 +130,7 @@ func TestHandshake_Slowloris(t *testing.T) {
 }
 
 func TestAdmission_Limits(t *testing.T) {
-	eachEngine(t, func(t *testing.T, engine string) {
+	eachSocket(t, func(t *testing.T, engine string) {
 		for _, test := range []struct {
 			name   string
 			limits admission.Limits
@@ -161,7 +161,7 @@ func TestHealthSocket(t *testing.T) {
 	testkit.SkipIfShort(t)
 	eachWay(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{})
-		conn, err := net.Dial("tcp", r.addr)
+		conn, err := r.open()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -182,7 +182,7 @@ func TestHealthSocket(t *testing.T) {
 	})
 }
 
-// TestConformance runs the Autobahn cases against both engines.
+// TestConformance runs the Autobahn cases against both engines, and over TLS.
 func TestConformance(t *testing.T) {
 	testkit.SkipIfShort(t)
 	eachEngine(t, func(t *testing.T, engine string) {
@@ -190,6 +190,10 @@ func TestConformance(t *testing.T) {
 		suite := wsconform.Suite{Dial: func() (net.Conn, error) { return r.raw("/ws/echo", codec.JSON) },
 			Limits: wsconform.Limits{MaxMessageBytes: conformanceBytes}}
 		suite.Run(t)
+	})
+	t.Run(overTLS, func(t *testing.T) {
+		r := newRig(t, overTLS, rigOptions{echo: true, edge: func(c *Config) { c.MaxMessageBytes = carriedBytes }})
+		conformCarried(t, func() (net.Conn, error) { return r.raw("/ws/echo", codec.JSON) }, frame.Binary)
 	})
 	eachStream(t, func(t *testing.T, way string) {
 		r := newRig(t, way, rigOptions{echo: true, edge: func(c *Config) { c.MaxMessageBytes = carriedBytes }})
@@ -455,7 +459,7 @@ func TestFanOut_Coalesces(t *testing.T) {
 // TestHalfOpen verifies that pings detect a peer that disappears without sending a packet.
 func TestHalfOpen(t *testing.T) {
 	testkit.SkipIfShort(t)
-	eachEngine(t, func(t *testing.T, engine string) {
+	eachSocket(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{
 			edge: func(c *Config) { c.CloseTimeout = 100 * time.Millisecond },
 			actors: func(c *actors.Config) {
@@ -476,7 +480,7 @@ func TestHalfOpen(t *testing.T) {
 func TestEarlyAndDribble(t *testing.T) {
 	eachWay(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{})
-		conn, err := net.Dial("tcp", r.addr)
+		conn, err := r.open()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -572,13 +576,10 @@ func TestTLS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := newRig(t, "auto", rigOptions{edge: func(c *Config) {
+	r := newRig(t, "goroutine", rigOptions{edge: func(c *Config) {
 		c.TLS = &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}}
 		c.HeaderTimeout = 2 * time.Second
 	}, actors: func(c *actors.Config) { c.OutboxBytes = 8 << 20 }})
-	if r.server.Engine() != "goroutine" {
-		t.Fatalf("engine %s, want goroutine", r.server.Engine())
-	}
 	roots := x509.NewCertPool()
 	cert, _ := x509.ParseCertificate(der)
 	roots.AddCert(cert)

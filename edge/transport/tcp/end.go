@@ -34,8 +34,8 @@ func ConnCookie(c net.Conn) (name uint64) {
 // withDescriptor calls the given function with the descriptor of c. It returns false if c
 // does not have an open TCP socket.
 func withDescriptor(c net.Conn, use func(fd int)) bool {
-	if secure, ok := c.(interface{ NetConn() net.Conn }); ok {
-		c = secure.NetConn()
+	if wrapper, ok := c.(interface{ NetConn() net.Conn }); ok {
+		return withDescriptor(wrapper.NetConn(), use)
 	}
 	tcp, ok := c.(*net.TCPConn)
 	if !ok {

@@ -1,0 +1,117 @@
+package transport
+
+import (
+	"crypto/fips140"
+	"crypto/tls"
+	"net"
+	"slices"
+	"sync/atomic"
+
+	"hawser/edge/transport/tlsrecord"
+)
+
+// maxCachedCiphers limits the expanded ciphers of busy connections to about 200 MB. Further
+// connections expand a cipher for each read or write.
+const maxCachedCiphers = 1 << 18
+
+// TLSPath says where the poll engine serves a WebSocket over TLS, and why. It is used as a metric
+// label.
+type TLSPath string
+
+// A WebSocket on any path other than TLSPoll stays in crypto/tls and uses a goroutine.
+const (
+	TLSPoll        TLSPath = "poll"        // handed over to an epoll loop
+	TLSOldVersion  TLSPath = "tls12"       // the client uses TLS 1.2
+	TLSMultiplexed TLSPath = "multiplexed" // the WebSocket is an HTTP/2 or HTTP/3 stream
+	TLSFIPS        TLSPath = "fips"        // the process runs in FIPS 140 mode
+	TLSFailed      TLSPath = "failed"      // the keys could not be verified, or the socket could not be moved
+)
+
+// TLSPaths lists all values of TLSPath.
+var TLSPaths = [...]TLSPath{TLSPoll, TLSOldVersion, TLSMultiplexed, TLSFIPS, TLSFailed}
+
+// TLSStats describes the TLS connections of the poll engine. All values are zero if the server
+// uses the goroutine engine or does not terminate TLS.
+type TLSStats struct {
+	Paths         map[TLSPath]uint64 // WebSockets opened, by path
+	Polled        int                // TLS connections that are currently in an epoll loop
+	Waiting       int                // handshakes that are waiting for a CPU
+	QueueFull     uint64             // handshakes dropped because too many were waiting
+	TimedOut      uint64             // handshakes that timed out while waiting for a CPU
+	RecordErrors  map[string]uint64  // connections closed by the record layer, by tlsrecord.Error.Reason
+	CachedCiphers int
+	CipherMisses  uint64 // ciphers that had to be expanded because they were not cached
+}
+
+// TLSStats returns the current TLS statistics.
+func (s *Server) TLSStats() TLSStats {
+	stats := TLSStats{Paths: map[TLSPath]uint64{}, RecordErrors: map[string]uint64{}}
+	h := s.engine.sharedCore().handover
+	if h == nil {
+		return stats
+	}
+	for i, path := range TLSPaths {
+		stats.Paths[path] = h.paths[i].Load()
+	}
+	for i, err := range tlsrecord.Errors {
+		stats.RecordErrors[err.Reason] = h.recordErrors[i].Load()
+	}
+	stats.Polled, stats.Waiting = int(h.polled.Load()), int(h.pool.waiting.Load())
+	stats.QueueFull, stats.TimedOut = h.pool.queueFull.Load(), h.pool.timedOut.Load()
+	stats.CachedCiphers, stats.CipherMisses = h.ciphers.Len(), h.ciphers.Misses()
+	return stats
+}
+
+// tlsHandover moves TLS 1.3 WebSockets from crypto/tls to the epoll loops. See "TLS in the poll
+// engine" in DESIGN.md.
+type tlsHandover struct {
+	// Immutable after the engine is created.
+	config  *tls.Config
+	pool    *handshakePool
+	ciphers *tlsrecord.Cache
+	adopt   func(tap *tlsTap, suite uint16, s *pendingConn) error // on success, the loop owns the socket
+
+	polled       atomic.Int64
+	paths        [len(TLSPaths)]atomic.Uint64
+	recordErrors [len(tlsrecord.Errors)]atomic.Uint64
+}
+
+// countPath counts one WebSocket. It does nothing if h is nil.
+func (h *tlsHandover) countPath(path TLSPath) {
+	if h != nil {
+		h.paths[slices.Index(TLSPaths[:], path)].Add(1)
+	}
+}
+
+// handOver tries to move a connection to an epoll loop after its 101 response has been sent, and
+// reports whether it succeeded. Otherwise the connection stays usable in crypto/tls. buf is
+// scratch space.
+func (e *core) handOver(nc net.Conn, s *pendingConn, buf []byte) bool {
+	tap := tapOf(nc)
+	if tap == nil {
+		return false
+	}
+	defer tap.stop()
+	path := e.tryHandover(nc.(*tls.Conn), tap, s, buf)
+	e.handover.countPath(path)
+	return path == TLSPoll
+}
+
+func (e *core) tryHandover(secure *tls.Conn, tap *tlsTap, s *pendingConn, buf []byte) TLSPath {
+	state := secure.ConnectionState()
+	switch {
+	case state.Version < tls.VersionTLS13:
+		return TLSOldVersion
+	case fips140.Enabled(): // all cryptography must stay in the validated module
+		return TLSFIPS
+	}
+	var drained bool
+	if s.early, drained = tap.drain(secure, s.early, buf); !drained || state.Version != tls.VersionTLS13 {
+		return TLSFailed
+	}
+	if err := e.handover.adopt(tap, state.CipherSuite, s); err != nil {
+		e.log.Debug("cannot move a TLS connection to the poll engine; serving it with a goroutine", "err", err)
+		return TLSFailed
+	}
+	return TLSPoll
+}

@@ -1,0 +1,415 @@
+package transport
+
+import (
+	"bufio"
+	"bytes"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"runtime"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+	"unsafe"
+
+	"hawser/actors"
+	"hawser/actors/outbox"
+	"hawser/edge/frame"
+	"hawser/edge/transport/message"
+	"hawser/edge/transport/tlsrecord"
+	"hawser/proto/cause"
+	"hawser/tests/testkit"
+	"hawser/tests/wsconform"
+)
+
+// openOn performs the WebSocket handshake on a TLS connection.
+func openOn(t *testing.T, secure *tls.Conn) *testClient {
+	t.Helper()
+	t.Cleanup(func() { secure.Close() })
+	secure.SetDeadline(time.Now().Add(patience))
+	conn, err := wsconform.Handshake(secure, "/ws/demo", "Sec-WebSocket-Protocol: hawser.v1.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &testClient{t: t, conn: conn, br: bufio.NewReader(conn)}
+}
+
+func (r *rig) socket(t *testing.T) net.Conn {
+	t.Helper()
+	socket, err := net.Dial("tcp", r.addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { socket.Close() })
+	socket.SetDeadline(time.Now().Add(patience))
+	return socket
+}
+
+func (c *testClient) wantConnected() {
+	c.t.Helper()
+	c.send(`{"id":1,"connect":{}}`)
+	if m := c.next(); m.GetConnected() == nil {
+		c.t.Fatalf("got %v, want connected", m)
+	}
+}
+
+func (r *rig) awaitPath(path TLSPath, n uint64) {
+	r.t.Helper()
+	r.until(fmt.Sprintf("%d WebSockets took the path %s", n, path), func() bool { return r.server.TLSStats().Paths[path] == n })
+}
+
+// TestTLS_Paths verifies that TLS 1.3 and TLS 1.2 clients share a port that also offers HTTP/2, and
+// that both can resume sessions, with automatic and with explicit ticket keys.
+func TestTLS_Paths(t *testing.T) {
+	for path, version := range map[TLSPath]uint16{TLSPoll: tls.VersionTLS13, TLSOldVersion: tls.VersionTLS12} {
+		t.Run(string(path), func(t *testing.T) {
+			var server *tls.Config
+			r := newRig(t, overTLS, rigOptions{edge: func(c *Config) { server, c.TLS.NextProtos = c.TLS, []string{"h2", "http/1.1"} }})
+			config := &tls.Config{InsecureSkipVerify: true, ServerName: "edge", MaxVersion: version, NextProtos: []string{"http/1.1"},
+				ClientSessionCache: tls.NewLRUClientSessionCache(1)}
+			for i, resumes := range []bool{false, true, false, true} {
+				if i == 2 {
+					server.SetSessionTicketKeys([][32]byte{{1}})
+				}
+				secure := tls.Client(r.socket(t), config)
+				openOn(t, secure).wantConnected()
+				if got := secure.ConnectionState().DidResume; got != resumes {
+					t.Errorf("connection %d: resumed is %t, want %t", i, got, resumes)
+				}
+			}
+			r.awaitPath(path, 4)
+		})
+	}
+}
+
+// TestTLS_WrongSecret verifies that a connection stays in crypto/tls if the logged secret does not
+// open its records.
+func TestTLS_WrongSecret(t *testing.T) {
+	r := newRig(t, overTLS, rigOptions{})
+	h := r.server.engine.sharedCore().handover
+	adopt := h.adopt
+	h.adopt = func(tap *tlsTap, suite uint16, s *pendingConn) error {
+		tap.state.written.secret[0]++
+		return adopt(tap, suite, s)
+	}
+	wire := &heldWrites{Conn: r.socket(t)}
+	c := pipeline(t, wire, tls.Client(wire, r.tls), masked(frame.Text, `{"id":1,"connect":{}}`))
+	if m := c.next(); m.GetConnected() == nil {
+		t.Fatalf("got %v, want connected", m)
+	}
+	r.awaitPath(TLSFailed, 1)
+}
+
+// heldWrites is a connection that collects writes while hold is set.
+type heldWrites struct {
+	net.Conn
+	hold bool
+	held []byte
+}
+
+func (h *heldWrites) Write(p []byte) (int, error) {
+	if !h.hold {
+		return h.Conn.Write(p)
+	}
+	h.held = append(h.held, p...)
+	return len(p), nil
+}
+
+// capture returns the bytes that f writes, without sending them.
+func (h *heldWrites) capture(f func()) []byte {
+	h.hold, h.held = true, nil
+	defer func() { h.hold = false }()
+	f()
+	return h.held
+}
+
+// pipeline sends the request and further records in one segment, and then reads the 101 response.
+// A nil record stands for close_notify.
+func pipeline(t *testing.T, wire *heldWrites, secure *tls.Conn, records ...[]byte) *testClient {
+	t.Helper()
+	if err := secure.Handshake(); err != nil {
+		t.Fatal(err)
+	}
+	all := wire.capture(func() {
+		io.WriteString(secure, strings.ReplaceAll("GET /ws/demo HTTP/1.1\n"+upgradeHead+"Sec-WebSocket-Protocol: hawser.v1.json\n\n", "\n", "\r\n"))
+		for _, record := range records {
+			if record == nil {
+				secure.CloseWrite()
+			}
+			secure.Write(record)
+		}
+	})
+	wire.SetDeadline(time.Now().Add(patience))
+	wire.Write(all)
+	br := bufio.NewReader(secure)
+	if response, err := http.ReadResponse(br, nil); err != nil || response.StatusCode != http.StatusSwitchingProtocols {
+		t.Fatalf("got %v, %v, want 101", response, err)
+	}
+	return &testClient{t: t, conn: secure, br: br}
+}
+
+// TestTLS_Pipelined verifies that the records that arrive together with the request survive the
+// handover, including an incomplete record and close_notify.
+func TestTLS_Pipelined(t *testing.T) {
+	r := newRig(t, overTLS, rigOptions{echo: true})
+	long := strings.Repeat("x", 20_000)
+	wire := &heldWrites{Conn: r.socket(t)}
+	c := pipeline(t, wire, tls.Client(wire, r.tls), masked(frame.Text, "first"), masked(frame.Text, long))
+	for _, want := range []string{"first", long} {
+		if _, got, err := c.frame(); string(got) != want {
+			t.Fatalf("got %.20q, %v, want %.20q", got, err, want)
+		}
+	}
+	wire = &heldWrites{Conn: r.socket(t)}
+	c = pipeline(t, wire, tls.Client(wire, r.tls), masked(frame.Text, "last"), nil)
+	if got, err := io.ReadAll(c.br); string(got) != "\x81\x04last" || err != nil {
+		t.Errorf("got %q, %v, want the echo and the end of the stream", got, err)
+	}
+	r.awaitPath(TLSPoll, 2)
+	r.until("one connection is left", func() bool { return r.server.TLSStats().Polled == 1 })
+}
+
+func TestTLS_ProxyProtocol(t *testing.T) {
+	r := newRig(t, overTLS, rigOptions{edge: func(c *Config) {
+		c.ProxyFrom, c.Limits.MaxConnsPerIP = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}, 1
+	}})
+	for range 2 { // the second client gets the slot that the first has freed
+		socket := r.socket(t)
+		socket.Write(proxyV4)
+		openOn(t, tls.Client(socket, r.tls)).wantConnected()
+		socket.Close()
+		r.until("the socket is closed", func() bool { return r.sockets() == 0 })
+	}
+	r.awaitPath(TLSPoll, 2)
+}
+
+// TestTLS_BadRecords verifies that a broken, oversized or unfinished record affects only its sender.
+func TestTLS_BadRecords(t *testing.T) {
+	r := newRig(t, overTLS, rigOptions{})
+	neighbour := r.connected(t)
+	for _, test := range []struct {
+		want   *tlsrecord.Error
+		alert  string
+		damage func(record []byte) []byte
+	}{
+		{tlsrecord.ErrForged, "bad record MAC", func(b []byte) []byte { b[10]++; return b }},
+		{tlsrecord.ErrOversized, "record overflow", func([]byte) []byte { return []byte("\x17\x03\x03\xff\xff") }},
+		{tlsrecord.ErrMalformed, "unexpected message", func([]byte) []byte { return []byte("GET / HTTP/1.1\r\n") }},
+	} {
+		wire := &heldWrites{Conn: r.socket(t)}
+		c := openOn(t, tls.Client(wire, r.tls))
+		c.wantConnected()
+		record := test.damage(wire.capture(func() { c.send(`{"id":2,"ping":{}}`) }))
+		for _, part := range [][]byte{record[:3], record[3:]} {
+			wire.Write(part)
+			neighbour.send(`{"id":2,"ping":{}}`)
+			if m := neighbour.next(); m.GetPong() == nil {
+				t.Fatalf("the neighbour got %v, want pong", m)
+			}
+		}
+		if _, _, err := c.frame(); err == nil || !strings.Contains(err.Error(), test.alert) {
+			t.Errorf("got %v, want the alert %q", err, test.alert)
+		}
+		if got := r.server.TLSStats().RecordErrors[test.want.Reason]; got != 1 {
+			t.Errorf("counted %d errors as %s, want 1", got, test.want.Reason)
+		}
+	}
+}
+
+// TestTLS_UnfinishedRecord verifies that a client cannot stay connected by sending a record slowly.
+func TestTLS_UnfinishedRecord(t *testing.T) {
+	testkit.SkipIfShort(t)
+	r := newRig(t, overTLS, rigOptions{edge: quickClose, actors: func(c *actors.Config) {
+		c.PingInterval, c.PongTimeout = 300*time.Millisecond, 200*time.Millisecond
+	}})
+	c := r.connected(t)
+	c.socket.Write([]byte("\x17\x03\x03\x40\x00"))
+	r.until("the client is disconnected", func() bool {
+		c.socket.Write([]byte{0})
+		return r.counts.closedAs(cause.PongTimeout) == 1
+	})
+}
+
+// TestTLS_StalledHandshakes verifies that clients hold no slot of the handshake pool while the
+// server is waiting for them.
+func TestTLS_StalledHandshakes(t *testing.T) {
+	r := newRig(t, overTLS, rigOptions{edge: func(c *Config) { c.HeaderTimeout = 2 * patience }})
+	recorded := &heldWrites{Conn: r.socket(t)}
+	recorded.SetDeadline(time.Now())
+	hello := recorded.capture(func() { tls.Client(recorded, r.tls).Handshake() })
+	for range cap(r.server.engine.sharedCore().handover.pool.slots) {
+		for _, sent := range []int{0, 3, len(hello) / 2, len(hello)} {
+			r.socket(t).Write(hello[:sent])
+		}
+	}
+	r.connected(t)
+}
+
+// TestTLS_HandshakeQueue verifies the limits of the queue while all slots are computing, and that
+// established connections are served in the meantime.
+func TestTLS_HandshakeQueue(t *testing.T) {
+	r := newRig(t, overTLS, rigOptions{edge: func(c *Config) { c.HeaderTimeout = patience }})
+	established := r.connected(t)
+	pool := r.server.engine.sharedCore().handover.pool
+	for range cap(pool.slots) {
+		pool.acquire(time.Now().Add(patience), true)
+	}
+	var waiter sync.WaitGroup
+	waiting := tls.Client(r.socket(t), r.tls)
+	waiter.Go(func() { waiting.Handshake() })
+	r.until("one handshake is waiting", func() bool { return r.server.TLSStats().Waiting == 1 })
+	established.send(`{"id":2,"ping":{}}`)
+	if m := established.next(); m.GetPong() == nil {
+		t.Errorf("got %v, want pong", m)
+	}
+
+	pool.waiting.Add(pool.maxWaiting)
+	if err := tls.Client(r.socket(t), r.tls).Handshake(); err == nil || r.server.TLSStats().QueueFull != 1 {
+		t.Errorf("with a full queue: got %v and %+v, want one dropped handshake", err, r.server.TLSStats())
+	}
+	pool.waiting.Add(-pool.maxWaiting)
+	if err := pool.acquire(time.Now(), false); !isTimeout(err) || r.server.TLSStats().TimedOut != 1 {
+		t.Errorf("after the deadline: got %v and %+v, want one timeout", err, r.server.TLSStats())
+	}
+
+	for range cap(pool.slots) {
+		pool.release()
+	}
+	waiter.Wait()
+	openOn(t, waiting).wantConnected()
+}
+
+// countedReads is a connection that counts the bytes that it has read.
+type countedReads struct {
+	net.Conn
+	bytes int
+}
+
+func (c *countedReads) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.bytes += n
+	return n, err
+}
+
+// exposedEcho is like echoSessions, but also passes each connection to the test.
+type exposedEcho struct{ conns chan<- *echoConn }
+
+func (e exposedEcho) Attach(p actors.AttachParams, bind func(message.Conn)) {
+	conn := &echoConn{transport: p.Transport}
+	bind(conn)
+	e.conns <- conn
+}
+
+// queue adds a frame of zeros to the outbox without flushing it.
+func (p *echoConn) queue(size int) {
+	p.out.Put(outbox.NewFrame(frame.Append(nil, frame.Binary, make([]byte, size))), 64<<20)
+}
+
+func closeFrame() *outbox.Frame {
+	return outbox.NewFrame(frame.AppendClose(nil, cause.SlowConsumer, ""))
+}
+
+// TestTLS_BurstIsOneRecord verifies that frames that are queued together share a record.
+func TestTLS_BurstIsOneRecord(t *testing.T) {
+	conns := make(chan *echoConn, 1)
+	r := newRig(t, overTLS, rigOptions{echo: true, deps: func(d *Deps) { d.Sessions = exposedEcho{conns} }})
+	wire := &countedReads{Conn: r.socket(t)}
+	c := openOn(t, tls.Client(wire, r.tls))
+	conn, before := <-conns, wire.bytes
+	for range 16 {
+		conn.queue(100)
+	}
+	conn.transport.Flush()
+	for range 16 {
+		c.frame()
+	}
+	if got, want := wire.bytes-before, 16*102+22; got != want {
+		t.Errorf("got %d bytes, want one record of %d", got, want)
+	}
+}
+
+// TestTLS_SealedFramesAreKept fills the socket, and then discards all frames that may be discarded.
+// The client must still receive a valid stream. The frames of 16,383 bytes would make a full record
+// end after the first byte of a frame.
+func TestTLS_SealedFramesAreKept(t *testing.T) {
+	conns := make(chan *echoConn, 1)
+	r := newRig(t, overTLS, rigOptions{echo: true, deps: func(d *Deps) { d.Sessions = exposedEcho{conns} }})
+	for _, size := range []int{100, 16379, 40_000} {
+		c := r.dial(t)
+		conn := <-conns
+		for conn.out.Queued() == 0 {
+			for range 200_000 / size {
+				conn.queue(size)
+			}
+			conn.transport.Flush()
+		}
+		conn.out.Seal(true, closeFrame())
+		conn.transport.Finish()
+		for {
+			op, payload, err := c.frame()
+			if op == frame.Close {
+				break
+			}
+			if err != nil || !bytes.Equal(payload, make([]byte, size)) {
+				t.Fatalf("got opcode %d with %d bytes, %v, want %d zeros", op, len(payload), err, size)
+			}
+		}
+	}
+}
+
+// TestTLS_Memory verifies how much heap a TLS connection keeps once it is idle after traffic.
+func TestTLS_Memory(t *testing.T) {
+	testkit.SkipIfShort(t)
+	if size := unsafe.Sizeof(pollSocket{}); size > 128 {
+		t.Errorf("a pollSocket takes %d bytes, want at most 128", size)
+	}
+	const conns = 300
+	r := newRig(t, overTLS, rigOptions{echo: true})
+	heap := func() int {
+		ciphers := r.server.engine.sharedCore().handover.ciphers
+		r.until("no cipher is cached", func() bool { ciphers.Sweep(); return ciphers.Len() == 0 })
+		runtime.GC()
+		runtime.GC() // empties the pools
+		var m runtime.MemStats
+		runtime.ReadMemStats(&m)
+		return int(m.HeapAlloc)
+	}
+	var sockets []net.Conn
+	connect := func() {
+		socket, err := net.Dial("tcp", r.addr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		sockets = append(sockets, socket) // the client's TLS state becomes garbage
+		conn, err := wsconform.Handshake(r.wrap(socket), "/ws/demo", "Sec-WebSocket-Protocol: hawser.v1.json")
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := &testClient{t: t, conn: conn, br: bufio.NewReader(conn)}
+		for _, size := range []int{10, 20_000} {
+			c.send(strings.Repeat("x", size))
+			c.frame()
+		}
+	}
+	defer func() {
+		for _, socket := range sockets {
+			socket.Close()
+		}
+	}()
+	connect()
+	before := heap()
+	for range conns {
+		connect()
+	}
+	r.awaitPath(TLSPoll, conns+1)
+	// The figure includes the echo session and the client's net.Conn, which take about 350 bytes.
+	if each := (heap() - before) / conns; each > 1200 {
+		t.Errorf("an idle connection takes %d bytes of heap, want at most 1200", each)
+	} else {
+		t.Logf("%d bytes per connection", each)
+	}
+}

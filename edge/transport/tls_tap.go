@@ -1,0 +1,249 @@
+package transport
+
+import (
+	"bytes"
+	"crypto/fips140"
+	"crypto/tls"
+	"encoding/hex"
+	"errors"
+	"net"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"hawser/edge/transport/tlsrecord"
+)
+
+// handoverConfig returns the configuration for handshakes on a tlsTap. It makes crypto/tls report
+// each connection's secrets to the connection's own tap. base is cloned for every handshake, so
+// later changes to its session ticket keys take effect.
+func handoverConfig(base *tls.Config) *tls.Config {
+	outer := base.Clone() // generates and rotates the ticket keys unless base has explicit keys
+	outer.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		config := base
+		if base.GetConfigForClient != nil {
+			special, err := base.GetConfigForClient(hello)
+			if err != nil {
+				return nil, err
+			}
+			if special != nil {
+				config = special
+			}
+		}
+		if tap, ok := hello.Conn.(*tlsTap); ok && !fips140.Enabled() && slices.Contains(hello.SupportedVersions, tls.VersionTLS13) {
+			config = config.Clone()
+			config.KeyLogWriter = keyLog{tap}
+		}
+		return config, nil
+	}
+	return outer
+}
+
+// tlsTap sits between crypto/tls and a socket until the WebSocket handshake is complete. It
+// collects what package tlsrecord needs to continue the connection, and it holds a slot of the
+// handshakePool while crypto/tls is computing. After stop, it passes all calls through.
+//
+// Until stop is called, only the handshake's goroutine may use the tap.
+type tlsTap struct {
+	net.Conn
+	ahead []byte    // bytes that were read from the socket but not yet passed to crypto/tls
+	state *tapState // nil after stop
+}
+
+// tapState is the part of a tlsTap that is needed only until the handover. It is pooled.
+type tapState struct {
+	pool     *handshakePool // nil once the expensive part of the handshake is over
+	deadline time.Time      // limits the wait for a slot
+	admitted bool           // the handshake has held a slot before
+	working  bool           // the handshake holds a slot
+	draining bool           // Read fails instead of passing on more input
+
+	read, written recordTrail
+	buf           [4 << 10]byte // backs tlsTap.ahead
+}
+
+var tapStates = sync.Pool{New: func() any { return new(tapState) }}
+
+// recordTrail follows the records in one direction of a connection.
+type recordTrail struct {
+	secret  tlsrecord.Secret
+	record  []byte // the latest record, which may be incomplete
+	records uint64 // number of records started since the TLS handshake completed
+}
+
+// missing returns the number of bytes that complete the latest record or its header.
+func (r *recordTrail) missing() int {
+	if len(r.record) < tlsrecord.HeaderBytes {
+		return tlsrecord.HeaderBytes - len(r.record)
+	}
+	return tlsrecord.RecordBytes(r.record) - len(r.record)
+}
+
+// follow consumes bytes up to the end of the current record, and returns their number. b must not
+// be empty.
+func (r *recordTrail) follow(b []byte) (n int) {
+	if r.missing() == 0 {
+		r.record = r.record[:0]
+		r.records++
+	}
+	for n < len(b) && r.missing() > 0 {
+		k := min(r.missing(), len(b)-n)
+		r.record = append(r.record, b[n:n+k]...)
+		n += k
+	}
+	return n
+}
+
+func (r *recordTrail) position() tlsrecord.Position {
+	return tlsrecord.Position{Secret: r.secret, Record: r.record, MinSequence: max(r.records, 1) - 1}
+}
+
+func (r *recordTrail) reset() {
+	clear(r.secret[:cap(r.secret)])
+	*r = recordTrail{secret: r.secret[:0], record: r.record[:0]}
+}
+
+func newTLSTap(raw net.Conn, pool *handshakePool, deadline time.Time) *tlsTap {
+	s := tapStates.Get().(*tapState)
+	s.pool, s.deadline, s.admitted, s.draining = pool, deadline, false, false
+	return &tlsTap{Conn: raw, state: s}
+}
+
+// tapOf returns the tap below nc, or nil if there is none.
+func tapOf(nc net.Conn) *tlsTap {
+	if secure, ok := nc.(*tls.Conn); ok {
+		tap, _ := secure.NetConn().(*tlsTap)
+		return tap
+	}
+	return nil
+}
+
+// NetConn returns the underlying socket.
+func (t *tlsTap) NetConn() net.Conn { return t.Conn }
+
+// Read implements net.Conn. It never returns bytes of two records in one call, because crypto/tls
+// would keep the second record in a buffer that cannot be taken over.
+func (t *tlsTap) Read(p []byte) (int, error) {
+	s := t.state
+	switch {
+	case s == nil && len(t.ahead) == 0:
+		return t.Conn.Read(p)
+	case s == nil:
+		n := copy(p, t.ahead)
+		t.ahead = t.ahead[n:]
+		return n, nil
+	case s.draining:
+		return 0, os.ErrDeadlineExceeded // crypto/tls remains usable after a read timeout
+	case len(p) == 0:
+		return 0, nil
+	}
+	if len(t.ahead) == 0 {
+		s.releaseSlot()
+		n, err := t.Conn.Read(s.buf[:])
+		if n == 0 {
+			return 0, err
+		}
+		t.ahead = s.buf[:n]
+	}
+	if err := s.acquireSlot(); err != nil {
+		return 0, err
+	}
+	n := s.read.follow(t.ahead[:min(len(p), len(t.ahead))])
+	copy(p, t.ahead[:n])
+	t.ahead = t.ahead[n:]
+	return n, nil
+}
+
+// Write implements net.Conn.
+func (t *tlsTap) Write(p []byte) (int, error) {
+	if s := t.state; s != nil {
+		s.releaseSlot()
+		for rest := p; len(rest) > 0; {
+			rest = rest[s.written.follow(rest):]
+		}
+	}
+	return t.Conn.Write(p)
+}
+
+func (s *tapState) acquireSlot() error {
+	if s.working || s.pool == nil {
+		return nil
+	}
+	if len(s.written.secret) > 0 { // only the client's Finished message remains, which is cheap to verify
+		return nil
+	}
+	if err := s.pool.acquire(s.deadline, s.admitted); err != nil {
+		return err
+	}
+	s.working, s.admitted = true, true
+	return nil
+}
+
+func (s *tapState) releaseSlot() {
+	if s.working {
+		s.working = false
+		s.pool.release()
+	}
+}
+
+// handshakeEnded must be called when the TLS handshake has succeeded or failed. It does nothing
+// if t is nil.
+func (t *tlsTap) handshakeEnded() {
+	if t != nil {
+		s := t.state
+		s.releaseSlot()
+		s.pool, s.read.records, s.written.records = nil, 0, 0
+	}
+}
+
+// stop overwrites the collected secrets and makes the tap pass all calls through. It must be
+// called before another goroutine uses the connection. It does nothing if t is nil or stopped.
+func (t *tlsTap) stop() {
+	if t == nil || t.state == nil {
+		return
+	}
+	s := t.state
+	s.releaseSlot()
+	s.read.reset()
+	s.written.reset()
+	t.ahead, t.state = append([]byte(nil), t.ahead...), nil
+	tapStates.Put(s)
+}
+
+// drain appends to dst the data that crypto/tls has received but not yet returned, using buf as
+// scratch space. It reports whether crypto/tls has stopped at a record boundary without an error.
+func (t *tlsTap) drain(secure *tls.Conn, dst, buf []byte) (_ []byte, ok bool) {
+	s := t.state
+	s.draining = true
+	defer func() { s.draining = false }()
+	for {
+		n, err := secure.Read(buf)
+		dst = append(dst, buf[:n]...)
+		if err != nil {
+			return dst, errors.Is(err, os.ErrDeadlineExceeded) && s.read.missing() == 0 && s.written.missing() == 0
+		}
+	}
+}
+
+// keyLog is the tls.Config.KeyLogWriter of one connection. It keeps the two application traffic
+// secrets in memory and ignores all other lines.
+type keyLog struct{ tap *tlsTap }
+
+// Write implements io.Writer. Each call contains one line of the form "label client_random
+// secret". A line that cannot be parsed leaves the secret unset or wrong, which prevents the
+// handover.
+func (k keyLog) Write(line []byte) (int, error) {
+	var trail *recordTrail
+	switch s := k.tap.state; {
+	case s == nil:
+	case bytes.HasPrefix(line, []byte("CLIENT_TRAFFIC_SECRET_0 ")):
+		trail = &s.read
+	case bytes.HasPrefix(line, []byte("SERVER_TRAFFIC_SECRET_0 ")):
+		trail = &s.written
+	}
+	if trail != nil {
+		trail.secret, _ = hex.AppendDecode(trail.secret[:0], bytes.TrimSpace(line[bytes.LastIndexByte(line, ' '):]))
+	}
+	return len(line), nil
+}
