@@ -23,6 +23,8 @@ var deterministic = []struct {
 	{"proto/cause", true},
 	{"proto/codec", true},
 	{"proto/names", true},
+	{"proto/support/mergepatch", true},
+	{"proto/support/statemap", true},
 }
 
 // exempt lists the packages of sim that run unmodified production code with its timers

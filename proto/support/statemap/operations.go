@@ -1,0 +1,148 @@
+package statemap
+
+import (
+	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/mergepatch"
+	statev1 "hawser/proto/support/statemap/v1"
+	"hawser/proto/support/status"
+)
+
+// addOperation checks one operation against the drafts and records its changes.
+func (p *Plan) addOperation(op *clientv1.Operation, w Writer) error {
+	d := p.find(op.Key)
+	switch {
+	case w.CancelOnly && (op.Op != OpEnd || op.Status != Cancelled || !d.cancellable):
+		return failf(status.Forbidden, "permission denied: this client may only cancel keys that were created as cancellable")
+	case w.Session != "" && d.session != "" && d.session != w.Session:
+		return failf(status.Forbidden, "key %q belongs to another session", op.Key)
+	case d.exists && d.status == notStream && (op.Op == OpAppend || op.Op == OpEnd):
+		return failf(status.Conflict, "cannot %s key %q because it was not created by an append", op.Op, op.Key)
+	}
+	switch op.Op {
+	case OpSet:
+		return p.addSet(op, w)
+	case OpPatch:
+		return p.addPatch(op, d)
+	case OpAppend:
+		return p.addAppend(op, d)
+	case OpEnd:
+		return p.addEnd(op, d)
+	}
+	if d.exists {
+		p.delete(op.Key)
+	}
+	return nil
+}
+
+func (p *Plan) addSet(op *clientv1.Operation, w Writer) error {
+	d := draft{exists: true, value: value{data: op.Data}}
+	if op.Ephemeral {
+		if w.Session == "" {
+			return failf(status.BadRequest, "only a client can set an ephemeral key; use ttl_ms instead")
+		}
+		d.session, d.user, d.deadlines[lease] = w.Session, w.User, p.options.NowMs+p.options.LeaseMs
+	}
+	p.setExpiry(&d, op)
+	p.put(op.Key, d, statev1.Change_KIND_SET, op.Data)
+	return nil
+}
+
+func (p *Plan) addPatch(op *clientv1.Operation, d draft) (err error) {
+	switch {
+	case !d.exists:
+		return failf(status.Conflict, "cannot patch key %q because it does not exist", op.Key)
+	case d.status != notStream || !mergepatch.IsObject(d.data):
+		return failf(status.Conflict, "cannot patch key %q because its value is not an object", op.Key)
+	}
+	p.patchedBytes += len(d.data)
+	if d.data, err = mergepatch.Apply(d.data, op.Data); err != nil {
+		return failf(status.Conflict, "cannot patch key %q: %v", op.Key, err)
+	}
+	p.setExpiry(&d, op)
+	p.put(op.Key, d, statev1.Change_KIND_PATCH, op.Data)
+	return nil
+}
+
+func (p *Plan) addAppend(op *clientv1.Operation, d draft) error {
+	text, fits := d.newText(op)
+	switch ended := d.exists && d.status != streaming; {
+	case ended && fits && text == "" && op.Text != "":
+		return nil // a retry
+	case ended:
+		return errEnded(op.Key, d.status)
+	case !fits && op.GetOffset() > uint64(d.length()):
+		return failf(status.Conflict, "offset %d is past the end of key %q, whose length is %d bytes", op.GetOffset(), op.Key, d.length())
+	case !fits:
+		return failf(status.Conflict, "the text at offset %d differs from the stored text of key %q, whose length is %d bytes", op.GetOffset(), op.Key, d.length())
+	}
+	kind := statev1.Change_KIND_APPEND
+	if !d.exists {
+		d.exists, d.status, d.cancellable = true, streaming, op.Cancellable
+	} else if text == "" {
+		kind = statev1.Change_KIND_RENEW
+	}
+	d.added, d.deadlines[lease] = append(d.added, text...), p.options.NowMs+p.options.LeaseMs
+	p.setExpiry(&d, op)
+	p.put(op.Key, d, kind, []byte(text))
+	return nil
+}
+
+func (d *draft) length() int { return len(d.data) + len(d.added) }
+
+// newText returns the part of an append that the draft does not contain yet. The result is
+// false if the append leaves a gap or contradicts the draft.
+func (d *draft) newText(op *clientv1.Operation) (text string, fits bool) {
+	if op.Offset == nil {
+		return op.Text, true
+	}
+	if *op.Offset > uint64(d.length()) {
+		return "", false
+	}
+	text, skip := op.Text, int(*op.Offset)
+	for _, part := range [...][]byte{d.data, d.added} {
+		stored := part[min(skip, len(part)):]
+		skip -= len(part) - len(stored)
+		n := min(len(stored), len(text))
+		if string(stored[:n]) != text[:n] {
+			return "", false
+		}
+		text = text[n:]
+	}
+	return text, true
+}
+
+func (p *Plan) addEnd(op *clientv1.Operation, d draft) error {
+	final := done
+	if op.Status == Cancelled {
+		final = cancelled
+	}
+	switch {
+	case !d.exists:
+		p.put(op.Key, draft{exists: true, value: value{status: final}}, statev1.Change_KIND_SET, nil)
+	case d.status == streaming:
+		p.end(op.Key, d, final)
+	case d.status == cancelled && final == done:
+		return errEnded(op.Key, d.status)
+	}
+	return nil
+}
+
+func (p *Plan) end(key string, d draft, final statev1.Change_Status) {
+	d.status, d.deadlines[lease] = final, 0
+	p.put(key, d, statev1.Change_KIND_END, nil)
+}
+
+func (p *Plan) delete(key string) { p.put(key, draft{}, statev1.Change_KIND_DELETE, nil) }
+
+func (p *Plan) setExpiry(d *draft, op *clientv1.Operation) {
+	if op.TtlMs != 0 {
+		d.deadlines[expiry] = p.options.NowMs + int64(op.TtlMs)
+	}
+}
+
+func errEnded(key string, final statev1.Change_Status) error {
+	if final == cancelled {
+		return failf(CodeEnded, "key %q was cancelled", key)
+	}
+	return failf(CodeEnded, "key %q has ended and is done", key)
+}
