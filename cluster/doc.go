@@ -20,6 +20,7 @@
 //     each user has.
 //   - zones spreads JetStream replicas across failure domains.
 //   - tickets shares TLS session ticket keys between nodes.
+//   - acme obtains the client port's certificate and shares it between nodes.
 //   - admin serves the admin API and the web console, and includes a Go client.
 //
 // These packages import proto but never actors or edge. Package edge/node connects them

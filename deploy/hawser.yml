@@ -228,20 +228,20 @@ edge:
   # setting. Even if the demo page is disabled, the node serves the JavaScript SDK at
   # /hawser.js and as an npm package at /hawser.tgz.
   demo: false
-  # The PEM certificate chain for serving wss:// directly. If this setting is empty, the
-  # node serves plain ws://, which is suitable behind a load balancer that terminates
-  # TLS.
+  # The PEM certificate chain for serving wss:// directly. If this setting and
+  # acme.domains are empty, the node serves plain ws://, which is suitable behind a load
+  # balancer that terminates TLS.
   tls_cert_file: ""
   # The PEM private key for tls_cert_file.
   tls_key_file: ""
   # Enables HTTP/2, including WebSockets over HTTP/2 (RFC 8441). Default off. It
-  # requires tls_cert_file. A browser then uses one TCP connection and one TLS handshake
-  # for all of its WebSockets and requests. Each WebSocket still counts as a connection.
-  # Accepts off or on.
+  # requires TLS. A browser then uses one TCP connection and one TLS handshake for all
+  # of its WebSockets and requests. Each WebSocket still counts as a connection. Accepts
+  # off or on.
   http2: "off"
   # Enables WebSockets over HTTP/3 (RFC 9220) for non-browser clients. Default off. It
-  # requires tls_cert_file. The node then also listens on UDP, on the same port number
-  # as edge.listen. Accepts off or on.
+  # requires TLS. The node then also listens on UDP, on the same port number as
+  # edge.listen. Accepts off or on.
   http3: "off"
   # Selects the nodes on which a client can resume a TLS session to avoid a full
   # handshake. Default node. With "node", a session ticket is valid only on the node
@@ -257,6 +257,38 @@ edge:
   # "auto", eBPF is used on Linux 5.14 or later if the process has CAP_BPF and
   # CAP_PERFMON. Accepts auto or off.
   ebpf: auto
+
+# Configures automatic TLS certificates for the client port. See
+# deploy/manual/operate/tls.md.
+acme:
+  # The DNS names for the client port's certificate, such as ws.example.org. If the list
+  # is not empty, the node serves wss:// and obtains the certificate automatically. By
+  # setting this key, you accept the terms of service of the certificate authority (CA).
+  # The host of cluster.public_url is added to the list. Port 443 of each name must lead
+  # to edge.listen, unless http_listen is set. Enabling or disabling ACME requires a
+  # restart. (live)
+  domains: []
+  # The address that the CA may use to contact you. It is optional for Let's Encrypt.
+  # (live)
+  email: ""
+  # The URL of the CA's ACME directory. Default
+  # https://acme-v02.api.letsencrypt.org/directory. It must be the same on every node.
+  # (live)
+  directory: https://acme-v02.api.letsencrypt.org/directory
+  # A PEM file with the root certificate that signed the directory's HTTPS certificate.
+  # Set it for a private CA. If it is empty, the system's roots are used. (live)
+  ca_file: ""
+  # The key ID for external account binding (EAB), which some CAs require. (live)
+  eab_key_id: ""
+  # The HMAC key for external account binding, encoded in base64url. (live)
+  eab_key: ""
+  # The path of a file that contains the value of eab_key. Leading and trailing white
+  # space is ignored. (live)
+  eab_key_file: ""
+  # The address, such as :80, of a listener for HTTP-01 challenges. If it is empty, the
+  # node uses TLS-ALPN-01 challenges on edge.listen. Set it on every node if the CA
+  # cannot complete a TLS handshake with the nodes on port 443.
+  http_listen: ""
 
 # Configures how client tokens are verified. This is the only required section. A node
 # refuses to start unless clients have some way to connect.

@@ -25,6 +25,8 @@ import (
 //	POST /propose          submits a Command about the calling node and returns a Result
 //	GET /ring?from=&wait=  returns a RingUpdate as soon as the ring is newer than "from"
 //	GET /hears             reports whether this node can reach the caller over NATS
+//
+// Other components add routes with Member.HandleCalls.
 const (
 	pathPropose = "/propose"
 	pathRing    = "/ring"

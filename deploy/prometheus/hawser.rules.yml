@@ -277,6 +277,23 @@ groups:
         annotations:
           summary: "The certificate for {{ $labels.setting }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           runbook: RUNBOOK.md#certificates
+      - alert: HawserACMEFailing
+        expr: >-
+          hawser_edge_acme_failing == 1
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} cannot obtain, renew or share its ACME certificate"
+          runbook: RUNBOOK.md#an-acme-order-fails
+      - alert: HawserACMECertificateEnds
+        expr: >-
+          hawser_edge_acme_expiry_timestamp_seconds - time() < 3 * 86400
+          and hawser_edge_acme_expiry_timestamp_seconds > 0 and hawser_edge_acme_failing == 1
+        for: 15m
+        labels: {severity: page}
+        annotations:
+          summary: "The ACME certificate on {{ $labels.instance }} is not being renewed and expires in {{ $value | humanizeDuration }}"
+          runbook: RUNBOOK.md#an-acme-order-fails
       - alert: HawserWebhookDown
         expr: >-
           hawser_webhook_receivers_down > 0

@@ -19,7 +19,7 @@ import (
 func (n *Node) balancerStatus() balancer.Status {
 	view := n.member.View()
 	return balancer.Status{
-		Unready:        cmp.Or(n.deliveryErr(), n.clientPortErr()),
+		Unready:        cmp.Or(n.deliveryErr(), n.acme.Ready(), n.clientPortErr()),
 		Drains:         n.drainErr() != nil,
 		Saturated:      n.divertsClients(),
 		Undrain:        n.balancing.undrains.Load(),

@@ -46,7 +46,7 @@ func (n *Node) prepareBalancing(cfg config.Config, l listeners, previous *cluste
 		b.dropped.WithLabelValues(string(limit))
 	}
 	if at, ok := l.edge.Addr().(*net.TCPAddr); ok && l.balancer != nil && n.host.isReal() {
-		b.probe = &balancer.Probe{Addr: at.AddrPort(), TLS: cfg.Edge.TLSCertFile != "", ProxyFrom: parseNetworks(cfg.Edge.ProxyProtocolFrom),
+		b.probe = &balancer.Probe{Addr: at.AddrPort(), TLS: cfg.ServesTLS(), ProxyFrom: parseNetworks(cfg.Edge.ProxyProtocolFrom),
 			Responses: func() uint64 { return n.edge.Responses() }}
 		b.undrains.Store(balancer.MayHaveDrained(cfg.Node.DataDir, previous.GetProgram()))
 	}

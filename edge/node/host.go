@@ -56,6 +56,7 @@ func (h Host) applyFileLimit(c config.Config, log *slog.Logger) config.Config {
 type listeners struct {
 	edge, admin   net.Listener
 	balancer, app net.Listener // nil if not configured
+	challenges    net.Listener // for ACME HTTP-01 challenges; nil if not configured
 	http3         net.PacketConn
 }
 
@@ -81,13 +82,16 @@ func (h Host) listenAll(cfg config.Config) (l listeners, err error) {
 	if l.balancer, err = h.listenIfSet(cfg, "edge.balancer_listen", cfg.Edge.BalancerListen); err != nil {
 		return l, err
 	}
+	if l.challenges, err = h.listenIfSet(cfg, "acme.http_listen", cfg.ACME.HTTPListen); err != nil {
+		return l, err
+	}
 	l.app, err = h.listenIfSet(cfg, "applications.listen", cfg.Applications.Listen)
 	return l, err
 }
 
 // close closes the open listeners. It is safe to call more than once.
 func (l listeners) close() {
-	for _, one := range []net.Listener{l.edge, l.admin, l.balancer, l.app} {
+	for _, one := range []net.Listener{l.edge, l.admin, l.balancer, l.app, l.challenges} {
 		if one != nil {
 			_ = one.Close()
 		}

@@ -275,6 +275,7 @@ func (n *Node) startLoops(running, serving context.Context, s *startup) {
 		start(running, n.telemetry.Run)
 	}
 	start(running, n.natsGroup.Run, n.spreadReplicas, n.history.Run)
+	n.startACME(running, s.listeners)
 	if n.tickets != nil {
 		start(running, n.tickets.Run)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"hawser/actors"
 	"hawser/actors/ports"
+	"hawser/cluster/acme"
 	"hawser/cluster/admin"
 	"hawser/cluster/detector"
 	"hawser/cluster/fabric"
@@ -112,6 +113,7 @@ type clusterParts struct {
 	natsGroup *membership.NATSGroup
 	spreader  *zones.Spreader
 	tickets   *tickets.Keeper // nil unless TLS session tickets are shared between nodes
+	acme      *acme.Keeper    // nil unless acme.domains is set
 	balancing balancing
 }
 
@@ -225,7 +227,7 @@ func (n *Node) Reload(next config.Config) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(n.reloadAuthAndRoutes(c, verifier), n.system.SetRules(rulesOf(c)), n.edge.SetLimits(limitsOf(c)), n.reloadAdmin(c), n.reloadApp(c), n.reloadWebhooks(c)); err != nil {
+	if err := errors.Join(n.reloadAuthAndRoutes(c, verifier), n.system.SetRules(rulesOf(c)), n.edge.SetLimits(limitsOf(c)), n.reloadACME(c), n.reloadAdmin(c), n.reloadApp(c), n.reloadWebhooks(c)); err != nil {
 		return err
 	}
 	n.config = c

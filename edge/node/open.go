@@ -41,7 +41,7 @@ func (n *Node) openResourceMonitors(s *startup) {
 		n.goroutines = n.newGoroutineBudget(s.cfg)
 		s.collectors.MustRegister(n.goroutines)
 	}
-	s.collectors.MustRegister(n.disks)
+	s.collectors.MustRegister(n.disks, host.ACME(n.acme.Status))
 }
 
 // loadStanding determines whether this node is still a member of its cluster. The result
@@ -177,12 +177,9 @@ func (n *Node) openEdge(cfg config.Config, m *metrics.Metrics) (err error) {
 	if cfg.Edge.Demo {
 		c.Fallback = demo.Handler(n.demoSubjects)
 	}
-	if cfg.Edge.TLSCertFile != "" {
-		if c.TLS, err = newTLS("edge", cfg.Edge.TLSCertFile, cfg.Edge.TLSKeyFile, n.log); err != nil {
+	if cfg.ServesTLS() {
+		if c.TLS, err = n.newEdgeTLS(cfg); err != nil {
 			return err
-		}
-		if cfg.Edge.HTTP2 == "on" {
-			c.TLS.NextProtos = []string{"h2", "http/1.1"}
 		}
 		c.HTTP3 = cfg.Edge.HTTP3 == "on"
 		if err := n.openTickets(cfg, c.TLS); err != nil {

@@ -16,12 +16,16 @@ var errDraining = errors.New("node: draining")
 var errRecovering = errors.New("node: message delivery has recovered, but the node remains degraded for a short time in case the failure recurs")
 
 // Ready returns nil if load balancers should send clients to this node. It returns an error
-// if the node is draining or cannot deliver messages. The result is served at /readyz.
+// if the node is draining, cannot deliver messages or is fetching its certificate. The
+// result is served at /readyz.
 func (n *Node) Ready() error {
 	if err := n.drainErr(); err != nil {
 		return err
 	}
-	return n.deliveryErr()
+	if err := n.deliveryErr(); err != nil {
+		return err
+	}
+	return n.acme.Ready()
 }
 
 // drainErr returns an error if the node is shutting down or an operator has taken it out of

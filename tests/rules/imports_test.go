@@ -107,6 +107,8 @@ var libraries = []struct {
 		"edge/cmd/hawser/internal/simulate"}},
 	{[]string{"go.yaml.in/yaml"}, []string{"edge/node/config", "edge/cmd/hawser/internal/command", "edge/cmd/hawser/internal/front"}},
 	{[]string{"github.com/golang-jwt", "github.com/MicahParks"}, []string{"edge/auth"}},
+	{[]string{"github.com/mholt/acmez"}, []string{"cluster/acme"}},
+	{[]string{"github.com/letsencrypt", "github.com/miekg/dns"}, []string{"cluster/acme/acmetest"}},
 	{[]string{"github.com/cilium/ebpf"}, []string{"edge/transport/ebpf"}},
 	{[]string{"github.com/quic-go"}, []string{"edge/transport/internal/h3"}},
 	{[]string{"connectrpc.com"}, []string{"edge/backend/api", "edge/backend/hooks", "edge/backend/route", "edge/balancer", "edge/balancer/xds", "edge/observe/otlp"}},

@@ -137,9 +137,9 @@ func dumpGoroutines() string {
 
 // RunTests calls testkit.Run for tests that use nats-server. It ignores the goroutines that
 // nats-server leaks when it creates a store during shutdown.
-func RunTests(m *testing.M) int {
+func RunTests(m *testing.M, endless ...string) int {
 	const server = "github.com/nats-io/nats-server/v2/server"
-	return testkit.Run(m, server+".(*fileStore).flushStreamStateLoop", server+"/ats.Register.func1")
+	return testkit.Run(m, append(endless, server+".(*fileStore).flushStreamStateLoop", server+"/ats.Register.func1")...)
 }
 
 // StreamOf returns the named stream. It fails the test if the stream does not exist.

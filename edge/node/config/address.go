@@ -17,6 +17,9 @@ func (c Config) listenAddresses() []listenAddress {
 	if c.Edge.BalancerListen != "" {
 		all = append(all, listenAddress{"edge.balancer_listen", c.Edge.BalancerListen})
 	}
+	if c.ACME.HTTPListen != "" {
+		all = append(all, listenAddress{"acme.http_listen", c.ACME.HTTPListen})
+	}
 	if c.Applications.Listen != "" {
 		all = append(all, listenAddress{"applications.listen", c.Applications.Listen})
 	}
@@ -48,12 +51,13 @@ func isAnyHost(host string) bool {
 
 // PublicURL returns the URL that clients use to reach this node directly. The result is
 // cluster.public_url if that key is set. Otherwise, the URL is built from the listener's
-// address, or is empty if the listener binds to all interfaces.
+// address, or is empty if the listener binds to all interfaces. It is also empty with ACME,
+// because the certificate is not valid for an IP address.
 func (c Config) PublicURL(listener string) string {
 	if c.Cluster.PublicURL != "" {
 		return c.Cluster.PublicURL
 	}
-	if host, _, err := net.SplitHostPort(c.Edge.Listen); err != nil || isAnyHost(host) {
+	if host, _, err := net.SplitHostPort(c.Edge.Listen); err != nil || isAnyHost(host) || c.ACME.Enabled() {
 		return ""
 	}
 	if c.Edge.TLSCertFile != "" {

@@ -38,7 +38,7 @@ func (k *checker) checkNode(n Node) {
 	}
 }
 
-func (k *checker) checkEdge(e Edge) {
+func (k *checker) checkEdge(e Edge, servesTLS bool) {
 	for _, page := range e.Origins {
 		if _, err := weborigin.ParseRule(page); err != nil {
 			k.fail("edge.origins", page, "must be %v", err)
@@ -72,14 +72,14 @@ func (k *checker) checkEdge(e Edge) {
 		k.fail("edge.engine", e.Engine, "must be \"auto\" or \"goroutine\" on %s, because the poll engine requires Linux", runtime.GOOS)
 	}
 	k.checkSetTogether("edge.tls_cert_file", e.TLSCertFile, "edge.tls_key_file", e.TLSKeyFile)
-	if e.HTTP2 == "on" && e.TLSCertFile == "" {
-		k.fail("edge.http2", e.HTTP2, "requires edge.tls_cert_file, because browsers use HTTP/2 only over TLS; if a load balancer terminates TLS, enable HTTP/2 on the load balancer instead")
+	if e.HTTP2 == "on" && !servesTLS {
+		k.fail("edge.http2", e.HTTP2, "requires edge.tls_cert_file or acme.domains, because browsers use HTTP/2 only over TLS; if a load balancer terminates TLS, enable HTTP/2 on the load balancer instead")
 	}
-	if e.HTTP3 == "on" && e.TLSCertFile == "" {
-		k.fail("edge.http3", e.HTTP3, "requires edge.tls_cert_file, because TLS is built into QUIC")
+	if e.HTTP3 == "on" && !servesTLS {
+		k.fail("edge.http3", e.HTTP3, "requires edge.tls_cert_file or acme.domains, because TLS is built into QUIC")
 	}
-	if e.TLSTickets == ClusterTickets && e.TLSCertFile == "" {
-		k.fail("edge.tls_tickets", string(e.TLSTickets), "requires edge.tls_cert_file; a load balancer that terminates TLS manages its own session tickets")
+	if e.TLSTickets == ClusterTickets && !servesTLS {
+		k.fail("edge.tls_tickets", string(e.TLSTickets), "requires edge.tls_cert_file or acme.domains; a load balancer that terminates TLS manages its own session tickets")
 	}
 }
 

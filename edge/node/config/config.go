@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"time"
 
+	"hawser/cluster/acme"
 	"hawser/cluster/admin"
 	"hawser/cluster/fabric"
 	"hawser/cluster/fabric/journal"
@@ -28,6 +29,9 @@ type Config struct {
 	Node Node `yaml:"node"`
 	// Edge configures the client listener and the limits that apply to clients.
 	Edge Edge `yaml:"edge"`
+	// ACME configures automatic TLS certificates for the client port. See
+	// deploy/manual/operate/tls.md.
+	ACME ACME `yaml:"acme"`
 	// Auth configures how client tokens are verified. This is the only required section. A node
 	// refuses to start unless clients have some way to connect.
 	Auth Auth `yaml:"auth"`
@@ -303,6 +307,7 @@ func Default() Config {
 			DrainTimeout: 30 * time.Second,
 		},
 		Edge: defaultEdge(),
+		ACME: ACME{Directory: acme.DefaultDirectory},
 		Auth: Auth{
 			JWKSRefresh:      15 * time.Minute,
 			JWKSTimeout:      auth.DefaultJWKSTimeout,

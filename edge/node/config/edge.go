@@ -175,17 +175,17 @@ type Edge struct {
 	// and as an npm package at /hawser.tgz.
 	Demo bool `yaml:"demo"`
 	// TLSCertFile is the PEM certificate chain for serving wss:// directly. If this setting
-	// is empty, the node serves plain ws://, which is suitable behind a load balancer that
-	// terminates TLS.
+	// and acme.domains are empty, the node serves plain ws://, which is suitable behind a load
+	// balancer that terminates TLS.
 	TLSCertFile string `yaml:"tls_cert_file"`
 	// TLSKeyFile is the PEM private key for tls_cert_file.
 	TLSKeyFile string `yaml:"tls_key_file"`
 	// HTTP2 enables HTTP/2, including WebSockets over HTTP/2 (RFC 8441). Default off. It
-	// requires tls_cert_file. A browser then uses one TCP connection and one TLS handshake
+	// requires TLS. A browser then uses one TCP connection and one TLS handshake
 	// for all of its WebSockets and requests. Each WebSocket still counts as a connection.
 	HTTP2 string `yaml:"http2" enum:"off,on"`
 	// HTTP3 enables WebSockets over HTTP/3 (RFC 9220) for non-browser clients. Default off.
-	// It requires tls_cert_file. The node then also listens on UDP, on the same port number
+	// It requires TLS. The node then also listens on UDP, on the same port number
 	// as edge.listen.
 	HTTP3 string `yaml:"http3" enum:"off,on"`
 	// TLSTickets selects the nodes on which a client can resume a TLS session to avoid a full

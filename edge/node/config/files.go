@@ -139,6 +139,9 @@ func (c Config) CheckFiles() error {
 			return fmt.Errorf("%s: %w", key, err)
 		}
 	}
+	if _, err := c.ACMEClient(); err != nil {
+		return err
+	}
 	if _, err := c.Applications.ReadKeys(); err != nil {
 		return err
 	}

@@ -75,7 +75,8 @@ func (c Config) check() []*KeyError {
 	k := &checker{connectHook: c.Hooks.Connect}
 	k.checkTags(reflect.ValueOf(c), "")
 	k.checkNode(c.Node)
-	k.checkEdge(c.Edge)
+	k.checkEdge(c.Edge, c.ServesTLS())
+	k.checkACME(c)
 	k.checkAuth(c.Auth)
 	k.checkChannels(c.Channels)
 	k.checkPaths(c)

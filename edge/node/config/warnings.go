@@ -29,7 +29,8 @@ func (c Config) Warnings() []string {
 	if slices.Contains(c.Edge.Origins, "null") && (hasCookie || c.Auth.AllowAnonymous) {
 		all = append(all, "edge.origins null: any site can use a sandboxed frame to connect, either anonymously or with the visitor's cookies; serve your pages over HTTP and list their origins instead")
 	}
-	if c.Edge.TLSCertFile == "" && !IsLocal(c.Edge.Listen) {
+	all = append(all, c.acmeWarnings()...)
+	if !c.ServesTLS() && !IsLocal(c.Edge.Listen) {
 		all = append(all, "edge.listen "+c.Edge.Listen+" does not use TLS: tokens are sent unencrypted unless a load balancer terminates TLS")
 	}
 	for _, l := range []listenAddress{{"nats.listen", c.NATS.Listen}, {"nats.cluster_listen", c.NATS.ClusterListen}} {

@@ -2,6 +2,7 @@
 // fix.
 //
 //   - [Certificates] warns about certificates that are about to expire.
+//   - [ACME] exports the status of the automatic certificate.
 //   - [Clock] tracks the clock offset from the other nodes.
 //   - [Disks] tracks free disk space.
 //   - [GoroutineBudget] detects goroutine leaks.

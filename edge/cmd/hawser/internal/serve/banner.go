@@ -35,7 +35,7 @@ func writeStarting(w io.Writer, nodes int) {
 func writeBanner(w io.Writer, members []member) {
 	cfg, at := members[0].cfg, members[0].at
 	web, socket := "http://", "ws://"
-	if cfg.Edge.TLSCertFile != "" {
+	if cfg.ServesTLS() {
 		web, socket = "https://", "wss://"
 	}
 	admin := "http://" + at.Admin

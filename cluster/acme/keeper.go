@@ -1,0 +1,185 @@
+package acme
+
+import (
+	"context"
+	"crypto/cipher"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"hawser/proto/support/conditions"
+	"hawser/proto/support/ticks"
+)
+
+const (
+	stepInterval = time.Second
+	// exchangeInterval is the time between two exchanges of a node with the leader.
+	exchangeInterval = 10 * time.Second
+	// startWait limits how long a node without a certificate delays its readiness while it
+	// tries to fetch the certificate from the cluster.
+	startWait = 15 * time.Second
+)
+
+// Deps holds the dependencies of a Keeper. Only Call may block.
+type Deps struct {
+	// Self is this node's ID.
+	Self string
+	// File is the path of the state file.
+	File string
+	// Secret protects exchanges and must be the same on every node. If it is empty, all
+	// exchanges fail.
+	Secret string
+	// Leader returns the ID of the Raft leader, if it is known.
+	Leader func() (id string, ok bool)
+	// Nodes returns the IDs of the running nodes, which may include this node.
+	Nodes func() []string
+	// Call passes a request to Keeper.Exchange on another node and returns the response.
+	Call func(ctx context.Context, node string, request []byte) ([]byte, error)
+	// Ready returns nil if load balancers send connections to this node.
+	Ready func() error
+	// Fallback provides the certificate until the CA has issued one. If it is nil, a
+	// self-signed certificate is used.
+	Fallback func(*tls.ClientHelloInfo) (*tls.Certificate, error)
+	Log      *conditions.Log
+}
+
+// Keeper provides the cluster's certificate to this node. While this node is the leader, the
+// Keeper also orders and renews the certificate.
+type Keeper struct {
+	// Immutable after New.
+	deps    Deps
+	sealing cipher.AEAD
+	now     func() time.Time
+	problem *conditions.Condition
+
+	state          atomic.Pointer[state] // replaced while holding saving, never modified
+	started        atomic.Bool           // see Ready
+	issued, failed atomic.Uint64         // orders by this node
+	saving         sync.Mutex            // serializes changes of the state and its file
+
+	mu          sync.Mutex
+	config      Config           // guarded by mu
+	peers       map[string]needs // guarded by mu; the needs of other nodes, by node ID
+	exchangeAt  time.Time        // guarded by mu; time of the next exchange with the leader
+	exchangeErr error            // guarded by mu; set if exchanges with the leader keep failing
+	saveErr     error            // guarded by mu; set if the state file is out of date
+
+	// Owned by Run.
+	firstStep    time.Time
+	readySince   time.Time // zero while Deps.Ready returns an error
+	failingSince time.Time // zero unless the last attempt to reach the other nodes failed
+}
+
+// New returns a Keeper that serves the certificate in the state file, if there is one. A
+// damaged file is logged and ignored, because the cluster or the CA can replace its contents.
+func New(c Config, d Deps) (*Keeper, error) {
+	sealing, err := newSealing(d.Secret)
+	if err == nil && d.Fallback == nil {
+		d.Fallback, err = newPlaceholder()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("acme: %w", err)
+	}
+	k := &Keeper{deps: d, sealing: sealing, now: time.Now, config: c, peers: map[string]needs{},
+		problem: d.Log.New(conditions.Kind{Began: "the ACME certificate needs attention", Over: "the ACME certificate is up to date"}, "node", d.Self)}
+	s, err := loadState(d.File)
+	if err != nil {
+		d.Log.Warn("cannot read the stored ACME certificate; the node will fetch or order a certificate", "file", d.File, "err", err)
+	}
+	k.state.Store(&s)
+	return k, nil
+}
+
+// SetConfig replaces the configuration. It does not affect an order that has already started.
+func (k *Keeper) SetConfig(c Config) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.config, k.exchangeAt = c, time.Time{}
+}
+
+func (k *Keeper) currentConfig() Config {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.config
+}
+
+var errFetching = errors.New("acme: fetching the certificate from the cluster")
+
+// Ready returns an error while a new node is fetching the cluster's certificate. If the cluster
+// has no certificate, Ready returns nil, because load balancers must pass the CA's challenge
+// to the node. A nil Keeper is always ready.
+func (k *Keeper) Ready() error {
+	if k == nil || k.started.Load() || k.state.Load().Certificate.pair != nil {
+		return nil
+	}
+	return errFetching
+}
+
+// Run keeps the certificate up to date until ctx is done.
+func (k *Keeper) Run(ctx context.Context) {
+	for range ticks.Each(ctx, stepInterval) {
+		if k.step(ctx); ctx.Err() == nil {
+			k.problem.Report(k.Status().Problem)
+		}
+	}
+}
+
+// step does the work that is currently due.
+func (k *Keeper) step(ctx context.Context) {
+	now := k.now()
+	if k.firstStep.IsZero() {
+		k.firstStep = now
+	}
+	if now.Sub(k.firstStep) >= startWait {
+		k.started.Store(true)
+	}
+	if k.deps.Ready() != nil {
+		k.readySince = time.Time{}
+	} else if k.readySince.IsZero() {
+		k.readySince = now
+	}
+	k.mu.Lock()
+	unsaved := k.saveErr != nil
+	k.mu.Unlock()
+	if unsaved {
+		k.update(func(*state) {})
+	}
+	switch leader, ok := k.deps.Leader(); {
+	case !ok:
+	case leader == k.deps.Self:
+		k.lead(ctx)
+	default:
+		k.follow(ctx, leader)
+	}
+}
+
+// update applies a change to a copy of the state, saves the copy and starts to use it. The
+// change takes effect even if the file cannot be written.
+func (k *Keeper) update(change func(*state)) {
+	k.saving.Lock()
+	defer k.saving.Unlock()
+	old := k.state.Load()
+	next := *old
+	next.Orders.Challenges = slices.Clone(next.Orders.Challenges)
+	change(&next)
+	err := saveState(k.deps.File, next)
+	k.state.Store(&next)
+	k.mu.Lock()
+	k.saveErr = err
+	k.mu.Unlock()
+	if c := next.Certificate; c.ChainPEM != old.Certificate.ChainPEM {
+		k.deps.Log.Info("serving a new ACME certificate", "node", k.deps.Self, "names", c.pair.Leaf.DNSNames, "expires", c.pair.Leaf.NotAfter)
+	}
+}
+
+// updateOrders changes the order state and gives it a new version.
+func (k *Keeper) updateOrders(change func(*orders)) {
+	k.update(func(s *state) {
+		change(&s.Orders)
+		s.Orders.Version = nextVersion(s.Orders.Version, k.now())
+	})
+}

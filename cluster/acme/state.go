@@ -1,0 +1,125 @@
+package acme
+
+import (
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"os"
+	"slices"
+	"time"
+
+	"hawser/proto/textfile"
+)
+
+// state is the data that the nodes share. Its JSON encoding is the format of both the state
+// file and an exchange, so fields must not be renamed. The two parts have separate versions,
+// so that a leader that has not seen the certificate cannot erase it by starting an order.
+type state struct {
+	Certificate certificate `json:"certificate"`
+	Orders      orders      `json:"orders"`
+}
+
+// certificate is an issued certificate with its renewal schedule.
+type certificate struct {
+	Version    int64     `json:"version"`
+	Directory  string    `json:"directory"` // directory URL of the CA that issued the certificate
+	ChainPEM   string    `json:"chain"`
+	KeyPEM     string    `json:"key"`
+	ObtainedAt time.Time `json:"obtained_at"`
+	RenewAt    time.Time `json:"renew_at"`
+	CheckAt    time.Time `json:"check_at"` // when to request renewal information (RFC 9773) again
+
+	pair *tls.Certificate // parsed from ChainPEM and KeyPEM; nil if there is no certificate
+}
+
+// orders holds the account key and describes the most recent order.
+type orders struct {
+	Version    int64       `json:"version"`
+	AccountKey []byte      `json:"account_key"` // in PKCS #8 format
+	Directory  string      `json:"directory"`
+	Request    string      `json:"request"` // see Config.digest
+	StartedAt  time.Time   `json:"started_at"`
+	Pending    bool        `json:"pending"`  // true until the outcome is known
+	Attempts   int         `json:"attempts"` // number of orders since the last successful order
+	Error      string      `json:"error"`    // why the last finished order failed
+	RetryAfter time.Time   `json:"retry_after"`
+	Challenges []challenge `json:"challenges"`
+}
+
+// challenge holds the data that a node needs to respond to the CA.
+type challenge struct {
+	Name             string `json:"name"`
+	Token            string `json:"token"`
+	KeyAuthorization string `json:"key_authorization"`
+}
+
+// nextVersion returns a version that is higher than the given one. It is based on the time,
+// so that a node that has lost its state still supersedes older changes.
+func nextVersion(last int64, now time.Time) int64 { return max(last+1, now.UnixMicro()) }
+
+// merge replaces each part of s with the corresponding part of other if that part is newer.
+// If it returns an error, s is unchanged.
+func (s *state) merge(other state) error {
+	if other.Certificate.Version > s.Certificate.Version {
+		if err := other.Certificate.parse(); err != nil {
+			return err
+		}
+		s.Certificate = other.Certificate
+	}
+	if other.Orders.Version > s.Orders.Version {
+		s.Orders = other.Orders
+	}
+	return nil
+}
+
+func (c *certificate) parse() error {
+	pair, err := tls.X509KeyPair([]byte(c.ChainPEM), []byte(c.KeyPEM))
+	if err == nil {
+		c.pair = &pair
+	}
+	return err
+}
+
+// splitNames separates the names that the certificate contains from those that it lacks.
+func (c certificate) splitNames(names []string) (covered, missing []string) {
+	for _, name := range names {
+		if c.pair != nil && slices.Contains(c.pair.Leaf.DNSNames, name) {
+			covered = append(covered, name)
+		} else {
+			missing = append(missing, name)
+		}
+	}
+	return covered, missing
+}
+
+// lifetime returns the length of the validity period. The certificate must exist.
+func (c certificate) lifetime() time.Duration {
+	return c.pair.Leaf.NotAfter.Sub(c.pair.Leaf.NotBefore)
+}
+
+// loadState reads the state file. It returns an empty state if the file does not exist.
+func loadState(path string) (s state, err error) {
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return s, nil
+	}
+	if err != nil {
+		return s, err
+	}
+	var stored state
+	if err := json.Unmarshal(text, &stored); err != nil {
+		return s, err
+	}
+	err = s.merge(stored)
+	return s, err
+}
+
+// saveState replaces the state file atomically. Only its owner can read the file.
+func saveState(path string, s state) error {
+	text, err := json.MarshalIndent(s, "", "  ")
+	if err != nil {
+		return err
+	}
+	return textfile.Replace(path, text)
+}
