@@ -65,9 +65,6 @@ func (k *checker) checkEdge(e Edge, servesTLS bool) {
 	if e.HotTotalBytes < e.HotBytes {
 		k.fail("edge.hot_total_bytes", e.HotTotalBytes, "must be at least edge.hot_bytes (%s), so that there is room for the history cache of at least one channel", e.HotBytes)
 	}
-	if e.Engine == "poll" && e.TLSCertFile != "" {
-		k.fail("edge.engine", e.Engine, "must be \"auto\" or \"goroutine\" when edge.tls_cert_file is set, because the poll engine does not support TLS")
-	}
 	if e.Engine == "poll" && runtime.GOOS != "linux" {
 		k.fail("edge.engine", e.Engine, "must be \"auto\" or \"goroutine\" on %s, because the poll engine requires Linux", runtime.GOOS)
 	}
