@@ -168,7 +168,7 @@ type settings struct {
 	Config   // immutable; read the rules field instead of Config.Rules
 	sessions *session.Settings
 	rules    atomic.Pointer[[]Rule]
-	binary   atomic.Bool // true if any channel rule sets Rule.Bytes; if false, the encoder skips the rule lookup
+	typed    atomic.Bool // true if any channel rule sets Rule.Bytes or Rule.Text; if false, the encoder skips the rule lookup
 	// degraded describes why the node cannot deliver messages. It is nil while the node is
 	// healthy.
 	degraded atomic.Pointer[degradation]
@@ -183,13 +183,16 @@ func newSettings(c Config) *settings {
 
 func (s *settings) setRules(rules []Rule) {
 	s.rules.Store(&rules)
-	s.binary.Store(slices.ContainsFunc(rules, func(r Rule) bool { return r.Bytes }))
+	s.typed.Store(slices.ContainsFunc(rules, func(r Rule) bool { return r.Bytes || r.Text }))
 }
 
-// isBinary reports whether Rule.Bytes is set for the given channel.
-func (s *settings) isBinary(channel string) bool {
+// dataForm returns Rule.Bytes and Rule.Text for the given channel.
+func (s *settings) dataForm(channel string) (bytes, text bool) {
+	if !s.typed.Load() {
+		return false, false
+	}
 	rule, _ := s.rule(channel)
-	return rule.Bytes
+	return rule.Bytes, rule.Text
 }
 
 // rule returns the first channel rule that matches the given channel name.

@@ -443,22 +443,25 @@ func (c *Conn) findHeld(channel string) int {
 }
 
 func (c *Conn) publish(e session.Publish) {
-	p := &clientv1.Publication{Channel: e.Channel, Sender: e.From, Tags: e.Tags, Data: e.Data}
+	p := &clientv1.Publication{Channel: e.Channel, Sender: e.From, Tags: e.Tags, Event: e.Event, Data: e.Data}
+	if e.ExcludeSelf {
+		p.ExcludeSession = c.sessionID
+	}
 	p.Traceparent, p.Tracestate = trace.Split(e.Trace)
 	event, id, channel := c.describePublish(e), e.ID, e.Channel
-	done := func(err error) {
+	done := func(at *clientv1.Position, err error) {
 		if event != nil && err == nil {
 			c.system.emitTrace(*event)
 		}
-		c.send(session.Published{ID: id, Channel: channel, Err: err})
+		c.send(session.Published{ID: id, Channel: channel, Position: at, Err: err})
 	}
 	switch e.Destination {
 	case ToChannel:
 		c.system.broker.PublishChannel(c.tenant, p, done)
 	case ToApp:
-		c.system.broker.PublishApp(c.tenant, p, c.sessionID, done)
+		c.system.broker.PublishApp(c.tenant, p, c.sessionID, func(err error) { done(nil, err) })
 	case ToHook: // the publish hook has already received the publication
-		done(nil)
+		done(nil, nil)
 	}
 }
 

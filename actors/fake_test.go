@@ -81,7 +81,7 @@ type fakeBroker struct {
 	holdFetch bool
 	fetchErr  error
 	fetched   int // number of Fetch calls
-	slowAcks  []func(error)
+	slowAcks  []func(*clientv1.Position, error)
 	paged     []*clientv1.GetHistory // history queries that reached the broker
 }
 
@@ -278,7 +278,7 @@ func (b *fakeBroker) History(_ string, q *clientv1.GetHistory, done func(*client
 	}
 }
 
-func (b *fakeBroker) PublishChannel(tenant string, p *clientv1.Publication, done func(error)) {
+func (b *fakeBroker) PublishChannel(tenant string, p *clientv1.Publication, done func(*clientv1.Position, error)) {
 	err := b.publish("channel", tenant, p)
 	b.mu.Lock()
 	stored := b.streams[p.Channel] != nil
@@ -287,7 +287,7 @@ func (b *fakeBroker) PublishChannel(tenant string, p *clientv1.Publication, done
 	}
 	b.mu.Unlock()
 	if !stored {
-		done(err)
+		done(nil, err)
 	}
 }
 

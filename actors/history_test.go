@@ -355,9 +355,9 @@ func TestPublishIsAnsweredWhenStored(t *testing.T) {
 	c.take()
 	c.say(publishMessage(2, "news", "1"), publishMessage(3, "news", "2"), publishMessage(4, "plain", "3"))
 	c.wants(`{"id":4,"published":{}}`)
-	w.broker.slowAcks[0](nil)
-	w.broker.slowAcks[1](errFake503)
-	c.wants(`{"id":2,"published":{}}`, `{"id":3,"error":{"code":503,"message":"no NATS","temporary":true}}`)
+	w.broker.slowAcks[0](&clientv1.Position{Incarnation: "e", Seq: 7}, nil)
+	w.broker.slowAcks[1](nil, errFake503)
+	c.wants(`{"id":2,"published":{"position":{"incarnation":"e","seq":7}}}`, `{"id":3,"error":{"code":503,"message":"no NATS","temporary":true}}`)
 }
 
 // TestRecoveryFitsOrIsRefused verifies that a recovery may exceed the outbox limit by up to

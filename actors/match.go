@@ -107,6 +107,7 @@ func (s *shard) joinAtMatch(r *recovery) {
 	case now.Coverage != recent.Buffered:
 		s.joinWithoutRecovery(r, now)
 		return
+	case len(now.Missed) > 0 && r.isExcluded(now.Missed[0].ExcludeSession()):
 	case len(now.Missed) > 0:
 		frame, begin = s.system.frameOf(r.topic, now.Missed[0], r.conn.wire), &clientv1.Position{Incarnation: epoch, Seq: now.Missed[0].Seq - 1}
 	case after < buffered && r.fetches == maxFetches:
@@ -117,7 +118,7 @@ func (s *shard) joinAtMatch(r *recovery) {
 		s.recoveries[r.conn] = append(s.recoveries[r.conn], r)
 		s.system.findMatch(r.topic, after, r.fetchedTo, func(p *clientv1.Publication, err error) { s.send(matchSearched{r, p, err}) })
 		return
-	case r.match != nil:
+	case r.match != nil && !r.isExcluded(r.match.ExcludeSession):
 		frame, begin = s.system.encoder.Message(r.conn.wire, r.topic.mainTopic().publicationMessage(r.match)), &clientv1.Position{Incarnation: epoch, Seq: r.match.Seq - 1}
 	}
 	frames := []*outbox.Frame{s.subscribedFrame(r, begin, true)}
@@ -167,6 +168,7 @@ func (s *System) resyncMatch(v *topic, loss *recent.Item) {
 		if p == nil {
 			d.frames = s.positionFrames(v, loss.Position, err == nil)
 		} else {
+			d.excluded = exclusionOf(p, loss.Tail)
 			for i := range d.frames {
 				d.frames[i] = s.encoder.Message(ports.WireAt(i), v.mainTopic().publicationMessage(p))
 			}

@@ -9,6 +9,7 @@ import (
 	"hawser/actors/ports"
 	"hawser/actors/session"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/codec"
 )
 
 // maxFetches limits the number of broker requests for one client's recovery of missed
@@ -33,6 +34,7 @@ type recovery struct {
 	fetches       int
 	fetchedTo     *clientv1.Position    // the channel's position when the last fetch began; the fetched publications extend at least this far
 	match         *clientv1.Publication // newest publication found so far that matches the filter; see joinAtMatch
+	skipped       bool                  // a publication was withheld because it excludes the client's session
 	unrecoverable bool                  // the broker could not supply the publications after the client's position
 }
 
@@ -143,7 +145,7 @@ func (s *shard) encodeFetched(r *recovery, pubs []*clientv1.Publication) bool {
 			continue
 		}
 		r.at = &clientv1.Position{Incarnation: r.at.Incarnation, Seq: p.Seq}
-		if !r.topic.filter().Fits(p.Tags) {
+		if !r.topic.filter().Fits(p.Tags) || r.isExcluded(p.ExcludeSession) {
 			continue
 		}
 		f := s.system.encoder.Message(r.conn.wire, r.topic.mainTopic().publicationMessage(p))
@@ -166,12 +168,12 @@ func (s *shard) completeRecovery(r *recovery, now recent.Snapshot) {
 	frames := append(make([]*outbox.Frame, 0, 2+len(r.frames)+len(now.Missed)), s.subscribedFrame(r, r.since, requested))
 	frames = append(frames, r.frames...)
 	for _, it := range now.Missed {
-		if r.topic.filter().Fits(it.Tags) {
+		if r.topic.filter().Fits(it.Tags) && !r.isExcluded(it.ExcludeSession()) {
 			frames = append(frames, s.system.frameOf(r.topic, it, r.conn.wire))
 		}
 	}
-	if r.topic.filter() != nil && now.Coverage == recent.Buffered && now.Position.GetSeq() > r.since.GetSeq() {
-		frames = append(frames, s.system.positionFrame(r.topic, r.conn.wire, now.Position, true)) // advance the client past the publications that its filter excluded, so that they are not read again
+	if (r.topic.filter() != nil || r.skipped) && now.Coverage == recent.Buffered && now.Position.GetSeq() > r.since.GetSeq() {
+		frames = append(frames, s.system.positionFrame(r.topic, r.conn.wire, now.Position, true)) // advance the client past the publications that it did not receive, so that they are not read again
 	}
 	if !s.putExtra(r.conn, frames) {
 		s.joinWithoutRecovery(r, now)
@@ -306,7 +308,8 @@ func (s *System) updateHotCache(t *recent.Tail, fresh bool) {
 // the channel's rule lets subscribers see senders.
 func (t *topic) publicationMessage(p *clientv1.Publication) *clientv1.ServerMessage {
 	if p.Sender != nil && !t.sender.Load() {
-		p = &clientv1.Publication{Channel: p.Channel, Seq: p.Seq, Tags: p.Tags, Traceparent: p.Traceparent, Tracestate: p.Tracestate, Data: p.Data}
+		p = codec.CopyPublication(p)
+		p.Sender = nil
 	}
 	return &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Publication{Publication: p}}
 }

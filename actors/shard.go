@@ -61,10 +61,11 @@ const pingsPerFrame, probeRate = 64, 128
 // delivery carries a publication, or a notice of the channel's position, to the subscribers
 // in a shard.
 type delivery struct {
-	topic  *topic
-	item   *recent.Item                   // nil if the channel has no history
-	frames [ports.WireCount]*outbox.Frame // indexed by Wire.Index; nil for formats that no subscriber uses
-	notice bool                           // true for a notice of the channel's position, false for a publication
+	topic    *topic
+	item     *recent.Item                   // nil if the channel has no history
+	frames   [ports.WireCount]*outbox.Frame // indexed by Wire.Index; nil for formats that no subscriber uses
+	excluded *exclusion                     // nil unless the publication excludes a session
+	notice   bool                           // true for a notice of the channel's position, false for a publication
 }
 
 // shard is the actor that owns the subscriber lists for a subset of the node's connections.
@@ -235,6 +236,10 @@ func (s *shard) deliverTo(t *tally, c *Conn) {
 	f := t.frames[c.wire.Index()]
 	if f == nil || t.item != nil && s.alreadyReceived(c, t.topic, t.item) {
 		return // c joined after the publication was encoded, or already received the publication while joining
+	}
+	if t.excluded != nil && t.excluded.session == c.sessionID {
+		s.skipExcluded(t.delivery, c)
+		return
 	}
 	if s.put(c, f) != nil {
 		t.missed++

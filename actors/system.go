@@ -329,7 +329,7 @@ func (s *System) DeliverPublication(tenant string, p *clientv1.Publication) {
 	if t == nil {
 		return // the last subscriber left while the publication was in transit
 	}
-	d := &delivery{topic: t}
+	d := &delivery{topic: t, excluded: exclusionOf(p, t.tail.Load())}
 	slow := SlowPolicy(t.slow.Load())
 	if tail := t.tail.Load(); tail != nil && p.Seq != 0 {
 		if d.item = tail.Append(p, s.millis.Load()); d.item == nil {
@@ -386,7 +386,7 @@ func (s *System) fanOut(d *delivery, m *clientv1.ServerMessage, slow SlowPolicy)
 	}
 	s.sendToShards(d)
 	for _, v := range views {
-		s.sendToShards(&delivery{topic: v, item: d.item, frames: d.frames, notice: d.notice})
+		s.sendToShards(&delivery{topic: v, item: d.item, frames: d.frames, excluded: d.excluded, notice: d.notice})
 	}
 }
 

@@ -278,6 +278,9 @@ func (s *shard) completeLatest(r *recovery, now recent.Snapshot) {
 	}
 	position, frames := now.Position, make([]*outbox.Frame, 1, 2)
 	for _, it := range now.Missed {
+		if r.isExcluded(it.ExcludeSession()) {
+			continue
+		}
 		position = &clientv1.Position{Incarnation: position.GetIncarnation(), Seq: it.Seq - 1}
 		frames = append(frames, s.system.frameOf(r.topic, it, r.conn.wire))
 	}
@@ -316,7 +319,7 @@ func (s *System) resyncLatest(v *topic, loss *recent.Item) {
 		if err != nil { // report the gap now, because the next publication may not arrive for a long time
 			d.frames = s.positionFrames(v, loss.Position, false)
 		} else if it, _ := loss.Tail.SeedNewest(h, s.millis.Load(), true); it != nil { // nil if the channel is empty or a newer publication exists
-			d.item, d.notice = it, false
+			d.item, d.excluded, d.notice = it, exclusionOf(it.Publication(), it.Tail), false
 			for i := range d.frames {
 				d.frames[i] = s.frameOf(v, it, ports.WireAt(i))
 			}

@@ -48,8 +48,8 @@ type Broker interface {
 	//
 	// The done callback is called exactly once. If the channel has history, the callback
 	// runs on any goroutine after the JetStream stream has stored the publication.
-	// Otherwise, it runs before PublishChannel returns.
-	PublishChannel(tenant string, p *clientv1.Publication, done func(err error))
+	// Otherwise, it runs before PublishChannel returns, and the position is nil.
+	PublishChannel(tenant string, p *clientv1.Publication, done func(at *clientv1.Position, err error))
 	// PublishApp sends a client's publication to the backend. The done callback is called
 	// exactly once, on any goroutine. It receives an error if no backend is subscribed.
 	PublishApp(tenant string, p *clientv1.Publication, session string, done func(err error))
@@ -183,6 +183,7 @@ type DecisionRequest struct {
 	Subscribe             bool   // true for subscribe, false for publish
 	Channel               string
 	Data                  []byte // the publication's data
+	Event                 string // the publication's event name, if any
 	Required              bool   // true if the publication is sent only to the hook, so the command must fail if the hook is unavailable
 }
 

@@ -35,7 +35,7 @@ func (s *Session) requestDecision(q pendingDecision, out []Effect) []Effect {
 	s.attempts++
 	q.ticket = s.attempts
 	s.transient.decisions = append(s.transient.decisions, q)
-	return append(out, RequestDecision{Ticket: q.ticket, Subscribe: q.subscribe != nil, Channel: q.channel, User: s.user, Claims: s.publicClaims(), Path: s.path(), Trace: q.publish.Trace, Data: q.publish.Data,
+	return append(out, RequestDecision{Ticket: q.ticket, Subscribe: q.subscribe != nil, Channel: q.channel, User: s.user, Claims: s.publicClaims(), Path: s.path(), Trace: q.publish.Trace, Data: q.publish.hookData(), Event: q.publish.Event,
 		Grant: q.subscribe.GetGrant(), GrantOnly: !q.byApp, ByLogin: s.byLogin, Required: q.publish.Destination == ToHook})
 }
 
@@ -90,7 +90,7 @@ func (s *Session) applyDecision(q pendingDecision, out []Effect) []Effect {
 	}
 	if q.subscribe == nil {
 		if data := q.decision.Data; data != nil {
-			q.publish.Data = data
+			q.publish.setData(data)
 		}
 		return append(out, q.publish)
 	}

@@ -58,6 +58,7 @@ type (
 		Path      string // copied from Handshake.Path
 		Trace     string // the publication's traceparent, if any
 		Data      []byte // the publication's data
+		Event     string // the publication's event name, if any
 		Grant     string // grant from an earlier server-side subscription, if any
 		GrantOnly bool   // if true, an invalid grant is rejected without calling the backend
 		Required  bool   // true if the publication is sent only to the hook, so the hook must respond
@@ -122,6 +123,9 @@ type (
 		Channel     string
 		From        *clientv1.Sender // nil if subscribers may not see the sender
 		Tags        map[string]string
+		Event       string
+		ExcludeSelf bool   // the publishing session must not receive the publication
+		Text        bool   // the channel has text payloads, and Data is the decoded text
 		Trace       string // the client's traceparent, if any
 		Data        []byte
 	}

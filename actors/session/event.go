@@ -71,9 +71,10 @@ type (
 	}
 	// Published is the result of Publish.
 	Published struct {
-		ID      uint32
-		Channel string // copied from Publish, for tracing
-		Err     error
+		ID       uint32
+		Channel  string             // copied from Publish, for tracing
+		Position *clientv1.Position // nil if the publication was not stored in a history
+		Err      error
 	}
 	// Responded carries a response to a Request.
 	Responded struct {

@@ -1,8 +1,10 @@
 package session
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"unicode/utf8"
 
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
@@ -25,16 +27,20 @@ func (s *Session) publish(m *clientv1.ClientMessage, out []Effect) []Effect {
 		return append(out, rule.Publish.denialReply(id, "publishing to", channel, "hw.pub"))
 	case len(p.GetTags()) > 0 && !rule.Tags:
 		return append(out, errorReply(id, 403, "the channel's rule does not allow clients to set tags", false))
-	case codec.IsTooDeep(p.GetData()):
+	case !rule.Text && codec.IsTooDeep(p.GetData()):
 		return append(out, tooDeep(id))
+	case rule.Text && !utf8.Valid(p.GetData()):
+		return append(out, errorReply(id, 400, "\"data\" must be valid UTF-8, because the channel's rule declares text payloads", false))
 	}
-	if err := tags.Check(p.GetTags()); err != nil {
+	if err := cmp.Or(tags.Check(p.GetTags()), names.CheckEvent(p.GetEvent())); err != nil {
 		return append(out, errorReply(id, 400, err.Error(), false))
 	}
 	if reply, rejected := s.rejectIfDegraded(id, rule); rejected {
 		return append(out, reply)
 	}
-	publish := Publish{ID: id, Destination: rule.Destination, Channel: channel, Tags: p.GetTags(), Trace: trace.Join(m.Traceparent, m.Tracestate), Data: p.GetData()}
+	publish := Publish{ID: id, Destination: rule.Destination, Channel: channel, Tags: p.GetTags(), Trace: trace.Join(m.Traceparent, m.Tracestate),
+		Event: p.GetEvent(), ExcludeSelf: p.GetExcludeSelf(), Text: rule.Text}
+	publish.setData(p.GetData())
 	if rule.Sender || rule.Destination == ToApp {
 		publish.From = &clientv1.Sender{User: s.user, Claims: s.publicClaims()}
 	}
@@ -42,6 +48,21 @@ func (s *Session) publish(m *clientv1.ClientMessage, out []Effect) []Effect {
 		return s.requestDecision(pendingDecision{id: id, channel: channel, publish: publish, byApp: true}, out)
 	}
 	return append(out, publish)
+}
+
+// setData sets the payload that a client or the publish hook has sent.
+func (p *Publish) setData(data []byte) {
+	if p.Data = data; p.Text {
+		p.Data = codec.DecodeText(data)
+	}
+}
+
+// hookData returns the payload in the form in which the publish hook receives it.
+func (p *Publish) hookData() []byte {
+	if p.Text {
+		return codec.EncodeText(p.Data)
+	}
+	return p.Data
 }
 
 // tooDeep rejects data that is nested too deeply for some JSON parsers.
@@ -56,7 +77,7 @@ func (s *Session) handlePublished(e Published, out []Effect) []Effect {
 	case e.ID == 0:
 		return out // the client did not request a reply
 	}
-	return append(out, Reply{&clientv1.ServerMessage{Id: e.ID, Body: &clientv1.ServerMessage_Published{Published: &clientv1.Published{}}}})
+	return append(out, Reply{&clientv1.ServerMessage{Id: e.ID, Body: &clientv1.ServerMessage_Published{Published: &clientv1.Published{Position: e.Position}}}})
 }
 
 func (s *Session) handleRPC(m *clientv1.ClientMessage, out []Effect) []Effect {
@@ -157,8 +178,7 @@ func (s *Session) handleHistoryRead(e HistoryRead, out []Effect) []Effect {
 		h = withoutSenders(h)
 	}
 	if e.Filter != nil {
-		h = &clientv1.History{Channel: h.GetChannel(), Publications: e.Filter.Pick(h.GetPublications()), Position: h.GetPosition(), More: h.GetMore(), Gap: h.GetGap(),
-			Earlier: h.GetEarlier()}
+		h = codec.WithPublications(h, e.Filter.Pick(h.GetPublications()))
 	}
 	return append(out, LargeReply{&clientv1.ServerMessage{Id: e.ID, Body: &clientv1.ServerMessage_History{History: h}}})
 }
@@ -169,9 +189,11 @@ func withoutSenders(h *clientv1.History) *clientv1.History {
 	if !slices.ContainsFunc(h.GetPublications(), func(p *clientv1.Publication) bool { return p.GetSender() != nil }) {
 		return h
 	}
-	bare := &clientv1.History{Channel: h.Channel, Position: h.Position, More: h.More, Gap: h.Gap, Earlier: h.Earlier}
+	bare := codec.WithPublications(h, nil)
 	for _, p := range h.Publications {
-		bare.Publications = append(bare.Publications, &clientv1.Publication{Channel: p.Channel, Seq: p.Seq, Tags: p.Tags, Traceparent: p.Traceparent, Tracestate: p.Tracestate, Data: p.Data})
+		p = codec.CopyPublication(p)
+		p.Sender = nil
+		bare.Publications = append(bare.Publications, p)
 	}
 	return bare
 }

@@ -21,6 +21,7 @@ type Rule struct {
 	Sender      bool        // subscribers can see the sender of each publication
 	Tags        bool        // clients may attach tags to their publications
 	Bytes       bool        // JSON clients always receive publication data as base64-encoded bytes
+	Text        bool        // publication data is plain text, which clients always receive as a JSON string
 }
 
 // FindRule returns the first rule that matches the given channel.

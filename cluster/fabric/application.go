@@ -23,22 +23,23 @@ import (
 // Class.MaxChannels.
 //
 // key is an optional idempotency key. A channel with history stores only one publication
-// with a given key within two minutes. Keys are scoped to the channel.
+// with a given key within two minutes. Keys are scoped to the channel. For a duplicate, done
+// receives the position of the original publication.
 //
 // For a channel without history, done is called after the data has been written to the
 // control link, which gives the caller backpressure.
-func (f *Fabric) Publish(tenant, key string, p *clientv1.Publication, done func(error)) {
+func (f *Fabric) Publish(tenant, key string, p *clientv1.Publication, done func(*clientv1.Position, error)) {
 	channel := p.Channel
 	o, bad := f.buildPublication(tenant, p)
 	if bad != nil {
-		done(bad)
+		done(nil, bad)
 		return
 	}
 	stream := f.history.Find(channel)
 	if stream == nil {
-		o.Sent = done
+		o.Sent = func(err error) { done(nil, err) }
 		if refused := f.publisher.Push(o); refused != nil {
-			done(refused)
+			done(nil, refused)
 		}
 		return
 	}
@@ -47,7 +48,7 @@ func (f *Fabric) Publish(tenant, key string, p *clientv1.Publication, done func(
 		o.AddHeader(jetstream.MsgIDHeader, keyID(tenant, channel, key))
 		o.Data = bytes.Clone(o.Data) // copied because the message may be resent later
 	}
-	f.historyClient.store(stream, o, done)
+	f.historyClient.store(stream, o, func(err error) { done(nil, err) })
 }
 
 // keyID returns the Nats-Msg-Id for a publication with an idempotency key. NATS

@@ -12,7 +12,7 @@ import (
 func publishOnce(t *testing.T, f *Fabric, tenant, channel, key, data string, from *clientv1.Sender) error {
 	t.Helper()
 	done := make(chan error, 1)
-	f.Publish(tenant, key, &clientv1.Publication{Channel: channel, Sender: from, Data: []byte(data)}, func(err error) { done <- err })
+	f.Publish(tenant, key, &clientv1.Publication{Channel: channel, Sender: from, Data: []byte(data)}, func(_ *clientv1.Position, err error) { done <- err })
 	return natstest.Take(t, "end of the publish", done)
 }
 

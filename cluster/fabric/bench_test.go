@@ -282,7 +282,7 @@ func BenchmarkStore(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		slots <- struct{}{}
-		f.PublishChannel("acme", &clientv1.Publication{Channel: "room.0", Data: data}, func(err error) {
+		f.PublishChannel("acme", &clientv1.Publication{Channel: "room.0", Data: data}, func(_ *clientv1.Position, err error) {
 			if err != nil {
 				b.Error(err)
 			}

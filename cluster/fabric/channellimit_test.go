@@ -84,7 +84,7 @@ func TestKnocksAreBounded(t *testing.T) {
 	f.history.Reader.Do(func() { <-answers })
 	errs := make(chan error, history.MaxChannelLookups+1)
 	for range history.MaxChannelLookups + 1 {
-		f.PublishChannel("acme", &clientv1.Publication{Channel: "h.x", Data: []byte("2")}, func(err error) { errs <- err })
+		f.PublishChannel("acme", &clientv1.Publication{Channel: "h.x", Data: []byte("2")}, func(_ *clientv1.Position, err error) { errs <- err })
 	}
 	if err := natstest.Take(t, "refusal", errs); err != status.ErrPublishFull {
 		t.Errorf("got %v, want %v", err, status.ErrPublishFull)

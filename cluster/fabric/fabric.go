@@ -359,22 +359,22 @@ func (f *Fabric) Unsubscribe(tenant, channel string) {
 // the control link fails.
 //
 // For a channel with history, done may be called on any goroutine. A nil error guarantees
-// that the stream has stored the publication. After some errors with code 503, the
-// publication may have been stored anyway. In that case, the error message mentions the
-// possibility.
-func (f *Fabric) PublishChannel(tenant string, p *clientv1.Publication, done func(error)) {
+// that the stream has stored the publication, and done receives its position. After some
+// errors with code 503, the publication may have been stored anyway. In that case, the error
+// message mentions the possibility.
+func (f *Fabric) PublishChannel(tenant string, p *clientv1.Publication, done func(*clientv1.Position, error)) {
 	o, bad := f.buildPublication(tenant, p)
 	if bad != nil {
-		done(bad)
+		done(nil, bad)
 		return
 	}
 	s := f.history.Find(p.Channel)
 	if s == nil {
-		done(status.OrNil(f.publisher.Push(o)))
+		done(nil, status.OrNil(f.publisher.Push(o)))
 		return
 	}
 	o.Subject = f.subjects.Pub + tenant + "." + names.Subject(p.Channel)
-	f.historyClient.publish(s, o, done)
+	f.historyClient.publish(s, o, func(err error) { done(nil, err) })
 }
 
 // buildPublication converts p to a NATS message on the channel's hw.fire subject. It
@@ -386,7 +386,7 @@ func (f *Fabric) buildPublication(tenant string, p *clientv1.Publication) (bus.O
 		bad = bus.CheckUser(from.GetUser())
 	}
 	return bus.Outgoing{Subject: subject, Client: from != nil, User: from.GetUser(), Claims: string(from.GetClaims()),
-		Tags: bus.WriteTags(p.Tags), Trace: trace.Join(p.Traceparent, p.Tracestate), Data: p.Data}, bad
+		Tags: bus.WriteTags(p.Tags), Event: p.Event, Exclude: p.ExcludeSession, Trace: trace.Join(p.Traceparent, p.Tracestate), Data: p.Data}, bad
 }
 
 // PublishApp sends a client's publication to the backend, with the user ID and session ID
@@ -403,7 +403,7 @@ func (f *Fabric) PublishApp(tenant string, p *clientv1.Publication, session stri
 		return
 	}
 	o := f.withClaims(bus.Outgoing{Subject: subject, User: from.GetUser(), Claims: string(from.GetClaims()),
-		Tags: bus.WriteTags(p.Tags), Session: session, Trace: trace.Join(p.Traceparent, p.Tracestate), Data: p.Data})
+		Tags: bus.WriteTags(p.Tags), Event: p.Event, Exclude: p.ExcludeSession, Session: session, Trace: trace.Join(p.Traceparent, p.Tracestate), Data: p.Data})
 	f.requests.Deliver(o, time.Now(), func(err error) {
 		if err == status.ErrNoSubscriber {
 			f.limitedLog.Warn("rejecting client publications because no backend is subscribed to their NATS subject; "+"start the backend, or set the channel rule's publish_to to \"channel\" or \"hook\"", conditions.Detail("subject", subject))
@@ -466,9 +466,10 @@ func (f *Fabric) dispatch(n *bus.Lane, m *nats.Msg) {
 	switch k {
 	case bus.KindFire:
 		f.countIn(m)
-		p := &clientv1.Publication{Channel: name, Data: m.Data}
+		p := &clientv1.Publication{Channel: name, TimeMs: uint64(time.Now().UnixMilli()), Data: m.Data}
 		p.Traceparent, p.Tracestate = trace.Split(bus.ReadTrace(m.Header))
 		p.Sender, p.Tags = bus.ReadHeaders(m.Header, f.limitedLog)
+		p.Event, p.ExcludeSession = bus.ReadEvent(m.Header, f.limitedLog)
 		f.receiver.Deliver(tenant, p)
 	case bus.KindUser, bus.KindSession:
 		f.handleDirect(m, k, tenant, name)

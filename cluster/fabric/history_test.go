@@ -386,7 +386,7 @@ func TestCloseWithHistoryUnderWay(t *testing.T) {
 	defer g.cut()
 	errs := make(chan error, 10)
 	f.Fetch("acme", "h.other", p, func(_ []*clientv1.Publication, _ bool, err error) { errs <- err })
-	f.PublishChannel("acme", &clientv1.Publication{Channel: "h.room"}, func(err error) { errs <- err })
+	f.PublishChannel("acme", &clientv1.Publication{Channel: "h.room"}, func(_ *clientv1.Position, err error) { errs <- err })
 	f.Subscribe("acme", "h.other", func(_ *clientv1.Position, err error) { errs <- err })
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

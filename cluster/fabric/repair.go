@@ -6,7 +6,6 @@ import (
 
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/status"
-	"hawser/cluster/fabric/streams"
 )
 
 // fetchMissing starts a gap repair by reading the missing messages from the stream, at
@@ -71,16 +70,11 @@ func (l *tracker) continueRepair(c *channel) { l.fetchMissing(c, 0) }
 
 // deliverMissing delivers the messages that a gap repair has read.
 func (l *tracker) deliverMissing(c *channel, a history.FetchResult) {
-	for i, p := range a.Pubs {
-		if p.Seq <= c.chain.last {
-			continue
+	for i := range a.Messages {
+		if p := &a.Messages[i]; p.Seq > c.chain.last {
+			l.count.repaired.Add(1)
+			l.deliver(c, p)
 		}
-		time := ""
-		if i == len(a.Pubs)-1 {
-			time = a.LastTime
-		}
-		l.count.repaired.Add(1)
-		l.deliver(c, &streams.Message{Seq: p.Seq, Time: time, From: p.Sender, Tags: p.Tags, Data: p.Data})
 	}
 }
 
@@ -89,10 +83,7 @@ func (l *tracker) deliverMissing(c *channel, a history.FetchResult) {
 // delivers the later publications, so a client whose position is among those publications
 // does not see a gap.
 func (l *tracker) skipTrimmed(c *channel, a history.FetchResult) {
-	oldest := history.End{Epoch: c.epoch, Seq: a.Pubs[0].Seq}
-	if len(a.Pubs) == 1 {
-		oldest.Time = a.LastTime
-	}
+	oldest := history.End{Epoch: c.epoch, Seq: a.Messages[0].Seq, Time: a.Messages[0].Time}
 	c.shortReads = 0
 	l.resetChain(c, oldest)
 	l.deliverMissing(c, a)

@@ -61,7 +61,7 @@ func TestSender(t *testing.T) {
 			trace string
 		}{{"1", ann, ""}, {"2", &clientv1.Sender{}, ""}, {"3", nil, trace}, {"4", &clientv1.Sender{User: "bob"}, trace}} {
 			done := make(chan error, 1)
-			f.PublishChannel("acme", &clientv1.Publication{Channel: channel, Sender: c.from, Traceparent: c.trace, Data: []byte(c.text)}, func(err error) { done <- err })
+			f.PublishChannel("acme", &clientv1.Publication{Channel: channel, Sender: c.from, Traceparent: c.trace, Data: []byte(c.text)}, func(_ *clientv1.Position, err error) { done <- err })
 			if err := natstest.Take(t, "publish", done); err != nil {
 				t.Fatal(err)
 			}
@@ -92,7 +92,7 @@ func TestSender(t *testing.T) {
 		t.Errorf("fetch: got %q, %v, want %q", got, err, want[1:])
 	}
 	failed := make(chan error, 1)
-	f.PublishChannel("acme", &clientv1.Publication{Channel: "room", Sender: &clientv1.Sender{User: " ann"}}, func(err error) { failed <- err })
+	f.PublishChannel("acme", &clientv1.Publication{Channel: "room", Sender: &clientv1.Sender{User: " ann"}}, func(_ *clientv1.Position, err error) { failed <- err })
 	wantError(t, natstest.Take(t, "refusal", failed), status.CodeBadName, false) // NATS would trim the ID to "ann"
 }
 

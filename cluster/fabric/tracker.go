@@ -163,7 +163,7 @@ func (l *tracker) Receive(m *nats.Msg) (taken, foreign bool) {
 	if !ok || streams.ServerHeader(m.Header, streams.HeaderStream) != c.stream.Name {
 		return false, true
 	}
-	p.From, p.Tags = bus.ReadHeaders(m.Header, l.lane.Link.Log)
+	history.ReadHeaders(m.Header, l.lane.Link.Log, &p)
 	p.Trace = bus.ReadTrace(m.Header)
 	l.handleMessage(c, &p)
 	return true, false
@@ -212,8 +212,9 @@ func (c *channel) isFresh(now time.Time) bool {
 func (l *tracker) deliver(c *channel, p *streams.Message) {
 	c.chain.advance(p.Seq, p.Time)
 	c.verifiedAt = l.now
-	parent, state := trace.Split(p.Trace)
-	l.receiver.Deliver(c.tenant, &clientv1.Publication{Channel: c.name, Seq: p.Seq, Sender: p.From, Tags: p.Tags, Traceparent: parent, Tracestate: state, Data: p.Data})
+	publication := p.Publication(c.name)
+	publication.Traceparent, publication.Tracestate = trace.Split(p.Trace)
+	l.receiver.Deliver(c.tenant, publication)
 }
 
 // bufferMessage stores a message for later delivery. If the buffer is full, bufferMessage

@@ -143,9 +143,9 @@ func (b *memoryBroker) Fetch(_, _ string, _ *clientv1.Position, done func([]*cli
 func (b *memoryBroker) History(_ string, _ *clientv1.GetHistory, done func(*clientv1.History, error)) {
 	done(nil, errors.New("no history"))
 }
-func (b *memoryBroker) PublishChannel(tenant string, p *clientv1.Publication, done func(error)) {
+func (b *memoryBroker) PublishChannel(tenant string, p *clientv1.Publication, done func(*clientv1.Position, error)) {
 	b.system.DeliverPublication(tenant, p)
-	done(nil)
+	done(nil, nil)
 }
 func (b *memoryBroker) PublishApp(_ string, _ *clientv1.Publication, _ string, done func(error)) {
 	done(nil)

@@ -79,8 +79,10 @@ type jsonClient struct {
 	} `json:"subscribe"`
 	Unsubscribe *jsonChannel `json:"unsubscribe"`
 	Publish     *struct {
-		Channel string   `json:"channel"`
-		Tags    jsonTags `json:"tags"`
+		Channel     string   `json:"channel"`
+		Tags        jsonTags `json:"tags"`
+		Event       string   `json:"event"`
+		ExcludeSelf bool     `json:"exclude_self"`
 		payload
 	} `json:"publish"`
 	RPC *struct {
@@ -133,7 +135,8 @@ func (j *jsonClient) proto() (*clientv1.ClientMessage, error) {
 	}
 	if p := j.Publish; p != nil {
 		bodies++
-		m.Body = &clientv1.ClientMessage_Publish{Publish: &clientv1.Publish{Channel: p.Channel, Data: p.bytes(), Tags: p.Tags}}
+		m.Body = &clientv1.ClientMessage_Publish{Publish: &clientv1.Publish{Channel: p.Channel, Data: p.bytes(), Tags: p.Tags,
+			Event: p.Event, ExcludeSelf: p.ExcludeSelf}}
 	}
 	if r := j.RPC; r != nil {
 		bodies++
@@ -194,13 +197,17 @@ type jsonPublication struct {
 	Seq         uint64      `json:"seq"`
 	Sender      *jsonSender `json:"sender"`
 	Tags        jsonTags    `json:"tags"`
+	TimeMs      uint64      `json:"time_ms"`
+	Event       string      `json:"event"`
+	Exclude     string      `json:"exclude_session"`
 	Traceparent string      `json:"traceparent"`
 	Tracestate  string      `json:"tracestate"`
 	payload
 }
 
 func (p *jsonPublication) proto() *clientv1.Publication {
-	return &clientv1.Publication{Channel: p.Channel, Seq: p.Seq, Data: p.bytes(), Sender: p.Sender.proto(), Tags: p.Tags, Traceparent: p.Traceparent, Tracestate: p.Tracestate}
+	return &clientv1.Publication{Channel: p.Channel, Seq: p.Seq, Data: p.bytes(), Sender: p.Sender.proto(), Tags: p.Tags,
+		TimeMs: p.TimeMs, Event: p.Event, ExcludeSession: p.Exclude, Traceparent: p.Traceparent, Tracestate: p.Tracestate}
 }
 
 type jsonServer struct {
@@ -229,8 +236,10 @@ type jsonServer struct {
 		Channel string     `json:"channel"`
 		Error   *jsonError `json:"error"`
 	} `json:"unsubscribed"`
-	Published *struct{} `json:"published"`
-	RPC       *struct {
+	Published *struct {
+		Position *jsonPosition `json:"position"`
+	} `json:"published"`
+	RPC *struct {
 		payload
 		More bool `json:"more"`
 	} `json:"rpc"`
@@ -266,6 +275,7 @@ type jsonServer struct {
 		More         bool               `json:"more"`
 		Gap          bool               `json:"gap"`
 		Earlier      *jsonPosition      `json:"earlier"`
+		Truncated    bool               `json:"truncated"`
 	} `json:"history"`
 	Join     *jsonPresent `json:"join"`
 	Leave    *jsonPresent `json:"leave"`
@@ -297,7 +307,7 @@ func serverFromJSON(raw []byte) (*clientv1.ServerMessage, error) {
 	case j.Unsubscribed != nil:
 		m.Body = &clientv1.ServerMessage_Unsubscribed{Unsubscribed: &clientv1.Unsubscribed{Channel: j.Unsubscribed.Channel, Error: j.Unsubscribed.Error.proto()}}
 	case j.Published != nil:
-		m.Body = &clientv1.ServerMessage_Published{Published: &clientv1.Published{}}
+		m.Body = &clientv1.ServerMessage_Published{Published: &clientv1.Published{Position: j.Published.Position.proto()}}
 	case j.RPC != nil:
 		m.Body = &clientv1.ServerMessage_Rpc{Rpc: &clientv1.RpcResult{Data: j.RPC.bytes(), More: j.RPC.More}}
 	case j.Refreshed != nil:
@@ -332,7 +342,7 @@ func (j *jsonServer) laterBody(m *clientv1.ServerMessage) {
 		m.Body = &clientv1.ServerMessage_Presence{Presence: p}
 	case j.History != nil:
 		h := &clientv1.History{Channel: j.History.Channel, Position: j.History.Position.proto(), More: j.History.More, Gap: j.History.Gap,
-			Earlier: j.History.Earlier.proto()}
+			Earlier: j.History.Earlier.proto(), Truncated: j.History.Truncated}
 		for _, publication := range j.History.Publications {
 			if publication != nil {
 				h.Publications = append(h.Publications, publication.proto())
@@ -420,6 +430,8 @@ func appendClientJSON(b []byte, m *clientv1.ClientMessage) []byte {
 		o.writeText("channel", body.Publish.Channel)
 		o.writeData(body.Publish.Data)
 		o.writeTags("tags", body.Publish.Tags)
+		o.writeText("event", body.Publish.Event)
+		o.writeFlag("exclude_self", body.Publish.ExcludeSelf)
 		b = append(o.b, '}')
 	case *clientv1.ClientMessage_Rpc:
 		o := object{b: append(b, `"rpc":{`...)}
@@ -494,7 +506,9 @@ func appendServerJSON(b []byte, m *clientv1.ServerMessage, asBytes bool) []byte 
 		}
 		b = append(o.b, '}')
 	case *clientv1.ServerMessage_Published:
-		b = append(b, `"published":{}`...)
+		o := object{b: append(b, `"published":{`...)}
+		o.writePosition("position", body.Published.GetPosition())
+		b = append(o.b, '}')
 	case *clientv1.ServerMessage_Rpc:
 		o := object{b: append(b, `"rpc":{`...)}
 		o.writeData(body.Rpc.Data)
@@ -557,6 +571,7 @@ func appendLater(b []byte, m *clientv1.ServerMessage, asBytes bool) []byte {
 		o.writeFlag("more", body.History.More)
 		o.writeFlag("gap", body.History.Gap)
 		o.writePosition("earlier", body.History.Earlier)
+		o.writeFlag("truncated", body.History.Truncated)
 		return append(o.b, '}')
 	case *clientv1.ServerMessage_Join:
 		return appendPresent(append(b, `"join":{`...), body.Join.Channel, body.Join.Member)
@@ -579,6 +594,7 @@ func appendPublication(b []byte, p *clientv1.Publication, asBytes bool) []byte {
 	o := object{b: append(b, '{')}
 	o.writeText("channel", p.Channel)
 	o.writeNumber("seq", p.Seq)
+	o.writeText("event", p.Event)
 	if asBytes {
 		o.base64(p.Data)
 	} else {
@@ -588,6 +604,8 @@ func appendPublication(b []byte, p *clientv1.Publication, asBytes bool) []byte {
 	o.writeTags("tags", p.Tags)
 	o.writeText("traceparent", p.Traceparent)
 	o.writeText("tracestate", p.Tracestate)
+	o.writeText("exclude_session", p.ExcludeSession) // ForDelivery clears this field before a publication leaves the cluster
+	o.writeNumber("time_ms", p.TimeMs)
 	return append(o.b, '}')
 }
 

@@ -209,7 +209,7 @@ func (b broker) Fetch(tenant, channel string, since *clientv1.Position, done fun
 }
 
 // PublishChannel implements ports.Broker.
-func (b broker) PublishChannel(tenant string, p *clientv1.Publication, done func(error)) {
+func (b broker) PublishChannel(tenant string, p *clientv1.Publication, done func(*clientv1.Position, error)) {
 	b.Fabric.PublishChannel(tenant, p, done)
 	b.n.wakeFabric()
 }

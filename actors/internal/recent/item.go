@@ -19,6 +19,8 @@ type Item struct {
 	sender   *clientv1.Sender
 	Tags     map[string]string
 	data     []byte
+	timeMs   uint64             // see Publication.TimeMs
+	labels   *labels            // nil if the publication has neither an event name nor an excluded session
 	at       uint32             // arrival time in milliseconds
 	Reached  atomic.Uint32      // number of connections that received the publication live; see actors.DeliveryStats
 	Position *clientv1.Position // the channel's position after the lost publications; nil unless the item is a loss notice
@@ -34,9 +36,20 @@ type Item struct {
 	Filtered atomic.Uint32 // number of connections whose filter excluded the publication
 }
 
+// labels holds the fields that most publications do not have.
+type labels struct{ event, excludeSession string }
+
+// labelsOf returns the labels of p and their size in bytes.
+func labelsOf(p *clientv1.Publication) (*labels, int) {
+	if p.Event == "" && p.ExcludeSession == "" {
+		return nil, 0
+	}
+	return &labels{p.Event, p.ExcludeSession}, 32 + len(p.Event) + len(p.ExcludeSession)
+}
+
 // itemCost is the size of an Item in bytes, excluding its publication data and encoded
 // frames.
-const itemCost = 160
+const itemCost = 176
 
 // senderCost returns the estimated memory usage of a publication's sender information, in
 // bytes.
@@ -57,7 +70,19 @@ func tagCost(all map[string]string) (bytes int) {
 
 // Publication returns the item as a protocol message.
 func (it *Item) Publication() *clientv1.Publication {
-	return &clientv1.Publication{Channel: it.Tail.channel, Seq: it.Seq, Sender: it.sender, Tags: it.Tags, Data: it.data}
+	p := &clientv1.Publication{Channel: it.Tail.channel, Seq: it.Seq, Sender: it.sender, Tags: it.Tags, TimeMs: it.timeMs, Data: it.data}
+	if it.labels != nil {
+		p.Event, p.ExcludeSession = it.labels.event, it.labels.excludeSession
+	}
+	return p
+}
+
+// ExcludeSession returns the session that must not receive the publication, or "".
+func (it *Item) ExcludeSession() string {
+	if it.labels == nil {
+		return ""
+	}
+	return it.labels.excludeSession
 }
 
 // Frame returns the item's cached encoding in the wire format w, or nil if none is cached.

@@ -84,10 +84,11 @@ func (t *Tail) Append(p *clientv1.Publication, now uint32) *Item {
 
 // add appends a publication to the hot buffer.
 func (t *Tail) add(p *clientv1.Publication, now uint32) *Item {
-	it := &Item{Tail: t, Serial: t.serial, Seq: p.Seq, sender: p.Sender, Tags: p.Tags, data: p.Data, at: now}
+	labels, labelCost := labelsOf(p)
+	it := &Item{Tail: t, Serial: t.serial, Seq: p.Seq, sender: p.Sender, Tags: p.Tags, data: p.Data, timeMs: p.TimeMs, labels: labels, at: now}
 	t.items = append(t.items, it)
 	t.knownEmpty = false
-	t.addItemCost(it, itemCost+len(p.Data)+senderCost(p.Sender)+tagCost(p.Tags))
+	t.addItemCost(it, itemCost+len(p.Data)+senderCost(p.Sender)+tagCost(p.Tags)+labelCost)
 	return it
 }
 

@@ -115,7 +115,7 @@ func testLive(t *testing.T, s Subject) {
 		t.Errorf("got position %v, want none", p)
 	}
 	sent := awaitResult(t, "PublishChannel", func(done func(result)) {
-		s.Broker.PublishChannel(tenant, &clientv1.Publication{Channel: s.Live, Data: []byte("1")}, func(err error) { done(result{err: err}) })
+		s.Broker.PublishChannel(tenant, &clientv1.Publication{Channel: s.Live, Data: []byte("1")}, func(_ *clientv1.Position, err error) { done(result{err: err}) })
 	})
 	if sent.err != nil {
 		t.Errorf("publish: %v", sent.err)

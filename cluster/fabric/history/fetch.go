@@ -43,7 +43,7 @@ type FetchRequest struct {
 // FetchResult is the result of a FetchRequest.
 type FetchResult struct {
 	Pubs      []*clientv1.Publication // shared; must not be modified
-	LastTime  string                  // timestamp of the last element of Pubs
+	Messages  []streams.Message       // the stored message for each element of Pubs; shared
 	Recovered bool                    // true if Pubs has no gaps and extends to the end of the channel, or at least to FetchRequest.Splice
 	Trimmed   bool                    // true if recovery failed but Pubs contains everything that the stream retains
 	Rewound   bool                    // true if the stream now stores a different message at FetchRequest.Since
@@ -274,7 +274,7 @@ func (f *fetch) restartPosition() uint64 {
 func (f *fetch) buildPublications() []*clientv1.Publication {
 	pubs := make([]*clientv1.Publication, len(f.messages))
 	for i, m := range f.messages {
-		pubs[i] = &clientv1.Publication{Channel: f.channel, Seq: m.Seq, Sender: m.From, Tags: m.Tags, Data: m.Data}
+		pubs[i] = m.Publication(f.channel)
 	}
 	return pubs
 }
@@ -299,17 +299,14 @@ func (f *fetch) completeRound(short bool) {
 func (f *fetch) completeRequest(q *FetchRequest, pubs []*clientv1.Publication, short bool) {
 	i := sort.Search(len(f.messages), func(i int) bool { return f.messages[i].Seq >= q.Since })
 	a := FetchResult{Short: short}
-	if len(pubs) > 0 {
-		a.LastTime = f.messages[len(f.messages)-1].Time
-	}
 	if i < len(f.messages) && f.messages[i].Seq == q.Since {
-		a.Pubs = pubs[i+1:]
+		a.Pubs, a.Messages = pubs[i+1:], f.messages[i+1:]
 		a.Rewound = q.SinceTime != "" && f.messages[i].Time != q.SinceTime
 		a.Recovered = !a.Rewound && f.isSameEpoch()
 		q.finish(a)
 		return
 	}
-	a.Pubs = pubs[i:]
+	a.Pubs, a.Messages = pubs[i:], f.messages[i:]
 	point := max(q.Since, q.Through)
 	if len(a.Pubs) > 0 && a.Pubs[0].Seq <= point || len(a.Pubs) > f.reader.limit.messages {
 		q.finish(a)

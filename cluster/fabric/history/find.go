@@ -10,7 +10,6 @@ import (
 
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
-	clientv1 "hawser/proto/client/v1"
 )
 
 // StoredPublication describes one publication in a stream. The zero value indicates that
@@ -77,9 +76,9 @@ func (q *findQuery) read() {
 		request.Batch, request.MaxBytes = streams.PageMessages, streams.PageBytes
 	}
 	q.pageIDs = nil
-	q.reader.getWithParser(q.stream, request, func(h nats.Header) (*clientv1.Sender, map[string]string) {
+	q.reader.getWithParser(q.stream, request, func(h nats.Header, m *streams.Message) {
 		q.pageIDs = append(q.pageIDs, h.Get(jetstream.MsgIDHeader))
-		return q.reader.parseHeaders(h)
+		q.reader.parseHeaders(h, m)
 	}, q.handleResponse)
 }
 

@@ -333,7 +333,7 @@ func (p *page) respondAt(seq uint64) {
 		h.Earlier = &clientv1.Position{Incarnation: p.epoch, Seq: p.messages[0].Seq}
 	}
 	for _, m := range p.messages {
-		h.Publications = append(h.Publications, &clientv1.Publication{Channel: p.query.channel, Seq: m.Seq, Sender: m.From, Tags: m.Tags, Data: m.Data})
+		h.Publications = append(h.Publications, m.Publication(p.query.channel))
 	}
 	p.complete(h, nil)
 }

@@ -16,7 +16,7 @@ import (
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
-	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/conditions"
 )
 
 // Limits on concurrent stream reads.
@@ -213,10 +213,13 @@ func (r *Reader) After(d time.Duration, fn func()) {
 	heap.Push(&r.timers, timerEntry{r.Now().Add(d), fn})
 }
 
-// parseHeaders returns the sender and the tags of a message.
-func (r *Reader) parseHeaders(h nats.Header) (*clientv1.Sender, map[string]string) {
-	return bus.ReadHeaders(h, r.link.Log)
+// ReadHeaders copies the headers that the publisher has set to m.
+func ReadHeaders(h nats.Header, log *conditions.Log, m *streams.Message) {
+	m.From, m.Tags = bus.ReadHeaders(h, log)
+	m.Event, m.Exclude = bus.ReadEvent(h, log)
 }
+
+func (r *Reader) parseHeaders(h nats.Header, m *streams.Message) { ReadHeaders(h, r.link.Log, m) }
 
 // queueGet queues a direct get request. The done callback is called on readLoop.
 func (r *Reader) queueGet(s *Stream, request streams.Query, done func(streams.Response)) {
@@ -225,7 +228,7 @@ func (r *Reader) queueGet(s *Stream, request streams.Query, done func(streams.Re
 
 // getWithParser is like queueGet, but uses a custom function to parse the headers of each
 // message.
-func (r *Reader) getWithParser(s *Stream, request streams.Query, headers func(nats.Header) (*clientv1.Sender, map[string]string), done func(streams.Response)) {
+func (r *Reader) getWithParser(s *Stream, request streams.Query, headers func(nats.Header, *streams.Message), done func(streams.Response)) {
 	r.queue = append(r.queue, &get{stream: s, request: request, done: done, reply: streams.ResponseBuilder{Headers: headers}})
 }
 

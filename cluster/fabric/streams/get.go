@@ -29,13 +29,25 @@ type Message struct {
 	// Time is the server's timestamp for the message, in time.RFC3339Nano format. After
 	// data loss, two messages can be assigned the same sequence number, and their
 	// timestamps distinguish them.
-	Time string
-	From *clientv1.Sender // nil if published by a backend
-	Tags map[string]string
+	Time    string
+	From    *clientv1.Sender // nil if published by a backend
+	Tags    map[string]string
+	Event   string
+	Exclude string // the session that must not receive the message, if any
 	// Trace is the encoded trace context of a live message, or "" if the message is not
 	// traced.
 	Trace string
 	Data  []byte
+}
+
+// Publication returns the message as a publication on the given channel, without its trace
+// context.
+func (m *Message) Publication(channel string) *clientv1.Publication {
+	p := &clientv1.Publication{Channel: channel, Seq: m.Seq, Sender: m.From, Tags: m.Tags, Event: m.Event, ExcludeSession: m.Exclude, Data: m.Data}
+	if at, err := time.Parse(time.RFC3339Nano, m.Time); err == nil {
+		p.TimeMs = uint64(max(at.UnixMilli(), 0))
+	}
+	return p
 }
 
 // Query is a JetStream direct get request (JSApiMsgGetRequest in nats-server). It requests
@@ -61,7 +73,7 @@ type Response struct {
 
 // ResponseBuilder assembles the response to a Query from its individual NATS messages.
 type ResponseBuilder struct {
-	Headers func(nats.Header) (*clientv1.Sender, map[string]string) // parses the sender and tags; may be nil
+	Headers func(nats.Header, *Message) // copies the publisher's headers to the message; may be nil
 
 	messages []Message
 	last     uint64 // sequence number of the last message received so far
@@ -75,13 +87,13 @@ func (r *ResponseBuilder) Add(m *nats.Msg) (a Response, whole bool) {
 	if !ok {
 		return r.finish(m), true
 	}
-	if r.Headers != nil {
-		p.From, p.Tags = r.Headers(m.Header)
-	}
 	p.Subject = ServerHeader(m.Header, headerSubject)
 	r.broken = r.broken || p.Prev != r.last // in a response, Prev refers to the preceding message of that response
 	r.last = p.Seq
 	r.messages = append(r.messages, p)
+	if r.Headers != nil {
+		r.Headers(m.Header, &r.messages[len(r.messages)-1])
+	}
 	return Response{}, false
 }
 
@@ -139,7 +151,7 @@ func serverNumber(h nats.Header, key string) (uint64, bool) {
 }
 
 // ReadMessage parses a republished message or a direct get response. It does not parse the
-// sender or the tags.
+// publisher's headers.
 func ReadMessage(m *nats.Msg) (p Message, ok bool) {
 	seq, ok := serverNumber(m.Header, HeaderSequence)
 	prev, chained := serverNumber(m.Header, HeaderLast)

@@ -247,6 +247,7 @@ func (s *Server) execute(ctx context.Context, x *exchange, raw []byte) (*payload
 	if err != nil {
 		return nil, err
 	}
+	x.plainJSON = used == plainJSON
 	if x.key.Tenant == AnyTenant {
 		if err := x.slot.assignTenant(requestedTenant(q)); err != nil {
 			return nil, err

@@ -127,6 +127,8 @@ type publication interface {
 	GetIdempotencyKey() string
 	GetSender() *clientv1.Sender
 	GetTags() map[string]string
+	GetEvent() string
+	GetExcludeSession() string
 }
 
 func checkPublication(q publication) error {
@@ -144,8 +146,11 @@ func checkPublication(q publication) error {
 	if err := codec.CheckClaims(q.GetSender().GetClaims()); err != nil {
 		return newError(400, "sender: "+err.Error())
 	}
-	if err := tags.Check(q.GetTags()); err != nil {
+	if err := cmp.Or(tags.Check(q.GetTags()), names.CheckEvent(q.GetEvent())); err != nil {
 		return newError(400, err.Error())
+	}
+	if session := q.GetExcludeSession(); session != "" && (len(session) > maxSessionBytes || !names.IsToken(session)) {
+		return newError(400, fmt.Sprintf(`"exclude_session" must be a session ID, which consists of 1 to %d letters, digits, underscores or hyphens`, maxSessionBytes))
 	}
 	return nil
 }
@@ -160,22 +165,27 @@ func (s *Server) publish(ctx context.Context, tenant string, q *appv1.PublishReq
 // publishTo starts publishing q to a channel. The caller must already have validated q with
 // checkPublication.
 func (s *Server) publishTo(ctx context.Context, tenant, channel string, q publication) future {
-	if _, err := s.access.Load().rule(channel); err != nil {
+	rule, err := s.access.Load().rule(channel)
+	data := q.GetData()
+	if err == nil && rule.Text {
+		data, err = readText(ctx, data)
+	}
+	if err != nil {
 		return failedFuture(err)
 	}
-	release, err := s.pending.reservePublication(ctx, tenant, len(q.GetData()))
+	release, err := s.pending.reservePublication(ctx, tenant, len(data))
 	if err != nil {
 		return failedFuture(err)
 	}
 	done := make(chan result[*appv1.PublishResponse], 1)
-	p := &clientv1.Publication{Channel: channel, Sender: q.GetSender(), Tags: q.GetTags(), Data: q.GetData()}
+	p := &clientv1.Publication{Channel: channel, Sender: q.GetSender(), Tags: q.GetTags(), Event: q.GetEvent(), ExcludeSession: q.GetExcludeSession(), Data: data}
 	p.Traceparent, p.Tracestate = trace.Split(trace.CarrierOf(ctx))
-	s.broker.Publish(tenant, q.GetIdempotencyKey(), p, func(err error) {
+	s.broker.Publish(tenant, q.GetIdempotencyKey(), p, func(at *clientv1.Position, err error) {
 		release()
 		if err == nil {
 			s.recorder.AppPublished()
 		}
-		done <- result[*appv1.PublishResponse]{&appv1.PublishResponse{}, err}
+		done <- result[*appv1.PublishResponse]{&appv1.PublishResponse{Position: at}, err}
 	})
 	return func(ctx context.Context) (proto.Message, error) { return await(ctx, done) }
 }
@@ -207,11 +217,12 @@ func (s *Server) broadcast(ctx context.Context, tenant string, q *appv1.Broadcas
 	return func(ctx context.Context) (proto.Message, error) {
 		all := &appv1.BroadcastResponse{}
 		for i, wait := range started {
-			_, err := wait(ctx)
+			done, err := wait(ctx)
+			published, _ := done.(*appv1.PublishResponse)
 			if err != nil {
 				all.Failed++
 			}
-			all.Answers = append(all.Answers, &appv1.BroadcastResponse_Answer{Channel: q.GetChannels()[i], Error: s.recordItem(ctx, err)})
+			all.Answers = append(all.Answers, &appv1.BroadcastResponse_Answer{Channel: q.GetChannels()[i], Position: published.GetPosition(), Error: s.recordItem(ctx, err)})
 		}
 		return all, nil
 	}
@@ -325,8 +336,9 @@ func (s *Server) history(tenant string, q *appv1.HistoryRequest) future {
 		if err != nil {
 			return nil, err
 		}
-		return &appv1.HistoryResponse{Publications: filter.Pick(h.GetPublications()), Position: h.GetPosition(), Earlier: h.GetEarlier(),
-			More: h.GetMore(), Gap: h.GetGap(), Bytes: rule.Bytes}, nil
+		pubs := codec.AllForDelivery(filter.Pick(h.GetPublications()), rule.Text && usesPlainJSON(ctx))
+		return &appv1.HistoryResponse{Publications: pubs, Position: h.GetPosition(), Earlier: h.GetEarlier(),
+			More: h.GetMore(), Gap: h.GetGap(), Truncated: h.GetTruncated(), Bytes: rule.Bytes}, nil
 	}
 }
 

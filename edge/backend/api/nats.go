@@ -18,7 +18,7 @@ import (
 // exactly once, on any goroutine.
 func (s *Server) ServeNATS(tenant, method, carrier string, data []byte, reply func([]byte)) {
 	began := time.Now()
-	c := &caller{method: method, source: "NATS", key: &Key{Name: "nats", Tenant: tenant, Scopes: Scopes}}
+	c := &caller{method: method, source: "NATS", plainJSON: true, key: &Key{Name: "nats", Tenant: tenant, Scopes: Scopes}}
 	fail := func(err error) {
 		s.recorder.AppCallCompleted(c.method, int(statusOf(err).GetCode()), time.Since(began), carrier)
 		reply(encodeNATSError(err))

@@ -104,6 +104,7 @@ var requiredMembers = map[protoreflect.Name][]string{
 	"PublishRequest": {"channel"}, "BroadcastRequest": {"channels"}, "BatchRequest": {"commands"}, "HistoryRequest": {"channel"},
 	"PresenceRequest": {"channel"}, "CountRequest": {"channels"}, "SessionsRequest": {"user"}, "SubscribeRequest": {"channels"},
 	"UnsubscribeRequest": {"channels"}, "BlockRequest": {"user", "for_ms"}, "UnblockRequest": {"user"},
+	"PurgeRequest": {"channel"}, "UpdateRequest": {"channel", "ops"}, "StateRequest": {"channel"},
 	"Position": {"incarnation", "seq"},
 }
 
@@ -130,6 +131,9 @@ func schemaOf(m protoreflect.MessageDescriptor, request bool, all object) object
 	for i := range m.Fields().Len() {
 		field := m.Fields().Get(i)
 		member := string(field.Name())
+		if name == "Publication" && member == "exclude_session" { // used only between nodes
+			continue
+		}
 		one := fieldSchema(field, request, all)
 		if text := commentOf(field); text != "" {
 			one["description"] = text
@@ -214,6 +218,9 @@ func TestOpenAPIRequiredMembers(t *testing.T) {
 	for i := range methods.Len() {
 		m := methods.Get(i)
 		method := strings.ToLower(string(m.Name()))
+		if examples[method] == nil {
+			continue // TestProtocolPage reports missing examples
+		}
 		call := func(without string) (status int, members object) {
 			if err := json.Unmarshal([]byte(examples[method][0]), &members); err != nil {
 				t.Fatal(err)

@@ -16,8 +16,9 @@ type Broker interface {
 	// Publish sends p to the subscribers of its channel and then calls done. If history is
 	// enabled for the channel, done is called only after JetStream has stored p. In that
 	// case, the key parameter, if not empty, is an idempotency key that prevents p from
-	// being stored twice.
-	Publish(tenant, key string, p *clientv1.Publication, done func(error))
+	// being stored twice. The callback receives the publication's position, which is nil for
+	// a channel without history.
+	Publish(tenant, key string, p *clientv1.Publication, done func(*clientv1.Position, error))
 	// SendUser sends data to every connection of a user. SendSession sends data to one
 	// session.
 	SendUser(tenant, user string, data []byte, done func(delivered bool, err error))

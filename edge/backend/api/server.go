@@ -82,6 +82,7 @@ type Rule struct {
 	Pattern  string
 	Presence bool
 	Bytes    bool // treat data as binary, even if it looks like text
+	Text     bool // data is plain text
 }
 
 // rule returns the first channel rule that matches the given channel. It returns an error

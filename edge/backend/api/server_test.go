@@ -42,7 +42,7 @@ type cluster struct {
 	unready   error
 }
 
-func (c *cluster) Publish(tenant, key string, p *clientv1.Publication, done func(error)) {
+func (c *cluster) Publish(tenant, key string, p *clientv1.Publication, done func(*clientv1.Position, error)) {
 	c.mu.Lock()
 	words := []string{tenant, p.Channel, key, p.Sender.GetUser(), string(p.Data)}
 	if len(p.Tags) > 0 {
@@ -52,11 +52,13 @@ func (c *cluster) Publish(tenant, key string, p *clientv1.Publication, done func
 	c.mu.Unlock()
 	switch {
 	case c.held != nil:
-		c.held <- func() { done(nil) }
+		c.held <- func() { done(nil, nil) }
 	case len(p.Data) > 1<<20:
-		done(newError(413, "too large"))
+		done(nil, newError(413, "too large"))
+	case p.Channel == "stored":
+		done(&clientv1.Position{Incarnation: "i", Seq: 7}, nil)
 	default:
-		done(nil)
+		done(nil, nil)
 	}
 }
 
@@ -294,9 +296,9 @@ type ordered struct {
 	did []string // needs no lock, because calls are sequential
 }
 
-func (o *ordered) Publish(_, _ string, p *clientv1.Publication, done func(error)) {
+func (o *ordered) Publish(_, _ string, p *clientv1.Publication, done func(*clientv1.Position, error)) {
 	o.did = append(o.did, "publish "+string(p.Data))
-	done(nil)
+	done(nil, nil)
 }
 
 func (o *ordered) Change(_ context.Context, c *clusterv1.ChangeAsk) (*clusterv1.ChangeAnswer, error) {

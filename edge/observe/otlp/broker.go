@@ -25,16 +25,16 @@ func (t *Telemetry) Broker(b ports.Broker) ports.Broker {
 
 // PublishChannel implements ports.Broker. The span ends when the publication is accepted or
 // fails.
-func (b *Broker) PublishChannel(tenant string, p *clientv1.Publication, done func(error)) {
+func (b *Broker) PublishChannel(tenant string, p *clientv1.Publication, done func(*clientv1.Position, error)) {
 	s := b.telemetry.startSpan(trace.Join(p.Traceparent, p.Tracestate), "publish", otlpv1.Span_KIND_PRODUCER)
 	if s.telemetry == nil {
 		b.Broker.PublishChannel(tenant, p, done)
 		return
 	}
 	p.Traceparent, p.Tracestate = trace.Split(s.carrier())
-	b.Broker.PublishChannel(tenant, p, func(err error) {
+	b.Broker.PublishChannel(tenant, p, func(at *clientv1.Position, err error) {
 		s.end(err, stringAttr(keyTenant, tenant), stringAttr(keyChannel, p.Channel))
-		done(err)
+		done(at, err)
 	})
 }
 

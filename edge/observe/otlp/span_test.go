@@ -22,9 +22,9 @@ type nextHop struct {
 	carrier string
 }
 
-func (n *nextHop) PublishChannel(_ string, p *clientv1.Publication, done func(error)) {
+func (n *nextHop) PublishChannel(_ string, p *clientv1.Publication, done func(*clientv1.Position, error)) {
 	n.carrier = trace.Join(p.Traceparent, p.Tracestate)
-	done(nil)
+	done(nil, nil)
 }
 
 func (n *nextHop) Request(_, _, _, _, _, carrier string, _ []byte, done func([]byte, error)) {
@@ -50,7 +50,7 @@ func TestTraceContextIsKept(t *testing.T) {
 		"publish": func(s *Telemetry, next *nextHop, carrier string) {
 			p := new(clientv1.Publication)
 			p.Traceparent, p.Tracestate = trace.Split(carrier)
-			s.Broker(next).PublishChannel("demo", p, func(error) {})
+			s.Broker(next).PublishChannel("demo", p, func(*clientv1.Position, error) {})
 		},
 		"rpc": func(s *Telemetry, next *nextHop, carrier string) {
 			s.Broker(next).Request("demo", "a.b", "", "", "", carrier, nil, func([]byte, error) {})

@@ -50,7 +50,7 @@ func (r *Registry) Publish(ctx context.Context, tenant, channel, key string, dat
 		data = []byte(*text)
 	}
 	_, err := await(ctx, func(done func(struct{}, error)) {
-		r.Fabric.Publish(tenant, key, &clientv1.Publication{Channel: channel, Data: data}, func(err error) { done(struct{}{}, err) })
+		r.Fabric.Publish(tenant, key, &clientv1.Publication{Channel: channel, Data: data}, func(_ *clientv1.Position, err error) { done(struct{}{}, err) })
 	})
 	if err != nil {
 		return nil, fabricError(err)

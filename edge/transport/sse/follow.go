@@ -40,6 +40,7 @@ func (s *Server) serveReadOnlyStream(w http.ResponseWriter, r *http.Request, ten
 		return
 	}
 	f := newFollower(query["channel"], options, lastID)
+	f.namedEvents = query.Get("namedEvents") == "true"
 	s.serve(w, r, tenant, f.firstCommands(), f)
 }
 

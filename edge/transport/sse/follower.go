@@ -51,9 +51,10 @@ type sender interface {
 // chooses the response status, retries subscriptions, tracks positions and reports gaps. It
 // is not safe for concurrent use.
 type follower struct {
-	options  *clientv1.Subscribe // the recover and filter options, which apply to every channel
-	channels []followedChannel
-	resumed  bool // the client sent a last event ID and expects to resume without a gap
+	options     *clientv1.Subscribe // the recover and filter options, which apply to every channel
+	channels    []followedChannel
+	namedEvents bool // publications are sent as events of the type that their event name specifies
+	resumed     bool // the client sent a last event ID and expects to resume without a gap
 
 	connected  bool
 	anonymous  bool                 // the client connected without a user ID
@@ -126,7 +127,7 @@ func (f *follower) handleText(payload []byte, out *output, engine sender) {
 	for _, m := range messages {
 		f.record(m, engine)
 	}
-	out.writeEvent("", f.eventID(), payload)
+	out.writeEvent(f.eventType(messages), f.eventID(), payload)
 	switch {
 	case !f.connected || f.leaving || f.count(statePending) > 0:
 	case f.count(stateRefused) < len(f.channels):
@@ -136,6 +137,23 @@ func (f *follower) handleText(payload []byte, out *output, engine sender) {
 		out.refuse(f.refusal)
 		engine.sendAfter(0, frame.Close, frame.AppendClosePayload(nil, cause.ClientClosed, ""))
 	}
+}
+
+// reservedEvents lists the event types that EventSource or the server dispatch themselves. A
+// publisher must not be able to imitate them.
+var reservedEvents = []string{"open", "error", "message", eventStream, eventGap, eventClose}
+
+// eventType returns the event type for a frame that contains the given messages, or "" for
+// the default type, "message". Named events must be requested, because an EventSource does
+// not pass them to its onmessage handler.
+func (f *follower) eventType(messages []*clientv1.ServerMessage) string {
+	if !f.namedEvents || len(messages) != 1 {
+		return ""
+	}
+	if name := messages[0].GetPublication().GetEvent(); !slices.Contains(reservedEvents, name) {
+		return name
+	}
+	return ""
 }
 
 // isGap reports whether m indicates that the client may have missed publications. The

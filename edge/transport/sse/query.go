@@ -13,7 +13,7 @@ import (
 var (
 	// parameters lists the query parameters of a GET request. The spelling lastEventID is
 	// used by Mercure clients.
-	parameters = []string{"channel", "recover", "filter", "lastEventId", "lastEventID"}
+	parameters = []string{"channel", "recover", "filter", "namedEvents", "lastEventId", "lastEventID"}
 	// unsupportedOptions lists SDK subscription options that GET requests do not support.
 	unsupportedOptions = []string{"history", "since", "presence"}
 )
@@ -38,6 +38,9 @@ func checkQuery(query url.Values) *admission.Refusal {
 				return reject("unknown parameter %q: did you mean %q?", names.Clip(name), known)
 			}
 		}
+	}
+	if value := query.Get("namedEvents"); query.Has("namedEvents") && value != "true" && value != "false" {
+		return reject(`the "namedEvents" parameter must be "true" or "false"`)
 	}
 	channels := query["channel"]
 	if len(channels) == 0 || len(channels) > maxFollowed {

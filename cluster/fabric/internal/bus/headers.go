@@ -35,6 +35,20 @@ func ReadHeaders(h nats.Header, log *conditions.Log) (from *clientv1.Sender, all
 	return ReadSender(h, log), readTags(h, log)
 }
 
+// ReadEvent returns the event name and the excluded session from the headers of a
+// publication. An invalid event name is logged and ignored.
+func ReadEvent(h nats.Header, log *conditions.Log) (event, exclude string) {
+	if len(h) == 0 {
+		return "", ""
+	}
+	event = h.Get(HeaderEvent)
+	if err := names.CheckEvent(event); err != nil {
+		log.Warn("invalid Hw-Event header; delivering publication without an event name", "err", err)
+		event = ""
+	}
+	return event, h.Get(HeaderExclude)
+}
+
 // WriteTags encodes tags as a header value. It returns "" if there are no tags.
 func WriteTags(all map[string]string) string {
 	if len(all) == 0 {

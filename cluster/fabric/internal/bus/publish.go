@@ -16,12 +16,14 @@ import (
 // user and the claims if the channel rule requires them. Backends may set the same headers
 // on their own publications.
 const (
-	HeaderUser    = "Hw-User"    // for an anonymous user, omitted in messages to backends and empty in messages to subscribers
-	HeaderSession = "Hw-Session" // sent only to backends
-	HeaderClaims  = "Hw-Claims"  // omitted if the user has no public claims
-	HeaderPath    = "Hw-Path"    // sent only with RPCs from a client that connected to a custom URL path
-	HeaderTrace   = trace.Header // omitted if the message is not traced
-	HeaderTags    = "Hw-Tags"    // publication tags for filtering; omitted if there are none
+	HeaderUser    = "Hw-User"            // for an anonymous user, omitted in messages to backends and empty in messages to subscribers
+	HeaderSession = "Hw-Session"         // sent only to backends
+	HeaderClaims  = "Hw-Claims"          // omitted if the user has no public claims
+	HeaderPath    = "Hw-Path"            // sent only with RPCs from a client that connected to a custom URL path
+	HeaderTrace   = trace.Header         // omitted if the message is not traced
+	HeaderTags    = "Hw-Tags"            // publication tags for filtering; omitted if there are none
+	HeaderEvent   = "Hw-Event"           // the publication's event name; omitted if there is none
+	HeaderExclude = "Hw-Exclude-Session" // the session that must not receive the publication; omitted if there is none
 )
 
 // Outgoing is a message waiting to be sent on the control link.
@@ -29,6 +31,7 @@ type Outgoing struct {
 	Subject, Reply string
 	User, Session  string      // header values, omitted if empty; User is always sent if Client is true
 	Claims, Tags   string      // header values; omitted if empty
+	Event, Exclude string      // header values; omitted if empty
 	Path           string      // header value; omitted if empty
 	Trace          string      // encoded trace context for the trace headers; omitted if empty
 	Client         bool        // true if the sender is a client, even an anonymous one
@@ -51,6 +54,7 @@ func (o *Outgoing) AddHeader(name, value string) {
 			}
 		}
 		o.Client, o.User, o.Session, o.Claims, o.Tags, o.Path, o.Trace = false, "", "", "", "", "", ""
+		o.Event, o.Exclude = "", ""
 	}
 	o.Header[name] = []string{value}
 }
@@ -97,15 +101,16 @@ type header struct {
 	always      bool
 }
 
-func (o *Outgoing) buildHeaders() [7]header {
+func (o *Outgoing) buildHeaders() [9]header {
 	parent, state := trace.Split(o.Trace)
 	return [...]header{{HeaderSession, o.Session, false}, {HeaderUser, o.User, o.Client}, {HeaderClaims, o.Claims, false},
-		{HeaderPath, o.Path, false}, {HeaderTrace, parent, false}, {trace.StateHeader, state, false}, {HeaderTags, o.Tags, false}}
+		{HeaderPath, o.Path, false}, {HeaderTrace, parent, false}, {trace.StateHeader, state, false}, {HeaderTags, o.Tags, false},
+		{HeaderEvent, o.Event, false}, {HeaderExclude, o.Exclude, false}}
 }
 
 // isPlain reports whether o has no headers other than those in the o.Header map.
 func (o *Outgoing) isPlain() bool {
-	return o.Session == "" && !o.Client && o.Path == "" && o.Trace == "" && o.Tags == ""
+	return o.Session == "" && !o.Client && o.Path == "" && o.Trace == "" && o.Tags == "" && o.Event == "" && o.Exclude == ""
 }
 
 // Publisher queues outgoing messages for the control link. The queue is needed because
