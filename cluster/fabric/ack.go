@@ -32,6 +32,7 @@ func (h *historyClient) publish(s *history.Stream, o bus.Outgoing, done func(err
 // store publishes o to the stream s and calls done once, on any goroutine. The error is nil
 // if the stream stored the publication.
 func (h *historyClient) store(s *history.Stream, o bus.Outgoing, done func(error)) {
+	o.Subject = s.PublishSubject(o.Subject)
 	h.storeAfter(0, s, o, done)
 }
 

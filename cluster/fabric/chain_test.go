@@ -87,13 +87,12 @@ func TestOverlap(t *testing.T) {
 func TestClassesValidate(t *testing.T) {
 	good := historyClass("a.>")
 	for want, change := range map[string]func(*history.Classes){
-		"Classes[0].Pattern":                                          func(cs *history.Classes) { (*cs)[0].Pattern = "a..b" },
-		"Classes[0].Name":                                             func(cs *history.Classes) { (*cs)[0].Name = "a b" },
-		"Classes[0].MaxMessages 0: must be between 1":                 func(cs *history.Classes) { (*cs)[0].MaxMessages = 0 },
-		"Classes[0].MaxAge 1s: must be 0 or at least 2m0s":            func(cs *history.Classes) { (*cs)[0].MaxAge = 1e9 },
-		"Classes[0].MaxBytes 5: must be at least":                     func(cs *history.Classes) { (*cs)[0].MaxBytes = 5 },
-		"Classes[0].Replicas 6: must be between 0 and 5":              func(cs *history.Classes) { (*cs)[0].Replicas = 6 },
-		`Classes[0] and Classes[1]: patterns "a.>" and "a.b" overlap`: func(cs *history.Classes) { *cs = append(*cs, historyClass("a.b")) },
+		"Classes[0].Pattern":                               func(cs *history.Classes) { (*cs)[0].Pattern = "a*b" },
+		"Classes[0].Name":                                  func(cs *history.Classes) { (*cs)[0].Name = "a b" },
+		"Classes[0].MaxMessages 0: must be between 1":      func(cs *history.Classes) { (*cs)[0].MaxMessages = 0 },
+		"Classes[0].MaxAge 1s: must be 0 or at least 2m0s": func(cs *history.Classes) { (*cs)[0].MaxAge = 1e9 },
+		"Classes[0].MaxBytes 5: must be at least":          func(cs *history.Classes) { (*cs)[0].MaxBytes = 5 },
+		"Classes[0].Replicas 6: must be between 0 and 5":   func(cs *history.Classes) { (*cs)[0].Replicas = 6 },
 		`Classes[1] and Classes[2]: patterns "b_c" and "b.c" both produce the stream name`: func(cs *history.Classes) {
 			*cs = append(*cs, historyClass("b_c"), historyClass("b.c"))
 		},

@@ -35,7 +35,7 @@
 //
 // # Subjects
 //
-// The prefix hw is set by Config.Prefix.
+// The prefix hw is set by Config.Prefix. Channel names are escaped with names.Subject.
 //
 //	hw.fire.<tenant>.<channel>          to the subscribers of a channel without history
 //	hw.pub.<tenant>.<channel>           into the stream of a channel with history
@@ -50,6 +50,7 @@
 //	_hw.journal.<node>.<incarnation>    one segment of the journal
 //	_hw.canary.<node>                   from a node to itself
 //	_hw.stray.<rest of the subject>     to the node that forwards strays
+//	_hw.store.<name>.<tenant>.<channel> into an indirect stream, which cannot listen on hw.pub
 //	_hw.server.<node>                   heartbeat of an embedded NATS server
 //	_hw.<other>                         between nodes; see Fabric.Tell
 //

@@ -2,8 +2,7 @@ package fabric
 
 import (
 	"context"
-	"fmt"
-	"slices"
+	"maps"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -41,7 +40,8 @@ const (
 // to hw.fire for a channel with history, or to hw.pub for a channel without history.
 // Because strays are forwarded, publishers do not need to know which channels have history.
 // A single node forwards all strays, which preserves the order of each publisher's
-// messages.
+// messages. The same node passes backends' publications on to indirect streams (see package
+// history), unless a subject mapping does so.
 type strays struct {
 	// Immutable after newFabric.
 	subjects []string
@@ -53,26 +53,6 @@ type strays struct {
 	announcedAt time.Time // last time that this node announced that it is forwarding
 
 	replaced atomic.Bool // true if another node has started forwarding
-}
-
-// straySubjects returns the subjects that carry only misdirected publications (strays). If
-// a pattern matches some channels with history and some without, a subscription to that
-// pattern would receive regular traffic too. Strays for such patterns therefore arrive on a
-// separate subject. See mapStrays.
-func (f *Fabric) straySubjects() (subjects []string) {
-	classes := f.cfg.Classes
-	for i, class := range classes {
-		switch {
-		case classes.Mixed(i):
-			subjects = append(subjects, f.subjects.Stray+">")
-		case class.History:
-			subjects = append(subjects, f.subjects.Fire+"*."+class.Pattern)
-		default:
-			subjects = append(subjects, f.subjects.Pub+"*."+class.Pattern)
-		}
-	}
-	slices.Sort(subjects)
-	return slices.Compact(subjects)
 }
 
 // strayLoop starts and stops the forwarding of misdirected publications according to
@@ -151,46 +131,60 @@ func (f *Fabric) listenForForwarder() error {
 // not enabled for the channel.
 const noStream = `{"error":{"code":400,"err_code":10060,"description":"the channel has no history and therefore no stream"}}`
 
+// noRule is the response to a publication on a channel that no class matches.
+const noRule = `{"error":{"code":404,"err_code":10059,"description":"no channel rule matches the channel"}}`
+
 // forwardStray republishes a misdirected publication on the correct subject for its
-// channel. If the channel has history, the stream sends the acknowledgement directly to the
-// publisher.
+// channel. It also passes publications on to indirect streams. If the channel has history,
+// the stream sends the acknowledgement directly to the publisher.
 func (f *Fabric) forwardStray(m *nats.Msg) {
 	subject := m.Subject
-	if rest, mapped := strings.CutPrefix(subject, f.subjects.Stray); mapped {
+	rest, mapped := strings.CutPrefix(subject, f.subjects.Stray)
+	if mapped {
 		subject = f.cfg.Prefix + "." + rest
 	}
 	k, tenant, channel := f.subjects.Parse(subject)
-	stored := f.history.Find(channel) != nil
-	if k != bus.KindFire && k != bus.KindPub || stored == (k == bus.KindPub) {
+	if k != bus.KindFire && k != bus.KindPub {
 		f.foreign.Add(1)
 		return
 	}
-	if _, again := m.Header[headerForwarded]; again {
-		f.limitedLog.Error("publication lost because nodes disagree on whether history is enabled for its channel; use the same channel rules on all nodes", "tenant", tenant, "channel", channel)
-		return
+	stream := f.history.Find(channel)
+	misdirected := (stream != nil) != (k == bus.KindPub)
+	if !misdirected && (stream == nil || !stream.Indirect) {
+		return // regular traffic, which the subscription could not exclude
 	}
-	o := bus.Outgoing{Subject: f.subjects.Fire + tenant + "." + names.Subject(channel), Data: m.Data, Header: nats.Header{headerForwarded: {"1"}}}
-	for name, values := range m.Header {
-		o.Header[name] = values
+	o := bus.Outgoing{Subject: f.subjects.Fire + tenant + "." + names.Subject(channel), Data: m.Data, Header: nats.Header{}}
+	maps.Copy(o.Header, m.Header)
+	if misdirected {
+		if _, again := m.Header[headerForwarded]; again {
+			f.limitedLog.Error("publication lost because nodes disagree on whether history is enabled for its channel; use the same channel rules on all nodes", "tenant", tenant, "channel", channel)
+			return
+		}
+		o.Header[headerForwarded] = []string{"1"}
 	}
 	answer := ackNotStored
 	switch {
-	case stored:
-		o.Subject, answer = f.subjects.Pub+tenant+"."+names.Subject(channel), ""
+	case stream != nil:
+		o.Subject, answer = stream.PublishSubject(f.subjects.Pub+tenant+"."+names.Subject(channel)), ""
 		if bus.IsInbox(m.Reply) {
 			o.Reply = m.Reply
 		}
+	case f.cfg.Classes.Index(channel) < 0:
+		f.respondToStray(m, noRule)
+		return
 	case expectsStream(m.Header):
 		f.respondToStray(m, noStream)
 		return
-	case f.cfg.Classes.MatchesHistory(channel): // the stream of a later channel class has already acknowledged the publication
+	case !mapped && f.history.HasDirectStream(channel): // the stream of a later channel class has already acknowledged the publication
 		answer = ""
 	}
 	if err := f.publisher.Push(o); err != nil {
 		f.limitedLog.Warn("publication lost while forwarding it to the correct subject", "tenant", tenant, "channel", channel, "err", err)
 		return // do not respond, so that the publisher retries
 	}
-	f.forwarded.Add(1)
+	if misdirected {
+		f.forwarded.Add(1)
+	}
 	f.respondToStray(m, answer)
 }
 
@@ -209,69 +203,4 @@ func expectsStream(h nats.Header) bool {
 		}
 	}
 	return false
-}
-
-// A mapping is a NATS subject mapping, which rewrites the subject of published messages.
-type mapping struct{ from, to string }
-
-// strayMappings returns the subject mappings that separate misdirected publications from
-// regular traffic where channel patterns overlap. As with channel classes, the first match
-// wins. Mappings add a small cost to every publication, so they are created only if a class
-// with history overlaps a class without history.
-func (f *Fabric) strayMappings() (all []mapping) {
-	classes := f.cfg.Classes
-	seen := make(map[string]bool)
-	for i, class := range classes {
-		// Channels with history are published on hw.pub and all others on hw.fire, so the
-		// subject that is wrong for one kind of channel is correct for the other.
-		wrong, right := f.subjects.Pub, f.subjects.Fire
-		if class.History {
-			wrong, right = right, wrong
-		}
-		if from := wrong + "*." + class.Pattern; classes.Mixed(i) && !seen[from] {
-			seen[from] = true
-			all = append(all, mapping{from, f.subjects.Stray + strings.TrimPrefix(mappingDestination(from), f.cfg.Prefix+".")})
-		}
-		if from := right + "*." + class.Pattern; classes.Shadows(i) && !seen[from] {
-			seen[from] = true
-			all = append(all, mapping{from, mappingDestination(from)})
-		}
-	}
-	return all
-}
-
-// mappingDestination converts the * wildcards in subject to the placeholders that a
-// mapping's destination requires.
-func mappingDestination(subject string) string {
-	tokens := strings.Split(subject, ".")
-	wildcards := 0
-	for i, token := range tokens {
-		if token == "*" {
-			wildcards++
-			tokens[i] = fmt.Sprintf("{{wildcard(%d)}}", wildcards)
-		}
-	}
-	return strings.Join(tokens, ".")
-}
-
-// mapStrays installs the subject mappings in the embedded server. hawser does not configure
-// an external NATS cluster. With external NATS, a misdirected publication is therefore not
-// delivered if its channel matches overlapping classes. A publisher that expects a response
-// receives a "no responders" error.
-func (f *Fabric) mapStrays() error {
-	if f.server == nil || f.Held() { // Admit calls mapStrays again
-		return nil
-	}
-	for _, m := range f.strayMappings() {
-		if err := f.server.NATS().GlobalAccount().AddMapping(m.from, m.to); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// Forwards reports whether publications sent to the wrong subject for a channel still reach
-// its subscribers.
-func (f *Fabric) Forwards(channel string) bool {
-	return f.server != nil || f.cfg.Classes.Forwards(channel)
 }

@@ -235,7 +235,7 @@ func TestMappingsFollowClasses(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	r := rand.New(rand.NewPCG(seed, 0))
-	words := []string{"a", "b", "*"}
+	words := []string{"a", "b", "*", "a", "b", "*", "$1"}
 	for range 300 {
 		var classes history.Classes
 		for range 1 + r.IntN(5) {
@@ -243,8 +243,8 @@ func TestMappingsFollowClasses(t *testing.T) {
 			for i := range tokens {
 				tokens[i] = words[r.IntN(len(words))]
 			}
-			if r.IntN(3) == 0 {
-				tokens[len(tokens)-1] = ">"
+			if r.IntN(2) == 0 {
+				tokens[len(tokens)-1] = []string{">", ">", "a*", "b{user}"}[r.IntN(4)]
 			}
 			c := history.Class{Pattern: strings.Join(tokens, ".")}
 			if r.IntN(2) == 0 {
@@ -260,38 +260,54 @@ func TestMappingsFollowClasses(t *testing.T) {
 
 func checkMappings(t *testing.T, classes history.Classes) {
 	t.Helper()
-	cfg := testConfig()
-	cfg.Classes = classes
-	f := newFabric(cfg, newHearer())
-	defer f.cancel(nil)
-	mappings := f.strayMappings()
-	subjects := f.straySubjects()
-	for _, a := range []string{"a", "b", "c"} {
-		for _, b := range []string{"", ".a", ".b", ".c"} {
-			for _, c := range []string{"", ".a", ".c"} {
-				channel := a + b + c
-				i := slices.IndexFunc(classes, func(c history.Class) bool { return names.Match(c.Pattern, channel) })
-				if i < 0 || b == "" && c != "" {
-					continue
-				}
-				for _, class := range []string{"fire", "pub"} {
-					subject := "hw." + class + ".t." + channel
-					for _, m := range mappings {
-						if names.Match(m.from, subject) {
-							tr, err := server.NewSubjectTransform(m.from, m.to)
-							if err != nil {
-								t.Fatalf("%v: %v", m, err)
-							}
-							subject = tr.TransformSubject(subject)
-							break
-						}
-					}
-					taken := slices.ContainsFunc(subjects, func(s string) bool { return names.Match(s, subject) })
-					if stray := classes[i].History == (class == "fire"); taken != stray {
-						t.Fatalf("%v: %s of %s comes on %s: taken %v, want %v", classes, class, channel, subject, taken, stray)
-					}
-				}
+	for _, url := range []string{"", "nats://external"} {
+		cfg := testConfig()
+		cfg.Classes, cfg.URL = classes, url
+		f := newFabric(cfg, newHearer())
+		var mappings []mapping
+		if url == "" {
+			mappings = f.strayMappings()
+		}
+		for _, first := range []string{"a", "b", "c", "ab", "ba", "$1"} {
+			for _, rest := range []string{"", ".a", ".b", ".ab", ".a.a", ".b.c", ".c.ba"} {
+				checkRouting(t, f, mappings, first+rest)
 			}
+		}
+		f.cancel(nil)
+	}
+}
+
+// checkRouting verifies that a publication on either subject of a channel reaches its
+// destination exactly once, either directly or through the forwarding node.
+func checkRouting(t *testing.T, f *Fabric, mappings []mapping, channel string) {
+	t.Helper()
+	classes := f.cfg.Classes
+	i := classes.Index(channel)
+	if i < 0 {
+		return
+	}
+	destination := "hw.fire.t." + channel
+	if s := f.history.Find(channel); s != nil {
+		destination = s.PublishSubject("hw.pub.t." + channel)
+	}
+	allExact := !slices.ContainsFunc(classes, func(c history.Class) bool { _, exact := c.SubjectFilter(); return !exact })
+	for _, kind := range []string{"fire", "pub"} {
+		published := "hw." + kind + ".t." + channel
+		subject := published
+		if n := slices.IndexFunc(mappings, func(m mapping) bool { return names.Match(m.from, subject) }); n >= 0 {
+			tr, err := server.NewSubjectTransform(mappings[n].from, mappings[n].to)
+			if err != nil {
+				t.Fatalf("%v: %v", mappings[n], err)
+			}
+			subject = tr.TransformSubject(subject)
+		}
+		taken := slices.ContainsFunc(f.strays.subjects, func(s string) bool { return names.Match(s, subject) })
+		forwarded := taken && (subject == published || subject == "_hw.stray."+kind+".t."+channel)
+		switch stray := classes[i].History == (kind == "fire"); {
+		case subject == destination && taken && allExact && f.cfg.URL == "":
+			t.Fatalf("%v: the forwarding node receives regular traffic on %s", classes, subject)
+		case subject != destination && !forwarded && (!stray || f.cfg.URL == "" || classes.Forwards(channel)):
+			t.Fatalf("%v, URL %q: %s arrives on %s and does not reach %s", classes, f.cfg.URL, published, subject, destination)
 		}
 	}
 }

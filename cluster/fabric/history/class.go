@@ -2,6 +2,7 @@ package history
 
 import (
 	"fmt"
+	"hash/fnv"
 	"slices"
 	"strings"
 	"time"
@@ -14,16 +15,15 @@ import (
 
 // Limits for channel classes.
 const (
-	maxClasses = 256 // each class with history requires a stream and a goroutine
+	maxClasses          = 256 // each class with history requires a stream and a goroutine
+	maxStreamTokenBytes = 200 // NATS limits the whole stream name to 255 bytes
 )
 
 // A Class defines how publications are handled on the channels that match a pattern. The
 // first matching class applies. History is disabled for channels that do not match any
 // class.
 type Class struct {
-	// Pattern selects channels according to names.Match, and is required. The patterns of
-	// classes with history must not overlap, because NATS does not allow two streams to
-	// share a subject.
+	// Pattern selects channels according to names.Match, and is required.
 	Pattern string
 	// History enables storing publications in a stream. The remaining fields apply only if
 	// it is set.
@@ -83,14 +83,14 @@ func (cs Classes) Validate() error {
 }
 
 func (c Class) validate() error {
-	if err := names.CheckPattern(c.Pattern); err != nil {
+	if err := names.CheckRulePattern(c.Pattern); err != nil {
 		return fmt.Errorf(".Pattern: %w", err)
 	}
 	if !c.History {
 		return nil
 	}
 	switch {
-	case len(c.streamToken()) > names.MaxChannelBytes || !names.IsToken(c.streamToken()):
+	case len(c.streamToken()) > maxStreamTokenBytes || !names.IsToken(c.streamToken()):
 		return fmt.Errorf(".Name %q: must contain only letters, digits, _ and -", names.Clip(c.Name))
 	case c.streamToken() == streams.JournalToken:
 		return fmt.Errorf(".Name %q: this name is reserved for the connection journal", streams.JournalToken)
@@ -110,9 +110,6 @@ func (c Class) validate() error {
 
 // checkConflict returns an error if two classes with history cannot coexist.
 func (c Class) checkConflict(other Class) error {
-	if names.Overlap(c.Pattern, other.Pattern) {
-		return fmt.Errorf("patterns %q and %q overlap; each channel can be stored in only one history stream, so use patterns that do not overlap", other.Pattern, c.Pattern)
-	}
 	if c.streamToken() == other.streamToken() {
 		return fmt.Errorf("patterns %q and %q both produce the stream name %q; give one of them an explicit name", other.Pattern, c.Pattern, c.streamToken())
 	}
@@ -124,7 +121,17 @@ func (c Class) streamToken() string {
 	if c.Name != "" {
 		return c.Name
 	}
-	return strings.NewReplacer(".", "_", "*", "any", ">", "all").Replace(c.Pattern)
+	token := strings.NewReplacer(".", "_", "*", "any", ">", "all").Replace(c.Pattern)
+	if names.CheckMethodPattern(c.Pattern) == nil {
+		return token
+	}
+	// Other characters are not safe in a stream name, which is also a directory name. A hash
+	// distinguishes patterns that differ only in such characters.
+	words := strings.FieldsFunc(token, func(r rune) bool { return !names.IsToken(string(r)) })
+	token = strings.Join(words, "_")
+	h := fnv.New32a()
+	_, _ = h.Write([]byte(c.Pattern)) // never fails
+	return fmt.Sprintf("%.40s_%08x", token, h.Sum32())
 }
 
 // StreamName returns the name of the JetStream stream for a class with history.
@@ -132,9 +139,14 @@ func (c Class) StreamName(prefix string) string { return streams.Prefix(prefix) 
 
 // applyTo returns the given stream configuration, updated with the class's settings. It
 // preserves any other settings made by the operator, such as compression and placement.
-func (c Class) applyTo(have jetstream.StreamConfig, prefix string) jetstream.StreamConfig {
+func (c Class) applyTo(have jetstream.StreamConfig, prefix string, indirect bool) jetstream.StreamConfig {
 	want := have
-	want.Subjects = []string{prefix + ".pub.*." + c.Pattern}
+	filter, _ := c.SubjectFilter()
+	want.Subjects, want.SubjectTransform = []string{prefix + ".pub.*." + filter}, nil
+	if indirect {
+		want.Subjects = []string{c.IndirectPrefix(prefix) + ">"}
+		want.SubjectTransform = &jetstream.SubjectTransformConfig{Source: want.Subjects[0], Destination: prefix + ".pub.>"}
+	}
 	want.Retention, want.Discard = jetstream.LimitsPolicy, jetstream.DiscardOld
 	want.MaxMsgs = -1
 	want.MaxMsgsPerSubject, want.MaxAge, want.MaxBytes = int64(c.MaxMessages), c.MaxAge, c.MaxBytes
@@ -161,29 +173,4 @@ func isUsable(have, want jetstream.StreamConfig) bool {
 	return slices.Equal(have.Subjects, want.Subjects) && have.AllowDirect && have.RePublish != nil && !have.RePublish.HeadersOnly &&
 		have.RePublish.Source == want.RePublish.Source && have.RePublish.Destination == want.RePublish.Destination &&
 		have.AllowRollup == want.AllowRollup && have.AllowMsgTTL == want.AllowMsgTTL
-}
-
-// Mixed reports whether the pattern of class i overlaps the pattern of an earlier class
-// that has the opposite History setting.
-func (cs Classes) Mixed(i int) bool {
-	return slices.ContainsFunc(cs[:i], func(c Class) bool { return c.History != cs[i].History && names.Overlap(c.Pattern, cs[i].Pattern) })
-}
-
-// Shadows reports whether the pattern of class i overlaps the pattern of a later class that
-// has the opposite History setting.
-func (cs Classes) Shadows(i int) bool {
-	return slices.ContainsFunc(cs[i+1:], func(c Class) bool { return c.History != cs[i].History && names.Overlap(c.Pattern, cs[i].Pattern) })
-}
-
-// MatchesHistory reports whether any class with history matches the channel, even if an
-// earlier class takes precedence.
-func (cs Classes) MatchesHistory(channel string) bool {
-	return slices.ContainsFunc(cs, func(c Class) bool { return c.History && names.Match(c.Pattern, channel) })
-}
-
-// Forwards reports whether publications sent to the wrong subject for a channel still reach
-// its subscribers when NATS is external. See Fabric.Forwards.
-func (cs Classes) Forwards(channel string) bool {
-	i := slices.IndexFunc(cs, func(c Class) bool { return names.Match(c.Pattern, channel) })
-	return i >= 0 && !cs.Mixed(i)
 }

@@ -72,14 +72,17 @@ func (r *Retirer) retireStreams(ctx context.Context, api jetstream.JetStream) er
 			wanted[c.StreamName(r.prefix)] = true
 		}
 	}
-	names := api.StreamNames(ctx, jetstream.WithStreamListSubject(r.prefix+".pub.>"))
 	var errs []error
-	for name := range names.Name() {
-		if !wanted[name] && strings.HasPrefix(name, streams.Prefix(r.prefix)) {
-			errs = append(errs, r.retireOne(ctx, api, name))
+	for _, subject := range []string{r.prefix + ".pub.>", indirectRoot(r.prefix) + ">"} {
+		names := api.StreamNames(ctx, jetstream.WithStreamListSubject(subject))
+		for name := range names.Name() {
+			if !wanted[name] && strings.HasPrefix(name, streams.Prefix(r.prefix)) {
+				errs = append(errs, r.retireOne(ctx, api, name))
+			}
 		}
+		errs = append(errs, names.Err())
 	}
-	return errors.Join(append(errs, names.Err())...)
+	return errors.Join(errs...)
 }
 
 func (r *Retirer) retireOne(ctx context.Context, api jetstream.JetStream, name string) error {
@@ -91,7 +94,7 @@ func (r *Retirer) retireOne(ctx context.Context, api jetstream.JetStream, name s
 	if !strings.HasPrefix(config.Description, descriptionPrefix) {
 		return nil // not created by hawser
 	}
-	config.Subjects, config.RePublish = []string{"_" + r.prefix + ".retired." + name}, nil
+	config.Subjects, config.RePublish, config.SubjectTransform = []string{"_" + r.prefix + ".retired." + name}, nil, nil
 	if _, err := api.UpdateStream(ctx, withNewEpoch(config)); err != nil {
 		return fmt.Errorf("stream %s: %w", name, err)
 	}

@@ -25,13 +25,15 @@ const metadataEpoch = "hawser.epoch"
 // goroutine, streamLoop, which History.Stop waits for.
 type Stream struct {
 	// Immutable after newStream.
-	Class  Class
-	Name   string
-	prefix string
-	log    *conditions.Log
-	broken *conditions.Condition
-	now    func() time.Time
-	kick   chan struct{} // wakes streamLoop; capacity 1, never closed
+	Class Class
+	Name  string
+	// Indirect is true if the stream listens on an internal subject. See PublishSubject.
+	Indirect bool
+	prefix   string
+	log      *conditions.Log
+	broken   *conditions.Condition
+	now      func() time.Time
+	kick     chan struct{} // wakes streamLoop; capacity 1, never closed
 	// onChange is called on streamLoop when the epoch changes, before any waiters are
 	// notified. It must not block.
 	onChange func(*Stream)
@@ -69,11 +71,11 @@ type CheckResult struct {
 	maxMessages int64 // maximum number of messages retained per channel
 }
 
-func newStream(class Class, prefix string, log *conditions.Log) *Stream {
-	s := &Stream{Class: class, Name: class.StreamName(prefix), prefix: prefix, log: log,
+func newStream(class Class, indirect bool, prefix string, log *conditions.Log) *Stream {
+	s := &Stream{Class: class, Name: class.StreamName(prefix), Indirect: indirect, prefix: prefix, log: log,
 		kick: make(chan struct{}, 1), retry: streams.RetryFirst}
 	s.keeper = streams.Keeper{Name: s.Name, Description: descriptionPrefix + class.Pattern, ReplicaCount: class.Replicas, IsUsable: isUsable, Log: log,
-		Want: func(have jetstream.StreamConfig) jetstream.StreamConfig { return class.applyTo(have, prefix) }}
+		Want: func(have jetstream.StreamConfig) jetstream.StreamConfig { return class.applyTo(have, prefix, indirect) }}
 	s.broken = log.New(conditions.Kind{Began: "history stream unavailable", Over: "history stream available again",
 		Grace: conditions.DefaultGrace}, "stream", s.Name)
 	return s

@@ -39,12 +39,12 @@ func (s looked) CachedInfo() *jetstream.StreamInfo { return s.info }
 // newLookedAt returns a Stream whose checks call the look function. That function receives
 // the info of a healthy stream, which it may return.
 func newLookedAt(look func(context.Context, *jetstream.StreamInfo) (*jetstream.StreamInfo, error)) *Stream {
-	s := newStream(Class{Pattern: "h.>", History: true, MaxMessages: 100, MaxBytes: 1 << 20}, "hw", conditions.NewLog(slog.New(slog.DiscardHandler)))
+	s := newStream(Class{Pattern: "h.>", History: true, MaxMessages: 100, MaxBytes: 1 << 20}, false, "hw", conditions.NewLog(slog.New(slog.DiscardHandler)))
 	s.keeper.IsLeader, s.keeper.Replicas.Number = func() bool { return false }, func() int { return 3 }
 	s.onChange, s.now = func(*Stream) {}, time.Now
 	s.keeper.API = func() jetstream.JetStream {
 		return lookedAt{look: func(ctx context.Context) (*jetstream.StreamInfo, error) {
-			config := s.Class.applyTo(jetstream.StreamConfig{Name: s.Name, Replicas: 3}, s.prefix)
+			config := s.Class.applyTo(jetstream.StreamConfig{Name: s.Name, Replicas: 3}, s.prefix, false)
 			return look(ctx, &jetstream.StreamInfo{Config: config,
 				Cluster: &jetstream.ClusterInfo{Leader: "a", Replicas: []*jetstream.PeerInfo{{Name: "b", Current: true}, {Name: "c", Current: true}}}})
 		}}

@@ -1,0 +1,87 @@
+package history
+
+import (
+	"slices"
+	"strings"
+
+	"hawser/proto/names"
+)
+
+// A direct stream listens on the hw.pub subjects of its channels. That is impossible if
+// NATS cannot express the class's pattern, or if some of the subjects belong to the stream
+// of an earlier class. Such a class has an indirect stream, which listens on an internal
+// subject and rewrites it to hw.pub before it stores a message. Both kinds of stream
+// therefore store the same subjects and are read in the same way, and a stream keeps its
+// messages when it changes from one kind to the other.
+
+// SubjectFilter returns the subject tokens that match all channels of the class. If exact
+// is false, they also match other channels.
+func (c Class) SubjectFilter() (filter string, exact bool) {
+	filter, exact = names.SubjectFilter(c.Pattern)
+	tokens := strings.Split(filter, ".")
+	// In a subject mapping, NATS reads "$1" and "{{...}}" as placeholders, which cannot be
+	// escaped.
+	if i := slices.IndexFunc(tokens, func(t string) bool { return t[0] == '$' || strings.Contains(t, "{{") }); i >= 0 {
+		return strings.Join(append(tokens[:i], ">"), "."), false
+	}
+	return filter, exact
+}
+
+// IsIndirect reports whether class i has an indirect stream.
+func (cs Classes) IsIndirect(i int) bool {
+	if !cs[i].History {
+		return false
+	}
+	_, exact := cs[i].SubjectFilter()
+	return !exact || slices.ContainsFunc(cs[:i], func(c Class) bool { return c.History && names.Overlap(c.Pattern, cs[i].Pattern) })
+}
+
+// IndirectPrefix returns the prefix that replaces "hw.pub." in the subjects of the class's
+// stream if that stream is indirect.
+func (c Class) IndirectPrefix(prefix string) string {
+	return indirectRoot(prefix) + c.streamToken() + "."
+}
+
+func indirectRoot(prefix string) string { return "_" + prefix + ".store." }
+
+// PublishSubject converts the hw.pub subject of a channel to the subject on which the
+// stream receives that channel's publications.
+func (s *Stream) PublishSubject(subject string) string {
+	if !s.Indirect {
+		return subject
+	}
+	return s.Class.IndirectPrefix(s.prefix) + strings.TrimPrefix(subject, s.prefix+".pub.")
+}
+
+// HasDirectStream reports whether a direct stream listens on the channel's hw.pub subject,
+// even if the channel belongs to an earlier class without history.
+func (h *History) HasDirectStream(channel string) bool {
+	return h != nil && slices.ContainsFunc(h.streams, func(s *Stream) bool {
+		return s != nil && !s.Indirect && names.Match(s.Class.Pattern, channel)
+	})
+}
+
+// Mixed reports whether the subjects of class i may also carry the publications of a class
+// that has the opposite History setting. This is the case if the pattern overlaps the
+// pattern of such an earlier class, or if NATS cannot express the pattern.
+func (cs Classes) Mixed(i int) bool {
+	if filter, exact := cs[i].SubjectFilter(); !exact {
+		return slices.ContainsFunc(cs, func(c Class) bool {
+			other, _ := c.SubjectFilter()
+			return c.History != cs[i].History && names.Overlap(filter, other)
+		})
+	}
+	return slices.ContainsFunc(cs[:i], func(c Class) bool { return c.History != cs[i].History && names.Overlap(c.Pattern, cs[i].Pattern) })
+}
+
+// Index returns the index of the class that applies to a channel, or -1 if there is none.
+func (cs Classes) Index(channel string) int {
+	return slices.IndexFunc(cs, func(c Class) bool { return names.Match(c.Pattern, channel) })
+}
+
+// Forwards reports whether publications sent to the wrong subject for a channel are certain
+// to reach its subscribers when NATS is external. See Fabric.Forwards.
+func (cs Classes) Forwards(channel string) bool {
+	i := cs.Index(channel)
+	return i >= 0 && !cs.Mixed(i)
+}

@@ -1,0 +1,115 @@
+package fabric
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"hawser/proto/names"
+)
+
+// straySubjects returns the subjects that the forwarding node subscribes to. Where
+// possible, they carry only publications that must be forwarded. If a pattern matches some
+// channels with history and some without, a subscription to that pattern would receive
+// regular traffic too. Strays for such patterns therefore arrive on a separate subject. See
+// mapStrays.
+func (f *Fabric) straySubjects() (subjects []string) {
+	classes, embedded := f.cfg.Classes, f.cfg.URL == ""
+	for i, class := range classes {
+		filter, exact := class.SubjectFilter()
+		pub, fire := f.subjects.Pub+"*."+filter, f.subjects.Fire+"*."+filter
+		switch mixed := classes.Mixed(i); {
+		case mixed && !exact && embedded: // no mapping can separate the strays from regular traffic
+			subjects = append(subjects, pub, fire)
+		case mixed:
+			subjects = append(subjects, f.subjects.Stray+">")
+		case class.History:
+			subjects = append(subjects, fire)
+		default:
+			subjects = append(subjects, pub)
+		}
+		if classes.IsIndirect(i) && !(exact && embedded) {
+			subjects = append(subjects, pub)
+		}
+	}
+	slices.Sort(subjects)
+	return slices.Compact(subjects)
+}
+
+// A mapping is a NATS subject mapping, which rewrites the subject of published messages.
+type mapping struct{ from, to string }
+
+// strayMappings returns the subject mappings for overlapping channel patterns. They
+// separate misdirected publications from regular traffic, and they route publications to
+// indirect streams. As with channel classes, the first match wins. Mappings add a small
+// cost to every publication, so there are none unless patterns overlap.
+func (f *Fabric) strayMappings() (needed []mapping) {
+	all := f.classMappings()
+	for i, m := range all {
+		// A mapping that keeps the subject is needed only to override a later mapping.
+		if slices.ContainsFunc(all[i:], func(later mapping) bool { return later.to != later.from && names.Overlap(m.from, later.from) }) {
+			needed = append(needed, mapping{m.from, mappingDestination(m.to)})
+		}
+	}
+	return needed
+}
+
+// classMappings returns the destination of each class's hw.pub and hw.fire subjects, in
+// class order. The destinations contain wildcards instead of placeholders.
+func (f *Fabric) classMappings() (all []mapping) {
+	classes := f.cfg.Classes
+	for i, class := range classes {
+		filter, exact := class.SubjectFilter()
+		for _, prefix := range []string{f.subjects.Pub, f.subjects.Fire} {
+			to, wrong := prefix, class.History != (prefix == f.subjects.Pub)
+			switch {
+			case !exact: // the filter matches other classes too, so the forwarding node must decide
+			case wrong && classes.Mixed(i):
+				to = f.subjects.Stray + strings.TrimPrefix(prefix, f.cfg.Prefix+".")
+			case !wrong && classes.IsIndirect(i):
+				to = class.IndirectPrefix(f.cfg.Prefix)
+			}
+			// NATS would replace an earlier mapping that has the same source.
+			if from := prefix + "*." + filter; !slices.ContainsFunc(all, func(m mapping) bool { return m.from == from }) {
+				all = append(all, mapping{from, to + "*." + filter})
+			}
+		}
+	}
+	return all
+}
+
+// mappingDestination converts the * wildcards in subject to the placeholders that a
+// mapping's destination requires.
+func mappingDestination(subject string) string {
+	tokens := strings.Split(subject, ".")
+	wildcards := 0
+	for i, token := range tokens {
+		if token == "*" {
+			wildcards++
+			tokens[i] = fmt.Sprintf("{{wildcard(%d)}}", wildcards)
+		}
+	}
+	return strings.Join(tokens, ".")
+}
+
+// mapStrays installs the subject mappings in the embedded server. hawser does not configure
+// an external NATS cluster. With external NATS, a misdirected publication is therefore not
+// delivered if its channel matches overlapping classes. A publisher that expects a response
+// receives a "no responders" error or times out.
+func (f *Fabric) mapStrays() error {
+	if f.server == nil || f.Held() { // Admit calls mapStrays again
+		return nil
+	}
+	for _, m := range f.strayMappings() {
+		if err := f.server.NATS().GlobalAccount().AddMapping(m.from, m.to); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Forwards reports whether publications sent to the wrong subject for a channel still reach
+// its subscribers.
+func (f *Fabric) Forwards(channel string) bool {
+	return f.server != nil || f.cfg.Classes.Forwards(channel)
+}

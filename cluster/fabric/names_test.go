@@ -1,0 +1,158 @@
+package fabric
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"hawser/cluster/fabric/history"
+	"hawser/cluster/fabric/natstest"
+	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/names"
+)
+
+// TestUnusualChannelNames verifies that a backend and a client can publish to channels with
+// any valid name, on either subject, and that history can be read for them.
+func TestUnusualChannelNames(t *testing.T) {
+	cfg := storedConfig(t)
+	cfg.Classes = history.Classes{{Pattern: "fire.>"}, historyClass(">")}
+	got := newRecorder()
+	f := openFabric(t, cfg, got)
+	eventuallyStored(t, f)
+	nc := natstest.Connect(t, f.URL())
+	for _, name := range []string{"chat:room-1", "ann@example.org", "auth0|5f7c", "чат\u3000部屋", `$1#=,;/+"\&{{wildcard(1)}}`, "50% off", "%20", ".a..b.", strings.Repeat(".", 250)} {
+		for _, channel := range []string{name, "fire." + name} {
+			subscribe(t, f, "acme", channel)
+			expect := func(data string) {
+				t.Helper()
+				if d := natstest.Take(t, "the publication", got.got); d.name != channel || d.data != data {
+					t.Fatalf("got %+v, want %s on %q", d, data, channel)
+				}
+			}
+			for _, kind := range []string{"pub", "fire"} {
+				if err := nc.Publish("hw."+kind+".acme."+names.Subject(channel), []byte(kind)); err != nil {
+					t.Fatal(err)
+				}
+				expect(kind)
+			}
+			say(t, f, channel, "client")
+			expect("client")
+		}
+		if page := turn(t, f, &clientv1.GetHistory{Channel: name, Limit: 10}); len(page.h.GetPublications()) != 3 {
+			t.Errorf("history of %q: got %+v, want 3 publications", name, page)
+		}
+	}
+}
+
+func TestIdempotencyKeysOfUnusualNames(t *testing.T) {
+	seen := make(map[string][2]string)
+	for _, c := range [][2]string{{"a", "b:c.d"}, {"a.b:c", "d"}, {"a.", "b"}, {"a", ".b"}, {"a b", "c.d"}, {"a%20b", "c.d"}} {
+		id := keyID("acme", c[0], c[1])
+		if other, found := seen[id]; found {
+			t.Errorf("%q and %q have the same message ID %q", other, c, id)
+		}
+		seen[id] = c
+	}
+}
+
+func retaining(pattern string, messages int) history.Class {
+	c := historyClass(pattern)
+	c.MaxMessages = messages
+	return c
+}
+
+// TestOwnRetention verifies that each publication is stored and acknowledged only by the
+// stream of its own class, although the patterns overlap or match a prefix.
+func TestOwnRetention(t *testing.T) {
+	for _, kind := range []string{"embedded", "external"} {
+		for _, classes := range []history.Classes{
+			{retaining("ans.*", 7), retaining(">", 2)},
+			{retaining("ans.*", 7), retaining("chat:*", 5), retaining("user:{user}", 4), {Pattern: "cursor:*"}, retaining(">", 2)},
+		} {
+			t.Run(fmt.Sprint(kind, len(classes)), func(t *testing.T) {
+				cfg := storedConfig(t)
+				if kind == "external" {
+					cfg = testConfig()
+					cfg.URL = natstest.RunServer(t, -1, func(o *server.Options) { o.JetStream, o.StoreDir = true, t.TempDir() }).ClientURL()
+				}
+				cfg.Classes = classes
+				checkOwnRetention(t, cfg)
+			})
+		}
+	}
+}
+
+func checkOwnRetention(t *testing.T, cfg Config) {
+	got := newRecorder()
+	f := openFabric(t, cfg, got)
+	eventuallyStored(t, f)
+	nc := natstest.Connect(t, f.URL())
+	js, err := jetstream.New(nc)
+	if err != nil {
+		t.Fatal(err)
+	}
+	stored := make(map[string]uint64)
+	for _, channel := range []string{"ans.1", "chat:a.b", "user:ann@example.org", "cursor:1", "news"} {
+		class, stream := cfg.Classes[cfg.Classes.Index(channel)], "none"
+		if class.History {
+			stream = class.StreamName("hw")
+			stored[stream] += uint64(class.MaxMessages)
+		}
+		subscribe(t, f, "acme", channel)
+		for i := range 10 {
+			data := fmt.Sprint(i)
+			if i%2 == 0 {
+				say(t, f, channel, data)
+			} else if ack, err := js.Publish(t.Context(), "hw.pub.acme."+channel, []byte(data), jetstream.WithMsgID(channel+data)); err != nil || ack.Stream != stream {
+				t.Fatalf("%s: got %+v, %v, want an acknowledgement from %s", channel, ack, err, stream)
+			}
+			if d := natstest.Take(t, "the publication", got.got); d.name != channel || d.data != data {
+				t.Fatalf("got %+v, want %s on %s", d, data, channel)
+			}
+		}
+		if !class.History {
+			continue
+		}
+		if ack, err := js.Publish(t.Context(), "hw.pub.acme."+channel, nil, jetstream.WithMsgID(channel+"9")); err != nil || !ack.Duplicate {
+			t.Errorf("%s: got %+v, %v for a retry, want a duplicate", channel, ack, err)
+		}
+		if page := turn(t, f, &clientv1.GetHistory{Channel: channel, Limit: 100}); len(page.h.GetPublications()) != class.MaxMessages {
+			t.Errorf("history of %s: got %+v, want %d publications", channel, page, class.MaxMessages)
+		}
+	}
+	for stream, want := range stored {
+		if n := natstest.StreamOf(t, nc, stream).CachedInfo().State.Msgs; n != want {
+			t.Errorf("stream %s stores %d messages, want %d", stream, n, want)
+		}
+	}
+}
+
+// TestCatchAllKeepsHistory verifies that the stream of a catch-all class keeps its messages
+// and its epoch when classes with their own streams are added and removed.
+func TestCatchAllKeepsHistory(t *testing.T) {
+	url := natstest.RunServer(t, -1, func(o *server.Options) { o.JetStream, o.StoreDir = true, t.TempDir() }).ClientURL()
+	all, prefix := historyClass(">"), historyClass("chat:*")
+	var epoch string
+	for i, classes := range []history.Classes{{all}, {historyClass("ans.*"), prefix, all}, {all}} {
+		cfg := testConfig()
+		cfg.URL, cfg.Classes = url, classes
+		f := openFabric(t, cfg, newRecorder())
+		eventuallyStored(t, f)
+		say(t, f, "news", "x")
+		if page := turn(t, f, &clientv1.GetHistory{Channel: "news", Limit: 10}); len(page.h.GetPublications()) != i+1 {
+			t.Errorf("%v: got %+v, want %d publications", classes, page, i+1)
+		}
+		now := f.Streams()[len(classes)-1].Epoch
+		if i > 0 && now != epoch {
+			t.Errorf("%v: the epoch changed from %s to %s", classes, epoch, now)
+		}
+		epoch = now
+		_ = f.Close(t.Context())
+	}
+	if c := natstest.StreamOf(t, natstest.Connect(t, url), prefix.StreamName("hw")).CachedInfo().Config; c.RePublish != nil {
+		t.Errorf("the stream of the removed class was not retired: %+v", c)
+	}
+}
