@@ -19,6 +19,7 @@ async function buildDist() {
   // The directive lets pages of Next.js import it where they are rendered on a server.
   const external = ["./hawser.js", "react"];
   await build({ ...bundle, entryPoints: ["src/react.ts"], outfile: "dist/react.js", external, banner: { js: '"use client";' } });
+  await build({ ...bundle, entryPoints: ["src/app.ts"], outfile: "dist/app.js", external });
   // Node prints the whole line of an uncaught error: let it be a short one.
   await build({ ...bundle, entryPoints, outfile: "dist/hawser.min.js", minify: true, legalComments: "none", lineLimit: 160 });
   const tsc = fileURLToPath(new URL("node_modules/typescript/bin/tsc", import.meta.url));
@@ -29,7 +30,7 @@ async function buildDist() {
 /** Keeps the declarations that the entry reaches: the rest is nobody's business. */
 function pruneTypes() {
   const dist = new URL("dist/", import.meta.url);
-  const reached = new Set(["hawser.d.ts", "react.d.ts"]);
+  const reached = new Set(["hawser.d.ts", "react.d.ts", "app.d.ts"]);
   for (const name of reached) {
     const text = readFileSync(new URL(name, dist), "utf8");
     for (const [, module] of text.matchAll(/from "\.\/(\w+)\.js"/g)) reached.add(`${module}.d.ts`);

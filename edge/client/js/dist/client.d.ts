@@ -2,10 +2,13 @@ import { type Environment, type Stop } from "./environment.js";
 import type { Degraded } from "./health.js";
 import { type HistoryPage, type HistoryQuery } from "./history.js";
 import type { State } from "./machine.js";
+import { type Operation } from "./operation.js";
 import { type Options } from "./options.js";
 import { type Presence } from "./presence.js";
-import type { CallOptions, HawserEvents, PublishOptions, Session } from "./story.js";
+import { SharedState, type UpdateOptions, type Watcher, type WatchOptions } from "./shared.js";
+import type { CallOptions, HawserEvents, Published, PublishOptions, Session } from "./story.js";
 import type { Handler, SubscribeOptions, Subscription } from "./subscription.js";
+import { type Position } from "./wire.js";
 /**
  * A client of hawser. Make it, `connect()`, and use it at once: commands wait
  * for the connection, subscriptions survive it.
@@ -52,12 +55,31 @@ export declare class Hawser {
      */
     subscribe<T = unknown>(channel: string, handler: Handler<T> | null, options?: SubscribeOptions): Subscription<T>;
     /**
+     * Subscribes to a state channel and returns its keys, which are kept current until `unsubscribe()`.
+     * If the channel's rule does not have `class: state`, the subscription ends with code 400.
+     *
+     * @example
+     * const board = hw.watch("board.1", ({ entries }) => draw(entries));
+     * await board.set("card-1", { title: "Ship it" });
+     *
+     * @throws HawserError `usage` for an invalid argument.
+     */
+    watch<T = unknown>(channel: string, watcher?: Watcher<T> | null, options?: WatchOptions): SharedState<T>;
+    /**
+     * Applies operations to a state channel, either all of them or none. It resolves with a position at
+     * which the state includes them. It rejects like `publish`. Code 409 means that `ifPosition` is stale
+     * or that an operation does not fit the key's value, and code 413 means that the state is full.
+     */
+    update(channel: string, ops: readonly Operation[], options?: UpdateOptions): Promise<Position>;
+    /**
      * Publishes `data`, any JSON value or bytes, to `channel`. Resolves once
      * hawser has handed it on, which does not say that anyone received it.
      * Rejects with a {@link HawserError}; after `disconnected` and `timeout` it
-     * may or may not have been published.
+     * may or may not have been published. On a channel with history, the result is
+     * the position of the publication. The type parameter is inferred: it keeps the
+     * result assignable to `Promise<void>`.
      */
-    publish(channel: string, data: unknown, options?: PublishOptions): Promise<void>;
+    publish<R extends Published | void = Published>(channel: string, data: unknown, options?: PublishOptions): Promise<R>;
     /** Calls `service.method` and resolves with the application's answer. Rejects as publish does. */
     rpc<T = unknown>(method: string, data?: unknown, options?: CallOptions): Promise<T>;
     /**

@@ -1000,6 +1000,19 @@ var Deferred = class {
   }
 };
 
+// src/member.ts
+var MAX_MEMBER_BYTES = 1024;
+function encodeMember(data) {
+  checkData(data);
+  const json = data === void 0 || data === null ? "" : encodeCommand(data) ?? "";
+  const bytes = byteLength(json);
+  if (bytes > MAX_MEMBER_BYTES) throw new HawserError("usage", 413, `the member data is ${bytes} bytes long, which exceeds the limit of ${MAX_MEMBER_BYTES}`, false);
+  return json;
+}
+function memberPayload(json) {
+  return json ? { data: JSON.parse(json) } : {};
+}
+
 // src/recovery.ts
 var MAX_HELD = 1024;
 var Recovery = class {
@@ -1048,15 +1061,18 @@ var Recovery = class {
 
 // src/subscription.ts
 function toPublication(channel, from) {
-  const { seq = 0, sender, tags, traceparent, tracestate } = from;
-  return { channel, seq, data: fromPayload(from), ...sender && { sender: { ...sender, user: sender.user ?? "" } }, ...tags && { tags }, ...traceparent && { traceparent }, ...tracestate && { tracestate } };
+  const { seq = 0, sender, tags, traceparent, tracestate, time_ms: timeMs, event } = from;
+  return { channel, seq, data: fromPayload(from), ...timeMs && { timeMs }, ...event && { event }, ...sender && { sender: { ...sender, user: sender.user ?? "" } }, ...tags && { tags }, ...traceparent && { traceparent }, ...tracestate && { tracestate } };
 }
-function checkSubscribeOptions(handler, { history, since, recover, join, leave }) {
+function checkSubscribeOptions(handler, { history, since, recover, join, leave, change, member, token }) {
   checkFunction("subscribe: the handler", handler);
   checkFunction("subscribe: join", join);
   checkFunction("subscribe: leave", leave);
+  checkFunction("subscribe: change", change);
+  if (typeof token !== "string") checkFunction("subscribe: token, unless it is a string,", token);
+  encodeMember(member);
   if (recover !== "latest") checkFunction('subscribe: recover, unless it is "latest",', recover);
-  checkLimit("subscribe: history", history);
+  if (history !== "all") checkLimit("subscribe: history", history);
   if (history && since) throw usageError("subscribe: history and since cannot be combined");
 }
 var Subscription = class {
@@ -1065,9 +1081,12 @@ var Subscription = class {
   #announcer;
   #events;
   #leave;
+  #setMember;
   #recovery;
   /** @internal Undefined: nobody wants to hear of joins and leaves. */
   ears;
+  /** @internal Set if this reader follows the keys of a state channel. */
+  watcher;
   /** @internal It has a handler for publications. */
   reads;
   /** @internal Only the newest publication counts. */
@@ -1089,19 +1108,20 @@ var Subscription = class {
   #state = "pending";
   #ready = new Deferred();
   /** @internal */
-  constructor(channel, handler, options, filter, announcer, leave) {
+  constructor(channel, handler, options, filter, announcer, leave, setMember) {
     this.channel = channel;
     this.#handler = handler || (() => {
     });
     this.reads = handler !== null;
     this.#events = new Emitter(announcer);
     this.#leave = leave;
+    this.#setMember = setMember;
     this.filter = filter;
     this.#position = this.cursor = options.since;
     this.#announcer = announcer;
-    this.#wants = options.history ?? 0;
-    if (options.join || options.leave) {
-      this.ears = { join: (m) => this.#hears(options.join, m), leave: (m) => this.#hears(options.leave, m) };
+    this.#wants = options.history === "all" ? Infinity : options.history ?? 0;
+    if (options.join || options.leave || options.change) {
+      this.ears = { join: (m) => this.#hears(options.join, m), leave: (m) => this.#hears(options.leave, m), change: (m) => this.#hears(options.change, m) };
     }
     this.latest = options.recover === "latest";
     if (this.#wants || this.latest) this.start = { last: this.#wants || 1 };
@@ -1139,6 +1159,16 @@ var Subscription = class {
   on(name, listener) {
     return this.#events.on(name, listener);
   }
+  /**
+   * Replaces this session's member data in the channel. `undefined` removes the data. The client sends
+   * the latest value as soon as it can, and again after each reconnect. Failures are `error` events of the client.
+   *
+   * @throws HawserError `usage` if the data is not JSON or is larger than 1 KiB.
+   */
+  setMember(data) {
+    const json = encodeMember(data);
+    if (this.#state !== "ended") this.#setMember(json);
+  }
   /** Ends it: no further publication reaches the handler. Calling it again does nothing. */
   unsubscribe() {
     if (this.#state !== "ended") this.#leave(this);
@@ -1163,14 +1193,18 @@ var Subscription = class {
     this.#handler(publication.data, publication);
   }
   /** @internal Delivers the last publications up to `head`. Live publications follow after `head`. */
-  begin(publications, head) {
+  begin({ publications, truncated }, head) {
     for (const publication of publications) this.deliver(publication, { ...head, seq: publication.seq });
     if (!this.joined || !isSameStream(head, this.cursor) || this.cursor.seq < head.seq) this.cursor = head;
     this.start = void 0;
     const requested = this.#wants;
     this.#wants = 0;
     const delivered = publications.length;
-    if (requested) this.#announcer.announce(() => this.#history = { requested, delivered, exhausted: delivered < requested });
+    if (requested) this.#announcer.announce(() => this.#history = { requested, delivered, exhausted: delivered < requested, ...truncated && { truncated } });
+  }
+  /** @internal Queues a call of the watcher. */
+  notify(keys) {
+    this.#announcer.announce(() => this.#state !== "ended" && this.watcher?.(keys));
   }
   /** @internal Reports whether a gap of the channel affects this reader, which may have read past it in the history. */
   isAffectedBy({ since, from }) {
@@ -1222,13 +1256,14 @@ function checkLimit(name, limit, most = Infinity) {
   if (limit === void 0 || limit === null || Number.isSafeInteger(limit) && limit >= 1 && limit <= most) return;
   throw usageError(`${name} ${describe(limit)}: must be ${most === Infinity ? "an integer of at least 1" : `between 1 and ${most}`}`);
 }
-function toPage(channel, { publications = [], position, earlier, more = false, gap = false }) {
+function toPage(channel, { publications = [], position, earlier, more = false, gap = false, truncated }) {
   return {
     publications: publications.map((p) => toPublication(channel, p)),
     position: toPosition(position ?? {}),
     ...earlier && { earlier: toPosition(earlier) },
     more,
-    gap
+    gap,
+    ...truncated && { truncated }
   };
 }
 
@@ -1236,6 +1271,8 @@ function toPage(channel, { publications = [], position, earlier, more = false, g
 var Backlog = class {
   /** The end of the channel when the first page was read. */
   head;
+  /** True if the backlog is short because older publications have been removed. */
+  truncated = false;
   #channel;
   #count;
   #filter;
@@ -1259,7 +1296,7 @@ var Backlog = class {
     return { channel: this.#channel, ...before ? { before } : { newest: true }, limit, ...this.#filter.toMember() };
   }
   /** Adds the response to `nextRequest` and reports whether the backlog is complete. */
-  addPage({ publications, position, earlier, gap }) {
+  addPage({ publications, position, earlier, gap, truncated }) {
     if (gap && this.#before) {
       this.#publications = [];
       this.head = this.#before = void 0;
@@ -1269,6 +1306,7 @@ var Backlog = class {
     this.#publications = all.slice(Math.max(0, all.length - this.#count));
     this.head ??= position;
     this.#before = earlier;
+    this.truncated = !!truncated && all.length < this.#count;
     return !earlier || all.length >= this.#count;
   }
 };
@@ -1340,7 +1378,7 @@ var CatchUp = class {
         this.#host.reportGap(gap);
         reader.lose(gap);
       }
-      reader.begin(backlog.publications, head);
+      reader.begin(backlog, head);
       if (this.#endsBefore(head, this.#lastSeq)) this.#readForwards(head);
       else this.#finish(head);
     });
@@ -1401,6 +1439,10 @@ function newChannel(name, position) {
     replaying: false,
     broken: false,
     roll: void 0,
+    hasState: false,
+    replica: void 0,
+    permit: void 0,
+    member: "",
     attempt: 0,
     timers: /* @__PURE__ */ new Set()
   };
@@ -1423,12 +1465,56 @@ function covers(cover, reader) {
   return isSameCover(cover, coverOf([cover, reader]));
 }
 
+// src/permit.ts
+var Permit = class {
+  #source;
+  /** Undefined if the token has to be fetched. */
+  token;
+  #refusals = 0;
+  // consecutive rejections
+  constructor(source) {
+    this.#source = source;
+    if (typeof source === "string") this.token = source;
+  }
+  /** Calls the token function. It rejects with a HawserError, which is temporary unless the function threw one that is not. */
+  async fetch(channel, env, timeoutMs) {
+    let stopTimer = () => {
+    };
+    const timeout = new Promise((_, reject) => {
+      stopTimer = env.after(timeoutMs, () => reject(new Error(`no result within ${timeoutMs} ms`)));
+    });
+    try {
+      const token = await Promise.race([timeout, this.#source(channel)]);
+      if (typeof token !== "string") throw invalidValue("the subscription token", "a string", token);
+      this.token = token;
+    } catch (cause) {
+      throw cause instanceof HawserError ? cause : new HawserError("token", 401, `cannot get a subscription token: ${describe(cause)}`, true, { cause });
+    } finally {
+      stopTimer();
+    }
+  }
+  /** Discards a token that the server has rejected, and reports whether another one should be fetched. */
+  discard(maxRefusals) {
+    if (typeof this.#source === "string" || ++this.#refusals >= maxRefusals) return false;
+    this.token = void 0;
+    return true;
+  }
+  /** Records that the server has accepted the token. */
+  accepted() {
+    this.#refusals = 0;
+  }
+  /** Forgets a fetched token, because the next connection may belong to another user. */
+  reset() {
+    if (typeof this.#source !== "string") this.token = void 0;
+  }
+};
+
 // src/presence.ts
-function toPresence({ members = [], total = 0 }) {
-  return { members: members.map(toMember), total };
+function toPresence({ members = [], total = 0, users }) {
+  return { members: members.map(toMember), total, ...users !== void 0 && { users } };
 }
-function toMember({ session = "", user = "", claims }) {
-  return { session, user, ...claims && { claims } };
+function toMember({ session = "", user = "", claims, data }) {
+  return { session, user, ...claims && { claims }, ...data !== void 0 && { data } };
 }
 var Roll = class {
   #announcer;
@@ -1451,16 +1537,17 @@ var Roll = class {
     }
     for (const m of members) this.#joined(m, all);
   }
-  /** Takes a join or a leave on `link`. Before the count they are in its answer. */
+  /** Takes a join, a change or a leave on `link`. Before the count they are in its answer. */
   attended(link, from, joined, all) {
     if (this.#counted !== link) return;
     if (joined) this.#joined(toMember(from), all);
     else this.#left(toMember(from), all);
   }
   #joined(member, all) {
-    if (this.#members.has(member.session)) return;
+    const known = this.#members.get(member.session);
+    if (JSON.stringify(known) === JSON.stringify(member)) return;
     this.#members.set(member.session, member);
-    this.#tell(all, "join", member);
+    this.#tell(all, known ? "change" : "join", member);
   }
   #left(member, all) {
     if (this.#members.delete(member.session)) this.#tell(all, "leave", member);
@@ -1469,6 +1556,98 @@ var Roll = class {
     for (const ears of all) this.#announcer.announce(() => ears[what](member));
   }
 };
+
+// src/replica.ts
+var Replica = class {
+  entries = /* @__PURE__ */ new Map();
+  /** Undefined until the first message has been applied. */
+  position;
+  /** True once the current subscription has delivered its first message. */
+  synced = false;
+  #incarnation = "";
+  // the epoch of the current subscription
+  #parts = [];
+  // the parts of an incomplete message
+  /** Starts to follow a new subscription. */
+  restart() {
+    this.synced = false;
+    this.#parts = [];
+  }
+  /**
+   * Applies a message and returns the keys that it changed. It returns undefined if more parts
+   * follow. It returns "stale" if the changes belong to another epoch than the entries, which can
+   * happen during a move. The caller must then subscribe again.
+   */
+  receive(part) {
+    this.#parts.push(part);
+    if (part.more) return void 0;
+    const { incarnation = this.#incarnation, snapshot } = this.#parts[0];
+    const { seq = 0 } = part;
+    const ops = this.#parts.flatMap(({ ops: ops2 = [] }) => ops2);
+    this.#parts = [];
+    this.#incarnation = incarnation;
+    if (!snapshot && incarnation !== this.position?.incarnation) return "stale";
+    this.synced = true;
+    if (!snapshot && seq <= this.position.seq) return [];
+    this.position = { incarnation, seq };
+    return snapshot ? this.#replace(ops) : this.#applyAll(ops);
+  }
+  #applyAll(ops) {
+    const changed = /* @__PURE__ */ new Set();
+    for (const op of ops) if (apply(this.entries, op)) changed.add(op.key);
+    return [...changed];
+  }
+  /** Replaces all entries. Unchanged entries keep their identity, so that a page need not render them again. */
+  #replace(ops) {
+    const { entries } = this;
+    const next = /* @__PURE__ */ new Map();
+    for (const op of ops) apply(next, op);
+    const changed = [...entries.keys()].filter((key) => !next.has(key));
+    for (const key of changed) entries.delete(key);
+    for (const [key, entry] of next) {
+      if (entries.has(key) && JSON.stringify(entries.get(key)) === JSON.stringify(entry)) continue;
+      entries.set(key, entry);
+      changed.push(key);
+    }
+    return changed;
+  }
+};
+function apply(entries, { op, key, data = null, text = "", status, session, user }) {
+  const old = entries.get(key);
+  let entry;
+  switch (op) {
+    case "set":
+      entry = { value: data, ...status && { status }, ...session && { session }, ...user && { user } };
+      break;
+    case "patch":
+      entry = { ...old, value: mergePatch(old?.value, data) };
+      break;
+    case "append":
+      entry = { status: "streaming", ...old, value: (old?.value ?? "") + text };
+      break;
+    case "end":
+      entry = { value: "", ...old, status: status ?? "done" };
+      break;
+    case "delete":
+      return entries.delete(key);
+    default:
+      return false;
+  }
+  entries.set(key, entry);
+  return true;
+}
+function mergePatch(target, patch) {
+  if (!isObject(patch)) return patch;
+  const members = new Map(isObject(target) ? Object.entries(target) : []);
+  for (const [name, value] of Object.entries(patch)) {
+    if (value === null) members.delete(name);
+    else members.set(name, mergePatch(members.get(name), value));
+  }
+  return Object.fromEntries(members);
+}
+function isObject(value) {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
 
 // src/channels.ts
 var nothing = () => {
@@ -1505,7 +1684,7 @@ var Channels = class {
    *
    * @throws HawserError `usage` for any other invalid option.
    */
-  add(name, handler, options) {
+  add(name, handler, options, watcher) {
     checkSubscribeOptions(handler, options);
     const { recover = this.#settings.recover } = options;
     let reader;
@@ -1516,13 +1695,21 @@ var Channels = class {
       this.#announcer.announce(() => rejected.state !== "ended" && this.#remove(rejected, error));
       return rejected;
     }
+    reader.watcher = watcher;
     const known = this.#channels.get(name);
+    const channel = known ?? this.#open(reader);
+    if (options.token) channel.permit = new Permit(options.token);
+    if (options.member !== void 0) this.#setMember(name, encodeMember(options.member));
     if (known) this.#share(known, reader);
-    else this.#ask(this.#open(reader));
+    else this.#ask(channel);
     return reader;
   }
+  /** Returns the keys of a channel that has a watcher. */
+  replicaOf(name) {
+    return this.#channels.get(name).replica ??= new Replica();
+  }
   #newReader(name, handler, options, filter) {
-    return new Subscription(name, handler, options, filter, this.#announcer, (s, error) => this.#remove(s, error));
+    return new Subscription(name, handler, options, filter, this.#announcer, (s, error) => this.#remove(s, error), (json) => this.#setMember(name, json));
   }
   /** Adds a channel for its first reader. The subscription on the wire serves that reader's `since`. */
   #open(reader) {
@@ -1549,8 +1736,8 @@ var Channels = class {
     const covered = channel.source && !channel.replacing && (!reader.reads || covers(channel.cover, reader));
     const replays = covered ? channel.replaying : channel.position || channel.prelude?.backlog.head;
     if (replays && reader.reads) reader.start ??= { skipReplay: true };
-    if (outdated) this.#askAnew(channel);
-    if (covered && !channel.replacing) this.#admit(channel, reader);
+    if (outdated && !(channel.hasState && reader.reads)) this.#askAnew(channel);
+    if (covered && !channel.replacing || channel.hasState && reader.reads) this.#admit(channel, reader);
   }
   /**
    * Asks for every channel on `link`, a new one or an heir. `settled` is called
@@ -1603,6 +1790,7 @@ var Channels = class {
   /** The client is closed: whoever waits is told. Subscriptions stay wanted. */
   end(error) {
     this.#held = false;
+    for (const { permit } of this.#channels.values()) permit?.reset();
     for (const { subscriptions } of this.#channels.values()) for (const s of subscriptions) s.giveUp(error);
   }
   /** Hands a publication to its handlers, unless it was read before or is not of the link that counts. */
@@ -1625,6 +1813,19 @@ var Channels = class {
       else if (s.joined) s.deliver(publication, at);
     }
   }
+  /** Applies a state message, and notifies the watchers if it completes a change. */
+  applyState(message, link) {
+    const channel = this.#channels.get(message.channel);
+    if (channel?.source !== link || channel.replacing) return;
+    const keys = channel.replica?.receive(message);
+    if (keys === "stale") return this.#askAnew(channel);
+    if (!keys) return;
+    for (const s of channel.subscriptions) {
+      if (!s.watcher) continue;
+      if (s.joined && keys.length > 0) s.notify(keys);
+      this.#admit(channel, s);
+    }
+  }
   /** The server has lost publications to us. */
   skipped(to, link) {
     const channel = this.#channels.get(to.channel);
@@ -1645,9 +1846,10 @@ var Channels = class {
     if (!accept) return;
     const since = toPosition(to.position);
     let handler;
-    const subscription = this.#newReader(to.channel, (data, p) => handler?.(data, p), { recover, since }, new Matcher());
+    const subscription = this.#newReader(to.channel, to.state ? null : (data, p) => handler?.(data, p), { recover, since }, new Matcher());
     const cover = { filter: subscription.filter, latest: false };
     const channel = Object.assign(this.#open(subscription), { grant: to.grant, source: link, cover, begun: true, asking: { link, cover, accepted: true } });
+    this.#startState(channel, to);
     subscription.joined = true;
     subscription.start = void 0;
     subscription.become("active");
@@ -1666,7 +1868,7 @@ var Channels = class {
     this.#suspend(channel);
     this.#refused(channel, serverError(why ?? { code: 500, message: "the server ended the subscription", temporary: true }));
   }
-  /** Hands on a join or a leave. */
+  /** Hands on a join, a change or a leave. */
   attended({ channel: name, member = {} }, joined, link) {
     const channel = this.#channels.get(name);
     if (channel?.source === link) channel.roll?.attended(link, member, joined, this.#ears(channel));
@@ -1707,11 +1909,23 @@ var Channels = class {
     const link = this.#link;
     if (!link || this.#held) return;
     const asking = channel.asking = { link };
+    if (channel.permit && channel.permit.token === void 0) return this.#fetchToken(channel, asking, channel.permit);
     if (channel.prelude && channel.prelude.link !== link) channel.prelude = channel.position = void 0;
     const [reader] = channel.subscriptions;
     if (channel.begun || channel.position || !reader?.wants) return this.#join(channel, asking, begin);
     if (channel.prelude?.reader !== reader) channel.prelude = { reader, backlog: new Backlog(channel.name, reader.wants, reader.filter), link };
     this.#read(channel, asking, channel.prelude, begin);
+  }
+  /** Fetches the subscription token and then subscribes. Queued calls do not wait for it. */
+  #fetchToken(channel, asking, permit) {
+    permit.fetch(channel.name, this.#env, this.#settings.connectTimeoutMs).then(
+      () => {
+        if (!this.#wants(channel, asking)) return;
+        channel.asking = void 0;
+        this.#ask(channel);
+      },
+      (error) => this.#wants(channel, asking) && this.#refused(channel, error)
+    );
   }
   /** Reads the history of the first reader, and then subscribes from its end, so that nothing is missing or repeated. */
   #read(channel, asking, prelude, begin) {
@@ -1748,21 +1962,29 @@ var Channels = class {
         return false;
       }
       const { filter, latest } = asking.cover = neededCover(channel);
-      const since = channel.position;
-      const { name, grant, roll } = channel;
+      const since = channel.position ?? channel.replica?.position;
+      const { name, grant, roll, permit } = channel;
+      const token = permit?.token;
       const subscribe = {
         channel: name,
         ...since && { since },
         ...roll && { presence: true },
         ...latest && { recover: "latest" },
         ...filter.toMember(),
-        ...grant && { grant }
+        ...grant && { grant },
+        ...token && { token },
+        ...memberPayload(asking.member = channel.member)
       };
       this.#send(asking.link, { subscribe }, (answer, error) => {
         answered();
         if (this.#wants(channel, asking)) {
-          if (error) this.#refused(channel, error);
+          const retry = error?.code === 401 || error?.code === 403 ? channel.permit !== permit || error.code === 401 && permit?.discard(this.#settings.maxTokenRefusals) : false;
+          if (retry) {
+            channel.asking = void 0;
+            this.#ask(channel);
+          } else if (error) this.#refused(channel, error);
           else {
+            permit?.accepted();
             if (latest && !answer?.subscribed?.recoverable) this.#reports.hint(`${name}: recover: "latest" has no effect because the channel has no history (set class: history in the channel rule)`);
             this.#accepted(channel, asking, answer?.subscribed ?? { channel: name }, since);
           }
@@ -1791,8 +2013,16 @@ var Channels = class {
     channel.prelude = void 0;
     channel.attempt = 0;
     this.#cancelCatchUps(channel);
+    this.#startState(channel, answer);
+    this.#sendMember(channel);
+    if (channel.hasState) {
+      for (const s of channel.subscriptions) this.#admit(channel, s);
+      this.#count(channel, link);
+      if (source) this.#drained(source);
+      return;
+    }
     if (prelude && since) {
-      prelude.reader.begin(prelude.backlog.publications, since);
+      prelude.reader.begin(prelude.backlog, since);
       prelude.reader.joined = true;
     }
     const recovered = !!answer.recovered || has(channel, since, answer.position);
@@ -1810,8 +2040,59 @@ var Channels = class {
     this.#count(channel, link);
     if (source) this.#drained(source);
   }
+  /** Records whether a new subscription on the wire carries state. */
+  #startState(channel, { state = false }) {
+    channel.hasState = state;
+    if (!state) return;
+    channel.position = void 0;
+    (channel.replica ??= new Replica()).restart();
+  }
+  /** Starts a reader of a state channel. A watcher starts when the state has arrived, with all keys. */
+  #admitToState({ replica }, reader) {
+    const resumes = reader.joined;
+    if (reader.watcher) {
+      if (!replica.synced) return;
+      if (!resumes) reader.notify([...replica.entries.keys()]);
+    }
+    reader.joined = true;
+    reader.become("active", void 0, resumes || void 0);
+  }
+  /** Ends a reader that does not suit the class of its channel. It does so later, so that the caller can add a listener first. */
+  #reject(reader) {
+    const why = reader.watcher ? "this is not a state channel: set class: state in its rule, or use subscribe()" : "this is a state channel: use watch() instead of subscribe()";
+    this.#announcer.announce(() => reader.state !== "ended" && this.#remove(reader, usageError(why)));
+  }
+  #setMember(name, json) {
+    const channel = this.#channels.get(name);
+    if (!channel) return;
+    channel.member = json;
+    this.#sendMember(channel);
+  }
+  /** Sends the member data if it has changed. Only one command is pending at a time, so intermediate values are skipped. */
+  #sendMember(channel) {
+    const { asking, name } = channel;
+    if (!asking?.accepted || asking.sendingMember || (asking.member ?? "") === channel.member) return;
+    asking.sendingMember = true;
+    asking.link.pace.add((answered) => {
+      if (!this.#wants(channel, asking)) return false;
+      const sent = channel.member;
+      this.#send(asking.link, { member: { channel: name, ...memberPayload(sent) } }, (_, error) => {
+        answered();
+        asking.sendingMember = false;
+        if (!this.#wants(channel, asking)) return;
+        if (error?.temporary) return this.#later(channel, () => this.#sendMember(channel));
+        if (error) this.#reports.error(error, `${name}: `);
+        if (!error) asking.member = sent;
+        else if (channel.member === sent) channel.member = asking.member ?? "";
+        this.#sendMember(channel);
+      });
+      return true;
+    });
+  }
   /** Starts a reader that the subscription on the wire covers, after a catch-up if it needs history. */
   #admit(channel, reader) {
+    if (channel.hasState ? reader.reads : reader.watcher) return this.#reject(reader);
+    if (channel.hasState) return this.#admitToState(channel, reader);
     const { name, position, last } = channel;
     const link = channel.source;
     const resumes = reader.joined;
@@ -1934,6 +2215,7 @@ var Channels = class {
   #suspend(channel) {
     channel.source = void 0;
     channel.broken = true;
+    channel.replica?.restart();
     this.#cancelCatchUps(channel);
     for (const s of channel.subscriptions) s.become("pending");
   }
@@ -2917,15 +3199,17 @@ var Connection = class {
     });
   }
   #received(message, link) {
-    const { publication, direct, subscribed, unsubscribed, error, move, degraded, join, leave } = message;
+    const { publication, direct, subscribed, unsubscribed, error, move, degraded, join, leave, member, state } = message;
     if (message.id) this.#answered(message, link);
     else if (publication) this.#channels.deliver(publication, link);
+    else if (state) this.#channels.applyState(state, link);
     else if (direct) this.#reports.emit("direct", fromPayload(direct));
     else if (subscribed?.grant) this.#channels.given(subscribed, link);
     else if (subscribed) this.#channels.skipped(subscribed, link);
     else if (unsubscribed) this.#channels.dropped(unsubscribed.channel, unsubscribed.error, link);
     else if (move) this.#asked(move, link);
     else if (join) this.#channels.attended(join, true, link);
+    else if (member) this.#channels.attended(member, true, link);
     else if (leave) this.#channels.attended(leave, false, link);
     else if (degraded) this.#health.said(degraded, link);
     else if (error) this.#reports.error(serverError(error));
@@ -3280,6 +3564,42 @@ function onWake(callback) {
   return () => controller.abort();
 }
 
+// src/operation.ts
+function toUpdate(channel, ops, ifPosition) {
+  checkName("update", "channel", channel);
+  if (!Array.isArray(ops)) throw invalidValue("update: the operations", "an array", ops);
+  const position = readPosition("ifPosition", ifPosition);
+  return { channel, ops: Array.from(ops, toWireOperation), ...position && { if_position: position } };
+}
+function toWireOperation(operation) {
+  if (typeOf(operation) !== "Object") throw invalidValue("update: an operation", "an object", operation);
+  const { op, key, data, text, offset, status, ttlMs, ephemeral, cancellable } = operation;
+  checkData(data);
+  if (data instanceof ArrayBuffer || ArrayBuffer.isView(data)) throw invalidValue("data", "a JSON value", data);
+  return {
+    op: readString("op", op),
+    key: readString("key", key),
+    ...data !== void 0 && { data },
+    ...isPresent(text) && { text: readString("text", text) },
+    ...isPresent(offset) && { offset: readCount("offset", offset) },
+    ...isPresent(status) && { status: readString("status", status) },
+    ...isPresent(ttlMs) && { ttl_ms: readCount("ttlMs", ttlMs) },
+    ...!!ephemeral && { ephemeral: true },
+    ...!!cancellable && { cancellable: true }
+  };
+}
+function isPresent(value) {
+  return value !== void 0 && value !== null;
+}
+function readString(name, value) {
+  if (typeof value !== "string" || !isWellFormed(value)) throw invalidValue(name, "a well-formed string", value);
+  return value;
+}
+function readCount(name, value) {
+  if (!Number.isSafeInteger(value) || value < 0) throw invalidValue(name, "an integer of at least 0", value);
+  return value;
+}
+
 // src/options.ts
 var VERSION = "0.1.0";
 var defaults = {
@@ -3354,6 +3674,78 @@ function check(settings) {
   }
 }
 
+// src/shared.ts
+var SharedState = class {
+  #subscription;
+  #replica;
+  #send;
+  /** @internal */
+  constructor(subscription, replica, send) {
+    this.#subscription = subscription;
+    this.#replica = replica;
+    this.#send = send;
+  }
+  get channel() {
+    return this.#subscription.channel;
+  }
+  /** All keys, in no particular order. The map is updated in place, and keeps its contents while the client is offline. */
+  get entries() {
+    return this.#replica.entries;
+  }
+  /** The position of `entries`, for use as `ifPosition`. It is undefined until the state has arrived. */
+  get position() {
+    return this.#replica.position;
+  }
+  /** The state of the subscription. It is `active` while `entries` is current. */
+  get state() {
+    return this.#subscription.state;
+  }
+  /** The reason why the subscription ended or is delayed. */
+  get error() {
+    return this.#subscription.error;
+  }
+  /** Resolves when `entries` is current. It rejects if the subscription ends first. */
+  get ready() {
+    return this.#subscription.ready;
+  }
+  /** Returns the value of a key, or undefined if the key does not exist. */
+  get(key) {
+    return this.entries.get(key)?.value;
+  }
+  /** Sets the value of a key. */
+  set(key, value, options) {
+    return this.#send([{ op: "set", key, data: value, ttlMs: options?.ttlMs, ephemeral: options?.ephemeral }], options);
+  }
+  /** Merges `patch` into a key whose value is an object. A member that is `null` is removed. */
+  patch(key, patch, options) {
+    return this.#send([{ op: "patch", key, data: patch, ttlMs: options?.ttlMs }], options);
+  }
+  /** Deletes a key. */
+  delete(key, options) {
+    return this.#send([{ op: "delete", key }], options);
+  }
+  /** Cancels a streamed answer. The key keeps its text, and the backend's next append fails. */
+  cancel(key, options) {
+    return this.#send([{ op: "end", key, status: "cancelled" }], options);
+  }
+  /** Applies several operations, either all of them or none. */
+  update(ops, options) {
+    return this.#send(ops, options);
+  }
+  /** Replaces this session's member data. See `Subscription.setMember`. */
+  setMember(data) {
+    this.#subscription.setMember(data);
+  }
+  /** Adds a listener for changes of the subscription's state, and returns a function that removes it. */
+  on(name, listener) {
+    return this.#subscription.on(name, listener);
+  }
+  /** Ends the subscription. The watcher is not called again. */
+  unsubscribe() {
+    this.#subscription.unsubscribe();
+  }
+};
+
 // src/client.ts
 var Hawser = class {
   #settings;
@@ -3420,16 +3812,48 @@ var Hawser = class {
     return this.#channels.add(channel, handler, readOptions("subscribe: the options", options));
   }
   /**
+   * Subscribes to a state channel and returns its keys, which are kept current until `unsubscribe()`.
+   * If the channel's rule does not have `class: state`, the subscription ends with code 400.
+   *
+   * @example
+   * const board = hw.watch("board.1", ({ entries }) => draw(entries));
+   * await board.set("card-1", { title: "Ship it" });
+   *
+   * @throws HawserError `usage` for an invalid argument.
+   */
+  watch(channel, watcher, options = {}) {
+    checkName("watch", "channel", channel);
+    checkFunction("watch: the watcher", watcher);
+    const { token, member, join, leave, change } = readOptions("watch: the options", options);
+    const subscription = this.#channels.add(channel, null, { token, member, join, leave, change }, (keys) => watcher?.(shared, keys));
+    const shared = new SharedState(subscription, this.#channels.replicaOf(channel), (ops, options2) => this.update(channel, ops, options2));
+    return shared;
+  }
+  /**
+   * Applies operations to a state channel, either all of them or none. It resolves with a position at
+   * which the state includes them. It rejects like `publish`. Code 409 means that `ifPosition` is stale
+   * or that an operation does not fit the key's value, and code 413 means that the state is full.
+   */
+  async update(channel, ops, options) {
+    const { updated } = await this.#call({ update: toUpdate(channel, ops, options?.ifPosition) }, options);
+    return toPosition(updated?.position ?? {});
+  }
+  /**
    * Publishes `data`, any JSON value or bytes, to `channel`. Resolves once
    * hawser has handed it on, which does not say that anyone received it.
    * Rejects with a {@link HawserError}; after `disconnected` and `timeout` it
-   * may or may not have been published.
+   * may or may not have been published. On a channel with history, the result is
+   * the position of the publication. The type parameter is inferred: it keeps the
+   * result assignable to `Promise<void>`.
    */
   async publish(channel, data, options) {
     checkName("publish", "channel", channel);
     checkData(data);
     const tags = toTags(options?.tags);
-    await this.#call({ publish: { channel, ...toPayload(data), ...tags && { tags } } }, options);
+    const event = readText("event", options?.event);
+    const publish = { channel, ...toPayload(data), ...tags && { tags }, ...event && { event }, ...options?.excludeSelf && { exclude_self: true } };
+    const { published } = await this.#call({ publish }, options);
+    return toPosition(published?.position);
   }
   /** Calls `service.method` and resolves with the application's answer. Rejects as publish does. */
   async rpc(method, data, options) {

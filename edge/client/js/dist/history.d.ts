@@ -27,4 +27,6 @@ export interface HistoryPage<T = unknown> {
     readonly more: boolean;
     /** Something between `since` and the first publication is lost, or may be: the page begins with the oldest that is kept behind it. With `before`: the stream has been replaced. */
     readonly gap: boolean;
+    /** Present if the page starts with the oldest retained publication and older publications have been removed. */
+    readonly truncated?: boolean;
 }

@@ -6,6 +6,8 @@ export interface Member {
     readonly user: string;
     /** What the token says of the user for others to see, such as a name. */
     readonly claims?: Claims;
+    /** The data that the member has set for this channel. Unlike the claims, it is not verified. */
+    readonly data?: unknown;
 }
 /** Who is subscribed to a channel. */
 export interface Presence {
@@ -13,6 +15,8 @@ export interface Presence {
     readonly members: readonly Member[];
     /** Also beyond `members`. */
     readonly total: number;
+    /** The number of distinct users. Each anonymous session counts as one user. Older nodes do not report it. */
+    readonly users?: number;
 }
 /** Called for one who joined or left. */
 export type Attendance = (member: Member) => void;
@@ -20,4 +24,5 @@ export type Attendance = (member: Member) => void;
 export interface Ears {
     readonly join: Attendance;
     readonly leave: Attendance;
+    readonly change: Attendance;
 }

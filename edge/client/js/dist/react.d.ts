@@ -1,5 +1,6 @@
 import { type ReactElement, type ReactNode } from "react";
-import { Hawser, HawserError, type Degraded, type Filter, type Handler, type HistoryResult, type Member, type Options, type Publication, type PublishOptions, type Session, type State, type SubscriptionState } from "./hawser.js";
+import { Hawser, HawserError, type Degraded, type Filter, type Handler, type HistoryResult, type KeyOptions, type Member, type Operation, type Options, type Position, type Publication, type Published, type PublishOptions, type Session, type State, type Status, type SubscriptionState, type SubscriptionToken, type UpdateOptions } from "./hawser.js";
+import { type View } from "./view.js";
 /** Either the options of a client, or a client of yours. */
 export type HawserProviderProps = {
     children?: ReactNode;
@@ -32,10 +33,15 @@ export interface Connection {
 }
 /** How the connection is, for a notice to the user. */
 export declare function useConnection(): Connection;
+/** Options of every hook that subscribes to a channel. */
+export interface AccessOptions {
+    /** A token that grants the subscription, or a function that fetches one. Passing a new function does not restart the subscription. */
+    token?: SubscriptionToken | undefined;
+}
 /** Options of `useChannel`. */
-export interface ChannelOptions<T = unknown> {
-    /** Begins with the last publications, so many at most. For channels with history. */
-    history?: number | undefined;
+export interface ChannelOptions<T = unknown> extends AccessOptions {
+    /** Begins with the last publications, so many at most, or with "all". For channels with history. */
+    history?: number | "all" | undefined;
     /** Only the newest publication counts: it is there at once, and after an interruption. For channels with history. */
     latest?: boolean | undefined;
     /** Shows only publications whose tags match. Each component may have its own filter. */
@@ -56,7 +62,7 @@ export interface Channel<T = unknown> {
     /** The outcome of the option `history`, once its publications have arrived. */
     readonly history?: HistoryResult;
     /** Publishes to this channel, as `Hawser.publish` does. */
-    readonly publish: (data: unknown, options?: PublishOptions) => Promise<void>;
+    readonly publish: <R extends Published | void = Published>(data: unknown, options?: PublishOptions) => Promise<R>;
 }
 /**
  * Subscribes to a channel as long as the component is there, and has its
@@ -73,5 +79,43 @@ export declare function useChannel<T = unknown>(channel: string | null | undefin
 export type Members = readonly Member[] & {
     readonly error?: HawserError;
 };
+/** Options of `usePresence`. */
+export interface PresenceOptions extends AccessOptions {
+    /** This session's member data, which other members can see. A new value is sent without leaving the channel. */
+    member?: unknown;
+}
 /** The members of a channel, each session once: this one too, while a component has it. Empty where the channel keeps no presence. */
-export declare function usePresence(channel: string | null | undefined): Members;
+export declare function usePresence(channel: string | null | undefined, options?: PresenceOptions): Members;
+/** The result of `useSharedState`. Its write functions work like the methods of `SharedState`. */
+export interface SharedStateResult<T = unknown> extends View<T> {
+    readonly set: (key: string, value: T, options?: KeyOptions & UpdateOptions) => Promise<Position>;
+    readonly patch: (key: string, patch: object, options?: Pick<KeyOptions, "ttlMs"> & UpdateOptions) => Promise<Position>;
+    /** Deletes a key. */
+    readonly remove: (key: string, options?: UpdateOptions) => Promise<Position>;
+    readonly update: (ops: readonly Operation<T>[], options?: UpdateOptions) => Promise<Position>;
+}
+/**
+ * Returns the current keys of a state channel, and functions that change them. If `channel` is null,
+ * the hook does not subscribe.
+ *
+ * @example
+ * const { entries, set } = useSharedState<{ title: string }>("board.1");
+ */
+export declare function useSharedState<T = unknown>(channel: string | null | undefined, options?: AccessOptions): SharedStateResult<T>;
+/** The result of `useAnswer`. */
+export interface Answer extends Pick<View<string>, "state" | "error"> {
+    /** The text so far. */
+    readonly text: string;
+    /** Undefined until the backend has started the answer. */
+    readonly status: Status | undefined;
+    /** Asks the backend to stop. */
+    readonly cancel: () => Promise<Position>;
+}
+/**
+ * Returns a streamed answer, which is one key of a state channel. The component renders again only
+ * when that key changes. If `channel` or `key` is null, the hook does not subscribe.
+ *
+ * @example
+ * const { text, status, cancel } = useAnswer("answer.42", "reply");
+ */
+export declare function useAnswer(channel: string | null | undefined, key: string | null | undefined, options?: AccessOptions): Answer;

@@ -8,7 +8,7 @@ import {
 } from "./hawser.js";
 
 // src/feed.ts
-function followChannel(client, channel, { history, latest, filter }, keep, onPublication, show) {
+function followChannel(client, channel, { history, latest, filter, token }, keep, onPublication, show) {
   let subscription;
   let shown = [];
   let arrived = [];
@@ -45,7 +45,7 @@ function followChannel(client, channel, { history, latest, filter }, keep, onPub
       if (heardBefore && heard?.incarnation === heardBefore.incarnation && heard.seq <= heardBefore.seq) heard = heardBefore;
       else onPublication(data, publication);
     };
-    const next = client.subscribe(channel, add, { history, filter, ...latest ? { recover: "latest" } : history && { recover: reload } });
+    const next = client.subscribe(channel, add, { history, filter, token, ...latest ? { recover: "latest" } : history && { recover: reload } });
     next.on("state", scheduleUpdate);
     return next;
   };
@@ -210,6 +210,31 @@ var Store = class {
   }
 };
 
+// src/view.ts
+function followState(client, channel, key, token, show) {
+  let scheduled = false;
+  let stopped = false;
+  const update = () => {
+    scheduled = false;
+    if (stopped) return;
+    const { position, state, error } = shared;
+    const entry = key === void 0 ? void 0 : shared.entries.get(key);
+    const entries = new Map(key === void 0 ? shared.entries : entry && [[key, entry]]);
+    show({ entries, state, ...position && { position }, ...error && { error } });
+  };
+  const scheduleUpdate = () => {
+    if (!scheduled) queueMicrotask(update);
+    scheduled = true;
+  };
+  const shared = client.watch(channel, (_, keys) => (key === void 0 || keys.includes(key)) && scheduleUpdate(), { token });
+  shared.on("state", scheduleUpdate);
+  update();
+  return () => {
+    stopped = true;
+    shared.unsubscribe();
+  };
+}
+
 // src/react.ts
 var Context = createContext(void 0);
 var invalidClient = /* @__PURE__ */ new HawserError("usage", 400, "HawserProvider: client must be an instance of Hawser", false);
@@ -302,17 +327,24 @@ function connectionOf({ client, error: invalid }) {
     return () => stops.forEach((stop) => stop());
   });
 }
+function useToken(token) {
+  const latest = useRef(token);
+  if (typeof token === "function") latest.current = token;
+  const stable = useCallback((channel) => latest.current(channel), []);
+  return typeof token === "function" ? stable : token;
+}
 function useChannel(channel, options) {
   const scope = useScope();
   const { client } = scope;
   const { history, latest, filter, keep, onPublication } = options ?? {};
   const hear = useRef(onPublication);
   useEffect(() => void (hear.current = onPublication));
-  const wanted = { history, latest: !!latest, filter, keep, onPublication: typeof onPublication === "function" ? void 0 : onPublication || void 0 };
+  const token = useToken(options?.token);
+  const wanted = { history, token, latest: !!latest, filter, keep, onPublication: typeof onPublication === "function" ? void 0 : onPublication || void 0 };
   const store = useMemo(() => feedOf(scope, channel, wanted, (...heard) => hear.current && hear.current(...heard)), [scope, keyOf({ channel, ...wanted })]);
   const feed = useStore(store);
   const publish = useCallback(
-    async (data, options2) => client.publish(channel ?? "", data, options2),
+    (data, options2) => client.publish(channel ?? "", data, options2),
     [client, channel]
   );
   return useMemo(() => ({ ...feed, publish }), [feed, publish]);
@@ -324,7 +356,7 @@ function feedOf({ client, error }, channel, options, hear) {
       if (!channel) return () => {
       };
       const { history, latest, keep, onPublication } = options;
-      const most = Math.floor(Number(keep ?? (latest ? 1 : Math.max(100, Number(history) || 0))));
+      const most = Math.floor(Number(keep ?? (latest ? 1 : history === "all" ? Infinity : Math.max(100, Number(history) || 0))));
       if (!(most >= 0)) throw new HawserError("usage", 400, `useChannel: keep must be a number of at least 0, got ${describe(keep)}`, false);
       if (onPublication) throw new HawserError("usage", 400, `useChannel: onPublication must be a function, got ${describe(onPublication)}`, false);
       return followChannel(client, channel, options, most, hear, set);
@@ -335,11 +367,18 @@ function feedOf({ client, error }, channel, options, hear) {
     }
   });
 }
-function usePresence(channel) {
+function usePresence(channel, options) {
   const scope = useScope();
-  return useStore(useMemo(() => membersOf(scope, channel), [scope, keyOf(channel)]));
+  const token = useToken(options?.token);
+  const own = useRef({}).current;
+  useEffect(() => {
+    if (own.data === options?.member) return;
+    own.data = options?.member;
+    own.send?.();
+  });
+  return useStore(useMemo(() => membersOf(scope, channel, token, own), [scope, keyOf(channel), token]));
 }
-function membersOf({ client, error }, channel) {
+function membersOf({ client, error }, channel, token, own) {
   return new Store([], (set) => {
     const members = /* @__PURE__ */ new Map();
     const tell = () => set([...members.values()]);
@@ -356,11 +395,60 @@ function membersOf({ client, error }, channel) {
       if (error) throw error;
       if (!channel) return () => {
       };
-      const subscription = client.subscribe(channel, null, { join, leave });
+      const subscription = client.subscribe(channel, null, { join, leave, change: join, token, member: own.data });
+      own.send = () => {
+        try {
+          subscription.setMember(own.data);
+        } catch (cause) {
+          fail(cause);
+        }
+      };
       subscription.on("state", (change) => change.state === "ended" && change.error && fail(change.error));
       return () => subscription.unsubscribe();
     } catch (cause) {
       fail(cause);
+      return () => {
+      };
+    }
+  });
+}
+function useSharedState(channel, options) {
+  const client = useHawser();
+  const view = useView(channel, void 0, options);
+  const writes = useMemo(() => {
+    const update = (ops, options2) => client.update(channel ?? "", ops, options2);
+    return {
+      set: (key, data, options2) => update([{ op: "set", key, data, ttlMs: options2?.ttlMs, ephemeral: options2?.ephemeral }], options2),
+      patch: (key, data, options2) => update([{ op: "patch", key, data, ttlMs: options2?.ttlMs }], options2),
+      remove: (key, options2) => update([{ op: "delete", key }], options2),
+      update
+    };
+  }, [client, channel]);
+  return useMemo(() => ({ ...view, ...writes }), [view, writes]);
+}
+function useAnswer(channel, key, options) {
+  const client = useHawser();
+  const view = useView(key ? channel : void 0, key ?? "", options);
+  const cancel = useCallback(() => client.update(channel ?? "", [{ op: "end", key: key ?? "", status: "cancelled" }]), [client, channel, key]);
+  return useMemo(() => {
+    const { entries, state, error } = view;
+    const entry = entries.get(key ?? "");
+    return { text: typeof entry?.value === "string" ? entry.value : "", status: entry?.status, state, ...error && { error }, cancel };
+  }, [view, key, cancel]);
+}
+function useView(channel, key, options) {
+  const scope = useScope();
+  const token = useToken(options?.token);
+  return useStore(useMemo(() => viewOf(scope, channel, key, token), [scope, keyOf({ channel, key }), token]));
+}
+function viewOf({ client, error }, channel, key, token) {
+  return new Store({ entries: /* @__PURE__ */ new Map(), state: "pending" }, (set) => {
+    try {
+      if (error) throw error;
+      return channel ? followState(client, channel, key, token, set) : () => {
+      };
+    } catch (cause) {
+      set({ entries: /* @__PURE__ */ new Map(), state: "ended", error: toHawserError(cause) });
       return () => {
       };
     }
@@ -379,8 +467,10 @@ function useStore(store) {
 }
 export {
   HawserProvider,
+  useAnswer,
   useChannel,
   useConnection,
   useHawser,
-  usePresence
+  usePresence,
+  useSharedState
 };

@@ -2,7 +2,7 @@ import type { HawserError } from "./errors.js";
 import type { Degraded } from "./health.js";
 import type { State } from "./machine.js";
 import type { Gap } from "./recovery.js";
-import type { TagValues } from "./wire.js";
+import type { Position, TagValues } from "./wire.js";
 /** Who this client is to hawser, from its last welcome. */
 export interface Session {
     /** Survives reconnects. */
@@ -65,4 +65,10 @@ export interface CallOptions {
 export interface PublishOptions extends CallOptions {
     /** For the filters of subscribers. The channel's rule must let clients set them. */
     tags?: TagValues | undefined;
+    /** An event name for subscribers to dispatch on. */
+    event?: string | undefined;
+    /** If true, this session does not receive the publication. */
+    excludeSelf?: boolean | undefined;
 }
+/** The position of a publication, or undefined if the channel has no history. */
+export type Published = Position | undefined;

@@ -1,5 +1,6 @@
 import { HawserError } from "./errors.js";
 import type { Stop } from "./environment.js";
+import type { SubscriptionToken } from "./permit.js";
 import { type Recover } from "./recovery.js";
 import type { Attendance } from "./presence.js";
 import { type Claims, type Filter, type Position, type Tags } from "./wire.js";
@@ -10,6 +11,10 @@ export interface Publication<T = unknown> {
     readonly seq: number;
     /** A JSON value; a Uint8Array for bytes that are no text; undefined when empty. */
     readonly data: T;
+    /** The time of publication, in Unix milliseconds. Older nodes do not report it. */
+    readonly timeMs?: number;
+    /** The event name that the publisher set. */
+    readonly event?: string;
     /** The client that published it, by the word of the server. Undefined where the channel's rule does not ask for that, and for what an application published. */
     readonly sender?: Sender;
     /** The span that published it, where its trace is sampled. */
@@ -48,12 +53,12 @@ export interface SubscribeOptions {
     since?: Position | undefined;
     /**
      * Starts with the last N publications that match `filter`, and continues live
-     * without a gap or a duplicate. N is any positive integer. It cannot be
+     * without a gap or a duplicate. N is any positive integer, or "all". It cannot be
      * combined with `since`. `ready` resolves after the handler has received them,
      * and `Subscription.history` says how many there were. On a channel without
      * history the subscription ends with code 404.
      */
-    history?: number | undefined;
+    history?: number | "all" | undefined;
     /**
      * Called when publications may be missing, before any later one is delivered. Default: the client's `recover`.
      *
@@ -74,14 +79,23 @@ export interface SubscribeOptions {
     join?: Attendance | undefined;
     /** Told who has left. */
     leave?: Attendance | undefined;
+    /** Called when a member's data or claims change. */
+    change?: Attendance | undefined;
+    /** This session's member data, which other members can see. It can be any JSON value of at most 1 KiB. */
+    member?: unknown;
+    /** A token that grants this subscription. A function is called again when the server rejects its token, for example because the token has expired. */
+    token?: SubscriptionToken | undefined;
 }
 /** The outcome of the option `history`. */
 export interface HistoryResult {
+    /** The value of the option, or Infinity for "all". */
     readonly requested: number;
     /** The number of past publications that the handler received. */
     readonly delivered: number;
     /** True if fewer than `requested` were delivered because the channel retains no more that match. */
     readonly exhausted: boolean;
+    /** Present if the beginning is missing because older publications have been removed. */
+    readonly truncated?: boolean;
 }
 export interface SubscriptionEvents {
     state: SubscriptionChange;
@@ -108,6 +122,13 @@ export declare class Subscription<T = unknown> {
     get ready(): Promise<void>;
     /** Hears every change of state; the result stops that. */
     on<K extends keyof SubscriptionEvents>(name: K, listener: (detail: SubscriptionEvents[K]) => void): Stop;
+    /**
+     * Replaces this session's member data in the channel. `undefined` removes the data. The client sends
+     * the latest value as soon as it can, and again after each reconnect. Failures are `error` events of the client.
+     *
+     * @throws HawserError `usage` if the data is not JSON or is larger than 1 KiB.
+     */
+    setMember(data: unknown): void;
     /** Ends it: no further publication reaches the handler. Calling it again does nothing. */
     unsubscribe(): void;
 }

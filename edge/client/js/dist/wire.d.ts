@@ -60,6 +60,8 @@ export interface Command {
         presence?: boolean;
         recover?: "latest";
         filter?: Filter;
+        token?: string;
+        data?: unknown;
     };
     unsubscribe?: {
         channel: string;
@@ -67,7 +69,14 @@ export interface Command {
     publish?: {
         channel: string;
         tags?: Tags;
+        event?: string;
+        exclude_self?: boolean;
     } & Payload;
+    update?: Update;
+    member?: {
+        channel: string;
+        data?: unknown;
+    };
     rpc?: {
         method: string;
         stream?: number;
@@ -84,6 +93,35 @@ export interface Command {
         channel: string;
     };
     ping?: Record<string, never>;
+}
+/** One operation on a key of a state channel. */
+export interface WireOperation {
+    op: string;
+    key: string;
+    data?: unknown;
+    text?: string;
+    offset?: number;
+    status?: "streaming" | "done" | "cancelled";
+    ttl_ms?: number;
+    ephemeral?: boolean;
+    cancellable?: boolean;
+    session?: string;
+    user?: string;
+}
+/** The command that changes a state channel. */
+export interface Update {
+    channel: string;
+    ops: WireOperation[];
+    if_position?: Position;
+}
+/** The contents of a state channel or changes to them, or one part of either. */
+export interface StateMessage {
+    channel: string;
+    incarnation?: string;
+    seq?: number;
+    snapshot?: boolean;
+    ops?: WireOperation[];
+    more?: boolean;
 }
 /** Asks for a page of what a channel keeps. */
 export interface GetHistory {
@@ -102,12 +140,14 @@ export interface History {
     earlier?: WirePosition;
     more?: boolean;
     gap?: boolean;
+    truncated?: boolean;
 }
 /** One session of a channel. Absent members are empty. */
 export interface WireMember {
     session?: string;
     user?: string;
     claims?: Claims;
+    data?: unknown;
 }
 /** What the tokens of users say of them for others to see, such as a name. The server has verified it. */
 export type Claims = Readonly<Record<string, unknown>>;
@@ -119,6 +159,8 @@ export interface WireSender {
 /** A message of a channel. Absent members are zero. */
 export interface WirePublication extends Payload {
     seq?: number;
+    time_ms?: number;
+    event?: string;
     sender?: WireSender;
     traceparent?: string;
     tracestate?: string;
@@ -136,6 +178,7 @@ export interface Presence {
     channel: string;
     members?: WireMember[];
     total?: number;
+    users?: number;
 }
 /** Who has joined or left a channel. */
 export interface Attended {
@@ -172,6 +215,8 @@ export interface Subscribed {
     recoverable?: boolean;
     position?: WirePosition;
     recovered?: boolean;
+    /** True for a state channel. */
+    state?: boolean;
     /** Pushed with it: the application has subscribed the client, which proves that by this text when it comes back. */
     grant?: string;
 }
@@ -201,7 +246,14 @@ export interface ServerMessage {
         channel: string;
         error?: WireError;
     };
-    published?: object;
+    published?: {
+        position?: WirePosition;
+    };
+    updated?: {
+        position?: WirePosition;
+    };
+    state?: StateMessage;
+    member?: Attended;
     rpc?: Payload & {
         more?: boolean;
     };

@@ -7,6 +7,8 @@ import type { GetHistory, Position } from "./wire.js";
 export class Backlog {
   /** The end of the channel when the first page was read. */
   head: Position | undefined;
+  /** True if the backlog is short because older publications have been removed. */
+  truncated = false;
   readonly #channel: string;
   readonly #count: number;
   readonly #filter: Matcher;
@@ -35,7 +37,7 @@ export class Backlog {
   }
 
   /** Adds the response to `nextRequest` and reports whether the backlog is complete. */
-  addPage({ publications, position, earlier, gap }: HistoryPage): boolean {
+  addPage({ publications, position, earlier, gap, truncated }: HistoryPage): boolean {
     if (gap && this.#before) {
       // The stream was replaced, so the pages that were read belong to a former stream.
       this.#publications = [];
@@ -46,6 +48,7 @@ export class Backlog {
     this.#publications = all.slice(Math.max(0, all.length - this.#count));
     this.head ??= position;
     this.#before = earlier;
+    this.truncated = !!truncated && all.length < this.#count;
     return !earlier || all.length >= this.#count;
   }
 }

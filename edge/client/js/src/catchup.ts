@@ -83,7 +83,7 @@ export class CatchUp {
           this.#host.reportGap(gap);
           reader.lose(gap);
         }
-        reader.begin(backlog.publications, head);
+        reader.begin(backlog, head);
         if (this.#endsBefore(head, this.#lastSeq)) this.#readForwards(head);
         else this.#finish(head);
       });

@@ -3,7 +3,9 @@ import type { CatchUp } from "./catchup.js";
 import type { Cover } from "./cover.js";
 import type { Stop } from "./environment.js";
 import type { Link } from "./link.js";
+import type { Permit } from "./permit.js";
 import type { Roll } from "./presence.js";
+import type { Replica } from "./replica.js";
 import type { Subscription } from "./subscription.js";
 import type { Position, Subscribed } from "./wire.js";
 
@@ -13,6 +15,10 @@ export interface Asking {
   /** The cover that was sent. If it is set, the server may have to be told of an end. */
   cover?: Cover;
   accepted?: boolean;
+  /** The member data that was last sent on `link`, as JSON. */
+  member?: string | undefined;
+  /** True while a `member` command is queued or unanswered. */
+  sendingMember?: boolean;
 }
 
 /** The history of a channel's first reader, which is read before the subscribe is sent. */
@@ -52,6 +58,14 @@ export interface Channel {
   broken: boolean;
   /** The members; undefined when no subscription wants to hear of them. */
   roll: Roll | undefined;
+  /** True if the server has said that this is a state channel. */
+  hasState: boolean;
+  /** The keys of the channel. It is set if `hasState` is true or the channel has a watcher. */
+  replica: Replica | undefined;
+  /** The subscription token, if a reader has supplied one. */
+  permit: Permit | undefined;
+  /** This session's member data as JSON, or the empty string if there is none. */
+  member: string;
   /** Temporary refusals in a row. */
   attempt: number;
   /** Of what is tried again. */
@@ -76,6 +90,10 @@ export function newChannel(name: string, position: Position | undefined): Channe
     replaying: false,
     broken: false,
     roll: undefined,
+    hasState: false,
+    replica: undefined,
+    permit: undefined,
+    member: "",
     attempt: 0,
     timers: new Set(),
   };

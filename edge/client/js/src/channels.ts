@@ -5,19 +5,22 @@ import { CatchUp } from "./catchup.js";
 import { has, newChannel, type Asking, type Channel, type Prelude } from "./channel.js";
 import { coverOf, covers, isSameCover, type Cover } from "./cover.js";
 import type { Environment } from "./environment.js";
-import type { HawserError } from "./errors.js";
+import { usageError, type HawserError } from "./errors.js";
 import type { Announcer } from "./events.js";
 import { compileFilter, Matcher } from "./filter.js";
 import { toPage } from "./history.js";
 import type { Link } from "./link.js";
 import { serverError } from "./loss.js";
+import { encodeMember, memberPayload } from "./member.js";
 import type { Settings } from "./options.js";
+import { Permit } from "./permit.js";
 import type { Gap } from "./recovery.js";
 import { Roll, toPresence } from "./presence.js";
+import { Replica } from "./replica.js";
 import type { Reports } from "./reports.js";
 import { checkSubscribeOptions, Subscription, toPublication, type Handler, type SubscribeOptions } from "./subscription.js";
 import { readPosition } from "./values.js";
-import { toPosition, type Command, type Position, type ServerMessage, type Attended, type Subscribed, type WireError } from "./wire.js";
+import { toPosition, type Command, type Position, type ServerMessage, type Attended, type StateMessage, type Subscribed, type WireError } from "./wire.js";
 
 const nothing = (): void => {};
 
@@ -66,7 +69,7 @@ export class Channels {
    *
    * @throws HawserError `usage` for any other invalid option.
    */
-  add<T>(name: string, handler: Handler<T> | null, options: SubscribeOptions): Subscription<T> {
+  add<T>(name: string, handler: Handler<T> | null, options: SubscribeOptions, watcher?: Subscription["watcher"]): Subscription<T> {
     checkSubscribeOptions(handler, options);
     const { recover = this.#settings.recover } = options;
     let reader: Subscription<T>;
@@ -78,14 +81,23 @@ export class Channels {
       this.#announcer.announce(() => rejected.state !== "ended" && this.#remove(rejected, error as HawserError));
       return rejected;
     }
+    reader.watcher = watcher;
     const known = this.#channels.get(name);
+    const channel = known ?? this.#open(reader);
+    if (options.token) channel.permit = new Permit(options.token);
+    if (options.member !== undefined) this.#setMember(name, encodeMember(options.member));
     if (known) this.#share(known, reader);
-    else this.#ask(this.#open(reader));
+    else this.#ask(channel);
     return reader;
   }
 
+  /** Returns the keys of a channel that has a watcher. */
+  replicaOf(name: string): Replica {
+    return (this.#channels.get(name)!.replica ??= new Replica());
+  }
+
   #newReader<T>(name: string, handler: Handler<T> | null, options: SubscribeOptions, filter: Matcher): Subscription<T> {
-    return new Subscription<T>(name, handler, options, filter, this.#announcer, (s, error) => this.#remove(s, error));
+    return new Subscription<T>(name, handler, options, filter, this.#announcer, (s, error) => this.#remove(s, error), (json) => this.#setMember(name, json));
   }
 
   /** Adds a channel for its first reader. The subscription on the wire serves that reader's `since`. */
@@ -114,8 +126,8 @@ export class Channels {
     const covered = channel.source && !channel.replacing && (!reader.reads || covers(channel.cover!, reader));
     const replays = covered ? channel.replaying : channel.position || channel.prelude?.backlog.head;
     if (replays && reader.reads) reader.start ??= { skipReplay: true };
-    if (outdated) this.#askAnew(channel);
-    if (covered && !channel.replacing) this.#admit(channel, reader);
+    if (outdated && !(channel.hasState && reader.reads)) this.#askAnew(channel);
+    if ((covered && !channel.replacing) || (channel.hasState && reader.reads)) this.#admit(channel, reader);
   }
 
   /**
@@ -174,6 +186,7 @@ export class Channels {
   /** The client is closed: whoever waits is told. Subscriptions stay wanted. */
   end(error: HawserError): void {
     this.#held = false;
+    for (const { permit } of this.#channels.values()) permit?.reset();
     for (const { subscriptions } of this.#channels.values()) for (const s of subscriptions) s.giveUp(error); // none is active by now
   }
 
@@ -199,6 +212,20 @@ export class Channels {
     }
   }
 
+  /** Applies a state message, and notifies the watchers if it completes a change. */
+  applyState(message: StateMessage, link: Link): void {
+    const channel = this.#channels.get(message.channel);
+    if (channel?.source !== link || channel.replacing) return;
+    const keys = channel.replica?.receive(message);
+    if (keys === "stale") return this.#askAnew(channel);
+    if (!keys) return;
+    for (const s of channel.subscriptions) {
+      if (!s.watcher) continue;
+      if (s.joined && keys.length > 0) s.notify(keys);
+      this.#admit(channel, s);
+    }
+  }
+
   /** The server has lost publications to us. */
   skipped(to: Subscribed, link: Link): void {
     const channel = this.#channels.get(to.channel);
@@ -220,9 +247,10 @@ export class Channels {
     if (!accept) return;
     const since = toPosition(to.position);
     let handler: Handler | undefined;
-    const subscription = this.#newReader(to.channel, (data, p) => handler?.(data, p), { recover, since }, new Matcher());
+    const subscription = this.#newReader(to.channel, to.state ? null : (data, p) => handler?.(data, p), { recover, since }, new Matcher());
     const cover = { filter: subscription.filter, latest: false };
     const channel = Object.assign(this.#open(subscription), { grant: to.grant, source: link, cover, begun: true, asking: { link, cover, accepted: true } });
+    this.#startState(channel, to);
     subscription.joined = true;
     subscription.start = undefined;
     subscription.become("active");
@@ -244,7 +272,7 @@ export class Channels {
     this.#refused(channel, serverError(why ?? { code: 500, message: "the server ended the subscription", temporary: true }));
   }
 
-  /** Hands on a join or a leave. */
+  /** Hands on a join, a change or a leave. */
   attended({ channel: name, member = {} }: Attended, joined: boolean, link: Link): void {
     const channel = this.#channels.get(name);
     if (channel?.source === link) channel.roll?.attended(link, member, joined, this.#ears(channel));
@@ -291,11 +319,24 @@ export class Channels {
     const link = this.#link;
     if (!link || this.#held) return;
     const asking = (channel.asking = { link });
+    if (channel.permit && channel.permit.token === undefined) return this.#fetchToken(channel, asking, channel.permit);
     if (channel.prelude && channel.prelude.link !== link) channel.prelude = channel.position = undefined; // much may have come since
     const [reader] = channel.subscriptions;
     if (channel.begun || channel.position || !reader?.wants) return this.#join(channel, asking, begin);
     if (channel.prelude?.reader !== reader) channel.prelude = { reader, backlog: new Backlog(channel.name, reader.wants, reader.filter), link };
     this.#read(channel, asking, channel.prelude, begin);
+  }
+
+  /** Fetches the subscription token and then subscribes. Queued calls do not wait for it. */
+  #fetchToken(channel: Channel, asking: Asking, permit: Permit): void {
+    permit.fetch(channel.name, this.#env, this.#settings.connectTimeoutMs).then(
+      () => {
+        if (!this.#wants(channel, asking)) return;
+        channel.asking = undefined;
+        this.#ask(channel);
+      },
+      (error: HawserError) => this.#wants(channel, asking) && this.#refused(channel, error),
+    );
   }
 
   /** Reads the history of the first reader, and then subscribes from its end, so that nothing is missing or repeated. */
@@ -335,8 +376,9 @@ export class Channels {
         return false;
       }
       const { filter, latest } = (asking.cover = neededCover(channel));
-      const since = channel.position;
-      const { name, grant, roll } = channel;
+      const since = channel.position ?? channel.replica?.position;
+      const { name, grant, roll, permit } = channel;
+      const token = permit?.token;
       const subscribe = {
         channel: name,
         ...(since && { since }),
@@ -344,12 +386,20 @@ export class Channels {
         ...(latest && { recover: "latest" as const }),
         ...filter.toMember(),
         ...(grant && { grant }),
+        ...(token && { token }),
+        ...memberPayload((asking.member = channel.member)),
       };
       this.#send(asking.link, { subscribe }, (answer, error) => {
         answered();
         if (this.#wants(channel, asking)) {
-          if (error) this.#refused(channel, error);
+          // A reader may have supplied a token after this command was sent.
+          const retry = error?.code === 401 || error?.code === 403 ? channel.permit !== permit || (error.code === 401 && permit?.discard(this.#settings.maxTokenRefusals)) : false;
+          if (retry) {
+            channel.asking = undefined;
+            this.#ask(channel);
+          } else if (error) this.#refused(channel, error);
           else {
+            permit?.accepted();
             if (latest && !answer?.subscribed?.recoverable) this.#reports.hint(`${name}: recover: "latest" has no effect because the channel has no history (set class: history in the channel rule)`);
             this.#accepted(channel, asking, answer?.subscribed ?? { channel: name }, since);
           }
@@ -381,8 +431,16 @@ export class Channels {
     channel.prelude = undefined;
     channel.attempt = 0;
     this.#cancelCatchUps(channel);
+    this.#startState(channel, answer);
+    this.#sendMember(channel);
+    if (channel.hasState) {
+      for (const s of channel.subscriptions) this.#admit(channel, s);
+      this.#count(channel, link);
+      if (source) this.#drained(source);
+      return;
+    }
     if (prelude && since) {
-      prelude.reader.begin(prelude.backlog.publications, since);
+      prelude.reader.begin(prelude.backlog, since);
       prelude.reader.joined = true;
     }
     const recovered = !!answer.recovered || has(channel, since, answer.position);
@@ -403,8 +461,64 @@ export class Channels {
     if (source) this.#drained(source);
   }
 
+  /** Records whether a new subscription on the wire carries state. */
+  #startState(channel: Channel, { state = false }: Subscribed): void {
+    channel.hasState = state;
+    if (!state) return;
+    channel.position = undefined;
+    (channel.replica ??= new Replica()).restart();
+  }
+
+  /** Starts a reader of a state channel. A watcher starts when the state has arrived, with all keys. */
+  #admitToState({ replica }: Channel, reader: Subscription<any>): void {
+    const resumes = reader.joined;
+    if (reader.watcher) {
+      if (!replica!.synced) return;
+      if (!resumes) reader.notify([...replica!.entries.keys()]);
+    }
+    reader.joined = true;
+    reader.become("active", undefined, resumes || undefined);
+  }
+
+  /** Ends a reader that does not suit the class of its channel. It does so later, so that the caller can add a listener first. */
+  #reject(reader: Subscription<any>): void {
+    const why = reader.watcher ? "this is not a state channel: set class: state in its rule, or use subscribe()" : "this is a state channel: use watch() instead of subscribe()";
+    this.#announcer.announce(() => reader.state !== "ended" && this.#remove(reader, usageError(why)));
+  }
+
+  #setMember(name: string, json: string): void {
+    const channel = this.#channels.get(name);
+    if (!channel) return;
+    channel.member = json;
+    this.#sendMember(channel);
+  }
+
+  /** Sends the member data if it has changed. Only one command is pending at a time, so intermediate values are skipped. */
+  #sendMember(channel: Channel): void {
+    const { asking, name } = channel;
+    if (!asking?.accepted || asking.sendingMember || (asking.member ?? "") === channel.member) return;
+    asking.sendingMember = true;
+    asking.link.pace.add((answered) => {
+      if (!this.#wants(channel, asking)) return false;
+      const sent = channel.member;
+      this.#send(asking.link, { member: { channel: name, ...memberPayload(sent) } }, (_, error) => {
+        answered();
+        asking.sendingMember = false;
+        if (!this.#wants(channel, asking)) return;
+        if (error?.temporary) return this.#later(channel, () => this.#sendMember(channel));
+        if (error) this.#reports.error(error, `${name}: `);
+        if (!error) asking.member = sent;
+        else if (channel.member === sent) channel.member = asking.member ?? ""; // rejected data would fail the next subscribe too
+        this.#sendMember(channel);
+      });
+      return true;
+    });
+  }
+
   /** Starts a reader that the subscription on the wire covers, after a catch-up if it needs history. */
   #admit(channel: Channel, reader: Subscription<any>): void {
+    if (channel.hasState ? reader.reads : reader.watcher) return this.#reject(reader);
+    if (channel.hasState) return this.#admitToState(channel, reader);
     const { name, position, last } = channel;
     const link = channel.source!;
     const resumes = reader.joined;
@@ -541,6 +655,7 @@ export class Channels {
   #suspend(channel: Channel): void {
     channel.source = undefined;
     channel.broken = true;
+    channel.replica?.restart();
     this.#cancelCatchUps(channel);
     for (const s of channel.subscriptions) s.become("pending");
   }

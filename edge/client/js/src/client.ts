@@ -8,14 +8,16 @@ import { Announcer } from "./events.js";
 import type { Degraded } from "./health.js";
 import { toGetHistory, toPage, type HistoryPage, type HistoryQuery } from "./history.js";
 import type { State } from "./machine.js";
+import { toUpdate, type Operation } from "./operation.js";
 import { settle, type Options, type Settings } from "./options.js";
 import { toPresence, type Presence } from "./presence.js";
 import { Reports } from "./reports.js";
-import type { CallOptions, HawserEvents, PublishOptions, Session } from "./story.js";
+import { SharedState, type UpdateOptions, type Watcher, type WatchOptions } from "./shared.js";
+import type { CallOptions, HawserEvents, Published, PublishOptions, Session } from "./story.js";
 import type { Handler, SubscribeOptions, Subscription } from "./subscription.js";
 import { toTags } from "./tags.js";
-import { checkData, checkName, readOptions, readText, readTimeout } from "./values.js";
-import { fromPayload, toPayload, type Command, type ServerMessage } from "./wire.js";
+import { checkData, checkFunction, checkName, readOptions, readText, readTimeout } from "./values.js";
+import { fromPayload, toPayload, toPosition, type Command, type Position, type ServerMessage } from "./wire.js";
 
 /**
  * A client of hawser. Make it, `connect()`, and use it at once: commands wait
@@ -100,16 +102,50 @@ export class Hawser {
   }
 
   /**
+   * Subscribes to a state channel and returns its keys, which are kept current until `unsubscribe()`.
+   * If the channel's rule does not have `class: state`, the subscription ends with code 400.
+   *
+   * @example
+   * const board = hw.watch("board.1", ({ entries }) => draw(entries));
+   * await board.set("card-1", { title: "Ship it" });
+   *
+   * @throws HawserError `usage` for an invalid argument.
+   */
+  watch<T = unknown>(channel: string, watcher?: Watcher<T> | null, options: WatchOptions = {}): SharedState<T> {
+    checkName("watch", "channel", channel);
+    checkFunction("watch: the watcher", watcher);
+    const { token, member, join, leave, change } = readOptions("watch: the options", options);
+    const subscription = this.#channels.add(channel, null, { token, member, join, leave, change }, (keys) => watcher?.(shared, keys));
+    const shared: SharedState<T> = new SharedState<T>(subscription, this.#channels.replicaOf(channel), (ops, options) => this.update(channel, ops, options));
+    return shared;
+  }
+
+  /**
+   * Applies operations to a state channel, either all of them or none. It resolves with a position at
+   * which the state includes them. It rejects like `publish`. Code 409 means that `ifPosition` is stale
+   * or that an operation does not fit the key's value, and code 413 means that the state is full.
+   */
+  async update(channel: string, ops: readonly Operation[], options?: UpdateOptions): Promise<Position> {
+    const { updated } = await this.#call({ update: toUpdate(channel, ops, options?.ifPosition) }, options);
+    return toPosition(updated?.position ?? {})!;
+  }
+
+  /**
    * Publishes `data`, any JSON value or bytes, to `channel`. Resolves once
    * hawser has handed it on, which does not say that anyone received it.
    * Rejects with a {@link HawserError}; after `disconnected` and `timeout` it
-   * may or may not have been published.
+   * may or may not have been published. On a channel with history, the result is
+   * the position of the publication. The type parameter is inferred: it keeps the
+   * result assignable to `Promise<void>`.
    */
-  async publish(channel: string, data: unknown, options?: PublishOptions): Promise<void> {
+  async publish<R extends Published | void = Published>(channel: string, data: unknown, options?: PublishOptions): Promise<R> {
     checkName("publish", "channel", channel);
     checkData(data);
     const tags = toTags(options?.tags);
-    await this.#call({ publish: { channel, ...toPayload(data), ...(tags && { tags }) } }, options);
+    const event = readText("event", options?.event);
+    const publish = { channel, ...toPayload(data), ...(tags && { tags }), ...(event && { event }), ...(options?.excludeSelf && { exclude_self: true }) };
+    const { published } = await this.#call({ publish }, options);
+    return toPosition(published?.position) as R;
   }
 
   /** Calls `service.method` and resolves with the application's answer. Rejects as publish does. */

@@ -332,15 +332,17 @@ export class Connection {
   }
 
   #received(message: ServerMessage, link: Link): void {
-    const { publication, direct, subscribed, unsubscribed, error, move, degraded, join, leave } = message;
+    const { publication, direct, subscribed, unsubscribed, error, move, degraded, join, leave, member, state } = message;
     if (message.id) this.#answered(message, link);
     else if (publication) this.#channels.deliver(publication, link);
+    else if (state) this.#channels.applyState(state, link);
     else if (direct) this.#reports.emit("direct", fromPayload(direct));
     else if (subscribed?.grant) this.#channels.given(subscribed, link);
     else if (subscribed) this.#channels.skipped(subscribed, link);
     else if (unsubscribed) this.#channels.dropped(unsubscribed.channel, unsubscribed.error, link);
     else if (move) this.#asked(move, link);
     else if (join) this.#channels.attended(join, true, link);
+    else if (member) this.#channels.attended(member, true, link);
     else if (leave) this.#channels.attended(leave, false, link);
     else if (degraded) this.#health.said(degraded, link);
     else if (error) this.#reports.error(serverError(error));

@@ -1,8 +1,9 @@
-import type { Filter, Handler, Hawser, HawserError, HistoryResult, Position, Publication, Subscription, SubscriptionState } from "./hawser.js";
+import type { Filter, Handler, Hawser, HawserError, HistoryResult, Position, Publication, Subscription, SubscriptionState, SubscriptionToken } from "./hawser.js";
 
 /** The options of `useChannel` that define its subscription. */
 export interface FeedOptions {
-  readonly history?: number | undefined;
+  readonly history?: number | "all" | undefined;
+  readonly token?: SubscriptionToken | undefined;
   readonly latest?: boolean | undefined;
   readonly filter?: Filter | undefined;
 }
@@ -25,7 +26,7 @@ export interface Feed<T> {
 export function followChannel<T>(
   client: Hawser,
   channel: string,
-  { history, latest, filter }: FeedOptions,
+  { history, latest, filter, token }: FeedOptions,
   keep: number,
   onPublication: Handler<T>,
   show: (feed: Feed<T>) => void,
@@ -68,7 +69,7 @@ export function followChannel<T>(
       if (heardBefore && heard?.incarnation === heardBefore.incarnation && heard.seq <= heardBefore.seq) heard = heardBefore;
       else onPublication(data, publication);
     };
-    const next: Subscription<T> = client.subscribe(channel, add, { history, filter, ...(latest ? { recover: "latest" } : history && { recover: reload }) });
+    const next: Subscription<T> = client.subscribe(channel, add, { history, filter, token, ...(latest ? { recover: "latest" } : history && { recover: reload }) });
     next.on("state", scheduleUpdate);
     return next;
   };

@@ -1,5 +1,5 @@
 export { Hawser } from "./client.js";
-export type { CallOptions, HawserEvents, Limits, PublishOptions, Session, StateChange } from "./story.js";
+export type { CallOptions, HawserEvents, Limits, Published, PublishOptions, Session, StateChange } from "./story.js";
 export { causes, type Advice, type Cause } from "./causes.js";
 export type { Environment, Stop } from "./environment.js";
 export type { Gap, Recover } from "./recovery.js";
@@ -12,3 +12,7 @@ export type { State } from "./machine.js";
 export { VERSION, type AppStateLike, type Options, type TokenReason, type TokenSource, type WebSocketConstructor, type WebSocketLike } from "./options.js";
 export type { Handler, HistoryResult, Publication, Sender, SubscribeOptions, Subscription, SubscriptionChange, SubscriptionEvents, SubscriptionState } from "./subscription.js";
 export type { Claims, Comparison, Filter, Position, Tags, TagValues } from "./wire.js";
+export type { KeyOptions, Operation } from "./operation.js";
+export type { SubscriptionToken } from "./permit.js";
+export type { Entry, Status } from "./replica.js";
+export type { SharedState, UpdateOptions, Watcher, WatchOptions } from "./shared.js";

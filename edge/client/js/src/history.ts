@@ -33,6 +33,8 @@ export interface HistoryPage<T = unknown> {
   readonly more: boolean;
   /** Something between `since` and the first publication is lost, or may be: the page begins with the oldest that is kept behind it. With `before`: the stream has been replaced. */
   readonly gap: boolean;
+  /** Present if the page starts with the oldest retained publication and older publications have been removed. */
+  readonly truncated?: boolean;
 }
 
 /**
@@ -57,12 +59,13 @@ export function checkLimit(name: string, limit: number | undefined, most = Infin
 }
 
 /** @internal Its answer. */
-export function toPage<T>(channel: string, { publications = [], position, earlier, more = false, gap = false }: Partial<History>): HistoryPage<T> {
+export function toPage<T>(channel: string, { publications = [], position, earlier, more = false, gap = false, truncated }: Partial<History>): HistoryPage<T> {
   return {
     publications: publications.map((p) => toPublication<T>(channel, p)),
     position: toPosition(position ?? {})!,
     ...(earlier && { earlier: toPosition(earlier)! }),
     more,
     gap,
+    ...(truncated && { truncated }),
   };
 }

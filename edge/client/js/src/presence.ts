@@ -8,6 +8,8 @@ export interface Member {
   readonly user: string;
   /** What the token says of the user for others to see, such as a name. */
   readonly claims?: Claims;
+  /** The data that the member has set for this channel. Unlike the claims, it is not verified. */
+  readonly data?: unknown;
 }
 
 /** Who is subscribed to a channel. */
@@ -16,24 +18,27 @@ export interface Presence {
   readonly members: readonly Member[];
   /** Also beyond `members`. */
   readonly total: number;
+  /** The number of distinct users. Each anonymous session counts as one user. Older nodes do not report it. */
+  readonly users?: number;
 }
 
 /** Called for one who joined or left. */
 export type Attendance = (member: Member) => void;
 
 /** @internal The answer to presence. */
-export function toPresence({ members = [], total = 0 }: Partial<WirePresence>): Presence {
-  return { members: members.map(toMember), total };
+export function toPresence({ members = [], total = 0, users }: Partial<WirePresence>): Presence {
+  return { members: members.map(toMember), total, ...(users !== undefined && { users }) };
 }
 
-function toMember({ session = "", user = "", claims }: WireMember): Member {
-  return { session, user, ...(claims && { claims }) };
+function toMember({ session = "", user = "", claims, data }: WireMember): Member {
+  return { session, user, ...(claims && { claims }), ...(data !== undefined && { data }) };
 }
 
 /** What a subscription wants to hear. */
 export interface Ears {
   readonly join: Attendance;
   readonly leave: Attendance;
+  readonly change: Attendance;
 }
 
 /**
@@ -65,7 +70,7 @@ export class Roll {
     for (const m of members) this.#joined(m, all);
   }
 
-  /** Takes a join or a leave on `link`. Before the count they are in its answer. */
+  /** Takes a join, a change or a leave on `link`. Before the count they are in its answer. */
   attended(link: unknown, from: WireMember, joined: boolean, all: readonly Ears[]): void {
     if (this.#counted !== link) return;
     if (joined) this.#joined(toMember(from), all);
@@ -73,16 +78,17 @@ export class Roll {
   }
 
   #joined(member: Member, all: readonly Ears[]): void {
-    if (this.#members.has(member.session)) return;
+    const known = this.#members.get(member.session);
+    if (JSON.stringify(known) === JSON.stringify(member)) return;
     this.#members.set(member.session, member);
-    this.#tell(all, "join", member);
+    this.#tell(all, known ? "change" : "join", member);
   }
 
   #left(member: Member, all: readonly Ears[]): void {
     if (this.#members.delete(member.session)) this.#tell(all, "leave", member);
   }
 
-  #tell(all: readonly Ears[], what: "join" | "leave", member: Member): void {
+  #tell(all: readonly Ears[], what: keyof Ears, member: Member): void {
     for (const ears of all) this.#announcer.announce(() => ears[what](member));
   }
 }

@@ -8,13 +8,21 @@ import {
   type Filter,
   type Handler,
   type HistoryResult,
+  type KeyOptions,
   type Member,
+  type Operation,
   type Options,
+  type Position,
   type Publication,
+  type Published,
   type PublishOptions,
   type Session,
   type State,
+  type Status,
+  type Subscription,
   type SubscriptionState,
+  type SubscriptionToken,
+  type UpdateOptions,
   type WebSocketConstructor,
 } from "./hawser.js";
 import { followChannel, type Feed } from "./feed.js";
@@ -22,6 +30,7 @@ import { keyOf } from "./key.js";
 import { Login } from "./login.js";
 import { Store } from "./store.js";
 import { describe } from "./values.js";
+import { followState, type View } from "./view.js";
 
 /** A client with one user. The hooks discard their data when the scope is replaced. */
 interface Scope {
@@ -167,10 +176,24 @@ function connectionOf({ client, error: invalid }: Scope): Store<Connection> {
   });
 }
 
+/** Options of every hook that subscribes to a channel. */
+export interface AccessOptions {
+  /** A token that grants the subscription, or a function that fetches one. Passing a new function does not restart the subscription. */
+  token?: SubscriptionToken | undefined;
+}
+
+/** Returns a string token unchanged. For a function, it returns a stable function that calls the latest one. */
+function useToken(token: SubscriptionToken | undefined): SubscriptionToken | undefined {
+  const latest = useRef(token);
+  if (typeof token === "function") latest.current = token;
+  const stable = useCallback((channel: string) => (latest.current as Exclude<SubscriptionToken, string>)(channel), []);
+  return typeof token === "function" ? stable : token;
+}
+
 /** Options of `useChannel`. */
-export interface ChannelOptions<T = unknown> {
-  /** Begins with the last publications, so many at most. For channels with history. */
-  history?: number | undefined;
+export interface ChannelOptions<T = unknown> extends AccessOptions {
+  /** Begins with the last publications, so many at most, or with "all". For channels with history. */
+  history?: number | "all" | undefined;
   /** Only the newest publication counts: it is there at once, and after an interruption. For channels with history. */
   latest?: boolean | undefined;
   /** Shows only publications whose tags match. Each component may have its own filter. */
@@ -192,7 +215,7 @@ export interface Channel<T = unknown> {
   /** The outcome of the option `history`, once its publications have arrived. */
   readonly history?: HistoryResult;
   /** Publishes to this channel, as `Hawser.publish` does. */
-  readonly publish: (data: unknown, options?: PublishOptions) => Promise<void>;
+  readonly publish: <R extends Published | void = Published>(data: unknown, options?: PublishOptions) => Promise<R>;
 }
 
 /**
@@ -211,11 +234,12 @@ export function useChannel<T = unknown>(channel: string | null | undefined, opti
   const { history, latest, filter, keep, onPublication } = options ?? {};
   const hear = useRef(onPublication);
   useEffect(() => void (hear.current = onPublication));
-  const wanted = { history, latest: !!latest, filter, keep, onPublication: typeof onPublication === "function" ? undefined : onPublication || undefined };
+  const token = useToken(options?.token);
+  const wanted = { history, token, latest: !!latest, filter, keep, onPublication: typeof onPublication === "function" ? undefined : onPublication || undefined };
   const store = useMemo(() => feedOf<T>(scope, channel, wanted, (...heard) => hear.current && hear.current(...heard)), [scope, keyOf({ channel, ...wanted })]);
   const feed = useStore(store);
-  const publish = useCallback(
-    async (data: unknown, options?: PublishOptions) => client.publish(channel ?? "", data, options),
+  const publish = useCallback<Channel["publish"]>(
+    (data, options) => client.publish(channel ?? "", data, options),
     [client, channel],
   );
   return useMemo(() => ({ ...feed, publish }), [feed, publish]);
@@ -228,7 +252,7 @@ function feedOf<T>({ client, error }: Scope, channel: string | null | undefined,
       if (error) throw error;
       if (!channel) return () => {};
       const { history, latest, keep, onPublication } = options;
-      const most = Math.floor(Number(keep ?? (latest ? 1 : Math.max(100, Number(history) || 0))));
+      const most = Math.floor(Number(keep ?? (latest ? 1 : history === "all" ? Infinity : Math.max(100, Number(history) || 0))));
       if (!(most >= 0)) throw new HawserError("usage", 400, `useChannel: keep must be a number of at least 0, got ${describe(keep)}`, false);
       if (onPublication) throw new HawserError("usage", 400, `useChannel: onPublication must be a function, got ${describe(onPublication)}`, false);
       return followChannel(client, channel, options, most, hear, set);
@@ -242,13 +266,32 @@ function feedOf<T>({ client, error }: Scope, channel: string | null | undefined,
 /** What `usePresence` returns. If the subscription has ended, the list is empty and `error` is the reason. */
 export type Members = readonly Member[] & { readonly error?: HawserError };
 
-/** The members of a channel, each session once: this one too, while a component has it. Empty where the channel keeps no presence. */
-export function usePresence(channel: string | null | undefined): Members {
-  const scope = useScope();
-  return useStore(useMemo(() => membersOf(scope, channel), [scope, keyOf(channel)]));
+/** Options of `usePresence`. */
+export interface PresenceOptions extends AccessOptions {
+  /** This session's member data, which other members can see. A new value is sent without leaving the channel. */
+  member?: unknown;
 }
 
-function membersOf({ client, error }: Scope, channel: string | null | undefined): Store<Members> {
+/** The members of a channel, each session once: this one too, while a component has it. Empty where the channel keeps no presence. */
+export function usePresence(channel: string | null | undefined, options?: PresenceOptions): Members {
+  const scope = useScope();
+  const token = useToken(options?.token);
+  const own = useRef<OwnMember>({}).current;
+  useEffect(() => {
+    if (own.data === options?.member) return;
+    own.data = options?.member;
+    own.send?.();
+  });
+  return useStore(useMemo(() => membersOf(scope, channel, token, own), [scope, keyOf(channel), token]));
+}
+
+/** A component's member data, and the function that sends it while the component is subscribed. */
+interface OwnMember {
+  data?: unknown;
+  send?: () => void;
+}
+
+function membersOf({ client, error }: Scope, channel: string | null | undefined, token: SubscriptionToken | undefined, own: OwnMember): Store<Members> {
   return new Store<Members>([], (set) => {
     const members = new Map<string, Member>();
     const tell = (): void => set([...members.values()]);
@@ -264,11 +307,95 @@ function membersOf({ client, error }: Scope, channel: string | null | undefined)
     try {
       if (error) throw error;
       if (!channel) return () => {};
-      const subscription = client.subscribe(channel, null, { join, leave });
+      const subscription: Subscription = client.subscribe(channel, null, { join, leave, change: join, token, member: own.data });
+      own.send = () => {
+        try {
+          subscription.setMember(own.data);
+        } catch (cause) {
+          fail(cause);
+        }
+      };
       subscription.on("state", (change) => change.state === "ended" && change.error && fail(change.error));
       return () => subscription.unsubscribe();
     } catch (cause) {
       fail(cause);
+      return () => {};
+    }
+  });
+}
+
+/** The result of `useSharedState`. Its write functions work like the methods of `SharedState`. */
+export interface SharedStateResult<T = unknown> extends View<T> {
+  readonly set: (key: string, value: T, options?: KeyOptions & UpdateOptions) => Promise<Position>;
+  readonly patch: (key: string, patch: object, options?: Pick<KeyOptions, "ttlMs"> & UpdateOptions) => Promise<Position>;
+  /** Deletes a key. */
+  readonly remove: (key: string, options?: UpdateOptions) => Promise<Position>;
+  readonly update: (ops: readonly Operation<T>[], options?: UpdateOptions) => Promise<Position>;
+}
+
+/**
+ * Returns the current keys of a state channel, and functions that change them. If `channel` is null,
+ * the hook does not subscribe.
+ *
+ * @example
+ * const { entries, set } = useSharedState<{ title: string }>("board.1");
+ */
+export function useSharedState<T = unknown>(channel: string | null | undefined, options?: AccessOptions): SharedStateResult<T> {
+  const client = useHawser();
+  const view = useView<T>(channel, undefined, options);
+  const writes = useMemo((): Omit<SharedStateResult<T>, keyof View<T>> => {
+    const update: SharedStateResult<T>["update"] = (ops, options) => client.update(channel ?? "", ops, options);
+    return {
+      set: (key, data, options) => update([{ op: "set", key, data, ttlMs: options?.ttlMs, ephemeral: options?.ephemeral }], options),
+      patch: (key, data, options) => update([{ op: "patch", key, data, ttlMs: options?.ttlMs }], options),
+      remove: (key, options) => update([{ op: "delete", key }], options),
+      update,
+    };
+  }, [client, channel]);
+  return useMemo(() => ({ ...view, ...writes }), [view, writes]);
+}
+
+/** The result of `useAnswer`. */
+export interface Answer extends Pick<View<string>, "state" | "error"> {
+  /** The text so far. */
+  readonly text: string;
+  /** Undefined until the backend has started the answer. */
+  readonly status: Status | undefined;
+  /** Asks the backend to stop. */
+  readonly cancel: () => Promise<Position>;
+}
+
+/**
+ * Returns a streamed answer, which is one key of a state channel. The component renders again only
+ * when that key changes. If `channel` or `key` is null, the hook does not subscribe.
+ *
+ * @example
+ * const { text, status, cancel } = useAnswer("answer.42", "reply");
+ */
+export function useAnswer(channel: string | null | undefined, key: string | null | undefined, options?: AccessOptions): Answer {
+  const client = useHawser();
+  const view = useView<unknown>(key ? channel : undefined, key ?? "", options);
+  const cancel = useCallback(() => client.update(channel ?? "", [{ op: "end", key: key ?? "", status: "cancelled" }]), [client, channel, key]);
+  return useMemo(() => {
+    const { entries, state, error } = view;
+    const entry = entries.get(key ?? "");
+    return { text: typeof entry?.value === "string" ? entry.value : "", status: entry?.status, state, ...(error && { error }), cancel };
+  }, [view, key, cancel]);
+}
+
+function useView<T>(channel: string | null | undefined, key: string | undefined, options: AccessOptions | undefined): View<T> {
+  const scope = useScope();
+  const token = useToken(options?.token);
+  return useStore(useMemo(() => viewOf<T>(scope, channel, key, token), [scope, keyOf({ channel, key }), token]));
+}
+
+function viewOf<T>({ client, error }: Scope, channel: string | null | undefined, key: string | undefined, token: SubscriptionToken | undefined): Store<View<T>> {
+  return new Store<View<T>>({ entries: new Map(), state: "pending" }, (set) => {
+    try {
+      if (error) throw error;
+      return channel ? followState(client, channel, key, token, set) : () => {};
+    } catch (cause) {
+      set({ entries: new Map(), state: "ended", error: toHawserError(cause) });
       return () => {};
     }
   });

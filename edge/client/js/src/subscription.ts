@@ -1,8 +1,11 @@
+import type { Backlog } from "./backlog.js";
 import { Deferred, Emitter, type Announcer } from "./events.js";
 import { HawserError, usageError } from "./errors.js";
 import type { Stop } from "./environment.js";
 import type { Matcher } from "./filter.js";
 import { checkLimit } from "./history.js";
+import { encodeMember } from "./member.js";
+import type { SubscriptionToken } from "./permit.js";
 import { Recovery, type Gap, type Recover } from "./recovery.js";
 import type { Attendance, Ears, Member } from "./presence.js";
 import { checkFunction, describe } from "./values.js";
@@ -15,6 +18,10 @@ export interface Publication<T = unknown> {
   readonly seq: number;
   /** A JSON value; a Uint8Array for bytes that are no text; undefined when empty. */
   readonly data: T;
+  /** The time of publication, in Unix milliseconds. Older nodes do not report it. */
+  readonly timeMs?: number;
+  /** The event name that the publisher set. */
+  readonly event?: string;
   /** The client that published it, by the word of the server. Undefined where the channel's rule does not ask for that, and for what an application published. */
   readonly sender?: Sender;
   /** The span that published it, where its trace is sampled. */
@@ -35,8 +42,8 @@ export interface Sender {
 
 /** @internal */
 export function toPublication<T>(channel: string, from: WirePublication): Publication<T> {
-  const { seq = 0, sender, tags, traceparent, tracestate } = from;
-  return { channel, seq, data: fromPayload(from) as T, ...(sender && { sender: { ...sender, user: sender.user ?? "" } }), ...(tags && { tags }), ...(traceparent && { traceparent }), ...(tracestate && { tracestate }) };
+  const { seq = 0, sender, tags, traceparent, tracestate, time_ms: timeMs, event } = from;
+  return { channel, seq, data: fromPayload(from) as T, ...(timeMs && { timeMs }), ...(event && { event }), ...(sender && { sender: { ...sender, user: sender.user ?? "" } }), ...(tags && { tags }), ...(traceparent && { traceparent }), ...(tracestate && { tracestate }) };
 }
 
 /** Called for each publication of a channel, in order. */
@@ -64,12 +71,12 @@ export interface SubscribeOptions {
   since?: Position | undefined;
   /**
    * Starts with the last N publications that match `filter`, and continues live
-   * without a gap or a duplicate. N is any positive integer. It cannot be
+   * without a gap or a duplicate. N is any positive integer, or "all". It cannot be
    * combined with `since`. `ready` resolves after the handler has received them,
    * and `Subscription.history` says how many there were. On a channel without
    * history the subscription ends with code 404.
    */
-  history?: number | undefined;
+  history?: number | "all" | undefined;
   /**
    * Called when publications may be missing, before any later one is delivered. Default: the client's `recover`.
    *
@@ -90,27 +97,39 @@ export interface SubscribeOptions {
   join?: Attendance | undefined;
   /** Told who has left. */
   leave?: Attendance | undefined;
+  /** Called when a member's data or claims change. */
+  change?: Attendance | undefined;
+  /** This session's member data, which other members can see. It can be any JSON value of at most 1 KiB. */
+  member?: unknown;
+  /** A token that grants this subscription. A function is called again when the server rejects its token, for example because the token has expired. */
+  token?: SubscriptionToken | undefined;
 }
 
 /** The outcome of the option `history`. */
 export interface HistoryResult {
+  /** The value of the option, or Infinity for "all". */
   readonly requested: number;
   /** The number of past publications that the handler received. */
   readonly delivered: number;
   /** True if fewer than `requested` were delivered because the channel retains no more that match. */
   readonly exhausted: boolean;
+  /** Present if the beginning is missing because older publications have been removed. */
+  readonly truncated?: boolean;
 }
 
 /** @internal What a reader needs before live publications: a part of the history, or to skip the publications that the node replays for other readers. */
 export type Start = { readonly last: number } | { readonly since: Position } | { readonly skipReplay: true };
 
 /** @internal @throws HawserError `usage` for a callback or a `history` that is not valid. */
-export function checkSubscribeOptions(handler: unknown, { history, since, recover, join, leave }: SubscribeOptions): void {
+export function checkSubscribeOptions(handler: unknown, { history, since, recover, join, leave, change, member, token }: SubscribeOptions): void {
   checkFunction("subscribe: the handler", handler);
   checkFunction("subscribe: join", join);
   checkFunction("subscribe: leave", leave);
+  checkFunction("subscribe: change", change);
+  if (typeof token !== "string") checkFunction("subscribe: token, unless it is a string,", token);
+  encodeMember(member);
   if (recover !== "latest") checkFunction('subscribe: recover, unless it is "latest",', recover);
-  checkLimit("subscribe: history", history);
+  if (history !== "all") checkLimit("subscribe: history", history);
   if (history && since) throw usageError("subscribe: history and since cannot be combined");
 }
 
@@ -125,9 +144,12 @@ export class Subscription<T = unknown> {
   readonly #announcer: Announcer;
   readonly #events: Emitter<SubscriptionEvents>;
   readonly #leave: (subscription: Subscription<T>, error?: HawserError) => void;
+  readonly #setMember: (json: string) => void;
   readonly #recovery: Recovery;
   /** @internal Undefined: nobody wants to hear of joins and leaves. */
   readonly ears: Ears | undefined;
+  /** @internal Set if this reader follows the keys of a state channel. */
+  watcher: ((keys: readonly string[]) => void) | undefined;
   /** @internal It has a handler for publications. */
   readonly reads: boolean;
   /** @internal Only the newest publication counts. */
@@ -156,18 +178,20 @@ export class Subscription<T = unknown> {
     filter: Matcher,
     announcer: Announcer,
     leave: (subscription: Subscription<T>, error?: HawserError) => void,
+    setMember: (json: string) => void,
   ) {
     this.channel = channel;
     this.#handler = handler || (() => {});
     this.reads = handler !== null;
     this.#events = new Emitter(announcer);
     this.#leave = leave;
+    this.#setMember = setMember;
     this.filter = filter;
     this.#position = this.cursor = options.since;
     this.#announcer = announcer;
-    this.#wants = options.history ?? 0;
-    if (options.join || options.leave) {
-      this.ears = { join: (m) => this.#hears(options.join, m), leave: (m) => this.#hears(options.leave, m) };
+    this.#wants = options.history === "all" ? Infinity : (options.history ?? 0);
+    if (options.join || options.leave || options.change) {
+      this.ears = { join: (m) => this.#hears(options.join, m), leave: (m) => this.#hears(options.leave, m), change: (m) => this.#hears(options.change, m) };
     }
     this.latest = options.recover === "latest";
     if (this.#wants || this.latest) this.start = { last: this.#wants || 1 };
@@ -212,6 +236,17 @@ export class Subscription<T = unknown> {
     return this.#events.on(name, listener);
   }
 
+  /**
+   * Replaces this session's member data in the channel. `undefined` removes the data. The client sends
+   * the latest value as soon as it can, and again after each reconnect. Failures are `error` events of the client.
+   *
+   * @throws HawserError `usage` if the data is not JSON or is larger than 1 KiB.
+   */
+  setMember(data: unknown): void {
+    const json = encodeMember(data);
+    if (this.#state !== "ended") this.#setMember(json);
+  }
+
   /** Ends it: no further publication reaches the handler. Calling it again does nothing. */
   unsubscribe(): void {
     if (this.#state !== "ended") this.#leave(this);
@@ -241,14 +276,19 @@ export class Subscription<T = unknown> {
   }
 
   /** @internal Delivers the last publications up to `head`. Live publications follow after `head`. */
-  begin(publications: readonly Publication[], head: Position): void {
+  begin({ publications, truncated }: Backlog, head: Position): void {
     for (const publication of publications) this.deliver(publication, { ...head, seq: publication.seq });
     if (!this.joined || !isSameStream(head, this.cursor) || this.cursor!.seq < head.seq) this.cursor = head;
     this.start = undefined;
     const requested = this.#wants;
     this.#wants = 0;
     const delivered = publications.length;
-    if (requested) this.#announcer.announce(() => (this.#history = { requested, delivered, exhausted: delivered < requested }));
+    if (requested) this.#announcer.announce(() => (this.#history = { requested, delivered, exhausted: delivered < requested, ...(truncated && { truncated }) }));
+  }
+
+  /** @internal Queues a call of the watcher. */
+  notify(keys: readonly string[]): void {
+    this.#announcer.announce(() => this.#state !== "ended" && this.watcher?.(keys));
   }
 
   /** @internal Reports whether a gap of the channel affects this reader, which may have read past it in the history. */

@@ -67,15 +67,49 @@ export interface Command {
   traceparent?: string | undefined;
   tracestate?: string | undefined;
   connect?: Connect;
-  subscribe?: { channel: string; since?: Position; presence?: boolean; recover?: "latest"; filter?: Filter };
+  subscribe?: { channel: string; since?: Position; presence?: boolean; recover?: "latest"; filter?: Filter; token?: string; data?: unknown };
   unsubscribe?: { channel: string };
-  publish?: { channel: string; tags?: Tags } & Payload;
+  publish?: { channel: string; tags?: Tags; event?: string; exclude_self?: boolean } & Payload;
+  update?: Update;
+  member?: { channel: string; data?: unknown };
   rpc?: { method: string; stream?: number } & Payload;
   stream?: { messages?: number; end?: boolean };
   refresh?: { token: string };
   history?: GetHistory;
   presence?: { channel: string };
   ping?: Record<string, never>;
+}
+
+/** One operation on a key of a state channel. */
+export interface WireOperation {
+  op: string;
+  key: string;
+  data?: unknown;
+  text?: string;
+  offset?: number;
+  status?: "streaming" | "done" | "cancelled";
+  ttl_ms?: number;
+  ephemeral?: boolean;
+  cancellable?: boolean;
+  session?: string;
+  user?: string;
+}
+
+/** The command that changes a state channel. */
+export interface Update {
+  channel: string;
+  ops: WireOperation[];
+  if_position?: Position;
+}
+
+/** The contents of a state channel or changes to them, or one part of either. */
+export interface StateMessage {
+  channel: string;
+  incarnation?: string;
+  seq?: number;
+  snapshot?: boolean;
+  ops?: WireOperation[];
+  more?: boolean;
 }
 
 /** Asks for a page of what a channel keeps. */
@@ -96,6 +130,7 @@ export interface History {
   earlier?: WirePosition;
   more?: boolean;
   gap?: boolean;
+  truncated?: boolean;
 }
 
 /** One session of a channel. Absent members are empty. */
@@ -103,6 +138,7 @@ export interface WireMember {
   session?: string;
   user?: string;
   claims?: Claims;
+  data?: unknown;
 }
 
 /** What the tokens of users say of them for others to see, such as a name. The server has verified it. */
@@ -117,6 +153,8 @@ export interface WireSender {
 /** A message of a channel. Absent members are zero. */
 export interface WirePublication extends Payload {
   seq?: number;
+  time_ms?: number;
+  event?: string;
   sender?: WireSender;
   traceparent?: string;
   tracestate?: string;
@@ -136,6 +174,7 @@ export interface Presence {
   channel: string;
   members?: WireMember[];
   total?: number;
+  users?: number;
 }
 
 /** Who has joined or left a channel. */
@@ -177,6 +216,8 @@ export interface Subscribed {
   recoverable?: boolean;
   position?: WirePosition;
   recovered?: boolean;
+  /** True for a state channel. */
+  state?: boolean;
   /** Pushed with it: the application has subscribed the client, which proves that by this text when it comes back. */
   grant?: string;
 }
@@ -207,7 +248,10 @@ export interface ServerMessage {
   connected?: Connected;
   subscribed?: Subscribed;
   unsubscribed?: { channel: string; error?: WireError };
-  published?: object;
+  published?: { position?: WirePosition };
+  updated?: { position?: WirePosition };
+  state?: StateMessage;
+  member?: Attended;
   rpc?: Payload & { more?: boolean };
   refreshed?: { expires_ms?: number };
   pong?: object;

@@ -6,7 +6,7 @@ import { Window } from "happy-dom";
 import { act, createElement as h, StrictMode, useState, type FunctionComponent, type ReactNode } from "react";
 import type { Root } from "react-dom/client";
 import { renderToString } from "react-dom/server";
-import { HawserProvider, useChannel, useConnection, useHawser, usePresence, type Channel } from "../src/react.js";
+import { HawserProvider, useAnswer, useChannel, useConnection, useHawser, usePresence, useSharedState, type Channel } from "../src/react.js";
 import type { WebSocketConstructor } from "../src/options.js";
 import { Socket } from "./world.js";
 
@@ -191,4 +191,48 @@ test("a server renders it, and the page takes over", async () => {
 test("without a provider the error says what to write", async () => {
   const Lost = () => void useHawser();
   assert.throws(() => renderToString(h(Lost)), /<HawserProvider>/);
+});
+
+const stateOf = (seq: number, ops: object[], snapshot = false) => ({ state: { channel: "c", seq, ops: ops as never, ...(snapshot && { snapshot, incarnation: "e1" }) } });
+
+test("useSharedState and useAnswer share one subscription, and an answer ignores other keys", async () => {
+  let renders = 0;
+  let cancel!: () => Promise<unknown>;
+  const Board = () => h("p", null, `${[...useSharedState("c").entries.keys()]};`);
+  const Reply = () => {
+    const reply = useAnswer("c", "reply", { token: () => "t" });
+    renders++;
+    cancel = reply.cancel;
+    return h("p", null, `${reply.text} ${reply.status}`);
+  };
+  const element = await render(h(StrictMode, null, h(HawserProvider, options(), h(Board), h(Reply))));
+  const [socket] = sockets as [Socket];
+  await act(() => socket.welcome());
+  assert.deepEqual(socket.commands.flatMap(({ subscribe }) => subscribe ?? []), [{ channel: "c", token: "t" }]);
+  await answer(socket, "subscribe", { subscribed: { channel: "c", state: true } });
+  await say(socket, stateOf(1, [{ op: "set", key: "reply", data: "The", status: "streaming" }], true), stateOf(2, [{ op: "append", key: "reply", text: " end" }]));
+  const before = renders;
+  await say(socket, stateOf(3, [{ op: "set", key: "other", data: 1 }]));
+  assert.deepEqual([element.textContent, renders], ["reply,other;The end streaming", before]);
+  cancel().catch(() => {});
+  await rest();
+  assert.deepEqual(socket.last("update").update.ops, [{ op: "end", key: "reply", status: "cancelled" }]);
+});
+
+test("usePresence sends new member data without subscribing again, and shows the changes of others", async () => {
+  let setAway!: (away: boolean) => void;
+  const Room = () => {
+    const [away, set] = useState(false);
+    setAway = set;
+    return h("p", null, JSON.stringify(usePresence("room", { member: { away } }).map(({ data }) => data)));
+  };
+  const element = await render(h(HawserProvider, options(), h(Room)));
+  const [socket] = sockets as [Socket];
+  await act(() => socket.welcome());
+  await answer(socket, "subscribe", { subscribed: { channel: "room" } });
+  await answer(socket, "presence", { presence: { channel: "room", members: [{ session: "s2", data: 1 }], total: 1 } });
+  await act(async () => setAway(true));
+  await say(socket, { member: { channel: "room", member: { session: "s2", data: 2 } } });
+  assert.deepEqual(socket.commands.flatMap(({ subscribe, member }) => (subscribe ?? member)?.data ?? []), [{ away: false }, { away: true }]);
+  assert.equal(element.textContent, "[2]");
 });

@@ -153,7 +153,7 @@ class Run {
     if (leftAfter !== undefined && received.length < (history?.delivered ?? Infinity)) return;
     const requested = options.history!;
     const { delivered } = history!;
-    assert.deepEqual(history, { requested, delivered, exhausted: delivered < requested });
+    assert.deepEqual(history, { requested, delivered, exhausted: delivered < Number(requested) });
     const past = received.slice(0, delivered);
     const end = past.at(-1) ?? 0;
     const retained = matching.filter((seq) => seq > this.node.trimmedTo || seq >= past[0]!);

@@ -1,0 +1,332 @@
+// src/wire.ts
+function byteLength(text) {
+  let bytes = text.length;
+  for (let i = 0; i < text.length; i++) {
+    const unit = text.charCodeAt(i);
+    if (unit > 127) bytes += unit > 2047 && (unit & 63488) !== 55296 ? 2 : 1;
+  }
+  return bytes;
+}
+function toPosition(from) {
+  return from && { incarnation: from.incarnation ?? "", seq: from.seq ?? 0 };
+}
+function toPayload(data) {
+  if (data instanceof ArrayBuffer) return { data_base64: toBase64(new Uint8Array(data)) };
+  if (ArrayBuffer.isView(data)) {
+    return { data_base64: toBase64(new Uint8Array(data.buffer, data.byteOffset, data.byteLength)) };
+  }
+  return data === void 0 ? {} : { data };
+}
+var DIGITS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+function toBase64(bytes) {
+  let text = "";
+  for (let i = 0; i < bytes.length; i += 3) {
+    const bits = bytes[i] << 16 | bytes[i + 1] << 8 | bytes[i + 2];
+    text += DIGITS[bits >> 18] + DIGITS[bits >> 12 & 63] + DIGITS[bits >> 6 & 63] + DIGITS[bits & 63];
+  }
+  const missing = (3 - bytes.length % 3) % 3;
+  return text.slice(0, text.length - missing) + "==".slice(0, missing);
+}
+
+// src/appender.ts
+var RENEW_MS = 1e3;
+var JOIN_MS = 100;
+var RETRY_MS = 3e4;
+var MAX_PENDING = 65536;
+var ENDED = 410;
+async function streamAnswer(send, key, source, { cancellable, ttlMs }) {
+  const stop = new AbortController();
+  const reader = new Reader(source, stop.signal);
+  let stored = "";
+  let offset = 0;
+  try {
+    for (; ; ) {
+      const { text, ended } = reader.take();
+      const ops = [{ op: "append", key, text, offset, cancellable, ttlMs }];
+      if (ended) ops.push({ op: "end", key, status: reader.failure ? "cancelled" : "done" });
+      const joined = delay(ended ? 0 : JOIN_MS);
+      await sendWithRetries(send, ops);
+      stored += text;
+      offset += byteLength(text);
+      if (ended) break;
+      await joined;
+      await reader.waitForText(RENEW_MS);
+    }
+  } catch (error) {
+    const { code, temporary, message } = error;
+    if (code === ENDED && /cancelled/.test(message) && !reader.failure) return { status: "cancelled", text: stored };
+    if (!temporary && code !== ENDED && code !== 409 && stored) await send([{ op: "end", key, status: "cancelled" }]).catch(() => {
+    });
+    throw reader.failure ? reader.failure.cause : error;
+  } finally {
+    stop.abort();
+  }
+  if (reader.failure) throw reader.failure.cause;
+  return { status: "done", text: stored };
+}
+async function sendWithRetries(send, ops) {
+  const deadline = Date.now() + RETRY_MS;
+  for (let pauseMs = 50; ; pauseMs = Math.min(2 * pauseMs, 1e3)) {
+    try {
+      await send(ops);
+      return;
+    } catch (error) {
+      if (!error.temporary || Date.now() >= deadline) throw error;
+    }
+    await delay(pauseMs);
+  }
+}
+function delay(ms) {
+  return new Promise((resolve) => setTimeout(resolve, ms));
+}
+var Reader = class {
+  /** Set if the source has thrown. */
+  failure;
+  #pending = "";
+  #ended = false;
+  #wakeWriter = () => {
+  };
+  #wakeReader = () => {
+  };
+  constructor(source, signal) {
+    signal.addEventListener("abort", () => this.#wakeReader());
+    this.#read(source, signal).catch((cause) => this.failure = { cause }).finally(() => {
+      this.#ended = true;
+      this.#wakeWriter();
+    });
+  }
+  /** Removes and returns the next text to send. The first half of a surrogate pair waits for the second half. */
+  take() {
+    let end = Math.min(this.#pending.length, MAX_PENDING);
+    const ended = this.#ended && end === this.#pending.length;
+    if (!ended && (this.#pending.charCodeAt(end - 1) & 64512) === 55296) end--;
+    const text = this.#pending.slice(0, end).replace(/\p{Surrogate}/gu, "\uFFFD");
+    this.#pending = this.#pending.slice(end);
+    this.#wakeReader();
+    return { text, ended };
+  }
+  /** Resolves when there is text, the source has ended or `ms` milliseconds have passed. */
+  async waitForText(ms) {
+    if (this.#pending || this.#ended) return;
+    let timer;
+    await new Promise((resolve) => {
+      this.#wakeWriter = resolve;
+      timer = setTimeout(resolve, ms);
+    });
+    clearTimeout(timer);
+  }
+  async #read(source, signal) {
+    const decoder = new TextDecoder();
+    for await (const chunk of typeof source === "function" ? await source(signal) : source) {
+      this.#pending += typeof chunk === "string" ? chunk : decoder.decode(chunk, { stream: true });
+      this.#wakeWriter();
+      while (this.#pending.length >= MAX_PENDING && !signal.aborted) await new Promise((resolve) => this.#wakeReader = resolve);
+      if (signal.aborted) return;
+    }
+    this.#pending += decoder.decode();
+  }
+};
+
+// src/app.ts
+import { HawserError as HawserError2 } from "./hawser.js";
+
+// src/errors.ts
+var HawserError = class extends Error {
+  constructor(kind, code, message, temporary, options) {
+    super(message, options);
+    this.kind = kind;
+    this.code = code;
+    this.temporary = temporary;
+  }
+  kind;
+  code;
+  temporary;
+  name = "HawserError";
+};
+function usageError(message, cause) {
+  return new HawserError("usage", 400, message, false, cause === void 0 ? void 0 : { cause });
+}
+
+// src/values.ts
+var MAX_INCARNATION_BYTES = 64;
+var MAX_DATA_DEPTH = 58;
+var OPAQUE_TYPES = /^((Async)?(Generator)?Function|Symbol|Map|Set|Promise|Blob|File)$/;
+function typeOf(value) {
+  return Object.prototype.toString.call(value).slice(8, -1);
+}
+function describe(value) {
+  if (typeof value === "string") return JSON.stringify(value.slice(0, 64));
+  if (value instanceof Error || Object(value) !== value) return String(value);
+  return `a value of type ${typeOf(value)}`;
+}
+function invalidValue(name, rule, value) {
+  return usageError(`${name} must be ${rule}, got ${describe(value)}`);
+}
+function isWellFormed(text) {
+  try {
+    encodeURIComponent(text);
+    return true;
+  } catch {
+    return false;
+  }
+}
+function checkName(call, kind, value) {
+  if (typeof value !== "string" || value === "") throw invalidValue(`${call}: the ${kind} name`, "a non-empty string", value);
+}
+function readPosition(name, value) {
+  if (!value) return void 0;
+  const { incarnation, seq = 0 } = value;
+  const valid = typeof incarnation === "string" && byteLength(incarnation) <= MAX_INCARNATION_BYTES && Number.isSafeInteger(seq) && seq >= 0;
+  if (!valid) throw invalidValue(name, "a position {incarnation: string, seq: integer}", value);
+  return { incarnation, seq };
+}
+function checkData(data) {
+  if (OPAQUE_TYPES.test(typeOf(data)) && !data.toJSON) throw invalidValue("data", "a JSON value or bytes", data);
+}
+function encodeCommand(command) {
+  let text;
+  try {
+    text = JSON.stringify(command);
+  } catch (cause) {
+    throw usageError(`the data cannot be encoded as JSON: ${describe(cause)}`, cause);
+  }
+  if (nestsDeeperThan(text, MAX_DATA_DEPTH + 2)) throw usageError(`the data is nested more than ${MAX_DATA_DEPTH} levels deep`);
+  return text;
+}
+function nestsDeeperThan(json, limit) {
+  if (json.length <= 2 * limit) return false;
+  let depth = 0;
+  let inString = false;
+  for (let i = 0; i < json.length && depth <= limit; i++) {
+    const char = json[i];
+    if (char === '"') inString = !inString;
+    else if (char === "\\") i++;
+    else if (inString) continue;
+    else if (char === "[" || char === "{") depth++;
+    else if (char === "]" || char === "}") depth--;
+  }
+  return depth > limit;
+}
+
+// src/operation.ts
+function toUpdate(channel, ops, ifPosition) {
+  checkName("update", "channel", channel);
+  if (!Array.isArray(ops)) throw invalidValue("update: the operations", "an array", ops);
+  const position = readPosition("ifPosition", ifPosition);
+  return { channel, ops: Array.from(ops, toWireOperation), ...position && { if_position: position } };
+}
+function toWireOperation(operation) {
+  if (typeOf(operation) !== "Object") throw invalidValue("update: an operation", "an object", operation);
+  const { op, key, data, text, offset, status, ttlMs, ephemeral, cancellable } = operation;
+  checkData(data);
+  if (data instanceof ArrayBuffer || ArrayBuffer.isView(data)) throw invalidValue("data", "a JSON value", data);
+  return {
+    op: readString("op", op),
+    key: readString("key", key),
+    ...data !== void 0 && { data },
+    ...isPresent(text) && { text: readString("text", text) },
+    ...isPresent(offset) && { offset: readCount("offset", offset) },
+    ...isPresent(status) && { status: readString("status", status) },
+    ...isPresent(ttlMs) && { ttl_ms: readCount("ttlMs", ttlMs) },
+    ...!!ephemeral && { ephemeral: true },
+    ...!!cancellable && { cancellable: true }
+  };
+}
+function isPresent(value) {
+  return value !== void 0 && value !== null;
+}
+function readString(name, value) {
+  if (typeof value !== "string" || !isWellFormed(value)) throw invalidValue(name, "a well-formed string", value);
+  return value;
+}
+function readCount(name, value) {
+  if (!Number.isSafeInteger(value) || value < 0) throw invalidValue(name, "an integer of at least 0", value);
+  return value;
+}
+
+// src/app.ts
+var TEMPORARY = [408, 429, 502, 503, 504];
+var App = class {
+  #urls;
+  #options;
+  #current = 0;
+  // index of the URL in use
+  /** @throws HawserError `usage` if `url` or `key` is invalid. */
+  constructor(options) {
+    const urls = [options?.url].flat().map(String);
+    if (urls.length === 0 || !urls.every((url) => /^https?:\/\/[^/]/.test(url))) throw usageError2(`url must be an http:// or https:// address, got ${describe(options?.url)}`);
+    if (typeof options.key !== "string" || !/^[!-~]+$/.test(options.key.trim())) throw usageError2("key must be an API key from 'hawser token app'");
+    this.#urls = urls.map((url) => url.replace(/\/+$/, ""));
+    this.#options = options;
+  }
+  /** Calls any method of the API, such as `disconnect`, with the JSON request that the API reference describes. It does not retry. */
+  async call(method, request = {}) {
+    const { key, tenant, timeoutMs = 1e4 } = this.#options;
+    const body = checked(() => encodeCommand({ tenant, ...request }));
+    const used = this.#current;
+    let error;
+    try {
+      const response = await fetch(`${this.#urls[used]}/v1/${encodeURIComponent(method)}`, {
+        method: "POST",
+        headers: { Authorization: `Bearer ${key.trim()}`, "Content-Type": "application/json" },
+        body,
+        redirect: "manual",
+        // a redirect must not carry the key to another address
+        signal: AbortSignal.timeout(timeoutMs)
+      });
+      const text = await response.text();
+      if (response.ok) return JSON.parse(text);
+      error = new HawserError2("server", response.status, messageOf(text) ?? `HTTP status ${response.status}`, TEMPORARY.includes(response.status));
+    } catch (cause) {
+      error = cause.name === "TimeoutError" ? new HawserError2("timeout", 504, `no response within ${timeoutMs} ms`, true, { cause }) : new HawserError2("disconnected", 1006, `cannot call ${this.#urls[used]}: ${describe(cause.cause ?? cause)}`, true, { cause });
+    }
+    if (error.temporary) this.#current = (used + 1) % this.#urls.length;
+    throw error;
+  }
+  /** Publishes to a channel. It resolves with the publication's position if the channel has history. */
+  async publish(channel, data, { event, excludeSession, idempotencyKey, tags } = {}) {
+    checked(() => checkData(data));
+    const request = { channel, ...toPayload(data), event, exclude_session: excludeSession, idempotency_key: idempotencyKey, tags };
+    return toPosition((await this.call("publish", request)).position);
+  }
+  /** Applies operations to a state channel, either all of them or none. With `ifPosition`, it fails with code 409 if the state has changed since then. */
+  async update(channel, ops, options) {
+    const request = checked(() => toUpdate(channel, ops, options?.ifPosition));
+    return toPosition((await this.call("update", request)).position ?? {});
+  }
+  /** Reads the given keys of a state channel, or all of its keys. */
+  async state(channel, keys) {
+    const { entries = [], position = {} } = await this.call("state", { channel, keys });
+    return { entries: new Map(entries.map(({ key, data = null, ...rest }) => [key, { value: data, ...rest }])), position: toPosition(position) };
+  }
+  /**
+   * Streams text into a key of a state channel, and ends the key when the source ends. Temporary
+   * failures are retried without duplicating text. If a client cancels the answer, the source is
+   * closed and the result has the status `cancelled`. If the source throws, the answer is cancelled
+   * and the call rejects with the source's error.
+   */
+  append(channel, key, source, options = {}) {
+    return streamAnswer((ops) => this.update(channel, ops), key, source, options);
+  }
+};
+function messageOf(body) {
+  try {
+    const { message } = JSON.parse(body);
+    return typeof message === "string" ? message : void 0;
+  } catch {
+    return void 0;
+  }
+}
+function usageError2(message) {
+  return new HawserError2("usage", 400, message, false);
+}
+function checked(check) {
+  try {
+    return check();
+  } catch (cause) {
+    throw usageError2(cause.message);
+  }
+}
+export {
+  App
+};

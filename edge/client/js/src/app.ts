@@ -1,0 +1,141 @@
+// The API for backends, as an entry of its own: hawser/app. The build keeps the import of
+// ./hawser.js, so that HawserError is the same class in both entries.
+import { streamAnswer, type AnswerOptions, type AnswerResult, type AnswerSource } from "./appender.js";
+import { HawserError, type Entry, type Operation, type Position, type Status } from "./hawser.js";
+import { toUpdate } from "./operation.js";
+import { checkData, describe, encodeCommand } from "./values.js";
+import { toPayload, toPosition, type WirePosition } from "./wire.js";
+
+export type { AnswerOptions, AnswerResult, AnswerSource };
+
+/** Options of `App`. */
+export interface AppOptions {
+  /** The address of `applications.listen`, such as `http://127.0.0.1:8060`. With several addresses, a failure switches to the next one. */
+  url: string | readonly string[];
+  /** An API key from `hawser token app`. */
+  key: string;
+  /** Optional if the key is limited to one tenant. */
+  tenant?: string | undefined;
+  /** The timeout for one request. The default is 10000. */
+  timeoutMs?: number | undefined;
+}
+
+/** Options of `App.publish`. */
+export interface AppPublishOptions {
+  /** An event name for subscribers to dispatch on. */
+  event?: string | undefined;
+  /** The ID of a session that does not receive the publication. */
+  excludeSession?: string | undefined;
+  /** Makes a retry safe on a channel with history. */
+  idempotencyKey?: string | undefined;
+  tags?: Readonly<Record<string, string | number | boolean>> | undefined;
+}
+
+interface StateResponse {
+  entries?: { key: string; data?: unknown; status?: Status; session?: string; user?: string }[];
+  position?: WirePosition;
+}
+
+/** HTTP statuses after which the same request may succeed. */
+const TEMPORARY = [408, 429, 502, 503, 504];
+
+/**
+ * A client of the HTTP API, for backends. It holds no connection. Never use it in a browser,
+ * because the API key must stay secret. Every method rejects with a `HawserError`.
+ *
+ * @example
+ * const app = new App({ url: "http://127.0.0.1:8060", key: "dev", tenant: "demo" });
+ * await app.append("answer.42", "reply", tokens, { cancellable: true });
+ */
+export class App {
+  readonly #urls: readonly string[];
+  readonly #options: AppOptions;
+  #current = 0; // index of the URL in use
+
+  /** @throws HawserError `usage` if `url` or `key` is invalid. */
+  constructor(options: AppOptions) {
+    const urls = [options?.url].flat().map(String);
+    if (urls.length === 0 || !urls.every((url) => /^https?:\/\/[^/]/.test(url))) throw usageError(`url must be an http:// or https:// address, got ${describe(options?.url)}`);
+    if (typeof options.key !== "string" || !/^[!-~]+$/.test(options.key.trim())) throw usageError("key must be an API key from 'hawser token app'");
+    this.#urls = urls.map((url) => url.replace(/\/+$/, ""));
+    this.#options = options;
+  }
+
+  /** Calls any method of the API, such as `disconnect`, with the JSON request that the API reference describes. It does not retry. */
+  async call<T = unknown>(method: string, request: object = {}): Promise<T> {
+    const { key, tenant, timeoutMs = 10_000 } = this.#options;
+    const body = checked(() => encodeCommand({ tenant, ...request }));
+    const used = this.#current;
+    let error: HawserError;
+    try {
+      const response = await fetch(`${this.#urls[used]}/v1/${encodeURIComponent(method)}`, {
+        method: "POST",
+        headers: { Authorization: `Bearer ${key.trim()}`, "Content-Type": "application/json" },
+        body,
+        redirect: "manual", // a redirect must not carry the key to another address
+        signal: AbortSignal.timeout(timeoutMs),
+      });
+      const text = await response.text();
+      if (response.ok) return JSON.parse(text) as T;
+      error = new HawserError("server", response.status, messageOf(text) ?? `HTTP status ${response.status}`, TEMPORARY.includes(response.status));
+    } catch (cause) {
+      error =
+        (cause as Error).name === "TimeoutError"
+          ? new HawserError("timeout", 504, `no response within ${timeoutMs} ms`, true, { cause })
+          : new HawserError("disconnected", 1006, `cannot call ${this.#urls[used]}: ${describe((cause as Error).cause ?? cause)}`, true, { cause });
+    }
+    if (error.temporary) this.#current = (used + 1) % this.#urls.length;
+    throw error;
+  }
+
+  /** Publishes to a channel. It resolves with the publication's position if the channel has history. */
+  async publish(channel: string, data: unknown, { event, excludeSession, idempotencyKey, tags }: AppPublishOptions = {}): Promise<Position | undefined> {
+    checked(() => checkData(data));
+    const request = { channel, ...toPayload(data), event, exclude_session: excludeSession, idempotency_key: idempotencyKey, tags };
+    return toPosition((await this.call<{ position?: WirePosition }>("publish", request)).position);
+  }
+
+  /** Applies operations to a state channel, either all of them or none. With `ifPosition`, it fails with code 409 if the state has changed since then. */
+  async update(channel: string, ops: readonly Operation[], options?: { ifPosition?: Position | undefined }): Promise<Position> {
+    const request = checked(() => toUpdate(channel, ops, options?.ifPosition));
+    return toPosition((await this.call<{ position?: WirePosition }>("update", request)).position ?? {})!;
+  }
+
+  /** Reads the given keys of a state channel, or all of its keys. */
+  async state<T = unknown>(channel: string, keys?: readonly string[]): Promise<{ entries: Map<string, Entry<T>>; position: Position }> {
+    const { entries = [], position = {} } = await this.call<StateResponse>("state", { channel, keys });
+    return { entries: new Map(entries.map(({ key, data = null, ...rest }) => [key, { value: data as T, ...rest }])), position: toPosition(position)! };
+  }
+
+  /**
+   * Streams text into a key of a state channel, and ends the key when the source ends. Temporary
+   * failures are retried without duplicating text. If a client cancels the answer, the source is
+   * closed and the result has the status `cancelled`. If the source throws, the answer is cancelled
+   * and the call rejects with the source's error.
+   */
+  append(channel: string, key: string, source: AnswerSource, options: AnswerOptions = {}): Promise<AnswerResult> {
+    return streamAnswer((ops) => this.update(channel, ops), key, source, options);
+  }
+}
+
+function messageOf(body: string): string | undefined {
+  try {
+    const { message } = JSON.parse(body) as { message?: unknown };
+    return typeof message === "string" ? message : undefined;
+  } catch {
+    return undefined; // a proxy has responded
+  }
+}
+
+function usageError(message: string): HawserError {
+  return new HawserError("usage", 400, message, false);
+}
+
+/** Runs a check that is bundled into this entry, and converts its error to the exported class. */
+function checked<T>(check: () => T): T {
+  try {
+    return check();
+  } catch (cause) {
+    throw usageError((cause as Error).message);
+  }
+}

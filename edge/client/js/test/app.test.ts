@@ -1,0 +1,89 @@
+// hawser/app against an HTTP server that implements the rules for appends.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { json } from "node:stream/consumers";
+import { test, type TestContext } from "node:test";
+import { App } from "../src/app.js";
+import { HawserError } from "../src/hawser.js";
+import { failure } from "./world.js";
+
+async function serve(t: TestContext) {
+  const key = { text: Buffer.alloc(0), status: "", requests: 0, afterRequest: (): void => {}, loseResponses: 0 };
+  const server = createServer(async (request, response) => {
+    const reply = (status: number, body: object) => response.writeHead(status).end(JSON.stringify(body));
+    if (request.headers.authorization !== "Bearer k") return reply(401, { message: "unknown key" });
+    for (const { op, text, offset, status } of ((await json(request)) as any).ops) {
+      if (op === "end") key.status = status;
+      else if (key.status === "cancelled") return reply(410, { message: "the key was cancelled" });
+      else if (offset > key.text.length) return reply(409, { message: "wrong offset" });
+      else key.text = Buffer.concat([key.text, Buffer.from(text).subarray(key.text.length - offset)]);
+    }
+    key.requests++;
+    key.afterRequest();
+    if (key.loseResponses-- > 0) return response.destroy();
+    return reply(200, { position: { incarnation: "e1", seq: key.requests } });
+  }).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  t.after(() => server.close().closeAllConnections());
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return { key, url, app: new App({ url, key: "k" }), nextRequest: () => new Promise<void>((resolve) => (key.afterRequest = resolve)) };
+}
+
+test("append stores the text once, although responses are lost and characters are split", async (t) => {
+  const { app, key, nextRequest } = await serve(t);
+  const euro = Buffer.from("€");
+  async function* source() {
+    for (const chunk of ["a\ud83d", "\ude00", euro.subarray(0, 1), euro.subarray(1), "z"]) {
+      key.loseResponses = 1;
+      yield chunk;
+      if (typeof chunk === "string") await nextRequest();
+    }
+  }
+  assert.deepEqual(await app.append("c", "k", source()), { status: "done", text: "a😀€z" });
+  assert.deepEqual([key.text.toString(), key.status], ["a😀€z", "done"]);
+});
+
+test("append notices a cancellation while the source is silent, and aborts the source", async (t) => {
+  const { app, key, nextRequest } = await serve(t);
+  let aborted: Promise<unknown> | undefined;
+  const result = await app.append("c", "k", async function* (signal) {
+    aborted = once(signal, "abort");
+    yield "so far";
+    while (key.text.length === 0) await nextRequest();
+    key.status = "cancelled";
+    await aborted;
+  });
+  await aborted;
+  assert.deepEqual(result, { status: "cancelled", text: "so far" });
+});
+
+test("if the source throws, the answer is cancelled and the call rejects with that error", async (t) => {
+  const { app, key } = await serve(t);
+  const error = new Error("the model is overloaded");
+  const result = await failure(app.append("c", "k", async function* () {
+    yield "partial";
+    throw error;
+  }));
+  assert.deepEqual([result, key.text.toString(), key.status], [error, "partial", "cancelled"]);
+});
+
+test("a large source is sent in bounded requests", async (t) => {
+  const { app, key } = await serve(t);
+  await app.append("c", "k", ["x".repeat(150_000)]);
+  assert.ok(key.text.length === 150_000 && key.requests >= 3, `${key.text.length} bytes in ${key.requests} requests`);
+});
+
+test("errors are HawserErrors, and a temporary one switches to the next address", async (t) => {
+  const first = await serve(t);
+  const second = await serve(t);
+  const denied = await failure(new App({ url: first.url, key: "wrong" }).update("c", []));
+  assert.deepEqual([denied instanceof HawserError, denied.code, denied.message, denied.temporary], [true, 401, "unknown key", false]);
+  assert.equal((await failure(first.app.update("c", null as any))).kind, "usage");
+  first.key.loseResponses = 1;
+  const app = new App({ url: [first.url, second.url], key: "k" });
+  assert.equal((await failure(app.update("c", []))).temporary, true);
+  await app.update("c", []);
+  assert.equal(second.key.requests, 1);
+});
