@@ -166,6 +166,9 @@ func serverOptions(cfg Options, st *store) (*server.Options, error) {
 		Password:      cfg.Password,
 		Authorization: cfg.Token,
 		NoSigs:        true, // hawser handles signals itself
+		// Each connection has its own cache of matched subjects. The shared cache behind it
+		// holds only 1,024 subjects, and every unique reply subject evicts one of them.
+		NoSublistCache: true,
 	}
 	if options.ServerName == "" {
 		options.ServerName = cfg.NodeID

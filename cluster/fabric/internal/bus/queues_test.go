@@ -92,3 +92,25 @@ func TestAsksAreBounded(t *testing.T) {
 		t.Errorf("got %d refused, want 1", got)
 	}
 }
+
+// Requests that follow each other must not each wake the goroutine that expires them.
+func TestRequestsWakeOnlyWithoutDeadline(t *testing.T) {
+	wakes, now := 0, time.Unix(0, 0)
+	r := NewRequests(nil, 10, time.Second, func() { wakes++ })
+	add := func() uint64 {
+		id, _ := r.register(&call{done: func([]byte, error) {}}, now)
+		return id
+	}
+	first := add()
+	due, _ := r.Expire(now)
+	r.removeByID(first)
+	now = now.Add(time.Millisecond)
+	add()
+	if next, more := r.Expire(due); wakes != 1 || !more || next != now.Add(time.Second) {
+		t.Fatalf("got %d wakes and deadline %v (%v), want 1 wake and the second request's deadline", wakes, next, more)
+	}
+	r.Expire(now.Add(time.Second))
+	if add(); wakes != 2 || r.Timeouts.Load() != 1 {
+		t.Errorf("got %d wakes and %d timeouts, want 2 and 1", wakes, r.Timeouts.Load())
+	}
+}

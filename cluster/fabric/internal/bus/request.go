@@ -32,7 +32,7 @@ type Requests struct {
 	timeout      time.Duration
 	Inbox        string                     // subject prefix for responses, with a trailing dot
 	Replies      chan *nats.Msg             // never closed; a nil message stops ReplyLoop
-	wake         func()                     // called when the first deadline is added to an empty table
+	wake         func()                     // requests a call to Expire
 	NoResponders func(string) *status.Error // builds the error for a method that has no service
 
 	Archives *Archives // if nil, a JetStream acknowledgement is treated as the response
@@ -44,6 +44,9 @@ type Requests struct {
 	pending map[uint64]*list.Element // the elements hold *call values
 	order   list.List                // pending calls, oldest first, which is also the order of their deadlines
 	closed  bool
+	// expiring is true if a call to Expire is due. That call precedes the deadline of any
+	// new request, so a new request does not need to call wake.
+	expiring bool
 	// deliveries is the number of pending Deliver calls. These calls are limited separately
 	// from requests, so that slow services cannot block publications.
 	deliveries int
@@ -62,8 +65,8 @@ type call struct {
 }
 
 // NewRequests returns a table of requests with the given capacity and per-request timeout.
-// The wake function is called when a request is added to an empty table, and must not
-// block.
+// The owner must call Expire after each call to wake, and again at the deadline that Expire
+// returns. The wake function must not block.
 func NewRequests(p *Publisher, most int, timeout time.Duration, wake func()) *Requests {
 	return &Requests{
 		publisher:    p,
@@ -120,7 +123,8 @@ func (r *Requests) register(c *call, now time.Time) (uint64, *status.Error) {
 		r.deliveries++
 	}
 	r.pending[c.id] = r.order.PushBack(c)
-	if len(r.pending) == 1 {
+	if !r.expiring {
+		r.expiring = true
 		r.wake()
 	}
 	return c.id, nil
@@ -257,6 +261,7 @@ func (r *Requests) popExpired(now time.Time) (due *call, next time.Time, more bo
 	defer r.mu.Unlock()
 	front := r.order.Front()
 	if front == nil {
+		r.expiring = false
 		return nil, time.Time{}, false
 	}
 	c := front.Value.(*call)
