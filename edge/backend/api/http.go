@@ -116,10 +116,12 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer x.slot.release()
 	defer s.conns.beginCall(conn)()
 	x.encodings = encodingsOf(r)
-	ctx := context.WithValue(withCaller(trace.With(r.Context(), carrier), &x.caller), exchangeKey{}, x)
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := context.WithTimeout(withCaller(trace.With(r.Context(), carrier), &x.caller), callTimeout)
 	defer cancel()
-	target.handler.ServeHTTP(x, r.WithContext(ctx))
+	if isSimplePublish(r) && s.servePublish(ctx, x, r) {
+		return
+	}
+	target.handler.ServeHTTP(x, r.WithContext(context.WithValue(ctx, exchangeKey{}, x)))
 	if !x.received && x.status <= http.StatusOK { // gRPC reports the failure in a trailer
 		x.status = http.StatusBadRequest
 	}
