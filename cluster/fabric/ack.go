@@ -11,6 +11,7 @@ import (
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
+	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/names"
 )
 
@@ -21,7 +22,7 @@ const ackTimeout = 5 * time.Second
 
 // publish stores a client's publication in the stream s. It enforces the limit on the
 // number of channels in that stream.
-func (h *historyClient) publish(s *history.Stream, o bus.Outgoing, done func(error)) {
+func (h *historyClient) publish(s *history.Stream, o bus.Outgoing, done func(*clientv1.Position, error)) {
 	if s.BeginChannelLookup() {
 		h.storeIfKnown(s, o, done)
 		return
@@ -30,8 +31,8 @@ func (h *historyClient) publish(s *history.Stream, o bus.Outgoing, done func(err
 }
 
 // store publishes o to the stream s and calls done once, on any goroutine. The error is nil
-// if the stream stored the publication.
-func (h *historyClient) store(s *history.Stream, o bus.Outgoing, done func(error)) {
+// if the stream stored the publication. See Stream.PositionOf for the position.
+func (h *historyClient) store(s *history.Stream, o bus.Outgoing, done func(*clientv1.Position, error)) {
 	o.Subject = s.PublishSubject(o.Subject)
 	h.storeAfter(0, s, o, done)
 }
@@ -40,9 +41,10 @@ func (h *historyClient) store(s *history.Stream, o bus.Outgoing, done func(error
 // in flight and could yet be lost. In that case, storeAfter resends o until the stream
 // stores it or reports a duplicate. The "waited" parameter is the time already spent on
 // these retries.
-func (h *historyClient) storeAfter(waited time.Duration, s *history.Stream, o bus.Outgoing, done func(error)) {
+func (h *historyClient) storeAfter(waited time.Duration, s *history.Stream, o bus.Outgoing, done func(*clientv1.Position, error)) {
+	before := s.Baseline()
 	h.acks.Send(o, "the stream", h.history.Reader.Now(), func(answer []byte, err error) {
-		err = ackError(&h.fabric.subjects, answer, err)
+		ack, err := readAck(&h.fabric.subjects, answer, err)
 		if pause := min(max(waited, minDuplicatePause), maxDuplicatePause); err == errDuplicatePending && waited+pause <= maxDuplicateWait {
 			time.AfterFunc(pause, func() { h.storeAfter(waited+pause, s, o, done) }) // fails immediately if the fabric has closed
 			return
@@ -50,7 +52,11 @@ func (h *historyClient) storeAfter(waited time.Duration, s *history.Stream, o bu
 		if err == status.ErrNoStream || err == status.ErrAckUnknown {
 			s.ScheduleCheck()
 		}
-		done(h.fabric.explainPublishError(err))
+		if err != nil || ack.Seq == 0 {
+			done(nil, h.fabric.explainPublishError(err))
+			return
+		}
+		s.PositionOf(before, ack.Seq, ack.Duplicate, func(p *clientv1.Position) { done(p, nil) })
 	})
 }
 
@@ -71,23 +77,35 @@ const (
 
 var errDuplicatePending = status.Unavailable("a publication with the same idempotency key is still being stored; retry with the same key")
 
-// ackError converts a JetStream acknowledgement to an error for the publisher. It also
-// handles the case where no acknowledgement arrived. An acknowledgement from a backend's
-// own stream is treated as an error, because publications stored in that stream never reach
-// clients.
-func ackError(s *bus.Subjects, answer []byte, err error) error {
+// An ack is a JetStream acknowledgement.
+type ack struct {
+	Stream    string              `json:"stream"`
+	Seq       uint64              `json:"seq"` // for a duplicate, the sequence number of the original message
+	Duplicate bool                `json:"duplicate"`
+	Error     *jetstream.APIError `json:"error"`
+}
+
+// readAck parses a JetStream acknowledgement and returns the error for the publisher, if
+// any. It also handles the case where no acknowledgement arrived.
+func readAck(s *bus.Subjects, answer []byte, err error) (a ack, _ error) {
 	if e, ok := err.(*status.Error); ok && e.Code == status.CodeTimeout {
-		return status.ErrAckUnknown
+		return a, status.ErrAckUnknown
 	}
 	if err != nil {
-		return err
+		return a, err
 	}
-	var ack struct {
-		Stream string              `json:"stream"`
-		Error  *jetstream.APIError `json:"error"`
+	if json.Unmarshal(answer, &a) != nil {
+		return a, status.ErrAckUnknown
 	}
-	switch err := json.Unmarshal(answer, &ack); {
-	case err != nil || ack.Error == nil && ack.Stream == "":
+	return a, ackError(s, a, answer)
+}
+
+// ackError returns the error that an acknowledgement reports. An acknowledgement from a
+// backend's own stream is treated as an error, because publications stored in that stream
+// never reach clients.
+func ackError(s *bus.Subjects, ack ack, answer []byte) error {
+	switch {
+	case ack.Error == nil && ack.Stream == "":
 		return status.ErrAckUnknown
 	case ack.Error == nil && string(answer) != ackNotStored && !strings.HasPrefix(ack.Stream, s.Stream):
 		return status.Unavailable(fmt.Sprintf("the channel's publications are captured by stream %s, which does not belong to hawser; remove %s from that stream's subjects", names.Clip(ack.Stream), s.Pub+">"))

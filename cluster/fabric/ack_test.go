@@ -7,6 +7,7 @@ import (
 
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/natstest"
+	clientv1 "hawser/proto/client/v1"
 )
 
 // TestPendingDuplicateIsSentAgain verifies that a publication is resent while its duplicate
@@ -29,7 +30,7 @@ func TestPendingDuplicateIsSentAgain(t *testing.T) {
 		want   error
 	}{{"the first publication is stored", false, nil}, {"the wait is over", true, errDuplicatePending}} {
 		done := make(chan error, 1)
-		stream, o, report := f.history.Find("h.news"), bus.Outgoing{Subject: "replicated", Data: []byte("a")}, func(err error) { done <- err }
+		stream, o, report := f.history.Find("h.news"), bus.Outgoing{Subject: "replicated", Data: []byte("a")}, func(_ *clientv1.Position, err error) { done <- err }
 		if test.waited {
 			f.historyClient.storeAfter(maxDuplicateWait-maxDuplicatePause, stream, o, report)
 		} else {

@@ -48,7 +48,7 @@ func (f *Fabric) Publish(tenant, key string, p *clientv1.Publication, done func(
 		o.AddHeader(jetstream.MsgIDHeader, keyID(tenant, channel, key))
 		o.Data = bytes.Clone(o.Data) // copied because the message may be resent later
 	}
-	f.historyClient.store(stream, o, func(err error) { done(nil, err) })
+	f.historyClient.store(stream, o, done)
 }
 
 // keyID returns the Nats-Msg-Id for a publication with an idempotency key. NATS

@@ -374,7 +374,7 @@ func (f *Fabric) PublishChannel(tenant string, p *clientv1.Publication, done fun
 		return
 	}
 	o.Subject = f.subjects.Pub + tenant + "." + names.Subject(p.Channel)
-	f.historyClient.publish(s, o, func(err error) { done(nil, err) })
+	f.historyClient.publish(s, o, done)
 }
 
 // buildPublication converts p to a NATS message on the channel's hw.fire subject. It

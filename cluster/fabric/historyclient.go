@@ -142,10 +142,10 @@ func (h *historyClient) expire(now time.Time) (next time.Time, more bool) {
 
 // storeIfKnown is like store, but fails with ErrChannelsFull if the stream does not contain
 // any messages for the channel yet.
-func (h *historyClient) storeIfKnown(s *history.Stream, o bus.Outgoing, done func(error)) {
+func (h *historyClient) storeIfKnown(s *history.Stream, o bus.Outgoing, done func(*clientv1.Position, error)) {
 	if s.HasTooManyLookups() {
 		s.EndChannelLookup()
-		done(status.ErrPublishFull)
+		done(nil, status.ErrPublishFull)
 		return
 	}
 	o.Data = bytes.Clone(o.Data) // the caller may reuse its buffer
@@ -154,10 +154,10 @@ func (h *historyClient) storeIfKnown(s *history.Stream, o bus.Outgoing, done fun
 			defer s.EndChannelLookup()
 			switch {
 			case err != nil:
-				done(err)
+				done(nil, err)
 			case a.Seq == 0:
 				h.channelsRefused.Add(1)
-				done(status.ErrChannelsFull)
+				done(nil, status.ErrChannelsFull)
 			default:
 				h.store(s, o, done)
 			}
@@ -165,6 +165,6 @@ func (h *historyClient) storeIfKnown(s *history.Stream, o bus.Outgoing, done fun
 	})
 	if !asked {
 		s.EndChannelLookup()
-		done(status.ErrStopping)
+		done(nil, status.ErrStopping)
 	}
 }

@@ -63,7 +63,8 @@ func (p *Publisher) Store(ctx context.Context, tenant, channel string, data []by
 	case err != nil:
 		return fmt.Errorf("fabric: cannot store publication in %s: %w", names.Clip(channel), err)
 	}
-	return ackError(&p.subjects, answer.Data, nil)
+	_, err = readAck(&p.subjects, answer.Data, nil)
+	return err
 }
 
 // Flush waits until the NATS server has received all publications, or until ctx is done.
